@@ -1,7 +1,7 @@
 """The admission plugins by name, and which of them are on (upstream: pkg/kubeapiserver/options/plugins.go)."""
 
 import random
-from collections.abc import Callable, Collection, Sequence
+from collections.abc import Callable, Collection, Iterator, Sequence
 
 from kubette.component_base import logs
 from kubette.component_base.feature_gates import FeatureGates
@@ -100,10 +100,7 @@ def build(
     catalogue: Catalogue,
     ensure: Ensure,
 ) -> Chain:
-    """The chain that the flags ask for.
-
-    Raises StartupError for an unknown name, and for a configuration that cannot be used.
-    """
+    """Return the chain that the flags ask for. Raises StartupError for an unknown name or a bad configuration."""
     documents = configuration.read(options.admission_control_config_file)
     means = Means(lister, authorizer, webhooks, Metrics(registry), SYSTEM_CLOCK)
     # In upstream's recommended order.
@@ -158,6 +155,26 @@ def build(
         ),
         "AlwaysDeny": optional.AlwaysDeny,
     }
+    off = _disabled(known, options, features, release_minor)
+    # These come before the quota, which is charged for whatever it allows.
+    mandatory = _mandatory(lister, authorizer, rbac, features, catalogue)
+    return Chain([*mandatory, *(make() for name, make in known.items() if name not in off)])
+
+
+def _mandatory(
+    lister: Lister, authorizer: Authorizer, rbac: Rbac | None, features: FeatureGates, catalogue: Catalogue
+) -> Iterator[Plugin]:
+    """Yield the checks that no flag switches off. Upstream makes them outside of admission."""
+    if rbac is not None:
+        yield EscalationCheck(rbac, authorizer)
+    yield DeviceAdminAccess(lister)
+    if features["DRAResourceClaimGranularStatusAuthorization"]:
+        yield ClaimStatusAccess(authorizer)
+    yield PodCertificateSigning(authorizer)
+    yield ParamAccess(catalogue, lister, authorizer)
+
+
+def _disabled(known: Collection[str], options: Options, features: FeatureGates, release_minor: int) -> set[str]:
     off = _switched_off(known, options.enable_admission_plugins, options.disable_admission_plugins)
     if options.admission_control:
         _switched_off(known, options.admission_control, ())  # This checks the names.
@@ -166,16 +183,7 @@ def build(
         off.add("PodTopologyLabels")
     if release_minor < pod_resize.SINCE_MINOR:
         off.add("PodResizeValidator")
-    chain = [
-        DeviceAdminAccess(lister),
-        *([ClaimStatusAccess(authorizer)] if features["DRAResourceClaimGranularStatusAuthorization"] else []),
-        PodCertificateSigning(authorizer),
-        ParamAccess(catalogue, lister, authorizer),
-        *(make() for name, make in known.items() if name not in off),
-    ]
-    # Not an option upstream either: where RBAC decides, nobody may grant more than he has. Before the quota, which
-    # takes what it allows.
-    return Chain([EscalationCheck(rbac, authorizer), *chain] if rbac is not None else chain)
+    return off
 
 
 def _switched_off(known: Collection[str], enable: Sequence[str], disable: Sequence[str]) -> set[str]:

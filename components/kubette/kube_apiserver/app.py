@@ -8,8 +8,8 @@ import asyncio
 import contextlib
 import random
 import socket
+import ssl
 from collections.abc import AsyncIterator
-from typing import Any
 
 from aiohttp import web
 
@@ -60,6 +60,7 @@ from kubette.kube_apiserver.storage.feed import Feed
 from kubette.kube_apiserver.storage.leases import Leases
 from kubette.kube_apiserver.storage.store import Store
 from kubette.kube_apiserver.subresources import table as subresources
+from kubette.stdx import polling
 from kubette.stdx.clock import SYSTEM_CLOCK
 from kubette.stdx.cluster_time import ClusterClock
 from kubette.stdx.tasks import Scope, guard
@@ -106,36 +107,51 @@ class App:
         process_metrics.register_component(registry)
         self.at_rest = self._at_rest(registry) if options.encryption_provider_config else None
         self.feed = Feed(self.client, options.etcd_prefix, is_sealed=self.at_rest is not None)
-        leases = Leases(self.client, ClusterClock(self.clock))
-        self.feed.when_reset(leases.forget)
-        _, minor = version.major_minor()
-        schemas = Schemas.load(f"v1.{minor}")
-
-        def store_of(kind: kinds.Kind) -> Store:
-            resource = GroupResource(kind.group, kind.resource)
-            at_rest = self.at_rest
-            sealed = (
-                SealedValues(self.client, at_rest, resource)
-                if at_rest is not None and at_rest.concerns(resource)
-                else None
-            )
-            return Store(
-                kind,
-                options.etcd_prefix,
-                self.client,
-                self.feed,
-                leases,
-                self.clock,
-                options.default_watch_cache_size,
-                sealed,
-            )
-
-        definitions = built_in.definitions(kinds.KindTable(minor), schemas, store_of, cfg.disabled_group_versions)
-        catalogue = Catalogue(minor, schemas, f"{cfg.advertise_address}:{options.secure_port}", definitions)
+        self._leases = Leases(self.client, ClusterClock(self.clock))
+        self.feed.when_reset(self._leases.forget)
+        catalogue = self._catalogue()
         lister = CacheLister(catalogue)
         self.identity = identity.build(options, lister, request_metrics.certificate_lifetimes(registry), registry)
         resolver = Resolver(lister, random.Random(), routes_to_endpoints=options.enable_aggregator_routing)
         self.webhooks = WebhookClient(resolver)
+        self.core = self._core(catalogue, lister, features, registry)
+        self.allocators = self.core.allocators = self._service_allocators()
+        self.repair = Repair(self.core, self.allocators)
+        custom = self._custom_serving(catalogue)
+        self.custom_resources = controller.Controller(self.core, custom) if custom else None
+        self.post_start = PostStart(self.core, self.client, cfg)
+        self._stopping = False
+        pages = {"/.well-known/openid-configuration": self._openid, "/openid/v1/jwks": self._jwks}
+        backends = Backends(resolver, options.proxy_client_cert_file, options.proxy_client_key_file)
+        self.aggregator = Aggregator(self.core, backends)
+        proxy = Proxy(
+            self.aggregator, backends, self.core.rng, rejects_redirects=options.aggregator_reject_forwarding_redirect
+        )
+        others = NonResources(self.core, self._health(custom), pages, proxy)
+        seats = options.max_requests_inflight + options.max_mutating_requests_inflight
+        self.gate = Gate(seats, registry) if options.enable_priority_and_fairness and seats else None
+        self.server = Server(self.core, self.identity.authenticator, subresources.build(), others, custom, self.gate)
+
+    def _catalogue(self) -> Catalogue:
+        cfg = self.config
+        _, minor = version.major_minor()
+        schemas = Schemas.load(f"v1.{minor}")
+        definitions = built_in.definitions(kinds.KindTable(minor), schemas, self._store_of, cfg.disabled_group_versions)
+        return Catalogue(minor, schemas, f"{cfg.advertise_address}:{cfg.options.secure_port}", definitions)
+
+    def _store_of(self, kind: kinds.Kind) -> Store:
+        resource = GroupResource(kind.group, kind.resource)
+        sealed = None
+        if self.at_rest is not None and self.at_rest.concerns(resource):
+            sealed = SealedValues(self.client, self.at_rest, resource)
+        prefix = self.config.options.etcd_prefix
+        cache_size = self.config.options.default_watch_cache_size
+        return Store(kind, prefix, self.client, self.feed, self._leases, self.clock, cache_size, sealed)
+
+    def _core(
+        self, catalogue: Catalogue, lister: CacheLister, features: FeatureGates, registry: metrics.Registry
+    ) -> Core:
+        options = self.config.options
         chain = admission_plugins.build(
             lister,
             lister,
@@ -143,14 +159,14 @@ class App:
             self.identity.rbac,
             options,
             features,
-            int(minor),
+            catalogue.current.table.minor,
             registry,
             webhooks=self.webhooks,
             catalogue=catalogue,
             ensure=lambda *what: Loopback(self.core).ensure(*what),
         )
-        self.core = Core(
-            cfg,
+        core = Core(
+            self.config,
             catalogue,
             chain,
             self.identity.authorizer,
@@ -163,36 +179,27 @@ class App:
             Dialer(options),
             features,
         )
-        self.core.auditor = auditor.build(options, self.clock, registry)
-        prefix = options.etcd_prefix.rstrip("/")
-        ranges = ServiceRanges(cfg.service_range, lister)
+        core.auditor = auditor.build(options, self.clock, registry)
+        return core
+
+    def _service_allocators(self) -> ServiceAllocators:
+        prefix = self.config.options.etcd_prefix.rstrip("/")
+        ranges = ServiceRanges(self.config.service_range, self.core.lister)
         addresses = Addresses(self.client, prefix, ranges, self.core.now, self.core.new_uid, self.core.rng)
-        self.allocators = self.core.allocators = ServiceAllocators(
-            addresses, NodePorts(self.client, prefix, cfg.node_ports, self.core.rng)
-        )
-        self.repair = Repair(self.core, self.allocators)
+        return ServiceAllocators(addresses, NodePorts(self.client, prefix, self.config.node_ports, self.core.rng))
+
+    def _custom_serving(self, catalogue: Catalogue) -> serving.Serving | None:
         defined = catalogue.current.find(serving.GROUP, "v1", serving.RESOURCE)
-        custom = (
-            serving.Serving(catalogue, defined.store, store_of, self.webhooks) if defined and defined.store else None
-        )
-        self.custom_resources = controller.Controller(self.core, custom) if custom else None
-        self.post_start = PostStart(self.core, self.client, cfg)
-        self._stopping = False
+        if defined and defined.store:
+            return serving.Serving(catalogue, defined.store, self._store_of, self.webhooks)
+        return None
+
+    def _health(self, custom: serving.Serving | None) -> Health:
         encryption = self._encryption_checks()
         checks = {"ping": _healthy, "log": _healthy, "etcd": self._check_etcd, **encryption, **self.post_start.checks()}
         if custom is not None:
             checks["poststarthook/crd-informer-synced"] = custom.check
-        health = Health(checks, self._readiness(), not_of_life=encryption)
-        pages = {"/.well-known/openid-configuration": self._openid, "/openid/v1/jwks": self._jwks}
-        backends = Backends(resolver, options.proxy_client_cert_file, options.proxy_client_key_file)
-        self.aggregator = Aggregator(self.core, backends)
-        proxy = Proxy(
-            self.aggregator, backends, self.core.rng, rejects_redirects=options.aggregator_reject_forwarding_redirect
-        )
-        others = NonResources(self.core, health, pages, proxy)
-        seats = options.max_requests_inflight + options.max_mutating_requests_inflight
-        self.gate = Gate(seats, registry) if options.enable_priority_and_fairness and seats else None
-        self.server = Server(self.core, self.identity.authenticator, subresources.build(), others, custom, self.gate)
+        return Health(checks, self._readiness(), not_of_life=encryption)
 
     def _at_rest(self, registry: metrics.Registry) -> AtRest:
         options = self.config.options
@@ -285,19 +292,15 @@ class App:
             await self.core.auditor.shut_down()
 
     async def _reach_etcd(self) -> None:
-        deadline = self.clock.monotonic() + ETCD_START_TIMEOUT_S
-        while True:
+        async for _ in polling.Attempts(ETCD_START_TIMEOUT_S, pause=0.1):
             try:
                 await self.feed.start()
                 return
             except EtcdError as error:
-                if self.clock.monotonic() > deadline:
-                    raise StartupError(
-                        f"Unable to create storage backend: context deadline exceeded: {error}"
-                    ) from error
-                await asyncio.sleep(0.1)
+                failure = error
+        raise StartupError(f"Unable to create storage backend: context deadline exceeded: {failure}") from failure
 
-    def _tls(self) -> tuple[Any, tls.ReloadingPair]:
+    def _tls(self) -> tuple[ssl.SSLContext, tls.ReloadingPair]:
         options = self.config.options
         cert = options.tls_cert_file
         key = options.tls_private_key_file
@@ -338,7 +341,7 @@ class App:
             if pair.refresh():
                 log.info("Reloaded serving certificate")
 
-    def _listening(self, context: Any) -> contextlib.AbstractAsyncContextManager[int]:
+    def _listening(self, context: ssl.SSLContext) -> contextlib.AbstractAsyncContextManager[int]:
         options = self.config.options
         handle = browser_headers.added(
             self._handle, options.cors_allowed_origins, options.strict_transport_security_directives

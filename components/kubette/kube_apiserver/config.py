@@ -9,6 +9,7 @@ from dataclasses import dataclass, field
 from pathlib import Path
 
 from kubette.api.kinds import KindTable
+from kubette.apimachinery import field_errors
 from kubette.component_base import run, version
 from kubette.component_base.cli import common_options, flags, option
 from kubette.component_base.crypto import tls_names
@@ -133,7 +134,7 @@ def load(options: Options) -> Config:
         if path and not Path(path).is_file():
             faults.append(f"open {path}: no such file or directory")
     if faults:
-        raise run.StartupError(faults[0] if len(faults) == 1 else "[" + ", ".join(faults) + "]")
+        raise run.StartupError(field_errors.joined(faults))
     assert service_range is not None
     return Config(
         options,

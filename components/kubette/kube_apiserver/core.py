@@ -75,6 +75,14 @@ class Core:
         """RFC 3339, to the second."""
         return timestamps.format_time(self.clock.wall())
 
+    async def signal_changes(self, group: str, resource: str, changed: asyncio.Event, period_s: float) -> None:
+        """Set the event whenever an object of the resource changes, and at least once in each period."""
+        found = self.resources.by_group(group, resource)
+        while found is not None and found.store is not None:
+            await found.store.wait_ready()
+            changed.set()
+            await found.store.cacher.wait_changed(found.store.cacher.end, asyncio.get_running_loop().time() + period_s)
+
     def new_uid(self) -> str:
         """Return a random UUID (RFC 9562 §5.4). Every request needs one, and `uuid.UUID` is several times slower."""
         bits = self.rng.getrandbits(128) & ~_UUID_FIXED_BITS | _UUID_VERSION_4

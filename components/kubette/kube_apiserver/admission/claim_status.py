@@ -7,8 +7,7 @@ so the permission for either verb is enough here.
 from collections.abc import Sequence
 
 from kubette.api import device_claims
-from kubette.apimachinery import field_errors, status
-from kubette.apimachinery.objects import Object
+from kubette.apimachinery import field_errors, k8s, status
 from kubette.kube_apiserver.admission.interfaces import AdmissionAttributes, Plugin
 from kubette.kube_apiserver.auth.interfaces import Authorizer, AuthzAttributes, UserInfo
 from kubette.stdx.mappings import get_in
@@ -27,7 +26,7 @@ class ClaimStatusAccess(Plugin):
     def handles(self, attrs: AdmissionAttributes) -> bool:
         return (attrs.group, attrs.resource, attrs.subresource) == (_GROUP, "resourceclaims", "status")
 
-    async def validate(self, attrs: AdmissionAttributes) -> None:
+    async def validate(self, attrs: AdmissionAttributes[k8s.ResourceClaim]) -> None:
         new = attrs.object or {}
         old = attrs.old_object or {}
         errors = []
@@ -65,11 +64,11 @@ def _refusal(user: UserInfo, verb: str, subresource: str, place: str, name: str 
     return str(status.forbidden(f"resourceclaims.{_GROUP}", name, why))
 
 
-def _binding(claim: Object) -> list[object]:
+def _binding(claim: k8s.ResourceClaim) -> list[object]:
     return [device_claims.allocation(claim), device_claims.reservations(claim)]
 
 
-def _changed_drivers(new: Object, old: Object) -> list[str]:
+def _changed_drivers(new: k8s.ResourceClaim, old: k8s.ResourceClaim) -> list[str]:
     """A claim that is deallocated loses the status of its devices without asking."""
     if device_claims.allocation(new) is None:
         return []
@@ -78,10 +77,10 @@ def _changed_drivers(new: Object, old: Object) -> list[str]:
     return sorted({one.get("driver", "") for one in [*before, *after] if (one in before) != (one in after)})
 
 
-def _is_on_node(user: UserInfo, claim: Object) -> bool:
-    """Whether the user is a service account whose token is bound to the one node that has the claim's devices."""
+def _is_on_node(user: UserInfo, claim: k8s.ResourceClaim) -> bool:
+    """Return whether the user is a service account with a token bound to the node that has the claim's devices."""
     names = list(user.extra.get(_NODE_NAME, ()))
     if not user.name.startswith("system:serviceaccount:") or len(names) != 1:
         return False
     term = {"matchFields": [{"key": "metadata.name", "operator": "In", "values": names}]}
-    return bool(get_in(claim, "status", "allocation", "nodeSelector", "nodeSelectorTerms") == [term])
+    return get_in(claim, "status", "allocation", "nodeSelector", "nodeSelectorTerms") == [term]

@@ -6,7 +6,6 @@ strict decoder.
 """
 
 from pathlib import Path
-from typing import Any
 
 from kubette.apimachinery import codec, validation
 from kubette.apimachinery.objects import Object
@@ -33,12 +32,12 @@ class ConfigurationError(ValueError):
 
 
 def document(name: str, **fields: Schema) -> Schema:
-    """The schema of a kind of configuration."""
+    """Return the schema of a configuration document with this kind and these fields."""
     return Schema("object", name, "v1", properties={**_TYPE, **fields})
 
 
-def decode(found: Any, schema: Schema, api_versions: frozenset[str]) -> Object:
-    """A document of the kind of `schema`. Raises ConfigurationError."""
+def decode(found: object, schema: Schema, api_versions: frozenset[str]) -> Object:
+    """Return a copy of the document, checked against the schema. Raises ConfigurationError."""
     given = found if isinstance(found, dict) else {}
     for field, label in (("kind", "Kind"), ("apiVersion", "apiVersion")):
         if not given.get(field):
@@ -57,8 +56,8 @@ def decode(found: Any, schema: Schema, api_versions: frozenset[str]) -> Object:
     return given
 
 
-def read(path: str) -> dict[str, Any]:
-    """The plugins' documents by name; none without a file. Raises StartupError."""
+def read(path: str) -> dict[str, object]:
+    """Return each plugin's configuration by the plugin's name. The path may be empty. Raises StartupError."""
     if not path:
         return {}
     try:
@@ -70,7 +69,7 @@ def read(path: str) -> dict[str, Any]:
         ) from error
     except (codec.CodecError, ConfigurationError) as error:
         raise _unreadable(f"{error}: from file {path}") from error
-    documents: dict[str, Any] = {}
+    documents: dict[str, object] = {}
     for plugin in given.get("plugins") or ():
         name = plugin.get("name", "")
         beside = plugin.get("path")
@@ -81,11 +80,11 @@ def read(path: str) -> dict[str, Any]:
     return documents
 
 
-def _load(path: Path) -> Any:
+def _load(path: Path) -> object:
     return codec.decode_yaml(path.read_bytes())
 
 
-def _read_beside(path: Path) -> Any:
+def _read_beside(path: Path) -> object:
     try:
         return _load(path)
     except OSError as error:

@@ -6,17 +6,13 @@ Upstream does this in the validation of claims, so it cannot be switched off. He
 from typing import Any
 
 from kubette.apimachinery import field_errors, meta, status
-from kubette.kube_apiserver.admission.interfaces import AdmissionAttributes, Plugin
-from kubette.kube_apiserver.lister import Lister
+from kubette.kube_apiserver.admission.interfaces import AdmissionAttributes, ListerPlugin
 
 LABEL = "resource.kubernetes.io/admin-access"
 
 
-class DeviceAdminAccess(Plugin):
+class DeviceAdminAccess(ListerPlugin):
     name = "DeviceAdminAccess"
-
-    def __init__(self, lister: Lister) -> None:
-        self._lister = lister
 
     def handles(self, attrs: AdmissionAttributes) -> bool:
         return attrs.group == "resource.k8s.io" and attrs.resource in ("resourceclaims", "resourceclaimtemplates")
@@ -33,7 +29,7 @@ class DeviceAdminAccess(Plugin):
 
 
 def _asking(obj: dict[str, Any]) -> list[str]:
-    """Where a claim or a template asks for it, by upstream's paths."""
+    """Return the paths of the fields in which a claim or a template asks for admin access."""
     spec = obj.get("spec", {})
     lists = {
         "spec.devices.requests": [

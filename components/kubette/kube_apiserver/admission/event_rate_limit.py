@@ -6,13 +6,13 @@ from collections import OrderedDict
 from collections.abc import Callable
 from typing import Any
 
-from kubette.apimachinery import field_errors, status
+from kubette.apimachinery import field_errors, k8s, status
 from kubette.apimachinery.field_errors import FieldError
 from kubette.apimachinery.schema import Schema
-from kubette.component_base.run import StartupError
 from kubette.kube_apiserver.admission import configuration
 from kubette.kube_apiserver.admission.interfaces import AdmissionAttributes, Operation, Plugin
 from kubette.stdx.clock import Clock
+from kubette.stdx.mappings import get_in
 from kubette.stdx.token_bucket import TokenBucket
 
 CACHE_ENTRIES = 4096
@@ -27,13 +27,10 @@ _DOCUMENT = configuration.document("Configuration", limits=Schema("array", items
 _VERSIONS = frozenset({"eventratelimit.admission.k8s.io/v1alpha1"})
 
 
-def _source_and_object(attrs: AdmissionAttributes) -> str:
+def _source_and_object(attrs: AdmissionAttributes[k8s.Event]) -> str:
     event = attrs.object or {}
-    source = event.get("source") or {}
-    about = event.get("involvedObject") or {}
-    parts = [source.get("component"), source.get("host")] + [
-        about.get(field) for field in ("kind", "namespace", "name", "uid", "apiVersion")
-    ]
+    parts = [get_in(event, "source", field) for field in ("component", "host")]
+    parts += [get_in(event, "involvedObject", field) for field in ("kind", "namespace", "name", "uid", "apiVersion")]
     return "".join(part or "" for part in parts)
 
 
@@ -65,7 +62,7 @@ class Buckets:
 class EventRateLimit(Plugin):
     name = "EventRateLimit"
 
-    def __init__(self, document: Any, clock: Clock) -> None:
+    def __init__(self, document: object, clock: Clock) -> None:
         """Raises StartupError when the configuration cannot be used, or is missing."""
         self._clock = clock
         limits = _limits(document)
@@ -84,22 +81,20 @@ class EventRateLimit(Plugin):
             if not buckets.accepts(_KEYS[kind](attrs), now)
         ]
         if refused:
-            shown = refused[0] if len(refused) == 1 else f"[{', '.join(refused)}]"
+            shown = field_errors.joined(refused)
             raise status.too_many_requests(f"Too many requests: {shown}")
 
 
-def _limits(document: Any) -> list[dict[str, Any]]:
-    failed = 'failed to apply admission: couldn\'t init admission plugin "EventRateLimit": '
+def _limits(document: object) -> list[dict[str, Any]]:
     try:
         limits: list[dict[str, Any]] = configuration.decode(document, _DOCUMENT, _VERSIONS).get("limits") or []
     except configuration.ConfigurationError as error:
-        raise StartupError(f"{failed}{error}") from None
+        raise configuration.unusable(EventRateLimit.name, error) from None
     errors = [error for number, limit in enumerate(limits) for error in _faults(limit, f"limits[{number}]")]
     if not limits:
         errors = [field_errors.invalid("limits", None, "must not be empty")]
     if errors:
-        texts = list(map(str, errors))
-        raise StartupError(failed + (texts[0] if len(texts) == 1 else f"[{', '.join(texts)}]"))
+        raise configuration.unusable(EventRateLimit.name, field_errors.joined(errors))
     return limits
 
 

@@ -8,7 +8,7 @@ from typing import Any
 
 from kubette.api import policy_rules
 from kubette.api.kinds import Kind
-from kubette.apimachinery import meta
+from kubette.apimachinery import k8s, meta
 from kubette.kube_apiserver.admission.interfaces import AdmissionAttributes, Operation, Plugin, forbidden
 from kubette.kube_apiserver.auth.interfaces import PRIVILEGED_GROUP, Authorizer, AuthzAttributes
 from kubette.kube_apiserver.auth.rbac import Rbac
@@ -91,7 +91,7 @@ class OwnerReferencesPermissionEnforcement(Plugin):
         is_status = (attrs.group, attrs.resource, attrs.subresource) == ("", "pods", "status")
         return attrs.operation in (Operation.create, Operation.update) and not is_status
 
-    async def validate(self, attrs: AdmissionAttributes) -> None:
+    async def validate(self, attrs: AdmissionAttributes[k8s.KubeObject]) -> None:
         new = get_in(attrs.object or {}, "metadata", "ownerReferences") or []
         old = get_in(attrs.old_object or {}, "metadata", "ownerReferences") or []
         if new == old:
@@ -140,7 +140,7 @@ class OwnerReferencesPermissionEnforcement(Plugin):
 
 
 async def _may(authorizer: Authorizer, attrs: AdmissionAttributes, verb: str, signer: str) -> bool:
-    """On this signer, or on all of its domain."""
+    """Return whether the user has the verb on this signer, or on all signers of its domain."""
     for name in (signer, signer.split("/")[0] + "/*"):
         if (
             await authorizer.authorize(AuthzAttributes(attrs.user, verb, _CERTIFICATES, "*", "signers", name=name))
@@ -179,7 +179,7 @@ class CertificateSigning(_OfSigner):
     subresource = "status"
     verb = "sign"
 
-    async def validate(self, attrs: AdmissionAttributes) -> None:
+    async def validate(self, attrs: AdmissionAttributes[k8s.CertificateSigningRequest]) -> None:
         new = (attrs.object or {}).get("status") or {}
         old = (attrs.old_object or {}).get("status") or {}
         if new.get("certificate") != old.get("certificate"):
@@ -206,11 +206,11 @@ class ClusterTrustBundleAttest(_OfSigner):
     def handles(self, attrs: AdmissionAttributes) -> bool:
         return attrs.resource == "clustertrustbundles" and attrs.group == _CERTIFICATES and attrs.object is not None
 
-    async def validate(self, attrs: AdmissionAttributes) -> None:
+    async def validate(self, attrs: AdmissionAttributes[k8s.ClusterTrustBundle]) -> None:
         """The garbage collector, which changes owners and finalizers, attests nothing."""
         new = _spec_labels_and_annotations(attrs.object or {})
         old = _spec_labels_and_annotations(attrs.old_object or {})
-        signer = new[0].get("signerName")
+        signer = get_in(attrs.object, "spec", "signerName")
         if signer and new != old and not await _may(self._authorizer, attrs, self.verb, signer):
             raise forbidden(attrs, f'user not permitted to attest for signerName "{signer}"')
 
@@ -223,7 +223,7 @@ class CertificateSubjectRestriction(Plugin):
     def handles(self, attrs: AdmissionAttributes) -> bool:
         return attrs.operation is Operation.create and _is_request(attrs, "")
 
-    async def validate(self, attrs: AdmissionAttributes) -> None:
+    async def validate(self, attrs: AdmissionAttributes[k8s.CertificateSigningRequest]) -> None:
         assert attrs.object is not None
         signer = attrs.object["spec"].get("signerName")
         if signer == "kubernetes.io/kube-apiserver-client" and _asks_for_masters(attrs.object):
@@ -238,7 +238,7 @@ def _is_request(attrs: AdmissionAttributes, subresource: str) -> bool:
     )
 
 
-def _asks_for_masters(request: dict[str, Any]) -> bool:
+def _asks_for_masters(request: k8s.CertificateSigningRequest) -> bool:
     import base64
     import binascii
 
@@ -252,5 +252,5 @@ def _asks_for_masters(request: dict[str, Any]) -> bool:
     return any(a.value == PRIVILEGED_GROUP for a in parsed.subject.get_attributes_for_oid(NameOID.ORGANIZATION_NAME))
 
 
-def _spec_labels_and_annotations(obj: dict[str, Any]) -> tuple[dict[str, Any], ...]:
+def _spec_labels_and_annotations(obj: k8s.ClusterTrustBundle) -> tuple[object, ...]:
     return obj.get("spec", {}), meta.labels(obj), meta.annotations(obj)

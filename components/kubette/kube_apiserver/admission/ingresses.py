@@ -1,27 +1,20 @@
 """DefaultIngressClass: an Ingress that names no class gets the default one."""
 
+from kubette.apimachinery import k8s
 from kubette.kube_apiserver.admission.defaults import newest_default
-from kubette.kube_apiserver.admission.interfaces import AdmissionAttributes, Operation, Plugin
-from kubette.kube_apiserver.lister import Lister
+from kubette.kube_apiserver.admission.interfaces import AdmissionAttributes, ListerPlugin
 
 _DEFAULT = "ingressclass.kubernetes.io/is-default-class"
 _OLD_WAY = "kubernetes.io/ingress.class"  # an annotation that named the class before there was a field
 
 
-class DefaultIngressClass(Plugin):
+class DefaultIngressClass(ListerPlugin):
     name = "DefaultIngressClass"
 
-    def __init__(self, lister: Lister) -> None:
-        self._lister = lister
-
     def handles(self, attrs: AdmissionAttributes) -> bool:
-        return attrs.operation is Operation.create and (attrs.group, attrs.resource, attrs.subresource) == (
-            "networking.k8s.io",
-            "ingresses",
-            "",
-        )
+        return attrs.creates("networking.k8s.io", "ingresses")
 
-    async def admit(self, attrs: AdmissionAttributes) -> None:
+    async def admit(self, attrs: AdmissionAttributes[k8s.Ingress]) -> None:
         assert attrs.object is not None
         spec = attrs.object.get("spec") or {}
         if "ingressClassName" in spec or _OLD_WAY in (attrs.object["metadata"].get("annotations") or {}):

@@ -8,13 +8,15 @@ operation. Reading other objects goes through the `Lister` the plugin got when i
 from collections.abc import Awaitable, Callable, Sequence
 from dataclasses import dataclass, field
 from enum import StrEnum
-from typing import Any, NamedTuple, Protocol
+from typing import Any, Generic, NamedTuple, Protocol
 
 from kubette.apimachinery import status
 from kubette.apimachinery.gvk import GroupVersionKind, GroupVersionResource
 from kubette.apimachinery.status import ApiError
 from kubette.kube_apiserver.admission.reinvocation import Reinvocation
 from kubette.kube_apiserver.auth.interfaces import UserInfo
+from kubette.kube_apiserver.lister import Lister
+from kubette.kube_apiserver.object_type import Stored
 from kubette.stdx.mappings import get_in
 
 
@@ -48,19 +50,16 @@ class Request(Protocol):
         """CreateOptions, UpdateOptions or DeleteOptions."""
 
     async def shown(self, obj: dict[str, Any] | None, version: Version) -> dict[str, Any] | None:
-        """An object of the attributes in that version; not to be changed."""
+        """Return the object converted to that version. The caller must not change it."""
 
     async def taken(
         self, changed: dict[str, Any], version: Version, before: dict[str, Any] | None = None
     ) -> dict[str, Any]:
-        """The way back: typed, pruned and with its defaults.
-
-        `before` is the object that was shown. Raises InternalError.
-        """
+        """Convert a changed object back, and prune and default it. `before` was shown. Raises InternalError."""
 
 
 @dataclass(slots=True)
-class AdmissionAttributes:
+class AdmissionAttributes(Generic[Stored]):
     """One write that is about to happen. `object` is None for DELETE; `old_object` is None for CREATE and CONNECT."""
 
     operation: Operation
@@ -72,8 +71,8 @@ class AdmissionAttributes:
     namespace: str
     name: str
     user: UserInfo
-    object: dict[str, Any] | None = None
-    old_object: dict[str, Any] | None = None
+    object: Stored | None = None
+    old_object: Stored | None = None
     dry_run: bool = False
     options: dict[str, Any] = field(default_factory=dict)
     warnings: list[str] = field(default_factory=list)  # become Warning headers of the response
@@ -83,16 +82,26 @@ class AdmissionAttributes:
     request: Request = field(init=False, repr=False, compare=False)
     reinvocations: dict[str, Reinvocation] = field(default_factory=dict)
 
+    def creates(self, group: str, resource: str) -> bool:
+        """Return whether the request creates an object of this resource."""
+        return self.writes(group, resource) and self.operation is Operation.create
+
+    def writes(self, group: str, resource: str) -> bool:
+        """Return whether the request creates or updates an object of this resource, and not a subresource."""
+        if self.resource != resource or self.group != group or self.subresource:
+            return False
+        return self.operation in (Operation.create, Operation.update)
+
     def reinvocation(self, plugin: str) -> Reinvocation:
         return self.reinvocations.setdefault(plugin, Reinvocation())
 
     def warn(self, message: str) -> None:
-        """Once each: a write that was overtaken asks again."""
+        """Add a warning unless it is there already, because admission runs again after a conflict."""
         if message not in self.warnings:
             self.warnings.append(message)
 
     def annotate(self, key: str, value: str) -> None:
-        """For the audit."""
+        """Add an annotation to the request's audit event."""
         if self.record is not None:
             self.record(key, value)
 
@@ -106,7 +115,7 @@ class Writer(Protocol):
         resource: str,
         namespace: str,
         name: str,
-        change: Callable[[dict[str, Any]], Awaitable[dict[str, Any]]],
+        change: Callable[[Stored], Awaitable[Stored]],
     ) -> None: ...
 
 
@@ -127,6 +136,13 @@ class Plugin:
 
     async def validate(self, attrs: AdmissionAttributes) -> None:
         return
+
+
+class ListerPlugin(Plugin):
+    """A plugin that reads other objects."""
+
+    def __init__(self, lister: Lister) -> None:
+        self._lister = lister
 
 
 class Chain:

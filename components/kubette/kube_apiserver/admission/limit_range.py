@@ -3,11 +3,11 @@ plugin/pkg/admission/limitranger).
 """
 
 from collections.abc import Iterable, Iterator
-from typing import Any
+from typing import Any, Literal
 
 from kubette.api import pod_resources
 from kubette.api.pod_resources import Amounts
-from kubette.apimachinery.objects import Object
+from kubette.apimachinery import k8s
 from kubette.apimachinery.quantity import Quantity
 from kubette.stdx.mappings import get_in
 
@@ -16,7 +16,7 @@ ANNOTATION = "kubernetes.io/limit-ranger"
 _MILLI_MAX = (2**63 - 1) // 1000
 
 
-def set_defaults(pod: Object, items: Iterable[Object]) -> None:
+def set_defaults(pod: k8s.Pod, items: Iterable[k8s.LimitRangeItem]) -> None:
     """Fills in what containers leave open, and notes it in the pod's annotations."""
     defaults: dict[str, dict[str, Any]] = {"requests": {}, "limits": {}}
     for item in items:
@@ -25,7 +25,7 @@ def set_defaults(pod: Object, items: Iterable[Object]) -> None:
             defaults["limits"] |= item.get("default") or {}
     notes = []
     for field, noun in (("containers", "container"), ("initContainers", "init container")):
-        for container in pod["spec"].get(field) or ():
+        for container in get_in(pod, "spec", field) or ():
             for kind, amounts in defaults.items():
                 given = get_in(container, "resources", kind) or {}
                 missing = sorted(amounts.keys() - given.keys())
@@ -43,8 +43,8 @@ def set_defaults(pod: Object, items: Iterable[Object]) -> None:
         }
 
 
-def of_pod(pod: Object, items: Iterable[Object]) -> list[str]:
-    """How a pod breaks the limits, each fault once."""
+def of_pod(pod: k8s.Pod, items: Iterable[k8s.LimitRangeItem]) -> list[str]:
+    """Return the pod's violations of the limits, each once."""
     spec = pod["spec"]
     found: list[str] = []
     for item in items:
@@ -63,7 +63,7 @@ def of_pod(pod: Object, items: Iterable[Object]) -> list[str]:
     return list(dict.fromkeys(found))
 
 
-def of_claim(claim: Object, items: Iterable[Object]) -> list[str]:
+def of_claim(claim: k8s.PersistentVolumeClaim, items: Iterable[k8s.LimitRangeItem]) -> list[str]:
     """A claim has requests only: its size."""
     requests = pod_resources.amounts(get_in(claim, "spec", "resources", "requests"))
     found: list[str] = []
@@ -78,11 +78,13 @@ def of_claim(claim: Object, items: Iterable[Object]) -> list[str]:
     return list(dict.fromkeys(found))
 
 
-def _bounds(item: Object, field: str) -> Iterator[tuple[str, Quantity]]:
+def _bounds(
+    item: k8s.LimitRangeItem, field: Literal["min", "max", "maxLimitRequestRatio"]
+) -> Iterator[tuple[str, Quantity]]:
     return iter(sorted(pod_resources.amounts(item.get(field)).items()))
 
 
-def _faults(item: Object, requests: Amounts, limits: Amounts) -> list[str]:
+def _faults(item: k8s.LimitRangeItem, requests: Amounts, limits: Amounts) -> list[str]:
     found = _below(item, requests, limits)
     for name, bound in _bounds(item, "max"):
         text = f"maximum {name} usage per {item['type']} is {bound}"
@@ -103,7 +105,7 @@ def _faults(item: Object, requests: Amounts, limits: Amounts) -> list[str]:
     return found
 
 
-def _below(item: Object, requests: Amounts, limits: Amounts) -> list[str]:
+def _below(item: k8s.LimitRangeItem, requests: Amounts, limits: Amounts) -> list[str]:
     found = []
     for name, bound in _bounds(item, "min"):
         text = f"minimum {name} usage per {item['type']} is {bound}"

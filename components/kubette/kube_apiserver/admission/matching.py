@@ -1,8 +1,9 @@
 """Whether a request concerns a webhook or a policy, and what they are told of it."""
 
-from collections.abc import Sequence
+from collections.abc import Mapping, Sequence
+from typing import Any
 
-from kubette.apimachinery import meta, selectors, status
+from kubette.apimachinery import k8s, meta, selectors, status
 from kubette.apimachinery.objects import Object
 from kubette.kube_apiserver.admission import rules
 from kubette.kube_apiserver.admission.interfaces import AdmissionAttributes, Operation, Version
@@ -16,13 +17,12 @@ def is_exempt(attrs: AdmissionAttributes) -> bool:
     return attrs.group == GROUP
 
 
-def by_rules(attrs: AdmissionAttributes, given: Sequence[Object], match_policy: str = "Equivalent") -> Version | None:
-    """The version in which the rules want to see the request; None if they do not.
-
-    Rules of policies may have `resourceNames`.
-    """
+def by_rules(
+    attrs: AdmissionAttributes, given: Sequence[Mapping[str, Any]], match_policy: str = "Equivalent"
+) -> Version | None:
+    """Return the version in which the rules want to see the request, or None if no rule matches."""
     request = attrs.request
-    is_namespaced = bool(attrs.namespace) and not _is_about_namespace(attrs)
+    is_namespaced = bool(attrs.namespace) and not is_about_namespace(attrs)
 
     def first_of(versions: Sequence[Version]) -> Version | None:
         for rule in given:
@@ -37,7 +37,7 @@ def by_rules(attrs: AdmissionAttributes, given: Sequence[Object], match_policy: 
     return first_of([request.asked]) or (first_of(request.equivalents) if match_policy == "Equivalent" else None)
 
 
-def by_object(attrs: AdmissionAttributes, selector: Object | None) -> bool:
+def by_object(attrs: AdmissionAttributes, selector: k8s.LabelSelector | None) -> bool:
     """An `objectSelector` selects the object as it is or as it was. The options of a CONNECT cannot have labels."""
     if not selector:
         return True
@@ -48,14 +48,14 @@ def by_object(attrs: AdmissionAttributes, selector: Object | None) -> bool:
     )
 
 
-async def by_namespace(attrs: AdmissionAttributes, selector: Object | None, lister: Lister) -> bool:
-    """A `namespaceSelector` keeps nothing out that is in no namespace, but for namespaces themselves.
+async def by_namespace(attrs: AdmissionAttributes, selector: k8s.LabelSelector | None, lister: Lister) -> bool:
+    """Return whether a `namespaceSelector` selects the request. Raises NotFound.
 
-    Raises NotFound.
+    A Namespace is matched by its own labels. Every other cluster-scoped object is selected.
     """
-    if not selector or not (attrs.namespace or _is_about_namespace(attrs)):
+    if not selector or not (attrs.namespace or is_about_namespace(attrs)):
         return True
-    if _is_about_namespace(attrs):
+    if is_about_namespace(attrs):
         namespace = attrs.old_object if attrs.subresource or attrs.operation is Operation.delete else attrs.object
     else:
         namespace = await lister.get("", "namespaces", "", attrs.namespace)
@@ -64,12 +64,12 @@ async def by_namespace(attrs: AdmissionAttributes, selector: Object | None, list
     return selectors.from_label_selector(selector).matches(meta.labels(namespace))
 
 
-def _is_about_namespace(attrs: AdmissionAttributes) -> bool:
+def is_about_namespace(attrs: AdmissionAttributes) -> bool:
     return attrs.resource == "namespaces" and not attrs.group
 
 
 def admission_request(attrs: AdmissionAttributes, version: Version) -> Object:
-    """The AdmissionRequest, but for `uid`, `object` and `oldObject`."""
+    """Return the AdmissionRequest without its `uid`, `object` and `oldObject`."""
     request = attrs.request
     user = attrs.user
     who = {
@@ -86,7 +86,7 @@ def admission_request(attrs: AdmissionAttributes, version: Version) -> Object:
         "requestResource": request.asked.resource._asdict(),
         "requestSubResource": request.subresource,
         "name": attrs.name,
-        "namespace": attrs.name if _is_about_namespace(attrs) else attrs.namespace,
+        "namespace": attrs.name if is_about_namespace(attrs) else attrs.namespace,
         "operation": attrs.operation.value,
         "userInfo": {name: value for name, value in who.items() if value},
         "dryRun": attrs.dry_run,

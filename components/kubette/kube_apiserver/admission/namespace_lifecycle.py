@@ -1,18 +1,14 @@
 """NamespaceLifecycle: nothing is created in a namespace that is missing or going; the built-in ones stay."""
 
-from kubette.apimachinery import status
-from kubette.kube_apiserver.admission.interfaces import AdmissionAttributes, Operation, Plugin, forbidden
-from kubette.kube_apiserver.lister import Lister
+from kubette.apimachinery import k8s, status
+from kubette.kube_apiserver.admission.interfaces import AdmissionAttributes, ListerPlugin, Operation, forbidden
 from kubette.stdx.mappings import get_in
 
 _IMMORTAL = ("default", "kube-system", "kube-public")
 
 
-class NamespaceLifecycle(Plugin):
+class NamespaceLifecycle(ListerPlugin):
     name = "NamespaceLifecycle"
-
-    def __init__(self, lister: Lister) -> None:
-        self._lister = lister
 
     async def admit(self, attrs: AdmissionAttributes) -> None:
         """It changes nothing, but comes before all that would do something for a request that is in vain."""
@@ -27,7 +23,7 @@ class NamespaceLifecycle(Plugin):
             or attrs.resource == "localsubjectaccessreviews"
         ):
             return
-        namespace = await self._lister.get("", "namespaces", "", attrs.namespace)
+        namespace: k8s.Namespace | None = await self._lister.get("", "namespaces", "", attrs.namespace)
         if namespace is None:
             raise status.not_found("namespaces", attrs.namespace)
         if get_in(namespace, "status", "phase") == "Terminating" or namespace["metadata"].get("deletionTimestamp"):

@@ -2,10 +2,9 @@
 plugin/pkg/admission/noderestriction).
 """
 
-from typing import Any
-
 from kubette.api.pod_references import references
 from kubette.api.volumes import ephemeral_claim
+from kubette.apimachinery import k8s
 from kubette.kube_apiserver.admission.interfaces import AdmissionAttributes, Operation, Plugin, forbidden
 from kubette.kube_apiserver.admission.pods import is_mirror
 from kubette.kube_apiserver.auth.interfaces import Authorizer, AuthzAttributes
@@ -13,7 +12,7 @@ from kubette.kube_apiserver.auth.node import node_name
 from kubette.kube_apiserver.lister import Lister
 from kubette.stdx.mappings import get_in
 
-_NOT_READY_TAINT = {"effect": "NoSchedule", "key": "node.kubernetes.io/not-ready"}
+_NOT_READY_TAINT: k8s.Taint = {"effect": "NoSchedule", "key": "node.kubernetes.io/not-ready"}
 # Labels below kubernetes.io and k8s.io that a kubelet may set on its own Node.
 _KUBELET_LABELS = frozenset(
     {
@@ -40,17 +39,13 @@ class TaintNodesByCondition(Plugin):
     name = "TaintNodesByCondition"
 
     def handles(self, attrs: AdmissionAttributes) -> bool:
-        return attrs.operation is Operation.create and (attrs.group, attrs.resource, attrs.subresource) == (
-            "",
-            "nodes",
-            "",
-        )
+        return attrs.creates("", "nodes")
 
-    async def admit(self, attrs: AdmissionAttributes) -> None:
+    async def admit(self, attrs: AdmissionAttributes[k8s.Node]) -> None:
         assert attrs.object is not None
         taints = attrs.object.setdefault("spec", {}).setdefault("taints", [])
         if not any(t.get("key") == _NOT_READY_TAINT["key"] and t.get("effect") == "NoSchedule" for t in taints):
-            taints.append(dict(_NOT_READY_TAINT))
+            taints.append(_NOT_READY_TAINT.copy())
 
 
 def _in_group(label: str, domain: str) -> bool:
@@ -59,7 +54,7 @@ def _in_group(label: str, domain: str) -> bool:
 
 
 def forbidden_labels(labels: dict[str, str]) -> list[str]:
-    """Pure: which of these labels a kubelet may not set or change."""
+    """Return those of the labels that a kubelet may not set or change."""
     bad = []
     for label in labels:
         reserved = _in_group(label, "kubernetes.io") or _in_group(label, "k8s.io")
@@ -110,7 +105,7 @@ class NodeRestriction(Plugin):
                         ),
                     )
 
-    async def _pod(self, attrs: AdmissionAttributes, node: str) -> None:
+    async def _pod(self, attrs: AdmissionAttributes[k8s.Pod], node: str) -> None:
         if attrs.operation is Operation.create:
             pod = attrs.object
             assert pod is not None
@@ -147,7 +142,7 @@ class NodeRestriction(Plugin):
         else:
             raise forbidden(attrs, f"unexpected operation {attrs.operation}")
 
-    def _pod_status(self, attrs: AdmissionAttributes, node: str) -> None:
+    def _pod_status(self, attrs: AdmissionAttributes[k8s.Pod], node: str) -> None:
         if attrs.old_object is not None and get_in(attrs.old_object, "spec", "nodeName") != node:
             raise forbidden(
                 attrs, f'node "{node}" can only update pod status for pods with spec.nodeName set to itself'
@@ -158,11 +153,11 @@ class NodeRestriction(Plugin):
             raise forbidden(attrs, f'node "{node}" cannot update labels through pod status')
 
     async def _eviction(self, attrs: AdmissionAttributes, node: str) -> None:
-        pod = await self._lister.get("", "pods", attrs.namespace, attrs.name)
+        pod: k8s.Pod | None = await self._lister.get("", "pods", attrs.namespace, attrs.name)
         if pod is not None and get_in(pod, "spec", "nodeName") != node:
             raise forbidden(attrs, f'node "{node}" can only evict pods with spec.nodeName set to itself')
 
-    def _node(self, attrs: AdmissionAttributes, node: str) -> None:
+    def _node(self, attrs: AdmissionAttributes[k8s.Node], node: str) -> None:
         if attrs.name != node and not (attrs.operation is Operation.create and not attrs.name):
             raise forbidden(attrs, f'node "{node}" is not allowed to modify node "{attrs.name}"')
         if attrs.object is None:
@@ -184,14 +179,14 @@ class NodeRestriction(Plugin):
             what = "set the following labels" if attrs.operation is Operation.create else "modify labels"
             raise forbidden(attrs, f"is not allowed to {what}: {', '.join(bad)}")
 
-    async def _token(self, attrs: AdmissionAttributes, node: str) -> None:
+    async def _token(self, attrs: AdmissionAttributes[k8s.TokenRequest], node: str) -> None:
         request = (attrs.object or {}).get("spec") or {}
         reference = request.get("boundObjectRef")
         if not reference:
             raise forbidden(attrs, "node requested token not bound to a pod")
         if reference.get("kind") != "Pod" or not reference.get("uid"):
             raise forbidden(attrs, "node requested token not bound to a pod")
-        pod = await self._lister.get("", "pods", attrs.namespace, reference.get("name", ""))
+        pod: k8s.Pod | None = await self._lister.get("", "pods", attrs.namespace, reference.get("name", ""))
         if pod is None or pod["metadata"]["uid"] != reference["uid"]:
             raise forbidden(
                 attrs, f"the UID in the bound object reference ({reference['uid']}) does not match the UID in record"
@@ -202,7 +197,7 @@ class NodeRestriction(Plugin):
             await self._token_audience(attrs, request.get("audiences") or [""], pod, self._audience_authorizer)
 
     async def _token_audience(
-        self, attrs: AdmissionAttributes, audiences: list[str], pod: dict[str, Any], authorizer: Authorizer
+        self, attrs: AdmissionAttributes, audiences: list[str], pod: k8s.Pod, authorizer: Authorizer
     ) -> None:
         if len(audiences) > 1:
             raise forbidden(attrs, "node may only request 0 or 1 audiences")
@@ -219,7 +214,7 @@ class NodeRestriction(Plugin):
                 "tokens for this audience",
             )
 
-    async def _audiences_of(self, pod: dict[str, Any], volume: dict[str, Any]) -> list[str]:
+    async def _audiences_of(self, pod: k8s.Pod, volume: k8s.Volume) -> list[str]:
         """Return the audiences of a volume's projected tokens, or of the tokens that its CSI driver asks for."""
         if "projected" in volume:
             sources = get_in(volume, "projected", "sources") or ()
@@ -230,14 +225,16 @@ class NodeRestriction(Plugin):
         if "ephemeral" in volume:
             claim_name = ephemeral_claim(pod, volume)
         if claim_name:
-            claim = await self._lister.get("", "persistentvolumeclaims", pod["metadata"]["namespace"], claim_name)
+            claim: k8s.PersistentVolumeClaim | None = await self._lister.get(
+                "", "persistentvolumeclaims", pod["metadata"]["namespace"], claim_name
+            )
             volume_name = get_in(claim, "spec", "volumeName") or ""
-            bound = await self._lister.get("", "persistentvolumes", "", volume_name)
+            bound: k8s.PersistentVolume | None = await self._lister.get("", "persistentvolumes", "", volume_name)
             driver_name = get_in(bound, "spec", "csi", "driver")
-        driver = await self._lister.get("storage.k8s.io", "csidrivers", "", driver_name or "")
+        driver: k8s.CSIDriver | None = await self._lister.get("storage.k8s.io", "csidrivers", "", driver_name or "")
         return [request.get("audience", "") for request in get_in(driver, "spec", "tokenRequests") or ()]
 
-    def _lease(self, attrs: AdmissionAttributes, node: str) -> None:
+    def _lease(self, attrs: AdmissionAttributes[k8s.Lease], node: str) -> None:
         if attrs.namespace != "kube-node-lease":
             raise forbidden(attrs, 'can only access leases in the "kube-node-lease" system namespace')
         name = attrs.name or (attrs.object or {}).get("metadata", {}).get("name", "")
@@ -245,5 +242,5 @@ class NodeRestriction(Plugin):
             raise forbidden(attrs, f'node "{node}" can only access a lease with the same name as the node')
 
 
-def _taints(node: dict[str, Any] | None) -> list[Any]:
+def _taints(node: k8s.Node | None) -> list[k8s.Taint]:
     return get_in(node, "spec", "taints") or []

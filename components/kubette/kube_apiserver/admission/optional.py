@@ -1,10 +1,15 @@
 """The small plugins that are off unless --enable-admission-plugins names them: each is one rule."""
 
-from typing import Any
-
 from kubette.api.pod_containers import all_containers, without_ephemeral
-from kubette.apimachinery import status
-from kubette.kube_apiserver.admission.interfaces import AdmissionAttributes, Ensure, Operation, Plugin, forbidden
+from kubette.apimachinery import k8s, status
+from kubette.kube_apiserver.admission.interfaces import (
+    AdmissionAttributes,
+    Ensure,
+    ListerPlugin,
+    Operation,
+    Plugin,
+    forbidden,
+)
 from kubette.kube_apiserver.admission.pods import OnPodCreate
 from kubette.kube_apiserver.lister import Lister
 from kubette.stdx.mappings import get_in
@@ -34,13 +39,9 @@ class AlwaysPullImages(Plugin):
     name = "AlwaysPullImages"
 
     def handles(self, attrs: AdmissionAttributes) -> bool:
-        return attrs.operation in (Operation.create, Operation.update) and (
-            attrs.group,
-            attrs.resource,
-            attrs.subresource,
-        ) == ("", "pods", "")
+        return attrs.writes("", "pods")
 
-    async def admit(self, attrs: AdmissionAttributes) -> None:
+    async def admit(self, attrs: AdmissionAttributes[k8s.Pod]) -> None:
         assert attrs.object is not None
         for container in all_containers(attrs.object["spec"]):
             container["imagePullPolicy"] = "Always"
@@ -52,13 +53,9 @@ class DenyServiceExternalIPs(Plugin):
     name = "DenyServiceExternalIPs"
 
     def handles(self, attrs: AdmissionAttributes) -> bool:
-        return attrs.operation in (Operation.create, Operation.update) and (
-            attrs.group,
-            attrs.resource,
-            attrs.subresource,
-        ) == ("", "services", "")
+        return attrs.writes("", "services")
 
-    async def validate(self, attrs: AdmissionAttributes) -> None:
+    async def validate(self, attrs: AdmissionAttributes[k8s.Service]) -> None:
         new = set(get_in(attrs.object or {}, "spec", "externalIPs") or ())
         old = set(get_in(attrs.old_object or {}, "spec", "externalIPs") or ())
         if new - old:
@@ -70,7 +67,7 @@ class ExtendedResourceToleration(OnPodCreate):
 
     name = "ExtendedResourceToleration"
 
-    async def admit(self, attrs: AdmissionAttributes) -> None:
+    async def admit(self, attrs: AdmissionAttributes[k8s.Pod]) -> None:
         assert attrs.object is not None
         spec = attrs.object["spec"]
         asked = {
@@ -79,8 +76,8 @@ class ExtendedResourceToleration(OnPodCreate):
             for name in get_in(one, "resources", "requests") or {}
             if _is_extended(name)
         }
-        given: list[dict[str, Any]] = spec.get("tolerations") or []
-        more = [{"key": name, "operator": "Exists"} for name in sorted(asked)]
+        given: list[k8s.Toleration] = spec.get("tolerations") or []
+        more: list[k8s.Toleration] = [{"key": name, "operator": "Exists"} for name in sorted(asked)]
         more = [one for one in more if one not in given]
         if more:
             spec["tolerations"] = [*given, *more]
@@ -102,13 +99,9 @@ class LimitPodHardAntiAffinityTopology(Plugin):
     name = "LimitPodHardAntiAffinityTopology"
 
     def handles(self, attrs: AdmissionAttributes) -> bool:
-        return attrs.operation in (Operation.create, Operation.update) and (
-            attrs.group,
-            attrs.resource,
-            attrs.subresource,
-        ) == ("", "pods", "")
+        return attrs.writes("", "pods")
 
-    async def validate(self, attrs: AdmissionAttributes) -> None:
+    async def validate(self, attrs: AdmissionAttributes[k8s.Pod]) -> None:
         assert attrs.object is not None
         affinity = get_in(attrs.object["spec"], "affinity", "podAntiAffinity") or {}
         for term in affinity.get("requiredDuringSchedulingIgnoredDuringExecution") or ():
@@ -144,13 +137,10 @@ class NamespaceAutoProvision(Plugin):
                 raise forbidden(attrs, error.message) from error
 
 
-class NamespaceExists(Plugin):
+class NamespaceExists(ListerPlugin):
     """Nothing is written in a namespace that is not there; NamespaceLifecycle asks only for what is new."""
 
     name = "NamespaceExists"
-
-    def __init__(self, lister: Lister) -> None:
-        self._lister = lister
 
     def handles(self, attrs: AdmissionAttributes) -> bool:
         return (
@@ -169,18 +159,16 @@ class PodNodeSelector(OnPodCreate):
 
     name = "PodNodeSelector"
 
-    def __init__(self, lister: Lister, document: Any) -> None:
-        """The document has `podNodeSelectorPluginConfig`: `clusterDefaultNodeSelector` and, by namespace, which labels
-        pods may ask for.
-        """
+    def __init__(self, lister: Lister, document: object) -> None:
+        """The document gives the cluster's default selector, and the labels that each namespace's pods may use."""
         self._lister = lister
         self._selectors: dict[str, str] = ((document or {}) if isinstance(document, dict) else {}).get(
             "podNodeSelectorPluginConfig"
         ) or {}
 
-    async def admit(self, attrs: AdmissionAttributes) -> None:
+    async def admit(self, attrs: AdmissionAttributes[k8s.Pod]) -> None:
         assert attrs.object is not None
-        namespace = await self._lister.get("", "namespaces", "", attrs.namespace)
+        namespace: k8s.Namespace | None = await self._lister.get("", "namespaces", "", attrs.namespace)
         annotations = (namespace or {}).get("metadata", {}).get("annotations") or {}
         wanted = _labels(annotations.get(_NODE_SELECTOR, self._selectors.get("clusterDefaultNodeSelector", "")))
         given = attrs.object["spec"].get("nodeSelector") or {}
@@ -195,6 +183,6 @@ class PodNodeSelector(OnPodCreate):
 
 
 def _labels(selector: str) -> dict[str, str]:
-    """`a=b,c=d`."""
+    """Parse labels of the form `a=b,c=d`."""
     pairs = (part.partition("=") for part in selector.split(",") if part.strip())
     return {key.strip(): value.strip() for key, _, value in pairs}

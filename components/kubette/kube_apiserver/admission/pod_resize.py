@@ -1,29 +1,25 @@
 """A resize that the pod's node could never grant is refused at once."""
 
 from kubette.api import pod_resources
-from kubette.apimachinery import meta, quantity, status
-from kubette.kube_apiserver.admission.interfaces import AdmissionAttributes, Plugin, forbidden
-from kubette.kube_apiserver.lister import Lister
+from kubette.apimachinery import k8s, meta, quantity, status
+from kubette.kube_apiserver.admission.interfaces import AdmissionAttributes, ListerPlugin, forbidden
 
 SINCE_MINOR = 36
 
 
-class PodResizeValidator(Plugin):
+class PodResizeValidator(ListerPlugin):
     name = "PodResizeValidator"
-
-    def __init__(self, lister: Lister) -> None:
-        self._lister = lister
 
     def handles(self, attrs: AdmissionAttributes) -> bool:
         return attrs.subresource == "resize" and (attrs.group, attrs.resource) == ("", "pods")
 
-    async def validate(self, attrs: AdmissionAttributes) -> None:
+    async def validate(self, attrs: AdmissionAttributes[k8s.Pod]) -> None:
         assert attrs.object is not None
         assert attrs.old_object is not None
         spec = attrs.object["spec"]
         if not spec.get("nodeName") or spec == attrs.old_object["spec"]:
             return
-        node = await self._lister.get("", "nodes", "", spec["nodeName"])
+        node: k8s.Node | None = await self._lister.get("", "nodes", "", spec["nodeName"])
         if node is None:
             raise forbidden(attrs, f'node "{spec["nodeName"]}" not found')
         if (system := meta.labels(node).get("kubernetes.io/os", "linux")) != "linux":

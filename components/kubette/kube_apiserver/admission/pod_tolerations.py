@@ -2,9 +2,9 @@
 plugin/pkg/admission/podtolerationrestriction).
 """
 
-from typing import Any
+from typing import cast
 
-from kubette.apimachinery import codec
+from kubette.apimachinery import codec, k8s
 from kubette.apimachinery.objects import Object
 from kubette.kube_apiserver.admission.interfaces import AdmissionAttributes, Operation, Plugin, forbidden
 from kubette.kube_apiserver.lister import Lister
@@ -14,8 +14,8 @@ DEFAULTS = "scheduler.alpha.kubernetes.io/defaultTolerations"
 ALLOWED = "scheduler.alpha.kubernetes.io/tolerationsWhitelist"
 
 
-def covers(allowed: Object, toleration: Object) -> bool:
-    """Pure: whether whoever may do the one may do the other."""
+def covers(allowed: k8s.Toleration, toleration: k8s.Toleration) -> bool:
+    """Return whether the allowed toleration includes the other one."""
     exists = allowed.get("operator") == "Exists"
     if allowed.get("key", "") != toleration.get("key", "") and (allowed.get("key") or not exists):
         return False
@@ -33,20 +33,16 @@ def covers(allowed: Object, toleration: Object) -> bool:
 class PodTolerationRestriction(Plugin):
     name = "PodTolerationRestriction"
 
-    def __init__(self, lister: Lister, document: Any) -> None:
+    def __init__(self, lister: Lister, document: object) -> None:
         """The document has `default` and `whitelist` for namespaces without annotations."""
         self._lister = lister
         self._config: Object = document if isinstance(document, dict) else {}
 
     def handles(self, attrs: AdmissionAttributes) -> bool:
-        return attrs.operation in (Operation.create, Operation.update) and (
-            attrs.group,
-            attrs.resource,
-            attrs.subresource,
-        ) == ("", "pods", "")
+        return attrs.writes("", "pods")
 
-    async def _of_namespace(self, attrs: AdmissionAttributes, annotation: str) -> list[Object] | None:
-        namespace = await self._lister.get("", "namespaces", "", attrs.namespace)
+    async def _of_namespace(self, attrs: AdmissionAttributes, annotation: str) -> list[k8s.Toleration] | None:
+        namespace: k8s.Namespace | None = await self._lister.get("", "namespaces", "", attrs.namespace)
         text = get_in((namespace or {}).get("metadata", {}), "annotations", annotation)
         if text is None:
             return None
@@ -54,9 +50,9 @@ class PodTolerationRestriction(Plugin):
             found = codec.decode_json(text.encode()) if text else []
         except codec.CodecError as error:
             raise forbidden(attrs, f"{annotation} of its namespace: {error}") from None
-        return [one for one in found if isinstance(one, dict)] if isinstance(found, list) else []
+        return [cast(k8s.Toleration, one) for one in found if isinstance(one, dict)] if isinstance(found, list) else []
 
-    async def admit(self, attrs: AdmissionAttributes) -> None:
+    async def admit(self, attrs: AdmissionAttributes[k8s.Pod]) -> None:
         if attrs.operation is not Operation.create:
             return
         assert attrs.object is not None
@@ -72,7 +68,7 @@ class PodTolerationRestriction(Plugin):
         if more:
             attrs.object["spec"]["tolerations"] = [*given, *more]
 
-    async def validate(self, attrs: AdmissionAttributes) -> None:
+    async def validate(self, attrs: AdmissionAttributes[k8s.Pod]) -> None:
         assert attrs.object is not None
         allowed = await self._of_namespace(attrs, ALLOWED)
         scope = "namespace"

@@ -1,13 +1,13 @@
 """What admission adds to Pods: service account and its token volume, priority, tolerations of an unreachable node."""
 
-import asyncio
 import random
 from collections.abc import Iterator
-from typing import Any
 
 from kubette.api.pod_containers import without_ephemeral
-from kubette.kube_apiserver.admission.interfaces import AdmissionAttributes, Operation, Plugin, forbidden
+from kubette.apimachinery import k8s
+from kubette.kube_apiserver.admission.interfaces import AdmissionAttributes, ListerPlugin, Operation, Plugin, forbidden
 from kubette.kube_apiserver.lister import Lister
+from kubette.stdx import polling
 from kubette.stdx.mappings import get_in
 
 _TOKEN_VOLUME = "kube-api-access-"
@@ -20,7 +20,7 @@ _SUFFIX_ALPHABET = "bcdfghjklmnpqrstvwxz2456789"
 MIRROR_ANNOTATION = "kubernetes.io/config.mirror"
 
 
-def is_mirror(pod: dict[str, Any]) -> bool:
+def is_mirror(pod: k8s.Pod) -> bool:
     return MIRROR_ANNOTATION in (pod["metadata"].get("annotations") or {})
 
 
@@ -28,12 +28,7 @@ class OnPodCreate(Plugin):
     """What is decided once, when a pod is made."""
 
     def handles(self, attrs: AdmissionAttributes) -> bool:
-        return (
-            attrs.operation is Operation.create
-            and attrs.resource == "pods"
-            and not attrs.group
-            and not attrs.subresource
-        )
+        return attrs.creates("", "pods")
 
 
 class ServiceAccount(OnPodCreate):
@@ -45,7 +40,7 @@ class ServiceAccount(OnPodCreate):
         self._lister = lister
         self._rng = rng
 
-    async def admit(self, attrs: AdmissionAttributes) -> None:
+    async def admit(self, attrs: AdmissionAttributes[k8s.Pod]) -> None:
         pod = attrs.object
         assert pod is not None
         spec = pod["spec"]
@@ -69,17 +64,16 @@ class ServiceAccount(OnPodCreate):
         if not spec.get("imagePullSecrets") and account.get("imagePullSecrets"):
             spec["imagePullSecrets"] = list(account["imagePullSecrets"])
 
-    async def _account(self, namespace: str, name: str) -> dict[str, Any] | None:
-        """The default account of a namespace that was made a moment ago is waited for: a controller makes it."""
-        for attempt in range(_ACCOUNT_ATTEMPTS if name == "default" else 1):
-            if attempt:
-                await asyncio.sleep(_ACCOUNT_INTERVAL_S)
-            found = await self._lister.get("", "serviceaccounts", namespace, name)
+    async def _account(self, namespace: str, name: str) -> k8s.ServiceAccount | None:
+        """Return the account. The default one is awaited, because a new namespace gets it from a controller."""
+        attempts = _ACCOUNT_ATTEMPTS if name == "default" else 1
+        async for _ in polling.Attempts(pause=_ACCOUNT_INTERVAL_S, count_max=attempts):
+            found: k8s.ServiceAccount | None = await self._lister.get("", "serviceaccounts", namespace, name)
             if found is not None:
                 return found
         return None
 
-    def _mount_token(self, spec: dict[str, Any]) -> None:
+    def _mount_token(self, spec: k8s.PodSpec) -> None:
         wanting = [
             c
             for c in without_ephemeral(spec)
@@ -98,7 +92,7 @@ class ServiceAccount(OnPodCreate):
             )
         if present:
             return
-        sources = [
+        sources: list[k8s.VolumeProjection] = [
             {"serviceAccountToken": {"expirationSeconds": _TOKEN_LIFETIME_S, "path": "token"}},
             {"configMap": {"items": [{"key": "ca.crt", "path": "ca.crt"}], "name": "kube-root-ca.crt"}},
             {
@@ -112,16 +106,16 @@ class ServiceAccount(OnPodCreate):
         spec.setdefault("volumes", []).append({"name": volume, "projected": {"defaultMode": 420, "sources": sources}})
 
 
-def unmountable(account: dict[str, Any], spec: dict[str, Any]) -> Iterator[str]:
-    """Pure: the Secrets of a pod that its account does not name, in upstream's words."""
+def unmountable(account: k8s.ServiceAccount, spec: k8s.PodSpec) -> Iterator[str]:
+    """Yield upstream's message for each Secret that the pod uses and its service account does not list."""
     allowed = {one.get("name") for one in account.get("secrets") or ()}
     why = f"is not allowed because service account {account['metadata']['name']} does not reference that"
     for volume in spec.get("volumes") or ():
         name = get_in(volume, "secret", "secretName")
         if name and name not in allowed:
             yield f'volume with secret.secretName="{name}" {why} secret'
-    for field, noun in (("initContainers", "init container"), ("containers", "container")):
-        for container in spec.get(field) or ():
+    for containers, noun in ((spec.get("initContainers"), "init container"), (spec.get("containers"), "container")):
+        for container in containers or ():
             for variable in container.get("env") or ():
                 name = get_in(variable, "valueFrom", "secretKeyRef", "name")
                 if name and name not in allowed:
@@ -139,24 +133,17 @@ def unmountable(account: dict[str, Any], spec: dict[str, Any]) -> Iterator[str]:
             yield f'imagePullSecrets[{number}].name="{secret.get("name")}" {why} imagePullSecret'
 
 
-class Priority(Plugin):
+class Priority(ListerPlugin):
     """Resolves priorityClassName to a number, or to the global default; of that there is one."""
 
     name = "Priority"
 
-    def __init__(self, lister: Lister) -> None:
-        self._lister = lister
-
     def handles(self, attrs: AdmissionAttributes) -> bool:
         if (attrs.group, attrs.resource) == ("scheduling.k8s.io", "priorityclasses"):
             return attrs.operation in (Operation.create, Operation.update)
-        return attrs.operation in (Operation.create, Operation.update) and (
-            attrs.group,
-            attrs.resource,
-            attrs.subresource,
-        ) == ("", "pods", "")
+        return attrs.writes("", "pods")
 
-    async def validate(self, attrs: AdmissionAttributes) -> None:
+    async def validate(self, attrs: AdmissionAttributes[k8s.PriorityClass]) -> None:
         if attrs.resource != "priorityclasses" or not (attrs.object or {}).get("globalDefault"):
             return
         for other in await self._lister.list("scheduling.k8s.io", "priorityclasses"):
@@ -164,7 +151,7 @@ class Priority(Plugin):
             if other.get("globalDefault") and name != attrs.name:
                 raise forbidden(attrs, f"PriorityClass {name} is already marked as default. Only one default can exist")
 
-    async def admit(self, attrs: AdmissionAttributes) -> None:
+    async def admit(self, attrs: AdmissionAttributes[k8s.Pod]) -> None:
         if attrs.resource != "pods":
             return
         assert attrs.object is not None
@@ -172,8 +159,8 @@ class Priority(Plugin):
         if attrs.old_object is not None:
             # Who replaces a pod by its manifest does not take away what was resolved for it.
             for field in ("priority", "preemptionPolicy"):
-                if field in attrs.old_object["spec"]:
-                    spec.setdefault(field, attrs.old_object["spec"][field])
+                if field in attrs.old_object["spec"] and field not in spec:
+                    spec[field] = attrs.old_object["spec"][field]
             return
         name = spec.get("priorityClassName", "")
         if name:
@@ -181,7 +168,7 @@ class Priority(Plugin):
             if found is None:
                 raise forbidden(attrs, f"no PriorityClass with name {name} was found")
         else:
-            classes = await self._lister.list("scheduling.k8s.io", "priorityclasses")
+            classes: list[k8s.PriorityClass] = await self._lister.list("scheduling.k8s.io", "priorityclasses")
             found = min((c for c in classes if c.get("globalDefault")), key=lambda c: c["value"], default=None)
             if found is not None:
                 spec["priorityClassName"] = found["metadata"]["name"]
@@ -217,16 +204,12 @@ class DefaultTolerationSeconds(Plugin):
         self._seconds = {"node.kubernetes.io/not-ready": not_ready_s, "node.kubernetes.io/unreachable": unreachable_s}
 
     def handles(self, attrs: AdmissionAttributes) -> bool:
-        return attrs.operation in (Operation.create, Operation.update) and (
-            attrs.group,
-            attrs.resource,
-            attrs.subresource,
-        ) == ("", "pods", "")
+        return attrs.writes("", "pods")
 
-    async def admit(self, attrs: AdmissionAttributes) -> None:
+    async def admit(self, attrs: AdmissionAttributes[k8s.Pod]) -> None:
         assert attrs.object is not None
         given = attrs.object["spec"].get("tolerations") or []
-        more = []
+        more: list[k8s.Toleration] = []
         for key, seconds in self._seconds.items():
             if not any(_tolerates_no_execute(toleration, key) for toleration in given):
                 more.append({"effect": "NoExecute", "key": key, "operator": "Exists", "tolerationSeconds": seconds})
@@ -234,5 +217,5 @@ class DefaultTolerationSeconds(Plugin):
             attrs.object["spec"]["tolerations"] = [*given, *more]
 
 
-def _tolerates_no_execute(toleration: dict[str, Any], key: str) -> bool:
+def _tolerates_no_execute(toleration: k8s.Toleration, key: str) -> bool:
     return toleration.get("key") in (key, None, "") and toleration.get("effect") in ("NoExecute", None, "")

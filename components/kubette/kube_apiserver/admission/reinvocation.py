@@ -2,7 +2,6 @@
 
 from collections.abc import Hashable
 from dataclasses import dataclass, field
-from typing import Any
 
 from kubette.apimachinery.validation import copy
 
@@ -15,9 +14,9 @@ class Reinvocation:
     round: int = -1
     _willing: set[Hashable] = field(default_factory=set)
     _due: set[Hashable] = field(default_factory=set)
-    _left: Any = None
+    _left: object = None
 
-    def begin(self, obj: Any) -> None:
+    def begin(self, obj: object) -> None:
         """The plugin's turn has come; others may have changed what it left."""
         self.round += 1
         if self.round and obj != self._left:
@@ -33,5 +32,5 @@ class Reinvocation:
         if if_needed:
             self._willing.add(who)
 
-    def end(self, obj: Any) -> None:
+    def end(self, obj: object) -> None:
         self._left = copy(obj) if self._willing else None

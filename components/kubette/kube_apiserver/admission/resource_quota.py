@@ -8,16 +8,14 @@ before the object is stored. The quota controller gives back what goes away and 
 import asyncio
 from collections.abc import Iterable, Sequence
 from dataclasses import dataclass, field
-from typing import Any
 from weakref import WeakValueDictionary
 
 from kubette.api import device_quota, quota
 from kubette.api.pod_resources import Amounts, add, amounts
-from kubette.apimachinery import field_errors, meta, quantity
+from kubette.apimachinery import field_errors, k8s, meta, quantity
 from kubette.apimachinery.objects import Object
 from kubette.apimachinery.schema import Schema
 from kubette.apimachinery.status import ApiError
-from kubette.component_base.run import StartupError
 from kubette.kube_apiserver.admission import configuration
 from kubette.kube_apiserver.admission.interfaces import AdmissionAttributes, Operation, Plugin, Writer, forbidden
 from kubette.kube_apiserver.lister import Lister
@@ -53,7 +51,7 @@ _VERSIONS = frozenset(
 class ResourceQuota(Plugin):
     name = "ResourceQuota"
 
-    def __init__(self, lister: Lister, writer: Writer, document: Any = None, extends_claims: bool = False) -> None:
+    def __init__(self, lister: Lister, writer: Writer, document: object = None, extends_claims: bool = False) -> None:
         """`extends_claims` says whether ResourceClaims count as extended resources too.
 
         Raises StartupError when the configuration cannot be used.
@@ -73,7 +71,7 @@ class ResourceQuota(Plugin):
 
     async def validate(self, attrs: AdmissionAttributes) -> None:
         assert attrs.object is not None
-        quotas = await self._lister.list("", "resourcequotas", attrs.namespace)
+        quotas: list[k8s.ResourceQuota] = await self._lister.list("", "resourcequotas", attrs.namespace)
         limited = [
             one for one in self._limited if (one.get("apiGroup", ""), one["resource"]) == (attrs.group, attrs.resource)
         ]
@@ -105,8 +103,8 @@ class ResourceQuota(Plugin):
         if charges and not attrs.dry_run and not await self._exists(attrs):
             await self._charge(Charge(attrs, charges))
 
-    async def _surroundings(self, namespace: str, claim: Object) -> device_quota.Surroundings:
-        pod = await self._lister.get("", "pods", namespace, device_quota.owner_name(claim))
+    async def _surroundings(self, namespace: str, claim: k8s.ResourceClaim) -> device_quota.Surroundings:
+        pod: k8s.Pod | None = await self._lister.get("", "pods", namespace, device_quota.owner_name(claim))
         return device_quota.Surroundings(
             classes=await self._lister.list("resource.k8s.io", "deviceclasses"),
             claims=await self._lister.list("resource.k8s.io", "resourceclaims", namespace) if pod else [],
@@ -114,14 +112,16 @@ class ResourceQuota(Plugin):
         )
 
     async def _exists(self, attrs: AdmissionAttributes) -> bool:
-        """What is there already is refused in a moment, and must not be paid for."""
+        """Return whether a create will fail because the name is taken. It must not be charged then."""
         return (
             attrs.operation is Operation.create
             and await self._lister.get(attrs.group, attrs.resource, attrs.namespace, attrs.name) is not None
         )
 
-    async def _used(self, attrs: AdmissionAttributes, one: Object, kind: str, names: Iterable[str]) -> Amounts:
-        """From the quota's status; of a quota that nobody has looked at yet, from what is there."""
+    async def _used(
+        self, attrs: AdmissionAttributes, one: k8s.ResourceQuota, kind: str, names: Iterable[str]
+    ) -> Amounts:
+        """Return the usage from the quota's status, or count the objects if its controller has not done so yet."""
         known = amounts(get_in(one, "status", "used"))
         if all(name in known for name in names):
             return known
@@ -169,7 +169,7 @@ class ResourceQuota(Plugin):
             charge.is_settled = True
 
     async def _take(self, namespace: str, name: str, charges: Sequence["Charge"]) -> None:
-        async def change(latest: Object) -> Object:
+        async def change(latest: k8s.ResourceQuota) -> k8s.ResourceQuota:
             status = latest.get("status") or {}
             used = amounts(status.get("used"))
             for charge in charges:
@@ -194,7 +194,7 @@ class ResourceQuota(Plugin):
         await self._writer.change("", "resourcequotas", namespace, name, change)
 
     async def _give_back(self, namespace: str, name: str, charges: Sequence["Charge"]) -> None:
-        async def change(latest: Object) -> Object:
+        async def change(latest: k8s.ResourceQuota) -> k8s.ResourceQuota:
             status = latest.get("status") or {}
             used = amounts(status.get("used"))
             for charge in charges:
@@ -225,7 +225,7 @@ class Queue:
 
 
 def _may_take_more(attrs: AdmissionAttributes) -> bool:
-    """Whether an update of a core kind can raise its usage or move it into another scope."""
+    """Return whether an update of a core kind can raise its usage or move it into another scope."""
     if attrs.resource == "pods" and not attrs.subresource:
         return _has_deadline(attrs.object) != _has_deadline(attrs.old_object)
     if attrs.subresource:
@@ -233,7 +233,7 @@ def _may_take_more(attrs: AdmissionAttributes) -> bool:
     return attrs.resource in _GROWING
 
 
-def _has_deadline(pod: Object | None) -> bool:
+def _has_deadline(pod: k8s.Pod | None) -> bool:
     return pod is not None and pod["spec"].get("activeDeadlineSeconds") is not None
 
 
@@ -243,11 +243,11 @@ def _growth(before: Amounts, after: Amounts) -> Amounts:
     return {name: change for name, change in changes.items() if change.nanos > 0}
 
 
-def _hard(one: Object) -> Amounts:
+def _hard(one: k8s.ResourceQuota) -> Amounts:
     return amounts(get_in(one, "spec", "hard"))
 
 
-def _check(attrs: AdmissionAttributes, one: Object, more: Amounts, used: Amounts) -> None:
+def _check(attrs: AdmissionAttributes, one: k8s.ResourceQuota, more: Amounts, used: Amounts) -> None:
     """Raises Forbidden. What becomes less, or stays, may do so above the limit too."""
     if attrs.subresource == "status":
         return  # A status reports what has already happened.
@@ -267,26 +267,25 @@ def _check(attrs: AdmissionAttributes, one: Object, more: Amounts, used: Amounts
 # -- what may be used only where a quota says so
 
 
-def _limited_resources(document: Any) -> list[Object]:
+def _limited_resources(document: object) -> list[Object]:
     if document is None:
         return []
-    failed = 'failed to apply admission: couldn\'t init admission plugin "ResourceQuota": '
     try:
         found: list[Object] = configuration.decode(document, _DOCUMENT, _VERSIONS).get("limitedResources") or []
     except configuration.ConfigurationError as error:
-        raise StartupError(f"{failed}{error}") from None
+        raise configuration.unusable(ResourceQuota.name, error) from None
     errors = [
         str(field_errors.required(f"limitedResources[{number}].resource"))
         for number, one in enumerate(found)
         if not one.get("resource")
     ]
     if errors:
-        raise StartupError(failed + (errors[0] if len(errors) == 1 else f"[{', '.join(errors)}]"))
+        raise configuration.unusable(ResourceQuota.name, field_errors.joined(errors))
     return found
 
 
 def _check_limited(
-    attrs: AdmissionAttributes, limited: list[Object], covering: list[Object], kind: str, used: Amounts
+    attrs: AdmissionAttributes, limited: list[Object], covering: list[k8s.ResourceQuota], kind: str, used: Amounts
 ) -> None:
     """Raises Forbidden for what is limited by default and by no quota."""
     assert attrs.object is not None

@@ -2,24 +2,22 @@
 meaning.
 """
 
-from collections.abc import Sequence
+from collections.abc import Mapping, Sequence
+from typing import Any, Literal
 
-from kubette.apimachinery import field_errors
-from kubette.apimachinery.field_errors import FieldError, child
+from kubette.apimachinery import field_errors, k8s
+from kubette.apimachinery.field_errors import Errors, child
 from kubette.apimachinery.gvk import GroupVersionResource
-from kubette.apimachinery.objects import Object
-
-Errors = list[FieldError]
 
 OPERATIONS = ("*", "CONNECT", "CREATE", "DELETE", "UPDATE")
 SCOPES = ("*", "Cluster", "Namespaced")
 
 
-def default(rule: Object) -> None:
+def default(rule: k8s.RuleWithOperations) -> None:
     rule.setdefault("scope", "*")
 
 
-def validate(rule: Object, path: str) -> Errors:
+def validate(rule: k8s.RuleWithOperations, path: str) -> Errors:
     errors = _choice(rule, "operations", "operations", path)
     for index, operation in enumerate(rule.get("operations") or ()):
         if operation not in OPERATIONS:
@@ -36,8 +34,10 @@ def validate(rule: Object, path: str) -> Errors:
     return errors
 
 
-def _choice(rule: Object, name: str, what: str, path: str) -> Errors:
-    """Some, or the wildcard."""
+def _choice(
+    rule: k8s.RuleWithOperations, name: Literal["operations", "apiGroups", "apiVersions"], what: str, path: str
+) -> Errors:
+    """Check that a list has either some values or only the wildcard."""
     given = rule.get(name)
     if not given:
         return [field_errors.required(child(path, name))]
@@ -70,7 +70,7 @@ def _resources(given: list[str], path: str) -> Errors:
 
 
 def covers(
-    rule: Object, operation: str, resource: GroupVersionResource, subresource: str, *, is_namespaced: bool
+    rule: Mapping[str, Any], operation: str, resource: GroupVersionResource, subresource: str, *, is_namespaced: bool
 ) -> bool:
     named = (one.partition("/") for one in rule["resources"])
     return (

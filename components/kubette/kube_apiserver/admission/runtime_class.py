@@ -2,25 +2,20 @@
 plugin/pkg/admission/runtimeclass).
 """
 
-from typing import Any
-
 from kubette.api import pod_resources
-from kubette.kube_apiserver.admission.interfaces import AdmissionAttributes, forbidden
+from kubette.apimachinery import k8s
+from kubette.kube_apiserver.admission.interfaces import AdmissionAttributes, ListerPlugin, forbidden
 from kubette.kube_apiserver.admission.pods import OnPodCreate
-from kubette.kube_apiserver.lister import Lister
 from kubette.stdx.mappings import get_in
 
 
-class RuntimeClass(OnPodCreate):
+class RuntimeClass(OnPodCreate, ListerPlugin):
     name = "RuntimeClass"
 
-    def __init__(self, lister: Lister) -> None:
-        self._lister = lister
-
-    async def admit(self, attrs: AdmissionAttributes) -> None:
+    async def admit(self, attrs: AdmissionAttributes[k8s.Pod]) -> None:
         assert attrs.object is not None
         spec = attrs.object["spec"]
-        found = None
+        found: k8s.RuntimeClass | None = None
         name = spec.get("runtimeClassName")
         if name:
             found = await self._lister.get("node.k8s.io", "runtimeclasses", "", name)
@@ -36,8 +31,8 @@ class RuntimeClass(OnPodCreate):
         self._schedule(attrs, spec, (found or {}).get("scheduling") or {})
 
     @staticmethod
-    def _schedule(attrs: AdmissionAttributes, spec: dict[str, Any], scheduling: dict[str, Any]) -> None:
-        """The class's selector and tolerations beside the pod's own."""
+    def _schedule(attrs: AdmissionAttributes, spec: k8s.PodSpec, scheduling: k8s.Scheduling) -> None:
+        """Add the class's node selector and tolerations to the pod's own."""
         wanted = scheduling.get("nodeSelector") or {}
         selector = spec.get("nodeSelector") or {}
         for key, value in sorted(wanted.items()):

@@ -2,12 +2,9 @@
 claims, volumes and their classes.
 """
 
-from typing import Any
-
-from kubette.apimachinery import quantity
+from kubette.apimachinery import k8s, quantity
 from kubette.kube_apiserver.admission.defaults import newest_default
-from kubette.kube_apiserver.admission.interfaces import AdmissionAttributes, Operation, Plugin, forbidden
-from kubette.kube_apiserver.lister import Lister
+from kubette.kube_apiserver.admission.interfaces import AdmissionAttributes, ListerPlugin, Operation, Plugin, forbidden
 from kubette.stdx.mappings import get_in
 
 _DEFAULT = "storageclass.kubernetes.io/is-default-class"
@@ -18,26 +15,15 @@ _FINALIZERS = {
 }
 
 
-def _is_claim(attrs: AdmissionAttributes, operation: Operation) -> bool:
-    return attrs.operation is operation and (attrs.group, attrs.resource, attrs.subresource) == (
-        "",
-        "persistentvolumeclaims",
-        "",
-    )
-
-
-class DefaultStorageClass(Plugin):
+class DefaultStorageClass(ListerPlugin):
     """A claim that names no class gets the newest default one."""
 
     name = "DefaultStorageClass"
 
-    def __init__(self, lister: Lister) -> None:
-        self._lister = lister
-
     def handles(self, attrs: AdmissionAttributes) -> bool:
-        return _is_claim(attrs, Operation.create)
+        return attrs.creates("", "persistentvolumeclaims")
 
-    async def admit(self, attrs: AdmissionAttributes) -> None:
+    async def admit(self, attrs: AdmissionAttributes[k8s.PersistentVolumeClaim]) -> None:
         assert attrs.object is not None
         if "storageClassName" in attrs.object["spec"]:
             return
@@ -46,18 +32,15 @@ class DefaultStorageClass(Plugin):
             attrs.object["spec"]["storageClassName"] = name
 
 
-class PersistentVolumeClaimResize(Plugin):
+class PersistentVolumeClaimResize(ListerPlugin):
     """A claim grows only where its class says that volumes can."""
 
     name = "PersistentVolumeClaimResize"
 
-    def __init__(self, lister: Lister) -> None:
-        self._lister = lister
-
     def handles(self, attrs: AdmissionAttributes) -> bool:
-        return _is_claim(attrs, Operation.update)
+        return attrs.writes("", "persistentvolumeclaims") and attrs.operation is Operation.update
 
-    async def validate(self, attrs: AdmissionAttributes) -> None:
+    async def validate(self, attrs: AdmissionAttributes[k8s.PersistentVolumeClaim]) -> None:
         old = attrs.old_object
         assert attrs.object is not None
         assert old is not None
@@ -65,7 +48,7 @@ class PersistentVolumeClaimResize(Plugin):
             return
         if get_in(old, "status", "phase") != "Bound":
             raise forbidden(attrs, "only bound persistent volume claims can be expanded")
-        found = await self._lister.get(
+        found: k8s.StorageClass | None = await self._lister.get(
             "storage.k8s.io", "storageclasses", "", attrs.object["spec"].get("storageClassName") or ""
         )
         if not (found or {}).get("allowVolumeExpansion"):
@@ -76,7 +59,7 @@ class PersistentVolumeClaimResize(Plugin):
             raise forbidden(attrs, why)
 
 
-def _size(claim: dict[str, Any]) -> quantity.Quantity:
+def _size(claim: k8s.PersistentVolumeClaim) -> quantity.Quantity:
     return quantity.parse(get_in(claim["spec"], "resources", "requests", "storage", default=0))
 
 
@@ -92,7 +75,7 @@ class StorageObjectInUseProtection(Plugin):
             and not attrs.subresource
         )
 
-    async def admit(self, attrs: AdmissionAttributes) -> None:
+    async def admit(self, attrs: AdmissionAttributes[k8s.KubeObject]) -> None:
         assert attrs.object is not None
         wanted = _FINALIZERS[attrs.group, attrs.resource]
         finalizers = attrs.object["metadata"].get("finalizers") or []

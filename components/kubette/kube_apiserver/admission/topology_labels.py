@@ -2,19 +2,16 @@
 plugin/pkg/admission/podtopologylabels).
 """
 
-from kubette.kube_apiserver.admission.interfaces import AdmissionAttributes, Operation, Plugin
-from kubette.kube_apiserver.lister import Lister
+from kubette.apimachinery import k8s
+from kubette.kube_apiserver.admission.interfaces import AdmissionAttributes, ListerPlugin, Operation
 
 LABELS = ("topology.kubernetes.io/region", "topology.kubernetes.io/zone")
 
 
-class PodTopologyLabels(Plugin):
+class PodTopologyLabels(ListerPlugin):
     """Of a pod that is made for a node, and of a Binding, whose labels become the pod's."""
 
     name = "PodTopologyLabels"
-
-    def __init__(self, lister: Lister) -> None:
-        self._lister = lister
 
     def handles(self, attrs: AdmissionAttributes) -> bool:
         return (
@@ -29,7 +26,7 @@ class PodTopologyLabels(Plugin):
         name = target.get("name") if attrs.subresource == "binding" else attrs.object["spec"].get("nodeName")
         if not name or target.get("kind", "Node") != "Node":
             return
-        node = await self._lister.get("", "nodes", "", name)
+        node: k8s.Node | None = await self._lister.get("", "nodes", "", name)
         labels = (node or {}).get("metadata", {}).get("labels") or {}
         found = {key: labels[key] for key in LABELS if key in labels}
         if found:

@@ -7,11 +7,11 @@ import contextlib
 import ipaddress
 import random
 from collections.abc import Callable
+from typing import cast
 
 import orjson
 
-from kubette.apimachinery import field_errors, meta, status
-from kubette.apimachinery.objects import Object
+from kubette.apimachinery import field_errors, k8s, meta, status
 from kubette.etcd_client.client import Client, prefix_end
 from kubette.kube_apiserver.allocators.needs import MANAGED_BY, MANAGER, Network, offers
 from kubette.kube_apiserver.allocators.ranges import ServiceRanges
@@ -23,7 +23,7 @@ def static_band(size: int) -> int:
     return min(max(16, size // 16), 256)
 
 
-def _refused(service: Object, address: str, why: str) -> status.ApiError:
+def _refused(service: k8s.Service, address: str, why: str) -> status.ApiError:
     error = field_errors.invalid("spec.clusterIPs", [address], f"failed to allocate IP {address}: {why}")
     return status.invalid("Service", meta.name(service), [error])
 
@@ -45,11 +45,8 @@ class Addresses:
         self._prefix = f"{prefix}/ipaddresses/".encode()
         self.ranges = ranges
 
-    async def take(self, service: Object, address: str) -> bool:
-        """False for what is no address: validation says what is wrong with it.
-
-        Raises Invalid for one that cannot be had.
-        """
+    async def take(self, service: k8s.Service, address: str) -> bool:
+        """Allocate the address or raise Invalid. Return False for a malformed one, which validation reports."""
         try:
             wanted = ipaddress.ip_address(address)
         except ValueError:
@@ -60,7 +57,7 @@ class Addresses:
             raise _refused(service, address, "provided IP is already allocated")
         return True
 
-    async def choose(self, service: Object) -> str:
+    async def choose(self, service: k8s.Service) -> str:
         found = await self._etcd.range(self._prefix, prefix_end(self._prefix), keys_only=True)
         used = {kv.key.removeprefix(self._prefix).decode() for kv in found.kvs}
         for network in await self.ranges.usable():
@@ -68,7 +65,7 @@ class Addresses:
                 return address
         raise status.internal("failed to allocate a serviceIP: range is full")
 
-    async def _choose_from(self, network: Network, used: set[str], service: Object) -> str | None:
+    async def _choose_from(self, network: Network, used: set[str], service: k8s.Service) -> str | None:
         usable = network.num_addresses - 2  # neither the network's own address nor the last
         band = static_band(network.num_addresses)
         for first, last in ((band + 1, usable), (1, min(band, usable))):
@@ -81,7 +78,7 @@ class Addresses:
                     return address
         return None
 
-    async def claim(self, service: Object, address: str, in_place_of: int = 0) -> bool:
+    async def claim(self, service: k8s.KubeObject, address: str, in_place_of: int = 0) -> bool:
         """Write the IPAddress, if there is none, or only that of the given revision."""
         parent = {"name": meta.name(service), "namespace": meta.namespace(service), "resource": "services"}
         labels = {
@@ -103,16 +100,16 @@ class Addresses:
     async def release_if(self, address: str, revision: int) -> bool:
         return bool((await self._etcd.delete_if(self._prefix + address.encode(), revision)).succeeded)
 
-    async def stored(self) -> dict[str, Object | None]:
+    async def stored(self) -> dict[str, k8s.IPAddress | None]:
         """Every IPAddress, with its resourceVersion; None for one that is encrypted.
 
         From etcd itself, since not every release serves the kind.
         """
-        found: dict[str, Object | None] = {}
+        found: dict[str, k8s.IPAddress | None] = {}
         for kv in (await self._etcd.range(self._prefix, prefix_end(self._prefix))).kvs:
             address = kv.key.removeprefix(self._prefix).decode()
             found[address] = None
             with contextlib.suppress(record.Unreadable):
-                found[address] = one = record.decode(kv.value)
+                found[address] = one = cast(k8s.IPAddress, record.decode(kv.value))
                 meta.metadata(one).update(name=address, resourceVersion=str(kv.mod_revision))
         return found

@@ -6,8 +6,7 @@ import ipaddress
 from collections.abc import Iterator, Mapping, Sequence
 from dataclasses import dataclass, field
 
-from kubette.apimachinery import meta, timestamps
-from kubette.apimachinery.objects import Object
+from kubette.apimachinery import k8s, meta, timestamps
 from kubette.kube_apiserver.allocators import needs
 from kubette.kube_apiserver.allocators.needs import MANAGED_BY, MANAGER, Network, range_text
 
@@ -29,14 +28,14 @@ class Finding:
     reason: str
     message: str
     revision: int = 0  # of the IPAddress
-    regarding: Object | None = field(default=None, compare=False)
+    regarding: k8s.KubeObject | None = field(default=None, compare=False)
     wait_s: float = field(default=0.0, compare=False)  # from when it is first seen
 
 
 def of_addresses(
-    services: Sequence[Object], stored: Mapping[str, Object | None], ranges: Sequence[Network], wall: float
+    services: Sequence[k8s.Service], stored: Mapping[str, k8s.IPAddress | None], ranges: Sequence[Network], wall: float
 ) -> Iterator[Finding]:
-    users: dict[str, list[Object]] = {}
+    users: dict[str, list[k8s.Service]] = {}
     for service in services:
         for address in needs.addresses(service):
             users.setdefault(address, []).append(service)
@@ -49,8 +48,8 @@ def of_addresses(
             yield _of_unused_address(claim, _parent(claim) in names, wall)
 
 
-def _parent(claim: Object | None) -> str:
-    """The Service that an IPAddress says it is for."""
+def _parent(claim: k8s.IPAddress | None) -> str:
+    """Return the key of the Service that an IPAddress names as its parent."""
     parent = (claim or {}).get("spec", {}).get("parentRef") or {}
     return (
         f"{parent.get('namespace')}/{parent.get('name')}"
@@ -60,7 +59,7 @@ def _parent(claim: Object | None) -> str:
 
 
 def _of_used_address(
-    address: str, using: Sequence[Object], claim: Object | None, ranges: Sequence[Network]
+    address: str, using: Sequence[k8s.Service], claim: k8s.IPAddress | None, ranges: Sequence[Network]
 ) -> Iterator[Finding]:
     try:
         parsed = ipaddress.ip_address(address)
@@ -94,7 +93,7 @@ def _of_used_address(
         yield Finding(address, Remedy.NONE, "ClusterIPAlreadyAllocated", message, regarding=other)
 
 
-def _of_unused_address(claim: Object, has_parent: bool, wall: float) -> Finding:
+def _of_unused_address(claim: k8s.IPAddress, has_parent: bool, wall: float) -> Finding:
     address = meta.name(claim)
     age_s = 0.0
     with contextlib.suppress(ValueError):
@@ -108,7 +107,7 @@ def _of_unused_address(claim: Object, has_parent: bool, wall: float) -> Finding:
     return Finding(address, Remedy.RELEASE, reason, message, int(meta.resource_version(claim)), claim, GRACE_S - age_s)
 
 
-def of_ports(services: Sequence[Object], stored: set[int], ports: range) -> Iterator[Finding]:
+def of_ports(services: Sequence[k8s.Service], stored: set[int], ports: range) -> Iterator[Finding]:
     used: set[int] = set()
     for service in services:
         for port in needs.node_ports(service):

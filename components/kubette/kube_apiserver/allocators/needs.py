@@ -5,7 +5,7 @@ pkg/registry/core/service/storage/alloc.go).
 import ipaddress
 from dataclasses import dataclass, field
 
-from kubette.apimachinery.objects import Object
+from kubette.apimachinery import k8s
 
 Network = ipaddress.IPv4Network | ipaddress.IPv6Network
 NONE = "None"
@@ -17,8 +17,8 @@ def range_text(ports: range) -> str:
     return f"{ports[0]}-{ports[-1]}"
 
 
-def addresses(service: Object | None) -> list[str]:
-    """The ClusterIPs a Service holds."""
+def addresses(service: k8s.Service | None) -> list[str]:
+    """Return the ClusterIPs that a Service holds."""
     if service is None or "spec" not in service or service["spec"].get("type") == "ExternalName":
         return []
     spec = service["spec"]
@@ -26,7 +26,7 @@ def addresses(service: Object | None) -> list[str]:
     return [ip for ip in held if ip != NONE]
 
 
-def node_ports(service: Object | None) -> list[int]:
+def node_ports(service: k8s.Service | None) -> list[int]:
     """The node ports a Service holds; TCP and UDP may share one."""
     if service is None or service.get("spec", {}).get("type") not in ("NodePort", "LoadBalancer"):
         return []
@@ -36,13 +36,13 @@ def node_ports(service: Object | None) -> list[int]:
     return sorted(set(ports))
 
 
-def wants_address(service: Object) -> bool:
-    """Whether a ClusterIP must be chosen."""
+def wants_address(service: k8s.Service) -> bool:
+    """Return whether a ClusterIP must be chosen."""
     spec = service["spec"]
     return spec.get("type") != "ExternalName" and not spec.get("clusterIP") and not spec.get("clusterIPs")
 
 
-def keep_allocated(service: Object, old: Object) -> None:
+def keep_allocated(service: k8s.Service, old: k8s.Service) -> None:
     """An update that leaves an allocated field out keeps its value, as `kubectl replace` of an old manifest expects."""
     spec = service["spec"]
     old_spec = old["spec"]
@@ -64,7 +64,7 @@ def keep_allocated(service: Object, old: Object) -> None:
                 port["nodePort"] = earlier
 
 
-def drop_unneeded(service: Object) -> None:
+def drop_unneeded(service: k8s.Service) -> None:
     """A type that has no node ports or address must not show any."""
     spec = service["spec"]
     if spec.get("type") == "ExternalName":
@@ -72,8 +72,8 @@ def drop_unneeded(service: Object) -> None:
         spec.pop("clusterIPs", None)
 
 
-def missing_node_ports(service: Object) -> list[Object]:
-    """The ports that need a node port chosen."""
+def missing_node_ports(service: k8s.Service) -> list[k8s.ServicePort]:
+    """Return the ports for which a node port must be chosen."""
     spec = service["spec"]
     if spec.get("type") == "LoadBalancer" and spec.get("allocateLoadBalancerNodePorts") is False:
         return []
@@ -83,7 +83,7 @@ def missing_node_ports(service: Object) -> list[Object]:
     return list(reversed(missing.values()))
 
 
-def share_node_ports(service: Object) -> None:
+def share_node_ports(service: k8s.Service) -> None:
     """One port for TCP and UDP has one node port for both."""
     ports = service["spec"].get("ports") or ()
     if service["spec"].get("type") in ("NodePort", "LoadBalancer"):
@@ -98,8 +98,8 @@ def share_node_ports(service: Object) -> None:
                 port["nodePort"] = others[0]
 
 
-def wants_health_check(service: Object) -> bool:
-    """Whether a load balancer must be told where nodes say that they have endpoints."""
+def wants_health_check(service: k8s.Service) -> bool:
+    """Return whether a `healthCheckNodePort` must be chosen."""
     spec = service["spec"]
     return (
         spec.get("type") == "LoadBalancer"
@@ -120,7 +120,7 @@ class Holdings:
         return Holdings(self.addresses - other.addresses, self.ports - other.ports)
 
 
-def holdings(service: Object | None) -> Holdings:
+def holdings(service: k8s.Service | None) -> Holdings:
     return Holdings({*addresses(service)}, {*node_ports(service)})
 
 

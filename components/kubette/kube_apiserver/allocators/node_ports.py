@@ -8,7 +8,7 @@ from collections.abc import Collection, Sequence
 
 import orjson
 
-from kubette.apimachinery import field_errors, meta, status
+from kubette.apimachinery import field_errors, k8s, meta, status
 from kubette.apimachinery.objects import Object
 from kubette.etcd_client.client import Client
 from kubette.kube_apiserver.allocators.needs import range_text
@@ -18,13 +18,13 @@ _SWAP_ATTEMPTS = 64  # as many servers as could ever write at once
 
 
 def _decoded(allocation: Object) -> set[int]:
-    """By the range that it names, which may be that of an earlier flag."""
+    """Return the allocated ports. The bitmap names its own range, because the flag may have changed since."""
     first = int(allocation.get("range", "").partition("-")[0] or 0)
     bits = f"{int.from_bytes(base64.b64decode(allocation.get('data') or ''), 'big'):b}"
     return {first + offset for offset, bit in enumerate(reversed(bits)) if bit == "1"}
 
 
-def _encoded(used: set[int], ports: range) -> Object:
+def _encoded(used: set[int], ports: range) -> dict[str, object]:
     bits = sum(1 << (port - ports[0]) for port in used if port in ports)
     data = base64.b64encode(bits.to_bytes((bits.bit_length() + 7) // 8, "big")).decode()
     return {"apiVersion": "v1", "kind": "RangeAllocation", "metadata": {}, "range": range_text(ports), "data": data}
@@ -38,14 +38,14 @@ class NodePorts:
         self.range = ports
 
     async def stored(self) -> tuple[set[int], int]:
-        """The ports that are taken, and the revision for `swap`."""
+        """Return the allocated ports, and the revision for `swap`."""
         found = (await self._etcd.range(self._key)).kvs
         return (_decoded(record.decode(found[0].value)), int(found[0].mod_revision)) if found else (set(), 0)
 
     async def swap(self, used: set[int], revision: int) -> bool:
         return bool((await self._etcd.put_if(self._key, orjson.dumps(_encoded(used, self.range)), revision)).succeeded)
 
-    async def take(self, service: Object, asked: Sequence[int], more: int) -> list[int]:
+    async def take(self, service: k8s.Service, asked: Sequence[int], more: int) -> list[int]:
         """Returns the `more` that it has chosen. Raises Invalid for a port that cannot be had."""
         for _ in range(_SWAP_ATTEMPTS):
             used, revision = await self.stored()
@@ -63,7 +63,7 @@ class NodePorts:
                 return
         raise status.server_timeout("services", "release node ports")
 
-    def _check(self, service: Object, port: int, used: set[int]) -> None:
+    def _check(self, service: k8s.Service, port: int, used: set[int]) -> None:
         if port not in self.range:
             why = f"provided port is not in the valid range. The range of valid ports is {range_text(self.range)}"
         elif port in used:

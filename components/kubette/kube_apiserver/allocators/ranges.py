@@ -6,8 +6,7 @@ its range counts only while that object is missing: in a server's first moments,
 
 import ipaddress
 
-from kubette.apimachinery import meta
-from kubette.apimachinery.objects import Object
+from kubette.apimachinery import k8s, meta
 from kubette.kube_apiserver.allocators.needs import Network
 from kubette.kube_apiserver.lister import Lister
 
@@ -41,23 +40,23 @@ class ServiceRanges:
             return "the provided network does not match the current range"
         return f"the provided IP ({address}) is not in the valid range. The range of valid IPs is {self.first}"
 
-    async def _stored(self) -> list[Object]:
+    async def _stored(self) -> list[k8s.ServiceCIDR]:
         return await self._lister.list(GROUP, RESOURCE) if self._lister is not None else []
 
-    def _stand_in(self, stored: list[Object]) -> list[Network]:
+    def _stand_in(self, stored: list[k8s.ServiceCIDR]) -> list[Network]:
         return [] if any(meta.name(one) == DEFAULT_NAME for one in stored) else [self.first]
 
 
-def _is_usable(service_cidr: Object) -> bool:
+def _is_usable(service_cidr: k8s.ServiceCIDR) -> bool:
     """A range without a Ready condition is usable, because the controller manager may not be running."""
     ready = meta.condition(service_cidr, "Ready")
     return not meta.is_being_deleted(service_cidr) and (ready is None or ready.get("status") == "True")
 
 
-def _rank(service_cidr: Object) -> tuple[bool, str, str]:
+def _rank(service_cidr: k8s.ServiceCIDR) -> tuple[bool, str, str]:
     name = meta.name(service_cidr)
     return name != DEFAULT_NAME, meta.creation_timestamp(service_cidr), name
 
 
-def _networks(service_cidrs: list[Object]) -> list[Network]:
+def _networks(service_cidrs: list[k8s.ServiceCIDR]) -> list[Network]:
     return [ipaddress.ip_network(cidr) for one in service_cidrs for cidr in one["spec"]["cidrs"]]

@@ -8,8 +8,7 @@ import asyncio
 from collections.abc import Awaitable, Callable
 from typing import TypeVar
 
-from kubette.apimachinery import status
-from kubette.apimachinery.objects import Object
+from kubette.apimachinery import k8s, status
 from kubette.component_base import logs
 from kubette.etcd_client import EtcdError
 from kubette.kube_apiserver.allocators import needs
@@ -32,7 +31,7 @@ class Reservation:
         self._taken = Holdings()
         self._given_up = Holdings()
 
-    async def fill_in(self, obj: Object, old: Object | None) -> None:
+    async def fill_in(self, obj: k8s.Service, old: k8s.Service | None) -> None:
         """Take what `obj` names and `old` does not hold, and choose what it lacks. Raises Invalid."""
         if old is not None:
             needs.keep_allocated(obj, old)
@@ -40,7 +39,7 @@ class Reservation:
         await self._fill_in_addresses(obj, needs.addresses(old))
         await self._fill_in_ports(obj, needs.node_ports(old))
 
-    async def _fill_in_addresses(self, obj: Object, held: list[str]) -> None:
+    async def _fill_in_addresses(self, obj: k8s.Service, held: list[str]) -> None:
         for address in needs.addresses(obj):
             if address not in held and await self._addresses.take(obj, address):
                 self._taken.addresses.add(address)
@@ -50,7 +49,7 @@ class Reservation:
         elif obj["spec"].get("clusterIP") and not obj["spec"].get("clusterIPs"):
             obj["spec"]["clusterIPs"] = [obj["spec"]["clusterIP"]]
 
-    async def _fill_in_ports(self, obj: Object, held: list[int]) -> None:
+    async def _fill_in_ports(self, obj: k8s.Service, held: list[int]) -> None:
         asked = [port for port in needs.node_ports(obj) if port not in held]
         needs.share_node_ports(obj)
         wanting = needs.missing_node_ports(obj)
@@ -64,8 +63,8 @@ class Reservation:
                 port["nodePort"] = number
             needs.share_node_ports(obj)
 
-    def replaces(self, held: Holdings, by: Object | None) -> None:
-        """What is about to be stored; None for a removal."""
+    def replaces(self, held: Holdings, by: k8s.Service | None) -> None:
+        """Note what the write gives up. `by` is the Service that will be stored, or None for a deletion."""
         self._given_up = (held | self._taken) - needs.holdings(by)
 
     async def undo(self) -> None:

@@ -5,6 +5,7 @@ import contextlib
 from collections import deque
 
 from kubette.kube_apiserver.audit_options import Delivery
+from kubette.stdx import polling
 from kubette.stdx.clock import SYSTEM_CLOCK
 from kubette.stdx.token_bucket import TokenBucket
 
@@ -35,8 +36,8 @@ class Batches:
             with contextlib.suppress(TimeoutError):
                 async with asyncio.timeout(self._delivery.batch_wait_s):
                     await self._has_full_batch.wait()
-        while not self._throttle.accepts(SYSTEM_CLOCK.monotonic()):  # noqa: ASYNC110  only time refills the bucket
-            await asyncio.sleep(1 / self._rate)
+        if self._rate:
+            await polling.until(lambda: self._throttle.accepts(SYSTEM_CLOCK.monotonic()), pause=1 / self._rate)
         return self.take_nowait()
 
     def take_nowait(self) -> list[bytes]:

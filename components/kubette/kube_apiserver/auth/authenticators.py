@@ -12,7 +12,7 @@ from functools import lru_cache
 from pathlib import Path
 from urllib.parse import unquote
 
-from kubette.apimachinery import timestamps
+from kubette.apimachinery import k8s, timestamps
 from kubette.component_base.configuration import config_file
 from kubette.component_base.configuration.config_file import ConfigFileError
 from kubette.component_base.monitoring.metrics import Histogram
@@ -212,7 +212,7 @@ class BootstrapToken:
         if token is None:
             return None
         token_id, token_secret = token.groups()
-        found = await self._lister.get("", "secrets", "kube-system", f"bootstrap-token-{token_id}")
+        found: k8s.Secret | None = await self._lister.get("", "secrets", "kube-system", f"bootstrap-token-{token_id}")
         if (
             found is None
             or found.get("type") != "bootstrap.kubernetes.io/token"

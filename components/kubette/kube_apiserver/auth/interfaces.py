@@ -9,7 +9,9 @@ An authenticator looks at one kind of credential. `None` means "not mine, ask th
 from collections.abc import Mapping
 from dataclasses import dataclass, field
 from enum import StrEnum
-from typing import Any, Protocol
+from typing import Protocol
+
+from kubette.apimachinery import k8s
 
 ANONYMOUS = "system:anonymous"
 ALL_AUTHENTICATED = "system:authenticated"
@@ -26,9 +28,9 @@ class UserInfo:
     groups: tuple[str, ...] = ()
     extra: Mapping[str, tuple[str, ...]] = field(default_factory=dict)
 
-    def as_dict(self) -> dict[str, Any]:
+    def as_dict(self) -> k8s.UserInfo:
         """The JSON form, empty fields left out."""
-        value: dict[str, Any] = {"username": self.name, "groups": list(self.groups)}
+        value: k8s.UserInfo = {"username": self.name, "groups": list(self.groups)}
         if self.uid:
             value["uid"] = self.uid
         if self.extra:

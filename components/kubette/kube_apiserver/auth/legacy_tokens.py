@@ -6,9 +6,9 @@ day of its last use is written on the Secret, so that kube-controller-manager ca
 
 import base64
 import hmac
-from collections.abc import Awaitable, Callable
+from collections.abc import Awaitable, Callable, Mapping
 
-from kubette.apimachinery import meta, timestamps
+from kubette.apimachinery import k8s, meta, timestamps
 from kubette.apimachinery.objects import Object
 from kubette.kube_apiserver.auth.interfaces import Unauthorized, UserInfo
 from kubette.kube_apiserver.lister import Lister
@@ -21,7 +21,7 @@ INVALID_SINCE = "kubernetes.io/legacy-token-invalid-since"
 _CLAIM = "kubernetes.io/serviceaccount/"
 
 
-def is_legacy(claims: Object) -> bool:
+def is_legacy(claims: Mapping[str, object]) -> bool:
     return claims.get("iss") == ISSUER and f"{_CLAIM}service-account.name" in claims
 
 
@@ -34,10 +34,10 @@ class LegacyTokens:
     def __init__(self, lister: Lister, looks_up: bool = True) -> None:
         self._lister = lister
         self._looks_up = looks_up
-        self.write: Callable[[Object], Awaitable[None]] | None = None
+        self.write: Callable[[k8s.Secret], Awaitable[None]] | None = None
 
     async def account(self, token: str, claims: Object) -> UserInfo:
-        """Whose token it is. Raises Unauthorized when the Secret or the account is not what it was."""
+        """Return the token's user. Raises Unauthorized if its Secret or its account was deleted or replaced."""
         namespace = str(claims.get(_CLAIM + "namespace") or "")
         secret_name = str(claims.get(_CLAIM + "secret.name") or "")
         name = str(claims.get(_CLAIM + "service-account.name") or "")
@@ -47,12 +47,12 @@ class LegacyTokens:
         user = UserInfo(claims["sub"], uid, ("system:serviceaccounts", f"system:serviceaccounts:{namespace}"), {})
         if not self._looks_up:
             return user
-        secret = await self._lister.get("", "secrets", namespace, secret_name)
+        secret: k8s.Secret | None = await self._lister.get("", "secrets", namespace, secret_name)
         if secret is None or meta.is_being_deleted(secret):
             raise Unauthorized("Token has been invalidated")
         if not hmac.compare_digest(base64.b64decode(get_in(secret, "data", "token") or ""), token.encode()):
             raise Unauthorized("Token does not match server's copy")
-        account = await self._lister.get("", "serviceaccounts", namespace, name)
+        account: k8s.ServiceAccount | None = await self._lister.get("", "serviceaccounts", namespace, name)
         if account is None or meta.is_being_deleted(account):
             raise Unauthorized(f"ServiceAccount {namespace}/{name} has been deleted")
         if meta.uid(account) != uid:
@@ -67,7 +67,7 @@ class LegacyTokens:
             )
         return user
 
-    async def _note_use(self, secret: Object) -> None:
+    async def _note_use(self, secret: k8s.Secret) -> None:
         today = timestamps.format_time(SYSTEM_CLOCK.wall())[:10]
         # Another API server's clock may be past midnight already.
         if self.write is not None and meta.labels(secret).get(LAST_USED, "") < today:

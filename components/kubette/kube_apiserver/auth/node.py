@@ -6,7 +6,7 @@ the node. Where a write is allowed for any object, the NodeRestriction admission
 
 from kubette.api import default_roles
 from kubette.api.pod_references import references
-from kubette.apimachinery.objects import Object
+from kubette.apimachinery import k8s
 from kubette.component_base import version
 from kubette.component_base.feature_gates import FeatureGates
 from kubette.kube_apiserver.auth import rbac_rules
@@ -177,7 +177,7 @@ class NodeAuthorizer:
             found = await self._lister.get(attrs.group, attrs.resource, attrs.namespace, attrs.name)
             return bool(get_in(found, "spec", "nodeName") == node)
         if attrs.resource == "persistentvolumes":
-            volume = await self._lister.get("", "persistentvolumes", "", attrs.name)
+            volume: k8s.PersistentVolume | None = await self._lister.get("", "persistentvolumes", "", attrs.name)
             claim = get_in(volume, "spec", "claimRef") or {}
             return await self._is_used(node, "persistentvolumeclaims", claim.get("namespace"), claim.get("name"))
         if await self._is_used(node, attrs.resource, attrs.namespace, attrs.name):
@@ -199,11 +199,11 @@ class NodeAuthorizer:
         """Return whether a pod of the node refers to the object."""
         if not namespace or not name:
             return False
-        pods = await self._lister.list("", "pods", namespace)
+        pods: list[k8s.Pod] = await self._lister.list("", "pods", namespace)
         return any(_refers_to(pod, resource, name) for pod in pods if get_in(pod, "spec", "nodeName") == node)
 
 
-def _refers_to(pod: Object, resource: str, name: str) -> bool:
+def _refers_to(pod: k8s.Pod, resource: str, name: str) -> bool:
     # A kubelet writes its mirror pods itself, so they must not give it access to anything.
     if _MIRROR_ANNOTATION in (pod["metadata"].get("annotations") or {}):
         return False

@@ -2,10 +2,8 @@
 plugin/pkg/auth/authorizer/rbac).
 """
 
-from typing import Any
-
 from kubette.api.policy_rules import Rule
-from kubette.apimachinery.objects import Object
+from kubette.apimachinery import k8s
 from kubette.kube_apiserver.auth import rbac_rules
 from kubette.kube_apiserver.auth.interfaces import (
     ALLOW,
@@ -45,7 +43,7 @@ class Rbac:
     def __init__(self, lister: Lister) -> None:
         self._lister = lister
         # by name and groups, as of a version
-        self._bound: dict[tuple[str, ...], tuple[int, list[tuple[Object, Object]]]] = {}
+        self._bound: dict[tuple[str, ...], tuple[int, list[tuple[k8s.RoleBinding, k8s.Subject]]]] = {}
 
     async def authorize(self, attrs: AuthzAttributes) -> Decision:
         # Most requests are allowed by one of the first bindings, and then the other roles are not looked up.
@@ -54,7 +52,9 @@ class Rbac:
             return decision
         return await self._decide(attrs, await self._bindings(attrs.user, attrs.namespace), attrs.namespace)
 
-    async def _decide(self, attrs: AuthzAttributes, bindings: list[tuple[Object, Object]], namespace: str) -> Decision:
+    async def _decide(
+        self, attrs: AuthzAttributes, bindings: list[tuple[k8s.RoleBinding, k8s.Subject]], namespace: str
+    ) -> Decision:
         for binding, subject in bindings:
             for rule in await self.role_rules(binding["roleRef"], namespace):
                 if rbac_rules.allows(rule, attrs):
@@ -62,7 +62,7 @@ class Rbac:
         return NO_OPINION
 
     async def rules_of(self, user: UserInfo, namespace: str) -> list[Rule]:
-        """All rules that bindings give this user, cluster-wide ones first."""
+        """Return all rules that bindings give this user, with the cluster-wide ones first."""
         rules: list[Rule] = []
         for binding, _ in await self._cluster_bindings(user):
             rules += await self.role_rules(binding["roleRef"], "")
@@ -71,18 +71,18 @@ class Rbac:
                 rules += await self.role_rules(binding["roleRef"], namespace)
         return rules
 
-    async def _bindings(self, user: UserInfo, namespace: str) -> list[tuple[Object, Object]]:
+    async def _bindings(self, user: UserInfo, namespace: str) -> list[tuple[k8s.RoleBinding, k8s.Subject]]:
         """Return each RoleBinding of the namespace that names the user, with the subject that does."""
-        bindings = await self._lister.list(_GROUP, "rolebindings", namespace)
+        bindings: list[k8s.RoleBinding] = await self._lister.list(_GROUP, "rolebindings", namespace)
         return [(one, subject) for one in bindings if (subject := _subject(one, user, namespace)) is not None]
 
-    async def _cluster_bindings(self, user: UserInfo) -> list[tuple[Object, Object]]:
-        """Kept until one changes: a cluster has some sixty, and every request would walk them all."""
+    async def _cluster_bindings(self, user: UserInfo) -> list[tuple[k8s.RoleBinding, k8s.Subject]]:
+        """Return the user's ClusterRoleBindings. They are cached, or each request would search some sixty."""
         who = (user.name, *user.groups)
         version = await self._lister.version(_GROUP, "clusterrolebindings")
         kept = self._bound.get(who)
         if kept is None or kept[0] != version:
-            bindings = await self._lister.list(_GROUP, "clusterrolebindings")
+            bindings: list[k8s.ClusterRoleBinding] = await self._lister.list(_GROUP, "clusterrolebindings")
             if len(self._bound) >= USERS_MAX:
                 self._bound.clear()
             kept = self._bound[who] = (
@@ -91,8 +91,8 @@ class Rbac:
             )
         return kept[1]
 
-    async def role_rules(self, reference: dict[str, Any], namespace: str) -> list[Rule]:
-        """The rules of the role that a binding names; none when it does not exist."""
+    async def role_rules(self, reference: k8s.RoleRef, namespace: str) -> list[Rule]:
+        """Return the rules of the role that a binding names. A missing role has none."""
         if reference["kind"] == "ClusterRole":
             role = await self._lister.get(_GROUP, "clusterroles", "", reference["name"])
         else:
@@ -100,7 +100,7 @@ class Rbac:
         return (role or {}).get("rules") or []
 
 
-def _subject(binding: Object, user: UserInfo, namespace: str) -> Object | None:
+def _subject(binding: k8s.RoleBinding, user: UserInfo, namespace: str) -> k8s.Subject | None:
     return next(
         (subject for subject in binding.get("subjects") or () if rbac_rules.subject_matches(subject, user, namespace)),
         None,

@@ -1,16 +1,16 @@
 """Pure: what a PolicyRule allows (upstream: pkg/registry/rbac/validation)."""
 
 from collections.abc import Sequence
-from typing import Any
 
 from kubette.api.policy_rules import Rule, path_matches
+from kubette.apimachinery import k8s
 from kubette.kube_apiserver.auth.interfaces import AuthzAttributes, UserInfo
 
 SERVICE_ACCOUNT_PREFIX = "system:serviceaccount:"
 
 
 def allows(rule: Rule, attrs: AuthzAttributes) -> bool:
-    """Whether this one rule allows the request."""
+    """Return whether this rule allows the request."""
     verbs = rule.get("verbs") or ()
     if attrs.verb not in verbs and "*" not in verbs:
         return False
@@ -33,11 +33,11 @@ def _resource_matches(resources: Sequence[str], resource: str, subresource: str)
     return f"{resource}/{subresource}" in resources or f"*/{subresource}" in resources
 
 
-def subject_matches(subject: dict[str, Any], user: UserInfo, binding_namespace: str) -> bool:
-    """Whether a binding's subject names this user."""
+def subject_matches(subject: k8s.Subject, user: UserInfo, binding_namespace: str) -> bool:
+    """Return whether a binding's subject names this user."""
     match subject["kind"]:
         case "User":
-            return bool(subject["name"] == user.name)
+            return subject["name"] == user.name
         case "Group":
             return subject["name"] in user.groups
         case "ServiceAccount":
@@ -46,7 +46,7 @@ def subject_matches(subject: dict[str, Any], user: UserInfo, binding_namespace: 
     return False
 
 
-def describe_grant(binding: dict[str, Any], subject: dict[str, Any]) -> str:
+def describe_grant(binding: k8s.RoleBinding, subject: k8s.Subject) -> str:
     """A binding as the reason of an allowed request names it (namespaced names are name/namespace there)."""
     metadata = binding["metadata"]
     reference = binding["roleRef"]

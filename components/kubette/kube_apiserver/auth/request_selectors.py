@@ -3,8 +3,7 @@
 A selector can only narrow a request. So whatever cannot be read or expressed is left out.
 """
 
-from kubette.apimachinery import selectors
-from kubette.apimachinery.objects import Object
+from kubette.apimachinery import k8s, selectors
 from kubette.kube_apiserver.auth.interfaces import SelectorRequirement
 
 _OPERATORS = {
@@ -42,7 +41,9 @@ def of_labels(text: str) -> tuple[SelectorRequirement, ...]:
     )
 
 
-def of_review(selector: Object, *, is_of_fields: bool) -> tuple[SelectorRequirement, ...]:
+def of_review(
+    selector: k8s.FieldSelectorAttributes | k8s.LabelSelectorAttributes, *, is_of_fields: bool
+) -> tuple[SelectorRequirement, ...]:
     """Read the `fieldSelector` or `labelSelector` of a SubjectAccessReview."""
     if raw := selector.get("rawSelector"):
         return of_fields(raw) if is_of_fields else of_labels(raw)

@@ -8,7 +8,7 @@ from collections.abc import Awaitable, Callable, Sequence
 from dataclasses import replace
 
 from kubette.api.policy_rules import Rule
-from kubette.apimachinery import field_errors, go_structs, object_meta, selectors, status
+from kubette.apimachinery import field_errors, go_structs, k8s, object_meta, selectors, status
 from kubette.apimachinery.field_errors import FieldError
 from kubette.apimachinery.objects import Object
 from kubette.kube_apiserver.auth import request_selectors
@@ -47,7 +47,7 @@ def self_subject_review(obj: Object, user: UserInfo) -> Object:
     return obj | {"status": {"userInfo": user.as_dict()}}
 
 
-def _attributes(user: UserInfo, spec: Object) -> AuthzAttributes:
+def _attributes(user: UserInfo, spec: k8s.SelfSubjectAccessReviewSpec) -> AuthzAttributes:
     resource = spec.get("resourceAttributes")
     if resource is not None:
         return AuthzAttributes(
@@ -66,8 +66,8 @@ def _attributes(user: UserInfo, spec: Object) -> AuthzAttributes:
     return AuthzAttributes(user, path.get("verb", ""), path=path.get("path", ""), is_resource=False)
 
 
-def _status(decision: Decision, spec: Object) -> Object:
-    answer: Object = {"allowed": decision.allowed}
+def _status(decision: Decision, spec: k8s.SelfSubjectAccessReviewSpec) -> k8s.SubjectAccessReviewStatus:
+    answer: k8s.SubjectAccessReviewStatus = {"allowed": decision.allowed}
     if decision.verdict is Verdict.deny:
         answer["denied"] = True
     if decision.reason:
@@ -79,17 +79,16 @@ def _status(decision: Decision, spec: Object) -> Object:
     return answer
 
 
-def _ignored_selectors(spec: Object) -> list[str]:
+def _ignored_selectors(spec: k8s.SelfSubjectAccessReviewSpec) -> list[str]:
     """A selector can only narrow a question, so one that cannot be read is left out."""
-    resource = spec.get("resourceAttributes", {})
     return [
         f"spec.resourceAttributes.{name} ignored due to parse error"
         for name in ("fieldSelector", "labelSelector")
-        if not _is_readable(resource.get(name, {}), of_fields=name == "fieldSelector")
+        if not _is_readable(get_in(spec, "resourceAttributes", name, default={}), of_fields=name == "fieldSelector")
     ]
 
 
-def _is_readable(selector: Object, *, of_fields: bool) -> bool:
+def _is_readable(selector: k8s.FieldSelectorAttributes | k8s.LabelSelectorAttributes, *, of_fields: bool) -> bool:
     requirements = selector.get("requirements", ())
     try:
         (selectors.parse_field_selector if of_fields else selectors.parse_label_selector)(
@@ -145,7 +144,9 @@ def _check(obj: Object, *, has_user: bool, namespace: str = "") -> None:
         )
 
 
-def _selector_errors(selector: Object, path: str) -> list[FieldError]:
+def _selector_errors(
+    selector: k8s.FieldSelectorAttributes | k8s.LabelSelectorAttributes, path: str
+) -> list[FieldError]:
     raw = selector.get("rawSelector")
     requirements = selector.get("requirements") or []
     if raw and requirements:
@@ -166,7 +167,7 @@ def _selector_errors(selector: Object, path: str) -> list[FieldError]:
     ]
 
 
-def _field_errors(requirements: Sequence[Object], path: str) -> list[FieldError]:
+def _field_errors(requirements: Sequence[k8s.FieldSelectorRequirement], path: str) -> list[FieldError]:
     """An operator that nobody knows yet is no error."""
     errors = []
     for index, requirement in enumerate(requirements):

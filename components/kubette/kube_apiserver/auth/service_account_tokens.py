@@ -10,6 +10,7 @@ from collections.abc import Sequence
 from pathlib import Path
 from typing import Any
 
+from kubette.apimachinery import k8s
 from kubette.component_base.crypto import private_keys
 from kubette.component_base.run import StartupError
 from kubette.kube_apiserver.auth.authenticators import bearer_token
@@ -91,7 +92,7 @@ class TokenIssuer:
     def issue(
         self,
         namespace: str,
-        account: dict[str, Any],
+        account: k8s.ServiceAccount,
         audiences: Sequence[str],
         lifetime_s: int,
         bound: dict[str, dict[str, str]],

@@ -2,8 +2,7 @@
 
 from collections.abc import Sequence
 
-from kubette.apimachinery import field_errors, status, timestamps
-from kubette.apimachinery.objects import Object
+from kubette.apimachinery import field_errors, k8s, status, timestamps
 from kubette.kube_apiserver.auth.service_account_tokens import MAX_EXPIRATION_S, MIN_EXPIRATION_S, TokenIssuer
 from kubette.kube_apiserver.lister import Lister
 from kubette.stdx.mappings import get_in
@@ -12,7 +11,7 @@ _DEFAULT_EXPIRATION_S = 3600
 _BOUND = {"Pod": ("pod", "pods"), "Secret": ("secret", "secrets"), "Node": ("node", "nodes")}
 
 
-def validate(obj: Object, name: str) -> None:
+def validate(obj: k8s.TokenRequest, name: str) -> None:
     """Raises Invalid in upstream's words."""
     seconds = get_in(obj, "spec", "expirationSeconds", default=_DEFAULT_EXPIRATION_S)
     errors = []
@@ -31,25 +30,28 @@ def validate(obj: Object, name: str) -> None:
 
 
 async def create(
-    obj: Object, namespace: str, name: str, issuer: TokenIssuer, lister: Lister, api_audiences: Sequence[str]
-) -> Object:
-    """The TokenRequest with its status: the token and when it ends. Raises NotFound, Conflict, BadRequest."""
+    obj: k8s.TokenRequest, namespace: str, name: str, issuer: TokenIssuer, lister: Lister, api_audiences: Sequence[str]
+) -> k8s.TokenRequest:
+    """Return the TokenRequest with a new token in its status. Raises NotFound, Conflict and BadRequest."""
     validate(obj, name)
-    account = await lister.get("", "serviceaccounts", namespace, name)
+    account: k8s.ServiceAccount | None = await lister.get("", "serviceaccounts", namespace, name)
     if account is None:
         raise status.not_found("serviceaccounts", name)
-    spec = dict(obj.get("spec") or {})
-    spec["audiences"] = spec.get("audiences") or list(api_audiences)
+    spec = (obj.get("spec") or {}).copy()
+    audiences = spec.get("audiences") or list(api_audiences)
+    spec["audiences"] = audiences
     spec["expirationSeconds"] = min(spec.get("expirationSeconds") or _DEFAULT_EXPIRATION_S, issuer.lifetime_s_max)
     bound: dict[str, dict[str, str]] = {}
     reference = spec.get("boundObjectRef")
     if reference:
         bound = await _bound(reference, namespace, name, lister)
-    token, expires = issuer.issue(namespace, account, spec["audiences"], spec["expirationSeconds"], bound)
+    token, expires = issuer.issue(namespace, account, audiences, spec["expirationSeconds"], bound)
     return obj | {"spec": spec, "status": {"token": token, "expirationTimestamp": timestamps.format_time(expires)}}
 
 
-async def _bound(reference: Object, namespace: str, account: str, lister: Lister) -> dict[str, dict[str, str]]:
+async def _bound(
+    reference: k8s.BoundObjectReference, namespace: str, account: str, lister: Lister
+) -> dict[str, dict[str, str]]:
     kind = reference.get("kind", "")
     if kind not in _BOUND or reference.get("apiVersion") != "v1":
         raise status.bad_request(f"cannot bind token to object of type {reference.get('apiVersion', '')}, Kind={kind}")
@@ -72,7 +74,7 @@ async def _bound(reference: Object, namespace: str, account: str, lister: Lister
                 f'cannot bind token for serviceaccount "{account}" to pod running with different serviceaccount name.'
             )
         node_name = found["spec"].get("nodeName")
-        node = await lister.get("", "nodes", "", node_name) if node_name else None
+        node: k8s.Node | None = await lister.get("", "nodes", "", node_name) if node_name else None
         if node is not None:
             bound["node"] = {"name": node_name, "uid": node["metadata"]["uid"]}
     return bound

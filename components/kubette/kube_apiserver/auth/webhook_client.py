@@ -7,7 +7,6 @@ import urllib.parse
 from collections.abc import Callable, Mapping
 from dataclasses import replace
 from pathlib import Path
-from typing import Any
 
 import orjson
 
@@ -114,7 +113,7 @@ def review_status(reply: Reply, field_types: Mapping[str, type]) -> Object:
     return typed_fields(typed_fields(review, {"status": dict}).get("status", {}), field_types)
 
 
-def typed_fields(value: Any, field_types: Mapping[str, type]) -> Object:
+def typed_fields(value: object, field_types: Mapping[str, type]) -> Object:
     """Return the named fields of a JSON object. A list must hold strings. Raises WebhookError."""
     if not isinstance(value, dict):
         raise WebhookError("json: cannot unmarshal the response: it is not an object")

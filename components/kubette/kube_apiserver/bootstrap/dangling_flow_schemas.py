@@ -25,7 +25,7 @@ async def follow(core: Core, resource: str) -> None:
     while True:
         position = found.store.cacher.end
         try:
-            await _reconcile(core)
+            await reconcile(core)
         except (status.ApiError, EtcdError) as error:
             log.error("Failed to set the condition of a flow schema", err=error)
             await asyncio.sleep(RETRY_S)
@@ -33,7 +33,8 @@ async def follow(core: Core, resource: str) -> None:
             await found.store.cacher.wait_changed(position, asyncio.get_running_loop().time() + RESYNC_S)
 
 
-async def _reconcile(core: Core) -> None:
+async def reconcile(core: Core) -> None:
+    """Set the Dangling condition of every FlowSchema. Raises ApiError."""
     for schema in await core.lister.list(GROUP, SCHEMAS):
         level = await core.lister.get(GROUP, LEVELS, "", schema["spec"]["priorityLevelConfiguration"]["name"])
         wanted = flow_control.dangling(schema, core.now(), is_found=level is not None)

@@ -4,8 +4,7 @@ An existing object is never changed. To move a cluster to another range, an admi
 the object, which then comes back with the new range.
 """
 
-from kubette.apimachinery import meta, status, timestamps
-from kubette.apimachinery.objects import Object
+from kubette.apimachinery import k8s, meta, status, timestamps
 from kubette.component_base import logs
 from kubette.kube_apiserver.allocators.needs import Network
 from kubette.kube_apiserver.allocators.ranges import DEFAULT_NAME, GROUP, RESOURCE
@@ -42,7 +41,7 @@ class DefaultServiceCIDR:
             if not status.is_conflict(error):
                 raise
 
-    async def _report_mismatch(self, current: Object) -> None:
+    async def _report_mismatch(self, current: k8s.ServiceCIDR) -> None:
         if self._has_reported_mismatch:
             return
         self._has_reported_mismatch = True
@@ -55,7 +54,7 @@ class DefaultServiceCIDR:
             log.error("Failed to write an event", err=error)
 
 
-def _mismatch_event(service_cidr: Object, message: str, wall: float) -> Object:
+def _mismatch_event(service_cidr: k8s.ServiceCIDR, message: str, wall: float) -> k8s.Event:
     now = timestamps.format_time(wall)
     return {
         "apiVersion": "v1",

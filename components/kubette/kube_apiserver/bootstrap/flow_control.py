@@ -2,7 +2,7 @@
 `flowcontrol/bootstrap`).
 """
 
-from kubette.apimachinery.objects import Object
+from kubette.apimachinery import k8s
 
 _API_VERSION = "flowcontrol.apiserver.k8s.io/v1"
 _ANNOTATIONS = {"apf.kubernetes.io/autoupdate-spec": "true"}
@@ -37,35 +37,33 @@ _SCHEMAS: tuple[tuple[str, str, int, str, tuple[str, ...], str], ...] = (
 )
 
 
-def priority_levels() -> list[Object]:
-    found = [
-        _object(
-            "PriorityLevelConfiguration",
-            "exempt",
-            {"type": "Exempt", "exempt": {"nominalConcurrencyShares": 0, "lendablePercent": 0}},
-        )
-    ]
+def priority_levels() -> list[k8s.PriorityLevelConfiguration]:
+    found = [_level("exempt", {"type": "Exempt", "exempt": {"nominalConcurrencyShares": 0, "lendablePercent": 0}})]
     for name, shares, lendable, queues, hand in _LEVELS:
-        queuing = {"queues": queues, "handSize": hand, "queueLengthLimit": 50}
-        response: Object = {"type": "Queue", "queuing": queuing} if queues else {"type": "Reject"}
-        limited = {"nominalConcurrencyShares": shares, "lendablePercent": lendable, "limitResponse": response}
-        found.append(_object("PriorityLevelConfiguration", name, {"type": "Limited", "limited": limited}))
+        queuing: k8s.QueuingConfiguration = {"queues": queues, "handSize": hand, "queueLengthLimit": 50}
+        response: k8s.LimitResponse = {"type": "Queue", "queuing": queuing} if queues else {"type": "Reject"}
+        limited: k8s.LimitedPriorityLevelConfiguration = {
+            "nominalConcurrencyShares": shares,
+            "lendablePercent": lendable,
+            "limitResponse": response,
+        }
+        found.append(_level(name, {"type": "Limited", "limited": limited}))
     return found
 
 
-def flow_schemas() -> list[Object]:
-    schemas = []
+def flow_schemas() -> list[k8s.FlowSchema]:
+    schemas: list[k8s.FlowSchema] = []
     for name, level, precedence, method, subjects, requests in _SCHEMAS:
-        spec: Object = {"priorityLevelConfiguration": {"name": level}, "matchingPrecedence": precedence}
+        spec: k8s.FlowSchemaSpec = {"priorityLevelConfiguration": {"name": level}, "matchingPrecedence": precedence}
         if method:
             spec["distinguisherMethod"] = {"type": method}
         spec["rules"] = [{"subjects": [_subject(one) for one in subjects], **_requests(requests)}]
-        schemas.append(_object("FlowSchema", name, spec))
+        schemas.append({"apiVersion": _API_VERSION, "kind": "FlowSchema", "metadata": _metadata(name), "spec": spec})
     return schemas
 
 
-def dangling(schema: Object, now: str, *, is_found: bool) -> Object:
-    """The condition that says whether a schema's priority level exists."""
+def dangling(schema: k8s.FlowSchema, now: str, *, is_found: bool) -> k8s.FlowSchemaCondition:
+    """Return the condition that says whether a schema's priority level exists."""
     level = schema["spec"]["priorityLevelConfiguration"]["name"]
     status, reason, finding = (
         ("False", "Found", "and it exists") if is_found else ("True", "NotFound", "but there is no such object")
@@ -74,30 +72,34 @@ def dangling(schema: Object, now: str, *, is_found: bool) -> Object:
     return {"type": "Dangling", "status": status, "lastTransitionTime": now, "reason": reason, "message": message}
 
 
-def _object(kind: str, name: str, spec: Object) -> Object:
-    return {
-        "apiVersion": _API_VERSION,
-        "kind": kind,
-        "metadata": {"name": name, "annotations": dict(_ANNOTATIONS)},
-        "spec": spec,
-    }
+def _metadata(name: str) -> k8s.ObjectMeta:
+    return {"name": name, "annotations": dict(_ANNOTATIONS)}
 
 
-def _subject(text: str) -> Object:
+def _level(name: str, spec: k8s.PriorityLevelConfigurationSpec) -> k8s.PriorityLevelConfiguration:
+    return {"apiVersion": _API_VERSION, "kind": "PriorityLevelConfiguration", "metadata": _metadata(name), "spec": spec}
+
+
+def _subject(text: str) -> k8s.FlowcontrolSubject:
     kind, _, name = text.partition(":")
     if kind == "account":
         return {"kind": "ServiceAccount", "serviceAccount": {"name": "*", "namespace": name}}
-    return {"kind": kind.capitalize(), kind: {"name": name}}
+    return {"kind": "User", "user": {"name": name}} if kind == "user" else {"kind": "Group", "group": {"name": name}}
 
 
 def _resources(
     group: str, resources: tuple[str, ...], verbs: tuple[str, ...] = ("*",), *, cluster: bool = False
-) -> Object:
-    rule = {"verbs": list(verbs), "apiGroups": [group], "resources": list(resources), "namespaces": ["*"]}
+) -> k8s.ResourcePolicyRule:
+    rule: k8s.ResourcePolicyRule = {
+        "verbs": list(verbs),
+        "apiGroups": [group],
+        "resources": list(resources),
+        "namespaces": ["*"],
+    }
     return {**rule, "clusterScope": True} if cluster else rule
 
 
-def _requests(which: str) -> Object:
+def _requests(which: str) -> k8s.PolicyRulesWithSubjects:
     if which == "probes":
         return {"nonResourceRules": [{"verbs": ["get"], "nonResourceURLs": ["/healthz", "/readyz", "/livez"]}]}
     if which == "leases":

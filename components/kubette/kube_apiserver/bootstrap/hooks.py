@@ -8,7 +8,7 @@ from pathlib import Path
 from typing import Any
 
 from kubette.api import default_roles, kinds
-from kubette.apimachinery import meta
+from kubette.apimachinery import k8s, meta
 from kubette.apimachinery.status import ApiError
 from kubette.component_base import logs
 from kubette.etcd_client import Client, EtcdError
@@ -20,6 +20,7 @@ from kubette.kube_apiserver.bootstrap.master_leases import REFRESH_S
 from kubette.kube_apiserver.config import Config
 from kubette.kube_apiserver.core import Core
 from kubette.kube_apiserver.healthz import Check
+from kubette.stdx import polling
 from kubette.stdx.tasks import Scope, together
 
 log = logs.logger(__name__)
@@ -130,11 +131,11 @@ class PostStart:
         self._may_serve.set()
 
     async def _run(self, scope: Scope) -> None:
-        await self._attempt_unfinished()
-        self._may_serve.set()
-        while len(self._done) < len(self._hooks):
-            await asyncio.sleep(RETRY_S)
+        async for _ in polling.Attempts(pause=RETRY_S):
             await self._attempt_unfinished()
+            self._may_serve.set()
+            if len(self._done) == len(self._hooks):
+                break
         for resource in dangling_flow_schemas.RESOURCES:
             scope.start(dangling_flow_schemas.follow(self._core, resource), f"dangling-{resource}")
 
@@ -224,10 +225,7 @@ class PostStart:
                 await self._loopback.delete(AGGREGATOR_GROUP, "apiservices", "", f"{version}.{group}")
 
     async def _authentication_info(self) -> None:
-        """How servers that this one forwards to can believe it.
-
-        Several API servers may be told different things: each adds its own.
-        """
+        """Publish how aggregated servers authenticate this one. Each API server adds its own settings."""
         options = self._config.options
         wanted = objects.authentication_info(
             _read(options.client_ca_file),
@@ -243,7 +241,7 @@ class PostStart:
     async def _legacy_tokens(self) -> None:
         await self._loopback.ensure("", "configmaps", objects.legacy_token_tracking(self._core.now()))
 
-    async def _write_secret(self, secret: dict[str, Any]) -> None:
+    async def _write_secret(self, secret: k8s.Secret) -> None:
         """A label that could not be written is written at the token's next use."""
         try:
             await self._loopback.update("", "secrets", secret)

@@ -50,4 +50,4 @@ class KubernetesService:
             if current is None:
                 await self._loopback.ensure(group, resource, wanted)
             elif any(current.get(field) != wanted.get(field) for field in fields):
-                await self._loopback.update(group, resource, {**current, **{field: wanted[field] for field in fields}})
+                await self._loopback.update(group, resource, current | {field: wanted.get(field) for field in fields})

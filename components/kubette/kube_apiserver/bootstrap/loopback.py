@@ -2,11 +2,11 @@
 client).
 """
 
-from collections.abc import Sequence
+from collections.abc import Mapping, Sequence
 from typing import Any, cast
 
 from kubette.apimachinery import meta, status
-from kubette.apimachinery.objects import Object
+from kubette.apimachinery.objects import Kind, Object
 from kubette.apimachinery.validation import copy
 from kubette.kube_apiserver.auth.interfaces import PRIVILEGED_GROUP, UserInfo
 from kubette.kube_apiserver.catalogue.definition import Definition
@@ -50,13 +50,13 @@ class Loopback:
         # No request: nothing behind the decoding of a body looks at it.
         return Call(self._core, cast(Any, None), info, USER, found, "", {})
 
-    async def get(self, group: str, resource: str, namespace: str, name: str) -> Object | None:
+    async def get(self, group: str, resource: str, namespace: str, name: str) -> Any | None:
         call = self._call("get", group, resource, namespace, name)
         assert call.resource.store is not None
         found = await call.resource.store.find(namespace, name)
         return found.object() if found is not None else None
 
-    async def get_all(self, group: str, resource: str, wanted: Sequence[Object]) -> list[Object | None]:
+    async def get_all(self, group: str, resource: str, wanted: Sequence[Mapping[str, object]]) -> list[Object | None]:
         """Return the stored object for each of the wanted ones, or None. etcd is not asked for each of them."""
         store = self._call("list", group, resource, "", "").resource.store
         assert store is not None
@@ -66,23 +66,23 @@ class Loopback:
         records = [store.cacher.items.get(name) for name in names]
         return [found.object() if found is not None else None for found in records]
 
-    async def create(self, group: str, resource: str, obj: Object) -> Object:
+    async def create(self, group: str, resource: str, obj: Kind) -> Kind:
         call = self._call("create", group, resource, meta.namespace(obj), "")
-        return (await create.create(call, copy(obj), OPTIONS)).object()
+        return cast(Kind, (await create.create(call, copy(obj), OPTIONS)).object())
 
-    async def ensure(self, group: str, resource: str, obj: Object) -> Object | None:
+    async def ensure(self, group: str, resource: str, obj: Kind) -> Kind | None:
         """Create it if it is not there; returns what was made."""
         if await self.get(group, resource, meta.namespace(obj), meta.name(obj)) is not None:
             return None
         return await self.create_unless_taken(group, resource, obj)
 
-    async def ensure_all(self, group: str, resource: str, wanted: Sequence[Object]) -> None:
+    async def ensure_all(self, group: str, resource: str, wanted: Sequence[Mapping[str, object]]) -> None:
         """Create those that are not there, all at once, so that etcd syncs them together."""
         stored = await self.get_all(group, resource, wanted)
         missing = [obj for obj, current in zip(wanted, stored, strict=True) if current is None]
         await together(self.create_unless_taken(group, resource, obj) for obj in missing)
 
-    async def create_unless_taken(self, group: str, resource: str, obj: Object) -> Object | None:
+    async def create_unless_taken(self, group: str, resource: str, obj: Kind) -> Kind | None:
         """Return what was made, or None if another server was faster."""
         try:
             return await self.create(group, resource, obj)
@@ -91,16 +91,16 @@ class Loopback:
                 return None
             raise
 
-    async def update(self, group: str, resource: str, obj: Object, subresource: str = "") -> Object:
+    async def update(self, group: str, resource: str, obj: Kind, subresource: str = "") -> Kind:
         """Replace it; a resourceVersion in `obj` must be the current one."""
         call = self._call("update", group, resource, meta.namespace(obj), meta.name(obj), subresource)
 
         async def change(old: Object) -> Object | Remove:
             return await write.prepare_update(call, copy(obj), old, OPTIONS, subresource)
 
-        return (await persist.update(call, change, False)).object()
+        return cast(Kind, (await persist.update(call, change, False)).object())
 
-    async def delete_object(self, definition: Definition, obj: Object) -> None:
+    async def delete_object(self, definition: Definition, obj: Mapping[str, object]) -> None:
         """This very object, also of a version that is not served.
 
         It is no error that it is gone, or another has its name.
@@ -115,7 +115,7 @@ class Loopback:
                 raise
 
     async def delete(self, group: str, resource: str, namespace: str, name: str) -> None:
-        """What is not there is no error."""
+        """Delete the object if it exists."""
         try:
             await delete.delete(self._call("delete", group, resource, namespace, name), delete.DeleteOptions())
         except status.ApiError as error:

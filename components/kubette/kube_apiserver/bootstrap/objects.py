@@ -3,16 +3,16 @@
 import json
 
 from kubette.api.priorities import SYSTEM_PRIORITY_CLASSES
-from kubette.apimachinery.objects import Object
+from kubette.apimachinery import k8s
 
 SYSTEM_NAMESPACES = ("default", "kube-node-lease", "kube-public", "kube-system")
 
 
-def namespace(name: str) -> Object:
+def namespace(name: str) -> k8s.Namespace:
     return {"apiVersion": "v1", "kind": "Namespace", "metadata": {"name": name}}
 
 
-def priority_classes() -> list[Object]:
+def priority_classes() -> list[k8s.PriorityClass]:
     """scheduling's SystemPriorityClasses."""
     return [
         _priority_class(
@@ -28,7 +28,7 @@ def priority_classes() -> list[Object]:
     ]
 
 
-def _priority_class(name: str, description: str) -> Object:
+def _priority_class(name: str, description: str) -> k8s.PriorityClass:
     return {
         "apiVersion": "scheduling.k8s.io/v1",
         "kind": "PriorityClass",
@@ -39,8 +39,8 @@ def _priority_class(name: str, description: str) -> Object:
     }
 
 
-def api_service(group: str, version: str, group_priority: int, version_priority: int) -> Object:
-    """The entry of a group-version this server answers itself."""
+def api_service(group: str, version: str, group_priority: int, version_priority: int) -> k8s.APIService:
+    """Return the APIService of a group-version that this server serves itself."""
     return {
         "apiVersion": "apiregistration.k8s.io/v1",
         "kind": "APIService",
@@ -56,8 +56,8 @@ def api_service(group: str, version: str, group_priority: int, version_priority:
     }
 
 
-def service_cidr(cidr: str) -> Object:
-    """The range of --service-cluster-ip-range, as an object."""
+def service_cidr(cidr: str) -> k8s.ServiceCIDR:
+    """Return the ServiceCIDR for --service-cluster-ip-range."""
     return {
         "apiVersion": "networking.k8s.io/v1",
         "kind": "ServiceCIDR",
@@ -66,8 +66,8 @@ def service_cidr(cidr: str) -> Object:
     }
 
 
-def service_cidr_status(now: str) -> Object:
-    condition = {
+def service_cidr_status(now: str) -> k8s.ServiceCIDRStatus:
+    condition: k8s.Condition = {
         "type": "Ready",
         "status": "True",
         "reason": "",
@@ -77,9 +77,12 @@ def service_cidr_status(now: str) -> Object:
     return {"conditions": [condition]}
 
 
-def legacy_token_tracking(now: str) -> Object:
+def legacy_token_tracking(now: str) -> k8s.ConfigMap:
     """Says since which day the use of tokens in Secrets is noted: none that may have been used before is cleaned up."""
-    metadata = {"name": "kube-apiserver-legacy-service-account-token-tracking", "namespace": "kube-system"}
+    metadata: k8s.ObjectMeta = {
+        "name": "kube-apiserver-legacy-service-account-token-tracking",
+        "namespace": "kube-system",
+    }
     return {"apiVersion": "v1", "kind": "ConfigMap", "metadata": metadata, "data": {"since": now[:10]}}
 
 
@@ -94,10 +97,8 @@ REQUEST_HEADER = {
 _CERTIFICATE_END = "-----END CERTIFICATE-----\n"
 
 
-def authentication_info(client_ca: str, proxy_ca: str, flags: dict[str, list[str]]) -> Object:
-    """`kube-system/extension-apiserver-authentication` (upstream:
-    controlplane/controller/clusterauthenticationtrust).
-    """
+def authentication_info(client_ca: str, proxy_ca: str, flags: dict[str, list[str]]) -> k8s.ConfigMap:
+    """Return the ConfigMap that aggregated servers read (upstream's clusterauthenticationtrust controller)."""
     data = {"client-ca-file": client_ca} if client_ca else {}
     if proxy_ca:
         data["requestheader-client-ca-file"] = proxy_ca
@@ -112,8 +113,8 @@ def authentication_info(client_ca: str, proxy_ca: str, flags: dict[str, list[str
     }
 
 
-def joined_authentication_info(current: Object, wanted: Object) -> Object:
-    """What another server of the cluster wrote stays: certificates and names of both, each once."""
+def joined_authentication_info(current: k8s.ConfigMap, wanted: k8s.ConfigMap) -> k8s.ConfigMap:
+    """Add the wanted certificates and names to those that other API servers of the cluster have written."""
     data = dict(current.get("data") or {})
     for key, new in wanted["data"].items():
         old = data.get(key, "")
@@ -130,8 +131,8 @@ def _certificates(bundle: str) -> list[str]:
     return [part.strip() + "\n" + _CERTIFICATE_END for part in bundle.split(_CERTIFICATE_END) if part.strip()]
 
 
-def kubernetes_service(cluster_ip: str, port: int) -> Object:
-    """`default/kubernetes`."""
+def kubernetes_service(cluster_ip: str, port: int) -> k8s.Service:
+    """Return the Service `default/kubernetes`."""
     return {
         "apiVersion": "v1",
         "kind": "Service",
@@ -150,8 +151,8 @@ def kubernetes_service(cluster_ip: str, port: int) -> Object:
     }
 
 
-def endpoints(addresses: list[str], port: int) -> Object:
-    """The Endpoints of `kubernetes`: one subset, addresses in order."""
+def endpoints(addresses: list[str], port: int) -> k8s.Endpoints:
+    """Return the Endpoints of the Service `kubernetes`."""
     return {
         "apiVersion": "v1",
         "kind": "Endpoints",
@@ -169,8 +170,8 @@ def endpoints(addresses: list[str], port: int) -> Object:
     }
 
 
-def endpoint_slice(addresses: list[str], port: int) -> Object:
-    """The EndpointSlice beside it."""
+def endpoint_slice(addresses: list[str], port: int) -> k8s.EndpointSlice:
+    """Return the EndpointSlice of the Service `kubernetes`."""
     return {
         "apiVersion": "discovery.k8s.io/v1",
         "kind": "EndpointSlice",

@@ -9,8 +9,7 @@ import asyncio
 import math
 import socket
 
-from kubette.apimachinery import meta, status, timestamps
-from kubette.apimachinery.objects import Object
+from kubette.apimachinery import k8s, meta, status, timestamps
 from kubette.component_base import logs
 from kubette.etcd_client import EtcdError
 from kubette.kube_apiserver.allocators import findings
@@ -64,7 +63,7 @@ class Repair:
         (ports, revision) = await self._ports.stored()
         await store.wait_ready()
         await store.consistent()
-        services = await self._core.lister.list("", "services")
+        services: list[k8s.Service] = await self._core.lister.list("", "services")
         found = [
             *findings.of_addresses(services, addresses, await self._addresses.ranges.known(), self._core.clock.wall()),
             *findings.of_ports(services, ports, self._ports.range),
@@ -100,20 +99,19 @@ class Repair:
                 log.error("Failed to write an event", err=error, reason=finding.reason)
 
 
-def _event(finding: Finding, regarding: Object, wall: float) -> Object:
+def _event(finding: Finding, regarding: k8s.KubeObject, wall: float) -> k8s.Event:
     is_port = isinstance(finding.what, int)
     controller = "portallocator-repair-controller" if is_port else "ipallocator-repair-controller"
     name = f"{meta.name(regarding).replace(':', '-')}.{int(wall * 1e9):x}"
-    identity = {
-        key: value
-        for key, value in regarding["metadata"].items()
-        if key in ("namespace", "name", "uid", "resourceVersion")
-    }
+    reference: k8s.ObjectReference = {"apiVersion": regarding["apiVersion"], "kind": regarding["kind"]}
+    for key in ("name", "namespace", "uid", "resourceVersion"):
+        if key in regarding["metadata"]:
+            reference[key] = regarding["metadata"][key]
     return {
         "apiVersion": "v1",
         "kind": "Event",
         "metadata": {"name": name, "namespace": meta.namespace(regarding) or "default"},
-        "involvedObject": {"apiVersion": regarding["apiVersion"], "kind": regarding["kind"], **identity},
+        "involvedObject": reference,
         "type": "Warning",
         "reason": finding.reason,
         "message": finding.message,

@@ -1,6 +1,7 @@
 """What is stored, read straight from the watch caches of the catalogue's stores."""
 
 from collections.abc import Awaitable, Callable
+from typing import Any
 
 from kubette.apimachinery.objects import Object
 from kubette.apimachinery.status import ApiError
@@ -25,7 +26,7 @@ class CacheLister:
             await found.store.wait_ready()
         return found.store
 
-    async def get(self, group: str, resource: str, namespace: str, name: str) -> Object | None:
+    async def get(self, group: str, resource: str, namespace: str, name: str) -> Any | None:
         store = await self._store(group, resource)
         if store is None or not name:
             return None
@@ -37,7 +38,7 @@ class CacheLister:
                 return None
         return found.shared() if found is not None else None
 
-    async def list(self, group: str, resource: str, namespace: str = "") -> list[Object]:
+    async def list(self, group: str, resource: str, namespace: str = "") -> list[Any]:
         store = await self._store(group, resource)
         if store is None:
             return []
@@ -53,7 +54,7 @@ class CacheLister:
         return objects
 
     async def change(
-        self, group: str, resource: str, namespace: str, name: str, change: Callable[[Object], Awaitable[Object]]
+        self, group: str, resource: str, namespace: str, name: str, change: Callable[[Any], Awaitable[Any]]
     ) -> None:
         """`admission.interfaces.Writer`. Raises NotFound."""
         store = await self._store(group, resource)

@@ -5,51 +5,7 @@ The definitions that we have (see `apimachinery.schema`) leave them out.
 
 from collections.abc import Iterator
 
-_REAL_TIME = (*(f"SIGRTMIN+{number}" for number in range(1, 16)), *(f"SIGRTMAX-{number}" for number in range(1, 15)))
-_SIGNALS = "|".join(
-    sorted(
-        (
-            *[
-                "SIGABRT",
-                "SIGALRM",
-                "SIGBUS",
-                "SIGCHLD",
-                "SIGCLD",
-                "SIGCONT",
-                "SIGFPE",
-                "SIGHUP",
-                "SIGILL",
-                "SIGINT",
-                "SIGIO",
-                "SIGIOT",
-                "SIGKILL",
-                "SIGPIPE",
-                "SIGPOLL",
-                "SIGPROF",
-                "SIGPWR",
-            ],
-            *[
-                "SIGQUIT",
-                "SIGRTMAX",
-                "SIGRTMIN",
-                "SIGSEGV",
-                "SIGSTKFLT",
-                "SIGSTOP",
-                "SIGSYS",
-                "SIGTERM",
-                "SIGTRAP",
-                "SIGTSTP",
-                "SIGTTIN",
-                "SIGTTOU",
-                "SIGURG",
-                "SIGUSR1",
-                "SIGUSR2",
-            ],
-            *["SIGVTALRM", "SIGWINCH", "SIGXCPU", "SIGXFSZ"],
-            *_REAL_TIME,
-        )
-    )
-)
+from kubette.kube_apiserver.kinds.pod_spec.container_validation import SIGNALS
 
 # Package, types, field, values.
 _TABLE = (
@@ -136,7 +92,7 @@ _TABLE = (
     ),
     ("core.v1", "ServiceSpec", "sessionAffinity", "ClientIP|None"),
     ("core.v1", "ModifyVolumeStatus", "status", "InProgress|Infeasible|Pending"),
-    ("core.v1", "ContainerStatus Lifecycle", "stopSignal", _SIGNALS),
+    ("core.v1", "ContainerStatus Lifecycle", "stopSignal", "|".join(SIGNALS)),
     ("core.v1", "PodSecurityContext", "supplementalGroupsPolicy", "Merge|Strict"),
     ("core.v1", "Container EphemeralContainer", "terminationMessagePolicy", "FallbackToLogsOnError|File"),
     ("core.v1", "ServiceSpec", "type", "ClusterIP|ExternalName|LoadBalancer|NodePort"),

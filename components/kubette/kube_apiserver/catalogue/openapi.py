@@ -565,7 +565,7 @@ def _closure(used: set[str], definitions: Object) -> set[str]:
     return seen
 
 
-def _references(value: Any) -> Iterator[str]:
+def _references(value: object) -> Iterator[str]:
     if isinstance(value, dict):
         for key, item in value.items():
             if key == "$ref" and isinstance(item, str):

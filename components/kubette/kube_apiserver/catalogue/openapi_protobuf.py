@@ -41,7 +41,7 @@ def _strings(number: int, values: Iterable[Any]) -> bytes:
     return b"".join(_string(number, value) for value in values)
 
 
-def _bool(number: int, value: Any) -> bytes:
+def _bool(number: int, value: object) -> bytes:
     return varints.encode(number << 3) + b"\1" if value else b""
 
 
@@ -53,11 +53,11 @@ def _double(number: int, value: Any) -> bytes:
     return varints.encode(number << 3 | 1) + struct.pack("<d", float(value))
 
 
-def _any(number: int, value: Any) -> bytes:
+def _any(number: int, value: object) -> bytes:
     return _bytes(number, _string(2, orjson.dumps(value).decode()))
 
 
-def _anys(number: int, values: Iterable[Any]) -> bytes:
+def _anys(number: int, values: Iterable[object]) -> bytes:
     return b"".join(_any(number, value) for value in values)
 
 

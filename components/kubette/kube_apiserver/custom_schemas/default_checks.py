@@ -44,7 +44,7 @@ def _default(node: Node, path: str, steps: Steps, minor: int) -> Iterator[FieldE
     yield from found or values.errors(value, node, minor, root=path) or _broken_rules(value, node, path, minor)
 
 
-def _as_metadata(value: Any, path: str, steps: Steps) -> list[FieldError]:
+def _as_metadata(value: object, path: str, steps: Steps) -> list[FieldError]:
     around = validation.copy(value)
     for step in reversed(steps):
         around = [around] if step is None else {step: around}
@@ -63,7 +63,7 @@ def _object_meta() -> schema.Schema:
     return schema.Schemas.load().by_name(OBJECT_META) or schema.ANY
 
 
-def _broken_rules(value: Any, node: Node, path: str, minor: int) -> list[FieldError]:
+def _broken_rules(value: object, node: Node, path: str, minor: int) -> list[FieldError]:
     if not any(RULES in one for one in keywords.every(node)):
         return []
     from kubette.kube_apiserver.expressions.schema_rules import Rules

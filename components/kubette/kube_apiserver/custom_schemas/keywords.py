@@ -3,11 +3,12 @@
 A schema is the plain dict of `openAPIV3Schema`.
 """
 
-from collections.abc import Iterable, Iterator
+from collections.abc import Iterable, Iterator, Mapping
 from typing import Any
 
 import orjson
 
+from kubette.apimachinery import field_errors
 from kubette.stdx.mappings import get_in
 
 Node = dict[str, Any]
@@ -26,7 +27,7 @@ INTEGER_OR_STRING = [{"type": "integer"}, {"type": "string"}]
 NO_PATH = "<nil>"  # how Go prints the path of the whole object
 
 
-def of_version(version: Node) -> Node | None:
+def of_version(version: Mapping[str, Any]) -> Node | None:
     """The schema of an entry of `spec.versions`."""
     schema: Node | None = get_in(version, "schema", "openAPIV3Schema")
     return schema
@@ -76,7 +77,7 @@ def every(root: Node) -> list[Node]:
     return found
 
 
-def canonical(value: Any) -> bytes:
+def canonical(value: object) -> bytes:
     """As Go encodes maps. It also is a value's identity: to Python, `True` equals 1."""
     return orjson.dumps(value, option=orjson.OPT_SORT_KEYS)
 
@@ -89,4 +90,4 @@ def item_key(item: Any, node: Node) -> Node:
 def listed(faults: Iterable[object]) -> str:
     """Several faults in one sentence."""
     texts = list(dict.fromkeys(map(str, faults)))
-    return texts[0] if len(texts) == 1 else f"[{', '.join(texts)}]"
+    return field_errors.joined(texts)

@@ -46,7 +46,7 @@ def duplicates(obj: dict[str, Any], schema: Node) -> Iterator[FieldError]:
                 yield field_errors.duplicate(child(path, index), items[index])
 
 
-def embedded(value: Any, schema: Node, root: str = "") -> Iterator[FieldError]:
+def embedded(value: object, schema: Node, root: str = "") -> Iterator[FieldError]:
     """Of a value that `decoding` has typed."""
     for found, _, path in _marked(value, schema, root, EMBEDDED):
         if isinstance(found, dict):

@@ -31,7 +31,7 @@ def read(obj: Object, path: str, wanted: type) -> Any:
     return value
 
 
-def _mismatch(path: str, value: Any, wanted: str) -> AccessError:
+def _mismatch(path: str, value: object, wanted: str) -> AccessError:
     return AccessError(
         f"{path} accessor error: {go_values.text(value)} is of the type {go_values.TYPES[type(value)]}, "
         f"expected {wanted}"

@@ -34,7 +34,7 @@ class WrongType(FieldError):
         return "FieldValueTypeInvalid"
 
 
-def errors(value: Any, node: Node, minor: int, old: Any = ABSENT, root: str = "") -> list[FieldError]:
+def errors(value: object, node: Node, minor: int, old: object = ABSENT, root: str = "") -> list[FieldError]:
     """`root` is where the value stands: fields are named from the top, the sentences about them from the value."""
     walk = _Walk(root, minor)
     walk.check(value, node, "", old)
@@ -48,7 +48,7 @@ def pattern_of(text: str) -> Any:
     return regex.compile_pattern(text)
 
 
-def _is_unchanged(value: Any, old: Any) -> bool:
+def _is_unchanged(value: object, old: object) -> bool:
     return old is not ABSENT and value == old and canonical(value) == canonical(old)
 
 
@@ -69,7 +69,7 @@ class _Walk:
     def _field(self, path: str) -> str:
         return child(self._root, path) if path else self._root or NO_PATH
 
-    def _should(self, path: str, value: Any, what: str) -> None:
+    def _should(self, path: str, value: object, what: str) -> None:
         self.errors.append(field_errors.invalid(self._field(path), value, f"{path} in body should {what}"))
 
     def _whole(self, text: str) -> None:
@@ -120,7 +120,7 @@ class _Walk:
         else:
             self._wrong_type(path, wanted, form)
 
-    def _tried(self, value: Any, nodes: list[Node], path: str) -> tuple[int, list["_Walk"]]:
+    def _tried(self, value: object, nodes: list[Node], path: str) -> tuple[int, list["_Walk"]]:
         """How many of the schemas the value fits, and the walk through each."""
         walks = [_Walk(self._root, self._minor) for _ in nodes]
         for walk, node in zip(walks, nodes, strict=True):
@@ -133,7 +133,7 @@ class _Walk:
         self.errors += closest.errors
         self.visited += closest.visited
 
-    def _combined(self, value: Any, node: Node, path: str) -> None:
+    def _combined(self, value: object, node: Node, path: str) -> None:
         if "anyOf" in node:
             fitting, walks = self._tried(value, node["anyOf"], path)
             if not fitting:

@@ -10,6 +10,7 @@ import hashlib
 from collections.abc import Callable, Mapping, Sequence
 from dataclasses import dataclass
 
+from kubette.apimachinery import field_errors
 from kubette.component_base import logs
 from kubette.component_base.configuration import config_file
 from kubette.component_base.configuration.config_file import ConfigFileError
@@ -28,6 +29,7 @@ from kubette.kube_apiserver.encryption.transformers import (
     Secretbox,
     Transformer,
 )
+from kubette.stdx import polling
 from kubette.stdx.backoff import Backoff
 from kubette.stdx.tasks import Scope
 
@@ -61,7 +63,7 @@ class Reading:
         """Why a plugin cannot be used; None when all can."""
         reasons = [(number, await plugin.check()) for number, plugin in enumerate(self.plugins)]
         failed = [f"kms-provider-{number}: {reason}" for number, reason in reasons if reason is not None]
-        return None if not failed else failed[0] if len(failed) == 1 else f"[{', '.join(failed)}]"
+        return None if not failed else field_errors.joined(failed)
 
     @property
     def grace_s(self) -> float:
@@ -209,10 +211,9 @@ async def _wait_healthy(reading: Reading) -> None:
     reason = None
     try:
         async with asyncio.timeout(max(reading.grace_s, PLUGINS_WAIT_S_MIN)):
-            while True:
+            async for _ in polling.Attempts(pause=0.1):
                 if (reason := await reading.check()) is None:
                     return
-                await asyncio.sleep(0.1)
     except TimeoutError:
         raise ConfigurationError(
             f"health check for new transformers failed, polling error timed out waiting for the condition: {reason}"

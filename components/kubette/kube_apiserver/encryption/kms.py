@@ -17,6 +17,7 @@ from urllib.parse import urlsplit
 import grpc
 from google.protobuf.message import DecodeError
 
+from kubette.apimachinery import field_errors
 from kubette.component_base import logs
 from kubette.etcd_api.errors import Code
 from kubette.kube_apiserver.encryption import kms_pb2 as pb
@@ -158,7 +159,7 @@ class Plugin:
             problems.append(str(error))
         if not problems:
             return None
-        reason = problems[0] if len(problems) == 1 else f"[{', '.join(problems)}]"
+        reason = field_errors.joined(problems)
         return f"kmsv2 Provider {self.name} is not healthy, error: {reason}"
 
     async def _follow_key(self, key_id: str) -> None:

@@ -10,6 +10,7 @@ from collections.abc import Callable, Sequence
 from dataclasses import dataclass
 from typing import Protocol
 
+from kubette.apimachinery import field_errors
 from kubette.stdx.clock import SYSTEM_CLOCK
 
 ENCRYPTED = b"k8s:enc:"
@@ -189,7 +190,7 @@ class Chain:
             return value, is_stale or position > 0
         if failures:
             texts = list(dict.fromkeys(map(str, failures)))
-            raise TransformError(texts[0] if len(texts) == 1 else f"[{', '.join(texts)}]", failures[0].code)
+            raise TransformError(field_errors.joined(texts), failures[0].code)
         unknown = TransformError(self._no_match)
         self._record(place, "from_storage", "unknown", began, unknown.code)
         raise unknown

@@ -1,27 +1,23 @@
 """Pure: the matchConditions of webhooks and policies: whether they are well made, and whether a request meets them."""
 
-from collections.abc import Collection, Mapping, Sequence
+from collections.abc import Collection, Sequence
 from dataclasses import replace
 from functools import lru_cache
-from typing import Any
 
 from kubette.api.cel.admission import Compiler, Expression
 from kubette.api.cel.types import DYN
 from kubette.api.releases import NEWEST_MINOR
-from kubette.apimachinery import names
+from kubette.apimachinery import field_errors, k8s, names
 from kubette.apimachinery.field_errors import FieldError, duplicate, invalid, required, too_many
+from kubette.kube_apiserver.auth.match_conditions import ConditionError as ConditionError
 from kubette.kube_apiserver.expressions.admission import Inputs, OutOfBudget, evaluate
 
 _COUNT_MAX = 64
 _BUDGET = 2_500_000
 
 
-class ConditionError(Exception):
-    """No condition is false, and not all are true: the failure policy decides."""
-
-
 def check_match_conditions(
-    conditions: Sequence[Mapping[str, Any]],
+    conditions: Sequence[k8s.MatchCondition],
     path: str,
     has_params: bool = False,
     stored: Collection[str] = (),
@@ -52,7 +48,7 @@ def _compiled(text: str) -> Expression:
     return Compiler(DYN).condition(text)
 
 
-async def matches(conditions: Sequence[Mapping[str, Any]], inputs: Inputs) -> bool:
+async def matches(conditions: Sequence[k8s.MatchCondition], inputs: Inputs) -> bool:
     """They do not see the namespace. Raises ConditionError."""
     if not conditions:
         return True
@@ -65,5 +61,5 @@ async def matches(conditions: Sequence[Mapping[str, Any]], inputs: Inputs) -> bo
     if any(result.value is False for result in results):
         return False
     if errors := list(dict.fromkeys(result.error for result in results if result.error)):
-        raise ConditionError(f"[{', '.join(errors)}]" if errors[1:] else errors[0])
+        raise ConditionError(field_errors.joined(errors))
     return True

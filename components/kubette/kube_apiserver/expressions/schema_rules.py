@@ -65,7 +65,7 @@ class Rules:
         self._minor = minor
 
     def validate(
-        self, obj: Any, old: Any = None, path: str = "", ratchet: bool = True, warnings: list[str] | None = None
+        self, obj: object, old: object = None, path: str = "", ratchet: bool = True, warnings: list[str] | None = None
     ) -> list[FieldError]:
         """What has been let pass by ratcheting is added to `warnings`."""
         walk = _Walk(self._minor, ratchet, [] if warnings is None else warnings)
@@ -210,7 +210,7 @@ class _Walk:
             )
         return as_message(text)
 
-    def _failure(self, node: _Node, rule: Rule, value: Any, path: str, computed: str) -> FieldError:
+    def _failure(self, node: _Node, rule: Rule, value: object, path: str, computed: str) -> FieldError:
         detail = computed or (rule.get("message") or "").strip() or f"failed rule: {rule['rule'].strip()}"
         if self.minor < _VALUE_SHOWN_SINCE:
             value = node.schema.get("type", "")

@@ -7,8 +7,7 @@ with --enable-aggregator-routing. Without that flag a Service that nothing stand
 import random
 from typing import NamedTuple
 
-from kubette.apimachinery import meta
-from kubette.apimachinery.objects import Object
+from kubette.apimachinery import k8s, meta
 from kubette.kube_apiserver.lister import Lister
 from kubette.stdx.mappings import get_in
 
@@ -25,17 +24,17 @@ class Address(NamedTuple):
         return f"[{self.host}]:{self.port}" if ":" in self.host else f"{self.host}:{self.port}"
 
 
-def name_of(reference: Object) -> Address:
+def name_of(reference: k8s.ApiregistrationServiceReference) -> Address:
     """As the cluster's DNS calls what a ServiceReference names; its certificate must say so."""
     return Address(f"{reference['name']}.{reference['namespace']}.svc", reference.get("port") or 443)
 
 
-def port_name(service: Object, port: int) -> str | None:
-    """None if the Service has no such port."""
+def port_name(service: k8s.Service, port: int) -> str | None:
+    """Return the name of the Service's port with this number, or None if there is no such port."""
     return next((one.get("name") or "" for one in service["spec"].get("ports") or () if one.get("port") == port), None)
 
 
-def ready_addresses(slices: list[Object], name_of_port: str) -> list[Address]:
+def ready_addresses(slices: list[k8s.EndpointSlice], name_of_port: str) -> list[Address]:
     return [
         Address(endpoint["addresses"][0], port["port"])
         for one in slices
@@ -52,14 +51,16 @@ class Resolver:
         self._rng = rng
         self._routes_to_endpoints = routes_to_endpoints
 
-    async def service(self, reference: Object) -> Object | None:
+    async def service(self, reference: k8s.ApiregistrationServiceReference) -> k8s.Service | None:
         return await self._lister.get("", "services", reference["namespace"], reference["name"])
 
-    async def slices(self, reference: Object) -> list[Object]:
-        found = await self._lister.list("discovery.k8s.io", "endpointslices", reference["namespace"])
+    async def slices(self, reference: k8s.ApiregistrationServiceReference) -> list[k8s.EndpointSlice]:
+        found: list[k8s.EndpointSlice] = await self._lister.list(
+            "discovery.k8s.io", "endpointslices", reference["namespace"]
+        )
         return [one for one in found if meta.labels(one).get("kubernetes.io/service-name") == reference["name"]]
 
-    async def resolve(self, reference: Object) -> Address:
+    async def resolve(self, reference: k8s.ApiregistrationServiceReference) -> Address:
         """Raises Unresolved."""
         name = reference["name"]
         port = name_of(reference).port

@@ -2,7 +2,6 @@
 
 import zlib
 from dataclasses import dataclass, field, replace
-from typing import Any
 
 import orjson
 from aiohttp import web
@@ -35,7 +34,7 @@ class Answer:
     headers: dict[str, str] = field(default_factory=dict)
 
 
-def of(obj: Any, status: int = 200) -> Answer:
+def of(obj: object, status: int = 200) -> Answer:
     return Answer(orjson.dumps(obj), status)
 
 

@@ -4,8 +4,8 @@ import asyncio
 from collections.abc import Sequence
 from typing import NamedTuple
 
-from kubette.apimachinery import meta
-from kubette.apimachinery.objects import Object
+from kubette.apimachinery import k8s, meta
+from kubette.apimachinery.objects import Kind
 from kubette.component_base.monitoring.metrics import Registry
 from kubette.kube_apiserver.auth.interfaces import AuthzAttributes
 from kubette.kube_apiserver.bootstrap import flow_control as defaults
@@ -24,7 +24,7 @@ _WAIT_BUCKETS = (0, 0.005, 0.02, 0.05, 0.1, 0.2, 0.5, 1, 2, 5, 10, 15, 30)
 class Class(NamedTuple):
     """The requests of one FlowSchema."""
 
-    schema: Object
+    schema: k8s.FlowSchema
     level: Level
     labels: tuple[str, str]
     headers: dict[str, str]
@@ -57,7 +57,7 @@ class Gate:
         )
         self.configure(defaults.flow_schemas(), defaults.priority_levels())
 
-    def configure(self, schemas: Sequence[Object], levels: Sequence[Object]) -> None:
+    def configure(self, schemas: Sequence[k8s.FlowSchema], levels: Sequence[k8s.PriorityLevelConfiguration]) -> None:
         """A schema whose level does not exist is passed over."""
         named = _with_mandatory(levels, defaults.priority_levels())
         self._seats.configure(named.values())
@@ -74,7 +74,7 @@ class Gate:
                     "X-Kubernetes-Pf-Prioritylevel-Uid": level.uid,
                 }
                 self._classes.append(Class(schema, level, (meta.name(schema), name), headers))
-        self._rules: dict[tuple[str, ...], list[tuple[Object, Class]]] = {}
+        self._rules: dict[tuple[str, ...], list[tuple[k8s.PolicyRulesWithSubjects, Class]]] = {}
 
     def classify(self, asked: AuthzAttributes) -> Class:
         who = (asked.user.name, *asked.user.groups)
@@ -157,6 +157,6 @@ class Gate:
             self._plan_turn()
 
 
-def _with_mandatory(stored: Sequence[Object], suggested: Sequence[Object]) -> dict[str, Object]:
-    """By name. Deleting them locks no administrator out, and leaves no request without a class."""
+def _with_mandatory(stored: Sequence[Kind], suggested: Sequence[Kind]) -> dict[str, Kind]:
+    """Return the stored and the mandatory objects by name, so that deleting the latter locks nobody out."""
     return {meta.name(each): each for each in (*(one for one in suggested if meta.name(one) in MANDATORY), *stored)}

@@ -21,7 +21,7 @@ from collections.abc import Iterable, Iterator
 from dataclasses import dataclass, field
 from typing import Any
 
-from kubette.apimachinery.objects import Object
+from kubette.apimachinery import k8s
 from kubette.stdx.mappings import get_in
 
 BEGUN_A_TURN_ALONE = 4
@@ -44,14 +44,14 @@ class Level:
     nominal: int = 0
     lendable: int = 0
     seats_max: float = math.inf
-    queuing: Object | None = None
+    queuing: k8s.QueuingConfiguration | None = None
     executing: int = 0
     begun: int = 0  # in this turn
     # those in which somebody waits; whose turn it is comes first
     queues: dict[int, deque[Any]] = field(default_factory=dict)
 
     def is_full_for(self, flow: str) -> bool:
-        """Whether all queues that the flow may use are full."""
+        """Return whether all queues that the flow may use are full."""
         if self.queuing is None or not self.queues:
             return False
         length_max = self.queuing["queueLengthLimit"]
@@ -60,7 +60,7 @@ class Level:
                 return False
         return True
 
-    def enqueue(self, flow: str, ticket: Any) -> int:
+    def enqueue(self, flow: str, ticket: object) -> int:
         """Returns the number of the queue. Raises Rejected."""
         if self.queuing is None:
             raise Rejected("concurrency-limit")
@@ -73,7 +73,7 @@ class Level:
         self.queues.setdefault(number, deque()).append(ticket)
         return number
 
-    def withdraw(self, number: int, ticket: Any) -> None:
+    def withdraw(self, number: int, ticket: object) -> None:
         self.queues[number].remove(ticket)
         if not self.queues[number]:
             del self.queues[number]
@@ -95,7 +95,7 @@ class Seats:
         self._begun_max = BEGUN_A_TURN_ALONE
         self._affordable = 0.0  # how many requests of one level fit into a turn
 
-    def configure(self, configurations: Iterable[Object]) -> None:
+    def configure(self, configurations: Iterable[k8s.PriorityLevelConfiguration]) -> None:
         """Requests under way keep their seats; a level that is gone stays while some are."""
         wanted = [
             (each["metadata"], each["spec"], each["spec"].get("limited") or each["spec"].get("exempt") or {})
@@ -111,12 +111,12 @@ class Seats:
             level.uid, level.is_exempt = metadata.get("uid", ""), spec["type"] == "Exempt"
             level.nominal = math.ceil(self._total * terms.get("nominalConcurrencyShares", 0) / all_shares)
             level.lendable = round(level.nominal * terms.get("lendablePercent", 0) / 100)
-            borrowing = terms.get("borrowingLimitPercent")
+            borrowing = get_in(spec, "limited", "borrowingLimitPercent")
             level.seats_max = math.inf if borrowing is None else level.nominal + round(level.nominal * borrowing / 100)
-            level.queuing = get_in(terms, "limitResponse", "queuing")
+            level.queuing = get_in(spec, "limited", "limitResponse", "queuing")
 
     def maybe_take(self, level: Level) -> bool:
-        """A seat at once, unless others wait for one."""
+        """Take a free seat unless other requests are waiting, and return whether one was taken."""
         return not level.queues and self._maybe_seat(level)
 
     def release(self, level: Level) -> None:
@@ -153,13 +153,13 @@ class Seats:
         return True
 
     def _spare(self) -> int:
-        """What is offered, less what is borrowed."""
+        """Return the number of seats that are offered for lending and not yet borrowed."""
         return sum(min(level.lendable, level.nominal - level.executing) for level in self.levels.values())
 
 
 @functools.lru_cache(1024)
 def _hand(flow: str, queues: int, size: int) -> list[int]:
-    """`size` different queues, the same for a flow each time."""
+    """Return `size` different queues. A flow gets the same ones each time."""
     entropy = int.from_bytes(hashlib.sha256(flow.encode()).digest())
     hand = list[int]()
     for left in range(queues, queues - size, -1):

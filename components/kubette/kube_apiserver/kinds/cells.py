@@ -1,11 +1,20 @@
 """Pure: the words printers are made of: columns, and the formatting that several kinds share."""
 
 from collections.abc import Mapping, Sequence
-from typing import Any, NamedTuple
+from typing import Any, NamedTuple, TypedDict
 
-from kubette.apimachinery import selectors, timestamps
-from kubette.apimachinery.objects import Object
+from kubette.apimachinery import k8s, meta, selectors, timestamps
 from kubette.stdx.mappings import get_in
+
+
+class ColumnDefinition(TypedDict):
+    """One entry of a Table's `columnDefinitions`."""
+
+    name: str
+    type: str
+    format: str
+    description: str
+    priority: int
 
 
 class Column(NamedTuple):
@@ -16,8 +25,7 @@ class Column(NamedTuple):
     priority: int = 0
     description: str = ""
 
-    def definition(self) -> Object:
-        """As it stands in `columnDefinitions`."""
+    def definition(self) -> ColumnDefinition:
         form = "name" if self.name == "Name" else ""
         return {
             "name": self.name,
@@ -29,7 +37,7 @@ class Column(NamedTuple):
 
 
 def columns(*names: str) -> tuple[Column, ...]:
-    """Several columns; `Desired#` is an integer, `Attached?` a boolean, `IP*` wide."""
+    """Return columns for the names. `Desired#` is an integer, `Attached?` is a boolean, and `IP*` is wide."""
     out = []
     for name in names:
         priority = 1 if name.endswith("*") else 0
@@ -39,11 +47,10 @@ def columns(*names: str) -> tuple[Column, ...]:
     return tuple(out)
 
 
-def name(obj: Object) -> str:
-    return str(get_in(obj, "metadata", "name") or "")
+name = meta.name
 
 
-def age(obj: Object, now: float) -> str:
+def age(obj: k8s.KubeObject, now: float) -> str:
     return timestamps.age(get_in(obj, "metadata", "creationTimestamp"), now)
 
 
@@ -51,34 +58,34 @@ def since(timestamp: str | None, now: float) -> str:
     return timestamps.age(timestamp, now)
 
 
-def spec(obj: Object) -> dict[str, Any]:
+def spec(obj: Mapping[str, Any]) -> dict[str, Any]:
     return obj.get("spec") or {}
 
 
-def status(obj: Object) -> dict[str, Any]:
+def status(obj: Mapping[str, Any]) -> dict[str, Any]:
     return obj.get("status") or {}
 
 
 def labels(found: Mapping[str, str] | None) -> str:
-    """`a=b,c=d`, sorted."""
+    """Format labels as `a=b,c=d`, sorted by key."""
     return ",".join(f"{key}={found[key]}" for key in sorted(found)) if found else "<none>"
 
 
-def containers(template: Mapping[str, Any]) -> list[str]:
-    """The two cells Containers and Images of a pod template."""
+def containers(template: k8s.PodTemplateSpec) -> list[str]:
+    """Return the cells Containers and Images of a pod template."""
     found = get_in(template, "spec", "containers") or []
     return [",".join(str(one.get(field) or "") for one in found) for field in ("name", "image")]
 
 
 def limited(items: Sequence[str], limit: int, count: int | None = None) -> str:
-    """The first few, and how many more."""
+    """List the first few items, and say how many more there are."""
     total = len(items) if count is None else count
     text = ",".join(items[:limit])
     return f"{text} + {total - limit} more..." if len(items) > limit else text
 
 
-def boolean(value: Any) -> str:
-    """A *bool that may be unset, as text."""
+def boolean(value: bool | None) -> str:
+    """Format a boolean that may be unset."""
     return "<unset>" if value is None else "True" if value else "False"
 
 
@@ -86,16 +93,16 @@ _ACCESS_MODES = {"ReadWriteOnce": "RWO", "ReadOnlyMany": "ROX", "ReadWriteMany":
 _CLASS_ANNOTATION = "volume.beta.kubernetes.io/storage-class"
 
 
-def load_balancer(obj: Object) -> str:
-    """Addresses of `status.loadBalancer`."""
-    ingress = get_in(status(obj), "loadBalancer", "ingress") or []
+def load_balancer(obj: k8s.Service | k8s.Ingress) -> str:
+    """List the addresses of `status.loadBalancer`."""
+    ingress = get_in(obj, "status", "loadBalancer", "ingress") or []
     return ",".join(
         sorted({str(one.get("ip") or one.get("hostname")) for one in ingress if one.get("ip") or one.get("hostname")})
     )
 
 
-def selector(found: dict[str, Any] | None) -> str:
-    """A metav1.LabelSelector in a cell."""
+def selector(found: k8s.LabelSelector | None) -> str:
+    """Format a label selector."""
     return selectors.format_label_selector(found)
 
 
@@ -103,14 +110,14 @@ def access_modes(found: list[str] | None) -> str:
     return ",".join(short for mode, short in _ACCESS_MODES.items() if mode in (found or []))
 
 
-def storage_class_name(obj: Object) -> str:
+def storage_class_name(obj: k8s.PersistentVolume | k8s.PersistentVolumeClaim) -> str:
     annotations = get_in(obj, "metadata", "annotations") or {}
-    return str(annotations.get(_CLASS_ANNOTATION) or spec(obj).get("storageClassName") or "")
+    return annotations.get(_CLASS_ANNOTATION) or get_in(obj, "spec", "storageClassName") or ""
 
 
-def volume_phase(obj: Object) -> str:
-    return "Terminating" if get_in(obj, "metadata", "deletionTimestamp") else str(status(obj).get("phase") or "")
+def volume_phase(obj: k8s.PersistentVolume | k8s.PersistentVolumeClaim) -> str:
+    return "Terminating" if get_in(obj, "metadata", "deletionTimestamp") else get_in(obj, "status", "phase") or ""
 
 
-def template(obj: Object) -> dict[str, Any]:
-    return spec(obj).get("template") or {}
+def template(obj: k8s.DaemonSet | k8s.Deployment | k8s.Job | k8s.ReplicaSet | k8s.StatefulSet) -> k8s.PodTemplateSpec:
+    return get_in(obj, "spec", "template") or {}

@@ -5,9 +5,9 @@ A write goes: decode → `default` → `prepare_for_create` or `prepare_for_upda
 change only the object they are given first.
 """
 
-from collections.abc import Callable, Sequence
+from collections.abc import Callable, Mapping, Sequence
 from dataclasses import dataclass, field
-from typing import Any
+from typing import Any, Generic, TypedDict, cast
 
 from kubette.api.kinds import Kind
 from kubette.api.releases import NEWEST_MINOR
@@ -16,8 +16,9 @@ from kubette.apimachinery.field_errors import FieldError
 from kubette.apimachinery.objects import Object
 from kubette.apimachinery.validation import copy
 from kubette.component_base.feature_gates import FeatureGates
-from kubette.kube_apiserver.kinds.cells import Column
+from kubette.kube_apiserver.kinds.cells import Column, ColumnDefinition
 from kubette.kube_apiserver.kinds.shared import gated_fields, wording
+from kubette.kube_apiserver.object_type import Stored
 from kubette.stdx.mappings import get_in
 
 NameCheck = Callable[[str], list[str]]
@@ -36,7 +37,15 @@ class Context:
     minor: int = 37
 
 
-class Strategy:
+class Row(TypedDict, total=False):
+    """One row of a Table (metav1.TableRow)."""
+
+    cells: list[object]
+    conditions: list[dict[str, str]]
+    object: Any
+
+
+class Strategy(Generic[Stored]):
     """The behaviour of a resource without peculiarities; kinds override what they must."""
 
     # Which names are valid (upstream's ValidateNameFunc).
@@ -73,19 +82,19 @@ class Strategy:
 
     # --- defaults and preparation ---
 
-    def default(self, obj: Object) -> None:
+    def default(self, obj: Stored) -> None:
         """Fills in what the client left out, as upstream's defaulting functions do."""
 
-    def prepare_for_create(self, obj: Object, context: Context) -> None:
+    def prepare_for_create(self, obj: Stored, context: Context) -> None:
         gated_fields.drop_disabled(self.gated, obj, None, context.features)
         gated_fields.drop_newer(self.introduced, obj, None, self.minor)
         if self.has_generation:
             meta.metadata(obj)["generation"] = 1
         if self.kind.has_status() and self.initial_status is not None:
-            obj["status"] = copy(self.initial_status)
+            cast(Object, obj)["status"] = copy(self.initial_status)
 
     def prepare_for_update(
-        self, obj: Object, old: Object, subresource: str = "", context: Context | None = None
+        self, obj: Stored, old: Stored, subresource: str = "", context: Context | None = None
     ) -> None:
         """Takes from the old object what this write may not touch, and counts generations."""
         if context is not None:
@@ -103,7 +112,7 @@ class Strategy:
             else:
                 meta.metadata(obj).pop("generation", None)
 
-    def prepare_for_status_update(self, obj: Object, old: Object) -> None:
+    def prepare_for_status_update(self, obj: Stored, old: Stored) -> None:
         """Only the status (and unimportant metadata) may change."""
         for name in set(obj) | set(old):
             if name not in ("status", "metadata", "apiVersion", "kind"):
@@ -113,23 +122,23 @@ class Strategy:
         for name in ("deletionTimestamp", "ownerReferences", *(("labels",) if self.status_keeps_labels else ())):
             restore(metadata, old_metadata, name)
 
-    def generation_changes(self, obj: Object, old: Object) -> bool:
+    def generation_changes(self, obj: Stored, old: Stored) -> bool:
         return self.differs(obj, old, "spec") or (meta.is_being_deleted(obj) and not meta.is_being_deleted(old))
 
-    def differs(self, obj: Object, old: Object, field: str) -> bool:
+    def differs(self, obj: Stored, old: Stored, field: str) -> bool:
         return not go_structs.same({field: obj.get(field)}, {field: old.get(field)}, self.struct)
 
     # --- validation ---
 
-    def validate(self, obj: Object) -> list[FieldError]:
-        """A new object."""
+    def validate(self, obj: Stored) -> list[FieldError]:
+        """Check a new object."""
         return self.validate_metadata(obj) + self.validate_spec(obj) + self.validate_ratcheted(obj)
 
-    def validate_metadata(self, obj: Object) -> list[FieldError]:
+    def validate_metadata(self, obj: Stored) -> list[FieldError]:
         errors = object_meta.validate(obj, self.kind.namespaced, self.name_check)
         return errors + (object_meta.unqualified_finalizers(obj) if self.qualified_finalizers else [])
 
-    def validate_update(self, obj: Object, old: Object, subresource: str = "") -> list[FieldError]:
+    def validate_update(self, obj: Stored, old: Stored, subresource: str = "") -> list[FieldError]:
         """A changed object; `subresource` is what was written (`status`, `scale`, …)."""
         errors = self.validate_metadata_update(obj, old)
         if subresource == "status":
@@ -137,14 +146,14 @@ class Strategy:
         errors += object_meta.generated_name(obj, self.name_check) if self.rechecks_name else []
         return errors + self.validate_change(obj, old) + self.new_violations(obj, old)
 
-    def validate_ratcheted(self, obj: Object) -> list[FieldError]:
+    def validate_ratcheted(self, obj: Stored) -> list[FieldError]:
         """Rules that a stored object may break, because another release accepted it.
 
         An update may keep such a violation but not add one.
         """
         return []
 
-    def new_violations(self, obj: Object, old: Object) -> list[FieldError]:
+    def new_violations(self, obj: Stored, old: Stored) -> list[FieldError]:
         errors = self.validate_ratcheted(obj)
         if not errors:
             return []
@@ -152,45 +161,43 @@ class Strategy:
         tolerated = {error.body() for error in self.validate_ratcheted(old)}
         return [error for error in errors if error.body() not in tolerated]
 
-    def validate_metadata_update(self, obj: Object, old: Object) -> list[FieldError]:
+    def validate_metadata_update(self, obj: Stored, old: Stored) -> list[FieldError]:
         errors = object_meta.generated_name(obj, names.path_segment) + object_meta.validate_update(obj, old)
         return errors + (object_meta.unqualified_finalizers(obj) if self.qualified_finalizers else [])
 
-    def validate_change(self, obj: Object, old: Object) -> list[FieldError]:
-        """An update of the spec. A few kinds ask the two in the other order, or the second alone."""
+    def validate_change(self, obj: Stored, old: Stored) -> list[FieldError]:
+        """Check an update of the spec. A few kinds run the two checks in the other order, or only the second."""
         return self.validate_spec(obj) + self.validate_transition(obj, old)
 
-    def validate_spec(self, obj: Object) -> list[FieldError]:
-        """What must hold of the object whenever its spec is written."""
+    def validate_spec(self, obj: Stored) -> list[FieldError]:
+        """Check what must hold whenever the spec is written."""
         return []
 
-    def validate_transition(self, obj: Object, old: Object) -> list[FieldError]:
-        """What may not change."""
+    def validate_transition(self, obj: Stored, old: Stored) -> list[FieldError]:
+        """Check that an update changes no immutable field."""
         return []
 
-    def validate_status(self, obj: Object, old: Object) -> list[FieldError]:
+    def validate_status(self, obj: Stored, old: Stored) -> list[FieldError]:
         return []
 
-    def worded(self, errors: Sequence[FieldError], obj: Object, minor: int) -> list[FieldError]:
-        """The errors of this object as that release tells them."""
+    def worded(self, errors: Sequence[FieldError], obj: Stored, minor: int) -> list[FieldError]:
+        """Return the errors in the wording of that release."""
         return wording.of_release(go_structs.with_printed_values(errors, obj, self.struct), minor)
 
-    def warnings(self, obj: Object, old: Object | None = None) -> list[str]:
+    def warnings(self, obj: Stored, old: Stored | None = None) -> list[str]:
         """Texts for Warning headers (`299 - "…"`)."""
         return []
 
     def reset_fields(self, subresource: str = "") -> tuple[tuple[str, ...], ...]:
-        """Paths this endpoint never writes, so that nobody comes to manage them through it
-        (for `apimachinery.apply`).
-        """
+        """Return the paths that this endpoint never writes, so that `apply` makes nobody their manager."""
         if subresource == "status":
             return (("spec",), ("metadata", "labels")) if self.status_keeps_labels else (("spec",),)
         return (("status",),) if self.kind.has_status() and not subresource else ()
 
     # --- reading ---
 
-    def selectable_fields(self, obj: Object) -> dict[str, str]:
-        """The values field selectors compare with."""
+    def selectable_fields(self, obj: Stored) -> dict[str, str]:
+        """Return the values that field selectors compare with."""
         metadata = obj.get("metadata") or {}
         fields = {"metadata.name": str(metadata.get("name") or "")}
         if self.kind.namespaced:
@@ -199,34 +206,39 @@ class Strategy:
             fields[path] = _read(obj, path)
         return fields
 
-    def columns(self) -> list[dict[str, Any]]:
-        """`columnDefinitions` of this kind's Table."""
+    def columns(self) -> list[ColumnDefinition]:
+        """Return the `columnDefinitions` of this kind's Table."""
         return [column.definition() for column in self.printer_columns]
 
-    def cells(self, obj: Object, now: float) -> list[Any]:
-        """One value for each of `printer_columns`."""
+    def cells(self, obj: Stored, now: float) -> list[object]:
+        """Return one value for each of `printer_columns`."""
         return [meta.name(obj), get_in(obj, "metadata", "creationTimestamp")]
 
-    def row(self, obj: Object, now: float) -> Object:
-        """One row without its object, which the caller adds in the form the client asked for."""
+    def row(self, obj: Stored, now: float) -> Row:
+        """Return one row without its object, which the caller adds in the form that the client asked for."""
         return {"cells": self.cells(obj, now)}
 
-    def table(self, objects: Sequence[Object], now: float) -> tuple[list[dict[str, Any]], list[dict[str, Any]]]:
-        """Column definitions and rows (`{"cells": […]}`, pods with `conditions` where upstream has them), as
-        `kubectl get` prints.
-        """
+    def table(self, objects: Sequence[Stored], now: float) -> tuple[list[ColumnDefinition], list[Row]]:
+        """Return the column definitions and the rows that `kubectl get` prints."""
         return self.columns(), [self.row(obj, now) for obj in objects]
 
 
-def restore(obj: Object, old: Object, name: str) -> None:
-    """obj[name] = old[name], absent if absent."""
+def drop(obj: Mapping[str, object], *names: str) -> None:
+    """Remove those of the fields that are present. `obj` is a dict of any kind."""
+    for name in names:
+        cast(Object, obj).pop(name, None)
+
+
+def restore(obj: Mapping[str, object], old: Mapping[str, object], name: str) -> None:
+    """Give the field its old value, or remove it if it had none. `obj` is a dict of any kind."""
+    fields = cast(Object, obj)
     if name in old:
-        obj[name] = old[name]
+        fields[name] = old[name]
     else:
-        obj.pop(name, None)
+        fields.pop(name, None)
 
 
-def _read(obj: Object, path: str) -> str:
+def _read(obj: Mapping[str, object], path: str) -> str:
     value: Any = obj
     for name in path.split("."):
         value = value.get(name) if isinstance(value, dict) else None

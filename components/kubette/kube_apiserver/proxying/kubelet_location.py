@@ -8,8 +8,8 @@ from dataclasses import dataclass
 from typing import Any
 from urllib.parse import urlencode
 
-from kubette.apimachinery import meta, status
-from kubette.apimachinery.objects import Object
+from kubette.api.pod_containers import all_containers
+from kubette.apimachinery import k8s, meta, status
 from kubette.kube_apiserver.request_info import is_true
 from kubette.stdx.mappings import get_in
 
@@ -39,32 +39,31 @@ def is_proxyable(address: str) -> bool:
     )
 
 
-def node_address(node: Object, preferred: Sequence[str]) -> str:
+def node_address(node: k8s.Node, preferred: Sequence[str]) -> str:
     """The first address of the preferred types. Raises an ApiError when there is none."""
     addresses = get_in(node, "status", "addresses") or []
     for kind in preferred:
         for one in addresses:
             if one.get("type") == kind and one.get("address"):
-                return str(one["address"])
+                return one["address"]
     raise status.internal(f"no preferred addresses found; known addresses: {[one.get('address') for one in addresses]}")
 
 
-def kubelet_port(node: Object) -> int:
-    endpoints = get_in(node, "status", "daemonEndpoints") or {}
-    return int(get_in(endpoints, "kubeletEndpoint", "Port") or KUBELET_PORT)
+def kubelet_port(node: k8s.Node) -> int:
+    return get_in(node, "status", "daemonEndpoints", "kubeletEndpoint", "Port") or KUBELET_PORT
 
 
-def container_of(pod: Object, name: str) -> str:
-    """The container meant: named, the default, or the only one. Raises BadRequest."""
+def container_of(pod: k8s.Pod, name: str) -> str:
+    """Return the named container, or else the pod's only one. Raises BadRequest."""
     spec = pod.get("spec") or {}
-    every = [c["name"] for key in ("containers", "initContainers", "ephemeralContainers") for c in spec.get(key) or []]
+    every = [c["name"] for c in all_containers(spec)]
     if name:
         if name not in every:
             raise status.bad_request(f"container {name} is not valid for pod {meta.name(pod)}")
         return name
     main = [c["name"] for c in spec.get("containers") or []]
     if len(main) == 1:
-        return str(main[0])
+        return main[0]
     listed = f"[{' '.join(main)}]"
     init = [c["name"] for c in spec.get("initContainers") or []]
     if init:
@@ -72,16 +71,16 @@ def container_of(pod: Object, name: str) -> str:
     raise status.bad_request(f"a container name must be specified for pod {meta.name(pod)}, choose one of: {listed}")
 
 
-def node_name(pod: Object) -> str:
+def node_name(pod: k8s.Pod) -> str:
     """Raises BadRequest for a pod that is nowhere."""
     name = get_in(pod, "spec", "nodeName")
     if not name:
         raise status.bad_request(f"pod {meta.name(pod)} does not have a host assigned")
-    return str(name)
+    return name
 
 
-def log_target(pod: Object, query: Mapping[str, str]) -> str:
-    """`/containerLogs/<namespace>/<pod>/<container>?…`."""
+def log_target(pod: k8s.Pod, query: Mapping[str, str]) -> str:
+    """Return the kubelet's path and query for a container's log."""
     container = container_of(pod, query.get("container", ""))
     flags = [(name, "true") for name in ("follow", "previous", "timestamps") if is_true(query.get(name))]
     values = [
@@ -93,8 +92,8 @@ def log_target(pod: Object, query: Mapping[str, str]) -> str:
     return f"/containerLogs/{meta.namespace(pod)}/{meta.name(pod)}/{container}" + (f"?{given}" if given else "")
 
 
-def stream_target(pod: Object, subresource: str, query: Any) -> str:
-    """`/exec/…`, `/attach/…`, `/portForward/…` with the kubelet's own parameter names."""
+def stream_target(pod: k8s.Pod, subresource: str, query: Any) -> str:
+    """Return the kubelet's path and query for exec, attach or port-forward. It has its own parameter names."""
     path = f"/{'portForward' if subresource == 'portforward' else subresource}/{meta.namespace(pod)}/{meta.name(pod)}"
     if subresource == "portforward":
         given = [("port", port) for port in query.getall("ports", [])]

@@ -29,6 +29,7 @@ from kubette.etcd_client import Client, CompactedError, EtcdError, Watcher
 from kubette.kube_apiserver.storage.history_fingerprint import HistoryFingerprint
 from kubette.kube_apiserver.storage.record import Unreadable
 from kubette.kube_apiserver.storage.values import Sealed
+from kubette.stdx import polling
 
 log = logs.logger(__name__)
 
@@ -159,13 +160,12 @@ class Feed:
             raise Rewound(f"etcd is cluster {cluster_id:x}, {self._cluster_id:x} was seen before")
 
     async def _restart(self) -> None:
-        while True:
+        async for _ in polling.Attempts(pause=1):
             try:
                 answer = await self._client.range(b"\0", limit=1, keys_only=True)
                 break
             except EtcdError as error:
                 log.error("Failed to reach etcd", err=error)
-                await asyncio.sleep(1)
         self.revision = int(answer.header.revision)
         self._cluster_id = answer.header.cluster_id
         self._fingerprint.forget()
@@ -307,7 +307,7 @@ class Feed:
             if not future.done():
                 # The sharers ask again themselves when the sender was cancelled.
                 future.set_exception(EtcdCancelled() if isinstance(error, asyncio.CancelledError) else error)
-                future.exception()
+                future.exception()  # There may be no sharer, and asyncio logs an exception that nobody retrieves.
             raise
         finally:
             if self._probe_sent is future:

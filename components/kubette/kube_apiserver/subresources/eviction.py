@@ -4,8 +4,9 @@ The budget is decremented by compare-and-swap before the pod is deleted, so that
 """
 
 from dataclasses import replace
+from typing import cast
 
-from kubette.apimachinery import meta, selectors, status
+from kubette.apimachinery import k8s, meta, selectors, status
 from kubette.apimachinery.objects import Object
 from kubette.kube_apiserver.admission.interfaces import Operation
 from kubette.kube_apiserver.core import Call
@@ -29,8 +30,9 @@ async def create(call: Call) -> Answer:
     deleting = replace(deleting, dry_run=deleting.dry_run or opts.dry_run)
     store = call.resource.store
     assert store is not None
-    pod = (await store.get(call.info.namespace, call.info.name)).object()
-    delete.check_preconditions(call, pod, deleting)
+    stored = (await store.get(call.info.namespace, call.info.name)).object()
+    delete.check_preconditions(call, stored, deleting)
+    pod = cast(k8s.Pod, stored)
     if not can_ignore_budget(pod):
         budgets = await _budgets_of(call, pod)
         if len(budgets) > 1:
@@ -69,23 +71,25 @@ async def _mark(call: Call, deleting: delete.DeleteOptions) -> delete.DeleteOpti
     return replace(deleting, resource_version=meta.resource_version(marked)) if deleting.resource_version else deleting
 
 
-def can_ignore_budget(pod: Object) -> bool:
+def can_ignore_budget(pod: k8s.Pod) -> bool:
     """Pods that are finished, not started or being deleted disrupt nothing."""
     return get_in(pod, "status", "phase") in ("Succeeded", "Failed", "Pending") or meta.is_being_deleted(pod)
 
 
-async def _budgets_of(call: Call, pod: Object) -> list[Object]:
-    found = await call.core.lister.list("policy", "poddisruptionbudgets", meta.namespace(pod))
+async def _budgets_of(call: Call, pod: k8s.Pod) -> list[k8s.PodDisruptionBudget]:
+    found: list[k8s.PodDisruptionBudget] = await call.core.lister.list(
+        "policy", "poddisruptionbudgets", meta.namespace(pod)
+    )
     return [
         one for one in found if selectors.from_label_selector(get_in(one, "spec", "selector")).matches(meta.labels(pod))
     ]
 
 
-def is_ready(pod: Object) -> bool:
+def is_ready(pod: k8s.Pod) -> bool:
     return meta.is_condition_true(pod, "Ready")
 
 
-async def _spend(call: Call, budget: Object, pod: Object, dry_run: bool) -> None:
+async def _spend(call: Call, budget: k8s.PodDisruptionBudget, pod: k8s.Pod, dry_run: bool) -> None:
     """Take one disruption from the budget. Raises TooManyRequests when there is none."""
     resource = call.core.resources.by_group("policy", "poddisruptionbudgets")
     assert resource is not None

@@ -1,8 +1,10 @@
 """`pods/log`, `pods/exec`, `pods/attach`, `pods/portforward`, and the proxies of pods, services and nodes."""
 
+from typing import cast
+
 from aiohttp import web
 
-from kubette.apimachinery import meta, status
+from kubette.apimachinery import k8s, meta, status
 from kubette.apimachinery.objects import Object
 from kubette.kube_apiserver.admission.interfaces import Operation
 from kubette.kube_apiserver.core import Call
@@ -16,21 +18,21 @@ from kubette.stdx.mappings import get_in
 Streamed = Answer | web.StreamResponse
 
 
-async def _pod(call: Call) -> Object:
+async def _pod(call: Call, name: str) -> k8s.Pod:
     store = call.resource.store
     assert store is not None
-    return (await store.get(call.info.namespace, call.info.name)).object()
+    return cast(k8s.Pod, (await store.get(call.info.namespace, name)).object())
 
 
-async def _kubelet(call: Call, pod: Object, target: str) -> Location:
+async def _kubelet(call: Call, pod: k8s.Pod, target: str) -> Location:
     name = kubelet_location.node_name(pod)
-    node = await call.core.lister.get("", "nodes", "", name)
+    node: k8s.Node | None = await call.core.lister.get("", "nodes", "", name)
     if node is None:
         raise status.not_found("nodes", name)
     return _node_location(call, node, target)
 
 
-def _node_location(call: Call, node: Object, target: str) -> Location:
+def _node_location(call: Call, node: k8s.Node, target: str) -> Location:
     host = kubelet_location.node_address(node, call.core.config.options.kubelet_preferred_address_types)
     return Location("https", host, kubelet_location.kubelet_port(node), target)
 
@@ -56,7 +58,7 @@ async def _admit(call: Call) -> None:
 
 
 async def log(call: Call) -> Streamed:
-    pod = await _pod(call)
+    pod = await _pod(call, call.info.name)
     location = await _kubelet(call, pod, kubelet_location.log_target(pod, call.query))
     if websocket_log.is_wanted(call.request):
         return await node_proxy.log_over_websocket(call.core.dialer, call.request, location)
@@ -66,7 +68,7 @@ async def log(call: Call) -> Streamed:
 async def connect(call: Call) -> Streamed:
     """exec, attach and portforward: only as an upgraded connection."""
     await _admit(call)
-    pod = await _pod(call)
+    pod = await _pod(call, call.info.name)
     if "upgrade" not in call.request.headers.get("Connection", "").lower():
         raise status.bad_request("Upgrade request required")
     subresource = call.info.subresource
@@ -111,7 +113,7 @@ def split_name(text: str) -> tuple[str, str, str]:
 async def proxy_node(call: Call) -> Streamed:
     await _admit(call)
     scheme, name, port = split_name(call.info.name)
-    node = await call.core.lister.get("", "nodes", "", name)
+    node: k8s.Node | None = await call.core.lister.get("", "nodes", "", name)
     if node is None:
         raise status.not_found("nodes", name)
     location = _node_location(call, node, _target(call))
@@ -130,9 +132,7 @@ def _port(text: str) -> int:
 async def proxy_pod(call: Call) -> Streamed:
     await _admit(call)
     scheme, name, port = split_name(call.info.name)
-    store = call.resource.store
-    assert store is not None
-    pod = (await store.get(call.info.namespace, name)).object()
+    pod = await _pod(call, name)
     address = get_in(pod, "status", "podIP")
     if not address:
         raise status.bad_request("address not allowed")
@@ -159,7 +159,9 @@ async def proxy_service(call: Call) -> Streamed:
     )
     if chosen is None:
         raise status.service_unavailable(f"no service port {wanted!r} found for service {name!r}")
-    slices = await call.core.lister.list("discovery.k8s.io", "endpointslices", call.info.namespace)
+    slices: list[k8s.EndpointSlice] = await call.core.lister.list(
+        "discovery.k8s.io", "endpointslices", call.info.namespace
+    )
     for one in slices:
         if meta.labels(one).get("kubernetes.io/service-name") != name:
             continue

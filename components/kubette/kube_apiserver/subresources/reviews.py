@@ -1,6 +1,8 @@
 """Kinds that are questions: token and access reviews, token requests. What is posted is answered, nothing is stored."""
 
-from kubette.apimachinery import meta, status
+from typing import cast
+
+from kubette.apimachinery import k8s, meta, status
 from kubette.apimachinery.objects import Object
 from kubette.kube_apiserver.admission.interfaces import Operation
 from kubette.kube_apiserver.auth import reviews, token_request
@@ -54,10 +56,15 @@ async def create_token(call: Call) -> Answer:
     meta.metadata(obj).setdefault("namespace", call.info.namespace)
     obj = await write.admit_body(call, Operation.create, obj)
     made = await token_request.create(
-        obj, call.info.namespace, call.info.name, identity.issuer, call.core.lister, identity.audiences
+        cast(k8s.TokenRequest, obj),
+        call.info.namespace,
+        call.info.name,
+        identity.issuer,
+        call.core.lister,
+        identity.audiences,
     )
     asked_s = get_in(obj, "spec", "expirationSeconds")
     given_s = made["spec"]["expirationSeconds"]
     if asked_s and asked_s > given_s:
         call.warn(f"requested expiration of {asked_s} seconds shortened to {given_s} seconds")
-    return render.plain(call, made, 201)
+    return render.plain(call, dict(made), 201)

@@ -4,7 +4,9 @@ Other kinds pass through.
 """
 
 from collections.abc import Awaitable, Callable
+from typing import cast
 
+from kubette.apimachinery import k8s
 from kubette.apimachinery.objects import Object
 from kubette.kube_apiserver.allocators import needs
 from kubette.kube_apiserver.allocators.services import Reservation
@@ -27,10 +29,14 @@ def around(call: Call, write: Callable[[], Awaitable[Record]], dry_run: bool) ->
     return allocators.write(reserved, dry_run)
 
 
+def _service(obj: Object) -> k8s.Service:
+    return cast(k8s.Service, obj)  # Only the write of a Service has a reservation.
+
+
 async def fill_in(call: Call, obj: Object, old: Object | None) -> None:
     """Before `obj` is validated; it is changed in place."""
     if call.reservation is not None:
-        await call.reservation.fill_in(obj, old)
+        await call.reservation.fill_in(_service(obj), None if old is None else _service(old))
 
 
 def accounted(reservation: Reservation, change: Update) -> Update:
@@ -38,9 +44,9 @@ def accounted(reservation: Reservation, change: Update) -> Update:
 
     async def changed(old: Object) -> Object | Remove:
         await reservation.undo()
-        held = needs.holdings(old or None)
+        held = needs.holdings(_service(old) or None)
         new = await change(old)
-        reservation.replaces(held, None if isinstance(new, Remove) else new)
+        reservation.replaces(held, None if isinstance(new, Remove) else _service(new))
         return new
 
     return changed

@@ -9,8 +9,9 @@ only the mark can tell the kubelet that the grace period is 0.
 """
 
 from dataclasses import dataclass, field
+from typing import cast
 
-from kubette.apimachinery import codec, field_errors, meta, protobuf, status, timestamps, validation
+from kubette.apimachinery import codec, field_errors, k8s, meta, protobuf, status, timestamps, validation
 from kubette.apimachinery.objects import Object
 from kubette.kube_apiserver.admission.interfaces import Operation
 from kubette.kube_apiserver.auth.interfaces import AuthzAttributes
@@ -244,7 +245,7 @@ def plan_delete(call: Call, old: Object, opts: DeleteOptions) -> Object | Remove
         call.resource.stored.group_resource == "customresourcedefinitions.apiextensions.k8s.io"
         and not meta.is_being_deleted(old)
     ):
-        conditions.begin_deletion(old, call.core.now())
+        conditions.begin_deletion(cast(k8s.CustomResourceDefinition, old), call.core.now())
         return old
     metadata = meta.metadata(old)
     finalizers = planned_finalizers(call, old, opts)

@@ -31,7 +31,7 @@ def attributes(
     dry_run: bool,
     options: Object | None = None,
     name: str = "",
-) -> AdmissionAttributes:
+) -> AdmissionAttributes[Object]:
     """What admission is told; the object is in the stored version."""
     stored = call.resource.stored
     info = call.info
@@ -156,7 +156,7 @@ async def _admit_create(call: Call, obj: Object, options: WriteOptions) -> Objec
     return await _mutated(call, attributes(call, Operation.create, obj, None, options.dry_run))
 
 
-async def _mutated(call: Call, attrs: AdmissionAttributes) -> Object:
+async def _mutated(call: Call, attrs: AdmissionAttributes[Object]) -> Object:
     """Plugins change the object in place; after a webhook or a policy it is another, which is trusted no more than a
     client's.
     """

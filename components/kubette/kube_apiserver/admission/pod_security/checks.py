@@ -9,8 +9,7 @@ from functools import cache
 from typing import NamedTuple
 
 from kubette.api.pod_containers import all_containers
-from kubette.apimachinery import field_errors
-from kubette.apimachinery.objects import Object
+from kubette.apimachinery import field_errors, k8s
 from kubette.kube_apiserver.admission.pod_security.policy import BASELINE, PRIVILEGED, RESTRICTED, Standard
 from kubette.stdx.mappings import get_in
 
@@ -25,7 +24,8 @@ class Violation(NamedTuple):
         return f"{self.reason} ({self.detail})" if self.detail else self.reason
 
 
-Check = Callable[[Object, Object], Violation | None]  # of metadata and spec
+Check = Callable[[k8s.ObjectMeta, k8s.PodSpec], Violation | None]
+_Context = k8s.PodSecurityContext | k8s.SecurityContext
 
 
 class Revision(NamedTuple):
@@ -39,8 +39,8 @@ class Revision(NamedTuple):
 # -- looking at a pod
 
 
-def _context(owner: Object) -> Object:
-    """The security context of a pod's spec or of a container."""
+def _context(owner: k8s.PodSpec | k8s.Container) -> _Context:
+    """Return the security context of a pod's spec or of a container."""
     return owner.get("securityContext") or {}
 
 
@@ -53,50 +53,50 @@ def _plural(noun: str, items: Iterable[str]) -> str:
 
 
 def _named(noun: str, items: Iterable[str]) -> str:
-    """`container "a"`, `containers "a", "b"`."""
+    """Return a phrase such as `container "a"` or `containers "a", "b"`."""
     items = list(items)
     return f"{_plural(noun, items)} {_quoted(items)}"
 
 
-def _bad_containers(spec: Object, is_bad: Callable[[Object], bool]) -> list[str]:
+def _bad_containers(spec: k8s.PodSpec, is_bad: Callable[[k8s.Container], bool]) -> list[str]:
     return [container["name"] for container in all_containers(spec) if is_bad(container)]
 
 
-def _setters(spec: Object, is_bad: Callable[[Object], bool]) -> list[str]:
-    """Who has a security context that is bad: `pod`, `containers "a", "b"`."""
+def _setters(spec: k8s.PodSpec, is_bad: Callable[[_Context], bool]) -> list[str]:
+    """Name the owners of the bad security contexts, as in `pod` and `containers "a", "b"`."""
     names = _bad_containers(spec, lambda container: is_bad(_context(container)))
     return (["pod"] if is_bad(_context(spec)) else []) + ([_named("container", names)] if names else [])
 
 
-def _contexts(spec: Object) -> Iterator[Object]:
+def _contexts(spec: k8s.PodSpec) -> Iterator[_Context]:
     yield _context(spec)
     for container in all_containers(spec):
         yield _context(container)
 
 
-def _is_windows(spec: Object) -> bool:
-    return bool(get_in(spec, "os", "name") == "windows")
+def _is_windows(spec: k8s.PodSpec) -> bool:
+    return get_in(spec, "os", "name") == "windows"
 
 
-def _has_own_users(spec: Object) -> bool:
+def _has_own_users(spec: k8s.PodSpec) -> bool:
     """Root in a user namespace is nobody outside."""
     return spec.get("hostUsers") is False
 
 
-def _unless(exempt: Callable[[Object], bool], check: Check) -> Check:
+def _unless(exempt: Callable[[k8s.PodSpec], bool], check: Check) -> Check:
     return lambda metadata, spec: None if exempt(spec) else check(metadata, spec)
 
 
 # -- baseline
 
 
-def _host_namespaces(metadata: Object, spec: Object) -> Violation | None:
+def _host_namespaces(metadata: k8s.ObjectMeta, spec: k8s.PodSpec) -> Violation | None:
     shared = [f"{field}=true" for field in ("hostNetwork", "hostPID", "hostIPC") if spec.get(field)]
     return Violation("host namespaces", ", ".join(shared)) if shared else None
 
 
-def _privileged(metadata: Object, spec: Object) -> Violation | None:
-    bad = _bad_containers(spec, lambda container: bool(_context(container).get("privileged")))
+def _privileged(metadata: k8s.ObjectMeta, spec: k8s.PodSpec) -> Violation | None:
+    bad = _bad_containers(spec, lambda container: bool(get_in(container, "securityContext", "privileged")))
     return (
         Violation("privileged", f"{_named('container', bad)} must not set securityContext.privileged=true")
         if bad
@@ -112,12 +112,12 @@ _CAPABILITIES = frozenset(
 )
 
 
-def _added(container: Object, allowed: frozenset[str]) -> set[str]:
-    """The capabilities a container adds beyond those that are allowed."""
-    return set(get_in(_context(container), "capabilities", "add") or ()) - allowed
+def _added(container: k8s.Container, allowed: frozenset[str]) -> set[str]:
+    """Return the capabilities that a container adds beyond the allowed ones."""
+    return set(get_in(container, "securityContext", "capabilities", "add") or ()) - allowed
 
 
-def _adding(spec: Object, allowed: frozenset[str]) -> str:
+def _adding(spec: k8s.PodSpec, allowed: frozenset[str]) -> str:
     bad = _bad_containers(spec, lambda container: bool(_added(container, allowed)))
     if not bad:
         return ""
@@ -125,18 +125,18 @@ def _adding(spec: Object, allowed: frozenset[str]) -> str:
     return f"{_named('container', bad)} must not include {_quoted(names)} in securityContext.capabilities.add"
 
 
-def _capabilities(metadata: Object, spec: Object) -> Violation | None:
+def _capabilities(metadata: k8s.ObjectMeta, spec: k8s.PodSpec) -> Violation | None:
     found = _adding(spec, _CAPABILITIES)
     return Violation("non-default capabilities", found) if found else None
 
 
-def _host_path_volumes(metadata: Object, spec: Object) -> Violation | None:
+def _host_path_volumes(metadata: k8s.ObjectMeta, spec: k8s.PodSpec) -> Violation | None:
     bad = [volume["name"] for volume in spec.get("volumes") or () if volume.get("hostPath") is not None]
     return Violation("hostPath volumes", _named("volume", bad)) if bad else None
 
 
-def _host_ports(metadata: Object, spec: Object) -> Violation | None:
-    def ports(container: Object) -> list[str]:
+def _host_ports(metadata: k8s.ObjectMeta, spec: k8s.PodSpec) -> Violation | None:
+    def ports(container: k8s.Container) -> list[str]:
         return [str(port["hostPort"]) for port in container.get("ports") or () if port.get("hostPort")]
 
     bad = _bad_containers(spec, lambda container: bool(ports(container)))
@@ -152,16 +152,15 @@ def _uses(subjects: list[str]) -> str:
     return "uses" if len(subjects) == 1 else "use"
 
 
-def _hosts(container: Object) -> set[str]:
-    """Where the probes and hooks of a container go instead of to its pod."""
-    hooks = container.get("lifecycle") or {}
-    handlers = [container.get(probe) for probe in ("livenessProbe", "readinessProbe", "startupProbe")]
-    handlers += [hooks.get(hook) for hook in ("postStart", "preStop")]
+def _hosts(container: k8s.Container) -> set[str]:
+    """Return the hosts that a container's probes and hooks call instead of its pod."""
+    probes = [container.get("livenessProbe"), container.get("readinessProbe"), container.get("startupProbe")]
+    handlers = probes + [get_in(container, "lifecycle", hook) for hook in ("postStart", "preStop")]
     found = {get_in(handler, way, "host") or "" for handler in handlers for way in ("httpGet", "tcpSocket")}
     return found - {""}
 
 
-def _probe_hosts(metadata: Object, spec: Object) -> Violation | None:
+def _probe_hosts(metadata: k8s.ObjectMeta, spec: k8s.PodSpec) -> Violation | None:
     bad = sorted(_bad_containers(spec, lambda container: bool(_hosts(container))))
     if not bad:
         return None
@@ -173,12 +172,12 @@ def _probe_hosts(metadata: Object, spec: Object) -> Violation | None:
 _APPARMOR_ANNOTATION = "container.apparmor.security.beta.kubernetes.io/"
 
 
-def _apparmor_profile(metadata: Object, spec: Object) -> Violation | None:
-    def type_of(context: Object) -> str | None:
+def _apparmor_profile(metadata: k8s.ObjectMeta, spec: k8s.PodSpec) -> Violation | None:
+    def type_of(context: _Context) -> str | None:
         profile = context.get("appArmorProfile")
         return None if profile is None else profile.get("type") or ""
 
-    def is_bad(context: Object) -> bool:
+    def is_bad(context: _Context) -> bool:
         return type_of(context) not in (None, "RuntimeDefault", "Localhost")
 
     annotations = sorted(
@@ -202,11 +201,11 @@ _SELINUX_TYPES = frozenset({"", "container_t", "container_init_t", "container_kv
 
 
 def _selinux_options(types: frozenset[str]) -> Check:
-    def check(metadata: Object, spec: Object) -> Violation | None:
-        def options(context: Object) -> Object:
+    def check(metadata: k8s.ObjectMeta, spec: k8s.PodSpec) -> Violation | None:
+        def options(context: _Context) -> k8s.SELinuxOptions:
             return context.get("seLinuxOptions") or {}
 
-        def is_bad(context: Object) -> bool:
+        def is_bad(context: _Context) -> bool:
             found = options(context)
             return (found.get("type") or "") not in types or bool(found.get("user") or found.get("role"))
 
@@ -226,9 +225,9 @@ def _selinux_options(types: frozenset[str]) -> Check:
     return check
 
 
-def _proc_mount(metadata: Object, spec: Object) -> Violation | None:
-    def mount(container: Object) -> str:
-        return _context(container).get("procMount") or "Default"
+def _proc_mount(metadata: k8s.ObjectMeta, spec: k8s.PodSpec) -> Violation | None:
+    def mount(container: k8s.Container) -> str:
+        return get_in(container, "securityContext", "procMount") or "Default"
 
     bad = _bad_containers(spec, lambda container: mount(container) != "Default")
     if not bad:
@@ -244,7 +243,7 @@ _SECCOMP_CONTAINER = "container.seccomp.security.alpha.kubernetes.io/"
 _SECCOMP_TYPES = ("RuntimeDefault", "Localhost")
 
 
-def _seccomp_annotations(metadata: Object, spec: Object) -> Violation | None:
+def _seccomp_annotations(metadata: k8s.ObjectMeta, spec: k8s.PodSpec) -> Violation | None:
     """Before v1.19 the profile was an annotation."""
     annotations = metadata.get("annotations") or {}
     keys = {_SECCOMP_POD, *(_SECCOMP_CONTAINER + container["name"] for container in all_containers(spec))}
@@ -257,13 +256,13 @@ def _seccomp_annotations(metadata: Object, spec: Object) -> Violation | None:
     return Violation("seccompProfile", f"forbidden {_plural('annotation', bad)} {', '.join(bad)}") if bad else None
 
 
-def _seccomp_type(context: Object) -> str | None:
+def _seccomp_type(context: _Context) -> str | None:
     profile = context.get("seccompProfile")
     return None if profile is None else profile.get("type") or ""
 
 
-def _seccomp_profile(metadata: Object, spec: Object) -> Violation | None:
-    def is_bad(context: Object) -> bool:
+def _seccomp_profile(metadata: k8s.ObjectMeta, spec: k8s.PodSpec) -> Violation | None:
+    def is_bad(context: _Context) -> bool:
         return _seccomp_type(context) not in (None, *_SECCOMP_TYPES)
 
     setters = _setters(spec, is_bad)
@@ -296,14 +295,14 @@ _SYSCTLS_SINCE: dict[int, frozenset[str]] = {
 def _sysctls(minor: int) -> Check:
     allowed = _SYSCTLS.union(*(names for since, names in _SYSCTLS_SINCE.items() if since <= minor))
 
-    def check(metadata: Object, spec: Object) -> Violation | None:
-        bad = [one["name"] for one in _context(spec).get("sysctls") or () if one["name"] not in allowed]
+    def check(metadata: k8s.ObjectMeta, spec: k8s.PodSpec) -> Violation | None:
+        bad = [one["name"] for one in get_in(spec, "securityContext", "sysctls") or () if one["name"] not in allowed]
         return Violation("forbidden sysctls", ", ".join(bad)) if bad else None
 
     return check
 
 
-def _windows_host_process(metadata: Object, spec: Object) -> Violation | None:
+def _windows_host_process(metadata: k8s.ObjectMeta, spec: k8s.PodSpec) -> Violation | None:
     setters = _setters(spec, lambda context: bool(get_in(context, "windowsOptions", "hostProcess")))
     return (
         Violation(
@@ -317,17 +316,19 @@ def _windows_host_process(metadata: Object, spec: Object) -> Violation | None:
 # -- restricted
 
 
-def _privilege_escalation(metadata: Object, spec: Object) -> Violation | None:
-    bad = _bad_containers(spec, lambda container: _context(container).get("allowPrivilegeEscalation") is not False)
+def _privilege_escalation(metadata: k8s.ObjectMeta, spec: k8s.PodSpec) -> Violation | None:
+    bad = _bad_containers(
+        spec, lambda container: get_in(container, "securityContext", "allowPrivilegeEscalation") is not False
+    )
     detail = f"{_named('container', bad)} must set securityContext.allowPrivilegeEscalation=false"
     return Violation("allowPrivilegeEscalation != false", detail) if bad else None
 
 
-def _drops_all(container: Object) -> bool:
-    return "ALL" in (get_in(_context(container), "capabilities", "drop") or ())
+def _drops_all(container: k8s.Container) -> bool:
+    return "ALL" in (get_in(container, "securityContext", "capabilities", "drop") or ())
 
 
-def _unrestricted_capabilities(metadata: Object, spec: Object) -> Violation | None:
+def _unrestricted_capabilities(metadata: k8s.ObjectMeta, spec: k8s.PodSpec) -> Violation | None:
     keeping = _bad_containers(spec, lambda container: not _drops_all(container))
     details = [f'{_named("container", keeping)} must set securityContext.capabilities.drop=["ALL"]'] if keeping else []
     adding = _adding(spec, frozenset({"NET_BIND_SERVICE"}))
@@ -350,7 +351,7 @@ _VOLUMES = frozenset(
 )
 
 
-def _volume_types(metadata: Object, spec: Object) -> Violation | None:
+def _volume_types(metadata: k8s.ObjectMeta, spec: k8s.PodSpec) -> Violation | None:
     types = {}
     for volume in spec.get("volumes") or ():
         types[volume["name"]] = {field for field, value in volume.items() if field != "name" and value is not None}
@@ -366,12 +367,12 @@ def _volume_types(metadata: Object, spec: Object) -> Violation | None:
     )
 
 
-def _implicit(spec: Object, is_said: Callable[[Object], bool]) -> list[str]:
-    """The containers for which neither they nor their pod say it."""
+def _implicit(spec: k8s.PodSpec, is_said: Callable[[_Context], bool]) -> list[str]:
+    """Return the containers for which neither their own security context nor the pod's has the setting."""
     return [] if is_said(_context(spec)) else _bad_containers(spec, lambda container: not is_said(_context(container)))
 
 
-def _run_as_non_root(metadata: Object, spec: Object) -> Violation | None:
+def _run_as_non_root(metadata: k8s.ObjectMeta, spec: k8s.PodSpec) -> Violation | None:
     reason = "runAsNonRoot != true"
     setters = _setters(spec, lambda context: context.get("runAsNonRoot") is False)
     if setters:
@@ -384,12 +385,12 @@ def _run_as_non_root(metadata: Object, spec: Object) -> Violation | None:
     )
 
 
-def _run_as_user(metadata: Object, spec: Object) -> Violation | None:
+def _run_as_user(metadata: k8s.ObjectMeta, spec: k8s.PodSpec) -> Violation | None:
     setters = _setters(spec, lambda context: context.get("runAsUser") == 0)
     return Violation("runAsUser=0", f"{' and '.join(setters)} must not set runAsUser=0") if setters else None
 
 
-def _seccomp_is_set(metadata: Object, spec: Object) -> Violation | None:
+def _seccomp_is_set(metadata: k8s.ObjectMeta, spec: k8s.PodSpec) -> Violation | None:
     found = _seccomp_profile(metadata, spec)
     if found:
         return found
@@ -452,8 +453,8 @@ def _checks(level: str, minor: int) -> tuple[Check, ...]:
     return tuple(revision.check for name, revision in chosen.items() if name not in overridden)
 
 
-def violations(standard: Standard, release_minor: int, metadata: Object, spec: Object) -> list[Violation]:
-    """What a pod has against a standard. A release does not know the standards of later ones: it takes its own."""
+def violations(standard: Standard, release_minor: int, metadata: k8s.ObjectMeta, spec: k8s.PodSpec) -> list[Violation]:
+    """Return the pod's violations of a standard. A version later than the release counts as the release's own."""
     if standard.level == PRIVILEGED:
         return []
     minor = release_minor if standard.minor is None else min(standard.minor, release_minor)

@@ -6,8 +6,7 @@ import asyncio
 from collections.abc import Iterable
 from typing import Any
 
-from kubette.apimachinery import meta, status
-from kubette.apimachinery.objects import Object
+from kubette.apimachinery import field_errors, k8s, meta, status
 from kubette.component_base.monitoring import metrics
 from kubette.component_base.run import StartupError
 from kubette.kube_apiserver.admission import configuration as files
@@ -16,6 +15,7 @@ from kubette.kube_apiserver.admission.pod_security import checks, configuration,
 from kubette.kube_apiserver.admission.pod_security.configuration import Configuration
 from kubette.kube_apiserver.admission.pod_security.policy import PREFIX, PRIVILEGED, Policy, Standard
 from kubette.kube_apiserver.lister import Lister
+from kubette.stdx.mappings import get_in
 
 PODS_MAX = 3000  # that are looked at when a namespace's labels change
 PODS_AT_ONCE = 100  # before other requests have their turn
@@ -39,7 +39,7 @@ _HARMLESS = frozenset({"exec", "attach", "binding", "eviction", "log", "portforw
 class PodSecurity(Plugin):
     name = "PodSecurity"
 
-    def __init__(self, lister: Lister, release_minor: int, document: Any, registry: metrics.Registry) -> None:
+    def __init__(self, lister: Lister, release_minor: int, document: object, registry: metrics.Registry) -> None:
         """Raises StartupError when the configuration cannot be used."""
         self._lister = lister
         self._minor = release_minor
@@ -89,7 +89,7 @@ class PodSecurity(Plugin):
             return self._exempt(attrs, "namespace")
         if attrs.user.name in self._config.usernames:
             return self._exempt(attrs, "user")
-        namespace = await self._lister.get("", "namespaces", "", attrs.namespace)
+        namespace: k8s.Namespace | None = await self._lister.get("", "namespaces", "", attrs.namespace)
         if namespace is None:
             self._errors.inc("true", *_labels(attrs))
             if is_pod:
@@ -108,17 +108,18 @@ class PodSecurity(Plugin):
             template = (template or {}).get(field)
         if template is None:
             return None
-        metadata = template.get("metadata") or {}
-        spec = template.get("spec") or {}
+        pod: k8s.PodTemplateSpec = template
+        metadata = pod.get("metadata") or {}
+        spec = pod.get("spec") or {}
         if spec.get("runtimeClassName") in self._config.runtime_classes:
             return self._exempt(attrs, "runtimeClass")
         if faults:
             self._errors.inc("false", *_labels(attrs))
-            attrs.annotate(PREFIX + "error", f"Failed to parse policy: {_together(map(str, faults))}")
+            attrs.annotate(PREFIX + "error", f"Failed to parse policy: {field_errors.joined(faults)}")
         return self._evaluate(attrs, wanted, metadata, spec, is_enforced=is_pod)
 
     def _evaluate(
-        self, attrs: AdmissionAttributes, wanted: Policy, metadata: Object, spec: Object, is_enforced: bool
+        self, attrs: AdmissionAttributes, wanted: Policy, metadata: k8s.ObjectMeta, spec: k8s.PodSpec, is_enforced: bool
     ) -> None:
         """Raises Forbidden."""
         found: dict[Standard, str] = {}
@@ -158,7 +159,7 @@ class PodSecurity(Plugin):
 
     # -- namespaces
 
-    async def _namespace(self, attrs: AdmissionAttributes) -> None:
+    async def _namespace(self, attrs: AdmissionAttributes[k8s.Namespace]) -> None:
         """Raises Invalid for labels that mean nothing."""
         assert attrs.object is not None
         labels = meta.labels(attrs.object)
@@ -189,7 +190,7 @@ class PodSecurity(Plugin):
                 attrs.warn(text)
 
     async def _existing(self, namespace: str, standard: Standard) -> list[str]:
-        """What the pods that are there have against a new level: they stay, but would not come back."""
+        """Return warnings about the existing pods that violate a new level. Those pods keep running."""
         pods = [
             pod
             for pod in await self._lister.list("", "pods", namespace)
@@ -214,7 +215,7 @@ class PodSecurity(Plugin):
         return texts + sorted(f"{_named(found)}: {reasons}" for reasons, found in names.items())
 
 
-def _configure(document: Any) -> Configuration:
+def _configure(document: object) -> Configuration:
     if document is None:
         return configuration.load({})
     try:
@@ -222,23 +223,18 @@ def _configure(document: Any) -> Configuration:
             document, files.document("PodSecurityConfiguration", **configuration.FIELDS), configuration.API_VERSIONS
         )
     except files.ConfigurationError as error:
-        raise StartupError(
-            f'failed to apply admission: couldn\'t init admission plugin "PodSecurity": {error}'
-        ) from None
+        raise files.unusable(PodSecurity.name, error) from None
     defaults, exemptions = configuration.faults(given)
     if defaults or exemptions:
         why = (
-            f"configuration error: {_together(defaults)}" if defaults else f"invalid: {_together(map(str, exemptions))}"
+            f"configuration error: {field_errors.joined(defaults)}"
+            if defaults
+            else f"invalid: {field_errors.joined(exemptions)}"
         )
         raise StartupError(
             f'failed to apply admission: failed to initialize admission plugin "PodSecurity": PodSecurity {why}'
         )
     return configuration.load(given)
-
-
-def _together(texts: Iterable[str]) -> str:
-    texts = list(texts)
-    return texts[0] if len(texts) == 1 else f"[{', '.join(texts)}]"
 
 
 def _labels(attrs: AdmissionAttributes) -> tuple[str, str, str]:
@@ -250,16 +246,16 @@ def _sentence(found: list[checks.Violation]) -> str:
 
 
 def _named(pods: list[str]) -> str:
-    """The first by name, and how many others."""
+    """Name the first pod, and say how many others there are."""
     others = len(pods) - 1
     return min(pods) + (f" (and {others} other pod{'s' if others > 1 else ''})" if others else "")
 
 
-def is_significant(pod: Object, old: Object) -> bool:
-    """Pure: whether an update brings containers or images that were not looked at."""
+def is_significant(pod: k8s.Pod, old: k8s.Pod) -> bool:
+    """Return whether an update adds containers or changes images, so that the pod must be checked again."""
 
-    def images(found: Object, field: str) -> list[Any]:
-        return [one.get("image") for one in found["spec"].get(field) or ()]
+    def images(found: k8s.Pod, field: str) -> list[str | None]:
+        return [one.get("image") for one in get_in(found, "spec", field) or ()]
 
     if any(images(pod, field) != images(old, field) for field in ("containers", "initContainers")):
         return True
@@ -267,11 +263,11 @@ def is_significant(pod: Object, old: Object) -> bool:
     return any(known.get(one["name"]) != one.get("image") for one in pod["spec"].get("ephemeralContainers") or ())
 
 
-def one_of_each_first(pods: Iterable[Object]) -> list[Object]:
-    """Pure: the pods with the copies of a controller last, so that a limit leaves out what is alike."""
+def one_of_each_first(pods: Iterable[k8s.Pod]) -> list[k8s.Pod]:
+    """Put one pod of each controller first, so that a limit leaves out only similar pods."""
     seen: set[str] = set()
-    first: list[Object] = []
-    copies: list[Object] = []
+    first: list[k8s.Pod] = []
+    copies: list[k8s.Pod] = []
     for pod in pods:
         owner = meta.controller_of(pod)
         uid = owner["uid"] if owner else ""
@@ -281,7 +277,7 @@ def one_of_each_first(pods: Iterable[Object]) -> list[Object]:
 
 
 def exempt_policy(wanted: Policy, defaults: Policy, labels: dict[str, str]) -> str | None:
-    """Pure: the labels of a namespace for which they mean nothing; None when there is nothing to say."""
+    """Describe the policy labels that an exempt namespace ignores, or return None if they need no warning."""
     if wanted.is_privileged() or wanted.equals(defaults):
         return None
     return ", ".join(

@@ -20,6 +20,7 @@ from kubette.kube_apiserver.auth.oidc.provider import ALGORITHMS, Fetcher, KeyMe
 from kubette.kube_apiserver.connections import Connections
 from kubette.kube_apiserver.options import Options
 from kubette.kube_apiserver.server_id import hashed
+from kubette.stdx import polling
 from kubette.stdx.clock import SYSTEM_CLOCK
 from kubette.stdx.expiring_cache import ExpiringCache
 from kubette.stdx.tasks import Scope
@@ -49,13 +50,14 @@ class _IssuerAuthenticator:
 
     async def discover(self) -> None:
         """Return when the provider has been found."""
-        while not self.provider.is_discovered:
+        async for _ in polling.Attempts(pause=DISCOVERY_PERIOD_S):
             try:
-                await self.provider.discover()
+                if not self.provider.is_discovered:
+                    await self.provider.discover()
+                return
             except ProviderError as error:
                 self.discovery_error = str(error)
                 log.error(f"oidc authenticator: initializing plugin: {error}")
-                await asyncio.sleep(DISCOVERY_PERIOD_S)
 
     async def authenticate(self, token: IdToken) -> tuple[UserInfo, float]:
         """Return the user, and when the token expires. Raises Unauthorized."""

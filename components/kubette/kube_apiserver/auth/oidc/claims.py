@@ -51,11 +51,11 @@ def user_of(claims: Claims, rules: ClaimRules) -> UserInfo:
     return user
 
 
-def wrong_type(value: Any, go_type: str) -> str:
+def wrong_type(value: object, go_type: str) -> str:
     return f"json: cannot unmarshal {_JSON_TYPES[type(value)]} into Go value of type {go_type}"
 
 
-def string_list(value: Any, context: str) -> list[str]:
+def string_list(value: object, context: str) -> list[str]:
     """Read a claim that may be a string or a list of strings. Raises Unauthorized."""
     if value is None:
         return []
@@ -141,7 +141,7 @@ def _strings_of_result(expression: Expression, result: Any, error_prefix: str) -
     return tuple(item for item in items if item)
 
 
-def _validate(rules: Sequence[Expression], variables: Mapping[str, Any], error_prefix: str) -> None:
+def _validate(rules: Sequence[Expression], variables: Mapping[str, object], error_prefix: str) -> None:
     # Upstream evaluates all rules first, so an error in a later rule is reported before an earlier rule's failure.
     results = [rule.evaluate(variables, error_prefix) for rule in rules]
     for rule, result in zip(rules, results, strict=True):

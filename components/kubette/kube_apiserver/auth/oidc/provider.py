@@ -163,7 +163,7 @@ class Provider:
                 return
         raise Unauthorized("failed to verify signature: failed to verify id token signature")
 
-    def _is_signed(self, token: IdToken, algorithm: str, key_id: Any) -> bool:
+    def _is_signed(self, token: IdToken, algorithm: str, key_id: object) -> bool:
         key_type = "EC" if algorithm.startswith("ES") else "RSA"
         for key in self._keys:
             if key.type != key_type or (key_id and key.id != key_id):

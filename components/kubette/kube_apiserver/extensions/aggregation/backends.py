@@ -7,8 +7,7 @@ import asyncio
 import ssl
 from typing import NamedTuple
 
-from kubette.apimachinery import codec
-from kubette.apimachinery.objects import Object
+from kubette.apimachinery import codec, k8s
 from kubette.client.kubeconfig import ClientConfig
 from kubette.component_base import logs
 from kubette.kube_apiserver import connections
@@ -29,7 +28,7 @@ _OURSELVES = {"X-Remote-User": "system:kube-aggregator", "X-Remote-Group": PRIVI
 class Route(NamedTuple):
     """All that objects say of the way. There are addresses, or a fault."""
 
-    spec: Object
+    spec: k8s.APIServiceSpec
     addresses: tuple[Address, ...] = ()
     fault: Availability | None = None
 
@@ -45,7 +44,7 @@ class Backends:
         self._key_file = key_file
         self.connections = Connections("kube-aggregator")
 
-    async def route(self, spec: Object) -> Route:
+    async def route(self, spec: k8s.APIServiceSpec) -> Route:
         reference = spec["service"]
         named = f'service/{reference["name"]} in "{reference["namespace"]}"'
         port = services.name_of(reference).port
@@ -93,7 +92,7 @@ class Backends:
         return reply.body
 
     async def probe(self, route: Route) -> tuple[Address, bytes]:
-        """An endpoint that answers, and its list of resources. Raises Unreachable."""
+        """Return an endpoint that responds, and its list of resources. Raises Unreachable."""
         probed = route.addresses[:PROBED_MAX]
         outcomes = await asyncio.gather(*(self.get(route, one, route.root) for one in probed), return_exceptions=True)
         for address, outcome in zip(probed, outcomes, strict=True):
@@ -102,7 +101,7 @@ class Backends:
         raise next(one for one in outcomes if isinstance(one, BaseException))
 
     async def document(self, route: Route, address: Address, path: str) -> bytes:
-        """A JSON object; empty from a server that has none, as many have no OpenAPI."""
+        """Download a JSON document. The result is empty after a failure, because many servers have no OpenAPI."""
         try:
             return codec.encode(codec.decode_object(await self.get(route, address, path)).obj)
         except (Unreachable, codec.CodecError) as error:

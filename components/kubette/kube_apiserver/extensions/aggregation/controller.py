@@ -56,7 +56,7 @@ class Aggregator:
         )
 
     def route(self, group: str, version: str) -> Route | None:
-        """None while the group-version is not available."""
+        """Return the route to a group-version, or None while it is not available."""
         remote = self._remotes.get(f"{version}.{group}")
         return remote.route if remote is not None and remote.is_available else None
 
@@ -78,15 +78,6 @@ class Aggregator:
     def _after_changes(self, scope: Scope, work: Callable[[], Awaitable[None]], *resources: tuple[str, str]) -> None:
         changed = asyncio.Event()
 
-        async def watch(group: str, resource: str) -> None:
-            found = self._core.resources.by_group(group, resource)
-            while found is not None and found.store is not None:
-                await found.store.wait_ready()
-                changed.set()
-                await found.store.cacher.wait_changed(
-                    found.store.cacher.end, asyncio.get_running_loop().time() + OPENAPI_PERIOD_S
-                )
-
         async def repeat() -> None:
             while True:
                 changed.clear()
@@ -96,7 +87,8 @@ class Aggregator:
 
         scope.start(guard(repeat, _report), "aggregator")
         for group, resource in resources:
-            scope.start(guard(partial(watch, group, resource), _report), f"aggregator {resource}")
+            watch = partial(self._core.signal_changes, group, resource, changed, OPENAPI_PERIOD_S)
+            scope.start(guard(watch, _report), f"aggregator {resource}")
 
     async def _reroute(self, scope: Scope) -> None:
         stored = [one for one in await self._core.lister.list(*API_SERVICES) if one["spec"].get("service")]

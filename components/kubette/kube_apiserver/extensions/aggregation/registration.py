@@ -2,8 +2,7 @@
 available.
 """
 
-from kubette.apimachinery import meta
-from kubette.apimachinery.objects import Object
+from kubette.apimachinery import k8s, meta
 from kubette.kube_apiserver.bootstrap import objects
 from kubette.kube_apiserver.bootstrap.loopback import Loopback
 from kubette.kube_apiserver.catalogue.discovery import CUSTOM_GROUP_PRIORITY, CUSTOM_VERSION_PRIORITY
@@ -17,10 +16,7 @@ MANAGED = "kube-aggregator.kubernetes.io/automanaged"  # "true" on those that go
 
 
 async def reconcile(core: Core) -> None:
-    """By the stored definitions and not by what is served here, so that several servers want the same.
-
-    Raises ApiError.
-    """
+    """Keep an APIService for each version of the stored definitions, which all servers share. Raises ApiError."""
     loopback = Loopback(core)
     present = {meta.name(one): one for one in await core.lister.list(*API_SERVICES)}
     specs = [one["spec"] for one in await core.lister.list(*DEFINITIONS)]
@@ -39,7 +35,7 @@ async def reconcile(core: Core) -> None:
             await report(core, one, conditions.LOCAL)
 
 
-async def report(core: Core, api_service: Object, found: Availability) -> None:
+async def report(core: Core, api_service: k8s.APIService, found: Availability) -> None:
     """Write the condition, if it is news. Raises ApiError."""
     status = conditions.status_of(api_service, found, core.now())
     if status != api_service.get("status"):

@@ -1,15 +1,24 @@
 """Pure: `additionalPrinterColumns` as the columns and cells of a Table."""
 
+from collections.abc import Mapping
 from functools import cache
-from typing import Any
 
-from kubette.apimachinery import jsonpath, schema, timestamps
+from kubette.apimachinery import jsonpath, k8s, schema, timestamps
 from kubette.apimachinery.object_meta import OBJECT_META
-from kubette.apimachinery.objects import Object
 from kubette.kube_apiserver.custom_schemas import keywords
+from kubette.kube_apiserver.kinds.cells import ColumnDefinition
 
-NAME = {"name": "Name", "type": "string", "format": "name", "jsonPath": ".metadata.name"}
-AGE = {"name": "Age", "type": "date", "jsonPath": ".metadata.creationTimestamp"}  # of a version that names none
+NAME: k8s.CustomResourceColumnDefinition = {
+    "name": "Name",
+    "type": "string",
+    "format": "name",
+    "jsonPath": ".metadata.name",
+}
+AGE: k8s.CustomResourceColumnDefinition = {
+    "name": "Age",
+    "type": "date",
+    "jsonPath": ".metadata.creationTimestamp",
+}  # of a version that names none
 
 
 @cache
@@ -20,7 +29,7 @@ def _of_metadata() -> dict[str, str]:
     }
 
 
-def definition(column: Object) -> Object:
+def definition(column: k8s.CustomResourceColumnDefinition) -> ColumnDefinition:
     description = _of_metadata()[column["jsonPath"]] if column is NAME or column is AGE else column.get("description")
     return {
         "name": column["name"],
@@ -31,7 +40,7 @@ def definition(column: Object) -> Object:
     }
 
 
-def cell(column: Object, obj: Object, now: float) -> Any:
+def cell(column: k8s.CustomResourceColumnDefinition, obj: Mapping[str, object], now: float) -> object:
     """The first value that the path finds; None if there is none of the column's type."""
     try:
         found = jsonpath.look_up(column["jsonPath"], obj, obj)

@@ -7,7 +7,7 @@ writes with a precondition.
 
 import asyncio
 
-from kubette.apimachinery import meta, status
+from kubette.apimachinery import k8s, meta, status
 from kubette.apimachinery.objects import Object
 from kubette.apimachinery.status import ApiError
 from kubette.apimachinery.validation import copy
@@ -16,7 +16,7 @@ from kubette.kube_apiserver.bootstrap.loopback import Loopback
 from kubette.kube_apiserver.catalogue.definition import Definition
 from kubette.kube_apiserver.core import Core
 from kubette.kube_apiserver.custom_schemas import keywords
-from kubette.kube_apiserver.extensions.custom_resources.serving import GROUP, RESOURCE, RESYNC_S, Serving
+from kubette.kube_apiserver.extensions.custom_resources.serving import GROUP, RESOURCE, RESYNC_S, Serving, definition_in
 from kubette.kube_apiserver.kinds.apiextensions import conditions
 from kubette.kube_apiserver.kinds.apiextensions.conditions import CLEANUP_FINALIZER, Condition
 from kubette.stdx.tasks import Scope
@@ -38,7 +38,7 @@ class Controller:
         self._settled: dict[str, int] = {}  # the revision at which a definition had all its names and needed nothing
 
     async def run(self) -> None:
-        """Also keeps `serving` going. Raises ApiError."""
+        """Maintain the definitions' conditions, and run `serving`. Raises ApiError."""
         async with Scope() as scope:
             scope.start(self._serving.run(), "crd-serving")
             scope.start(self._follow(scope), "crd-conditions")
@@ -63,13 +63,13 @@ class Controller:
                 await cacher.wait_changed(position, asyncio.get_running_loop().time() + pause_s)
 
     async def _settle(self, name: str) -> bool:
-        """False if it has to be tried again."""
+        """Bring the definition's status up to date. Return False if that must be tried again."""
         found = self._cacher.items.get(name)
         if found is None:
             return True
-        crd = found.shared()
+        crd = definition_in(found)
         group = [
-            one.shared()
+            definition_in(one)
             for key, one in self._cacher.items.items()
             if key != name and key.partition(".")[2] == crd["spec"]["group"]
         ]
@@ -80,7 +80,7 @@ class Controller:
             self._settled[name] = found.revision
         return True
 
-    async def _write(self, crd: Object) -> bool:
+    async def _write(self, crd: k8s.CustomResourceDefinition) -> bool:
         """Afterwards the cache has this write, or the one that was faster: the next decision counts on it."""
         is_written = False
         try:
@@ -92,9 +92,9 @@ class Controller:
         await self._serving.catch_up()
         return is_written
 
-    def _to_finalize(self, name: str) -> Object | None:
+    def _to_finalize(self, name: str) -> k8s.CustomResourceDefinition | None:
         found = self._cacher.items.get(name)
-        crd = found.shared() if found is not None else {}
+        crd: k8s.CustomResourceDefinition = definition_in(found) if found is not None else {}
         return crd if meta.is_being_deleted(crd) and CLEANUP_FINALIZER in meta.finalizers(crd) else None
 
     async def _finalize(self, name: str, finalizing: set[str]) -> None:
@@ -109,8 +109,8 @@ class Controller:
                 await asyncio.sleep(pause_s)
                 pause_s = min(2 * pause_s, RETRY_S_MAX)
 
-    async def _empty(self, crd: Object) -> Condition:
-        """One step towards a definition without objects; returns how things stand."""
+    async def _empty(self, crd: k8s.CustomResourceDefinition) -> Condition:
+        """Take one step in deleting the definition's objects, and return the resulting condition."""
         versions = self._serving.versions.get(meta.name(crd))
         if versions is None:
             return conditions.OVERLAPPING if self._serving.overlaps(crd) else conditions.NEVER_ESTABLISHED
@@ -149,12 +149,12 @@ class Controller:
         await asyncio.gather(*(work() for _ in range(DELETES_AT_ONCE)))
         return sorted(set(refusals))[:DELETES_AT_ONCE]
 
-    async def _report(self, decided_on: Object, outcome: Condition) -> bool:
+    async def _report(self, decided_on: k8s.CustomResourceDefinition, outcome: Condition) -> bool:
         """The finalizer goes with the condition that ends the deletion."""
         crd = self._to_finalize(meta.name(decided_on))
         if crd is None or meta.uid(crd) != meta.uid(decided_on):
             return True
-        changed = {**crd, "metadata": dict(crd["metadata"]), "status": copy(crd["status"])}
+        changed = crd | {"metadata": crd["metadata"].copy(), "status": copy(crd["status"])}
         conditions.put(changed["status"], outcome, self._core.now())
         if not outcome.holds:
             changed["metadata"]["finalizers"] = [one for one in meta.finalizers(crd) if one != CLEANUP_FINALIZER]

@@ -9,7 +9,7 @@ import asyncio
 import uuid
 from collections.abc import Mapping, Sequence
 
-from kubette.apimachinery import meta
+from kubette.apimachinery import k8s, meta
 from kubette.apimachinery.objects import Object
 from kubette.apimachinery.status import ApiError
 from kubette.apimachinery.validation import copy
@@ -25,11 +25,13 @@ BATCH_BYTES = 512 * 1024  # of the objects of one review: many servers take no b
 class Converter:
     """Of one generation of a definition. `decoders` are by apiVersion."""
 
-    def __init__(self, crd: Object, decoders: Mapping[str, Decoder], webhooks: WebhookClient) -> None:
+    def __init__(
+        self, crd: k8s.CustomResourceDefinition, decoders: Mapping[str, Decoder], webhooks: WebhookClient
+    ) -> None:
         self.generation = meta.generation(crd)
         self.decoders = decoders
         self._client = webhooks
-        self.webhook: Object | None = crd["spec"].get("conversion", {}).get("webhook")
+        self.webhook: k8s.WebhookConversion | None = crd["spec"].get("conversion", {}).get("webhook")
 
     async def loaded(self, objects: list[Object], api_version: str) -> list[Object]:
         """Objects of etcd, which are changed. Their defaults are those of the version that they lay in."""
@@ -59,7 +61,7 @@ class Converter:
         in_order = iter(made)
         return [obj if obj["apiVersion"] == api_version else next(in_order) for obj in objects]
 
-    async def _ask(self, webhook: Object, objects: list[Object], api_version: str) -> list[Object]:
+    async def _ask(self, webhook: k8s.WebhookConversion, objects: list[Object], api_version: str) -> list[Object]:
         review = reviews.request(webhook["conversionReviewVersions"], str(uuid.uuid4()), objects, api_version)
         try:
             return reviews.converted(review, await self._client.post(webhook["clientConfig"], review))

@@ -6,8 +6,7 @@ from functools import partial
 from typing import NamedTuple
 
 from kubette.api.kinds import Kind, Subresource
-from kubette.apimachinery import gvk, meta
-from kubette.apimachinery.objects import Object
+from kubette.apimachinery import gvk, k8s, meta
 from kubette.apimachinery.schema import Schema
 from kubette.kube_apiserver.catalogue.definition import Definition
 from kubette.kube_apiserver.catalogue.openapi import Published
@@ -34,7 +33,7 @@ class Versions(NamedTuple):
     storage: Definition
 
     def terminating(self) -> "Versions":
-        """The same, but for new objects: watches go on, and see the last one go."""
+        """Return these versions with creation forbidden. Watches continue, and see the last object go."""
         served = (
             one if one.kind.is_terminating else replace(one, kind=replace(one.kind, is_terminating=True))
             for one in self.served
@@ -42,19 +41,23 @@ class Versions(NamedTuple):
         return self._replace(served=tuple(served))
 
 
-def stamp_of(crd: Object) -> str:
+def stamp_of(crd: k8s.CustomResourceDefinition) -> str:
     """Changes when the definitions do."""
     return f"{meta.uid(crd)} {meta.generation(crd)} {sorted(conditions.accepted_names(crd).items())}"
 
 
-def storage_prefix(crd: Object) -> str:
+def storage_prefix(crd: k8s.CustomResourceDefinition) -> str:
     return f"/registry/{crd['spec']['group']}/{crd['spec']['names']['plural']}"
 
 
 def build(
-    crd: Object, minor: int, object_meta: Schema, store_of: Callable[[Kind], Store], webhooks: WebhookClient
+    crd: k8s.CustomResourceDefinition,
+    minor: int,
+    object_meta: Schema,
+    store_of: Callable[[Kind], Store],
+    webhooks: WebhookClient,
 ) -> Versions:
-    """Of a valid definition whose names are accepted."""
+    """Build the versions of a valid definition whose names are accepted."""
     spec = crd["spec"]
     stamp = stamp_of(crd)
     storage = next(version for version in spec["versions"] if version.get("storage"))
@@ -67,7 +70,7 @@ def build(
     }
     converter = Converter(crd, decoders, webhooks)
 
-    def define(version: Object) -> Definition:
+    def define(version: k8s.CustomResourceDefinitionVersion) -> Definition:
         kind = _kind(crd, version, storage["name"])
         schema = keywords.of_version(version) or _FREE
         strategy = CustomStrategy(kind, version, schema, minor)
@@ -84,7 +87,9 @@ def build(
     return Versions(stamp, tuple(served.values()), served.get(storage["name"]) or define(storage))
 
 
-def _kind(crd: Object, version: Object, storage_version: str) -> Kind:
+def _kind(
+    crd: k8s.CustomResourceDefinition, version: k8s.CustomResourceDefinitionVersion, storage_version: str
+) -> Kind:
     spec = crd["spec"]
     names = conditions.accepted_names(crd)
     return Kind(
@@ -106,7 +111,9 @@ def _kind(crd: Object, version: Object, storage_version: str) -> Kind:
     )
 
 
-def _deprecation(kind: Kind, version: Object, versions: list[Object]) -> str:
+def _deprecation(
+    kind: Kind, version: k8s.CustomResourceDefinitionVersion, versions: list[k8s.CustomResourceDefinitionVersion]
+) -> str:
     if not version.get("deprecated"):
         return ""
     best = max(

@@ -76,7 +76,7 @@ def _taken(new: Object, old: Object, api_version: str, index: int) -> Object:
     return {**new, "metadata": metadata}
 
 
-def _fault(field: str, entries: Any) -> str:
+def _fault(field: str, entries: object) -> str:
     if not isinstance(entries, dict):
         return f"invalid metadata.{field} of type {go_values.TYPES[type(entries)]} in converted object"
     for name, value in entries.items():

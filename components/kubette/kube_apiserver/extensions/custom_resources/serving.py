@@ -6,17 +6,18 @@ It only reads, so every API server does it for itself.
 import asyncio
 import weakref
 from collections.abc import Callable
+from typing import cast
 
 from kubette.api.kinds import Kind
-from kubette.apimachinery import meta
+from kubette.apimachinery import k8s, meta
 from kubette.apimachinery.object_meta import OBJECT_META
-from kubette.apimachinery.objects import Object
 from kubette.apimachinery.schema import ANY
 from kubette.component_base import logs
 from kubette.kube_apiserver.catalogue.live import Catalogue
 from kubette.kube_apiserver.extensions.custom_resources import definitions
 from kubette.kube_apiserver.extensions.custom_resources.definitions import Versions
 from kubette.kube_apiserver.extensions.webhooks.client import WebhookClient
+from kubette.kube_apiserver.storage.record import Record
 from kubette.kube_apiserver.storage.store import Store
 
 log = logs.logger(__name__)
@@ -26,6 +27,11 @@ GROUP = "apiextensions.k8s.io"
 RESOURCE = "customresourcedefinitions"
 DRAIN_S = 5.0  # for which the cache of a resource that is gone is left to its last watchers
 RESYNC_S = 300.0
+
+
+def definition_in(record: Record) -> k8s.CustomResourceDefinition:
+    """Return the definition that a record holds. It is shared, and must not be changed."""
+    return cast(k8s.CustomResourceDefinition, record.shared())
 
 
 class Serving:
@@ -62,8 +68,8 @@ class Serving:
     async def check(self) -> str | None:
         return None if self.has_synced else "not finished"
 
-    def overlaps(self, crd: Object) -> bool:
-        """Whether its objects would lie among those of a built-in kind."""
+    def overlaps(self, crd: k8s.CustomResourceDefinition) -> bool:
+        """Return whether the definition's objects would share their etcd prefix with a built-in kind."""
         return definitions.storage_prefix(crd) in self._built_in
 
     def refresh(self) -> None:
@@ -71,7 +77,9 @@ class Serving:
         if not cacher.ready or self._seen == (cacher.incarnation, cacher.end):
             return
         current = {
-            name: versions for name in cacher.ordered if (versions := self._versions_of(cacher.items[name].shared()))
+            name: versions
+            for name in cacher.ordered
+            if (versions := self._versions_of(definition_in(cacher.items[name])))
         }
         for name in self.versions.keys() - current.keys():
             asyncio.get_running_loop().call_later(DRAIN_S, self._release, name, self.versions[name])
@@ -79,7 +87,7 @@ class Serving:
         self._seen = (cacher.incarnation, cacher.end)
         self._catalogue.replace_custom(one for versions in current.values() for one in versions.served)
 
-    def _versions_of(self, crd: Object) -> Versions | None:
+    def _versions_of(self, crd: k8s.CustomResourceDefinition) -> Versions | None:
         if not meta.is_condition_true(crd, "Established") or self.overlaps(crd):
             return None
         versions = self.versions.get(meta.name(crd))
@@ -98,7 +106,7 @@ class Serving:
         return versions.terminating() if meta.is_being_deleted(crd) else versions
 
     def _store_of(self, kind: Kind) -> Store:
-        """One for a place in etcd as long as any request holds it: changes are delivered to one cache only."""
+        """Return the one store of an etcd prefix. It is reused, because changes are delivered to only one cache."""
         store = self._stores.get(kind.storage_prefix)
         if store is None:
             store = self._stores[kind.storage_prefix] = self._new_store(kind)

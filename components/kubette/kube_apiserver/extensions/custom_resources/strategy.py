@@ -3,16 +3,17 @@ of `spec.versions`.
 """
 
 from functools import cached_property
-from typing import TYPE_CHECKING, Any
+from typing import TYPE_CHECKING
 
 from kubette.api.kinds import Kind
-from kubette.apimachinery import field_errors, meta, object_meta
+from kubette.apimachinery import field_errors, k8s, meta, object_meta
 from kubette.apimachinery.field_errors import FieldError
 from kubette.apimachinery.objects import Object
 from kubette.kube_apiserver.custom_schemas import keywords, markers, values
 from kubette.kube_apiserver.custom_schemas.keywords import EMBEDDED, LIST_TYPE, NO_PATH, RULES, Node
 from kubette.kube_apiserver.custom_schemas.scale_paths import ScalePaths
 from kubette.kube_apiserver.extensions.custom_resources import columns
+from kubette.kube_apiserver.kinds.cells import ColumnDefinition
 from kubette.kube_apiserver.kinds.strategy import Context, Strategy, restore
 
 if TYPE_CHECKING:
@@ -29,14 +30,14 @@ _NOT_CHECKED = (
 )
 
 
-class CustomStrategy(Strategy):
+class CustomStrategy(Strategy[Object]):
     """Defaults are not its business: they come with decoding."""
 
     has_generation = True
     allow_unconditional_update = False
     qualified_finalizers = False
 
-    def __init__(self, kind: Kind, version: Object, schema: Node, minor: int) -> None:
+    def __init__(self, kind: Kind, version: k8s.CustomResourceDefinitionVersion, schema: Node, minor: int) -> None:
         super().__init__(kind, minor)
         self._schema = schema
         self._columns = [columns.NAME, *(version.get("additionalPrinterColumns") or [columns.AGE])]
@@ -117,8 +118,8 @@ class CustomStrategy(Strategy):
             if object_meta.unqualified_finalizer(name, "")
         ]
 
-    def columns(self) -> list[Object]:
+    def columns(self) -> list[ColumnDefinition]:
         return [columns.definition(column) for column in self._columns]
 
-    def cells(self, obj: Object, now: float) -> list[Any]:
+    def cells(self, obj: Object, now: float) -> list[object]:
         return [columns.cell(column, obj, now) for column in self._columns]

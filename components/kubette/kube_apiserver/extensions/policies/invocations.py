@@ -4,7 +4,7 @@ their names.
 
 from typing import NamedTuple
 
-from kubette.apimachinery import gvk, meta, status
+from kubette.apimachinery import gvk, k8s, meta, status
 from kubette.apimachinery.objects import Object
 from kubette.apimachinery.status import ApiError
 from kubette.kube_apiserver.admission import matching
@@ -33,11 +33,7 @@ class Denial(NamedTuple):
     reason: str = ""
 
 
-def _is_about_namespace(attrs: AdmissionAttributes) -> bool:
-    return (attrs.group, attrs.resource) == ("", "namespaces")
-
-
-def _namespace_object(stored: Object) -> Object:
+def _namespace_object(stored: k8s.Namespace) -> Object:
     metadata = {
         name: value for name, value in stored["metadata"].items() if name not in ("managedFields", "ownerReferences")
     }
@@ -75,7 +71,7 @@ class Invocations:
     ) -> tuple[list[Invocation], list[Denial]]:
         """The denials are of policies that cannot be asked, and do not ignore that."""
         self._bind(policies, bindings)
-        namespace = attrs.name if _is_about_namespace(attrs) else attrs.namespace
+        namespace = attrs.name if matching.is_about_namespace(attrs) else attrs.namespace
         found: list[Invocation] = []
         denials: list[Denial] = []
 
@@ -103,7 +99,7 @@ class Invocations:
                     failed(policy, meta.name(binding), error)
         return found, denials
 
-    def _source(self, param_kind: Object | None) -> Definition | None:
+    def _source(self, param_kind: k8s.ParamKind | None) -> Definition | None:
         if param_kind is None:
             return None
         if source := params.definition_of(self._catalogue, param_kind):
@@ -112,7 +108,7 @@ class Invocations:
             "failed to find resource referenced by paramKind: '{}/{}, Kind={}'".format(*gvk.of(param_kind))
         )
 
-    async def _matched(self, attrs: AdmissionAttributes, match: Object) -> Version | None:
+    async def _matched(self, attrs: AdmissionAttributes, match: k8s.MatchResources) -> Version | None:
         how = match.get("matchPolicy", "")
         rules = match.get("resourceRules")
         excluded = match.get("excludeResourceRules")
@@ -128,8 +124,8 @@ class Invocations:
     async def inputs(self, attrs: AdmissionAttributes, invocation: Invocation) -> Inputs:
         """Raises ApiError."""
         namespace = None
-        if attrs.namespace and not _is_about_namespace(attrs):
-            stored = await self._lister.get("", "namespaces", "", attrs.namespace)
+        if attrs.namespace and not matching.is_about_namespace(attrs):
+            stored: k8s.Namespace | None = await self._lister.get("", "namespaces", "", attrs.namespace)
             if stored is None:
                 raise status.not_found("namespaces", attrs.namespace)
             namespace = _namespace_object(stored)

@@ -1,6 +1,6 @@
 """The objects that a binding gives its policy as `params`, and who may name them."""
 
-from kubette.apimachinery import field_errors, go_values, gvk, meta, selectors, status
+from kubette.apimachinery import field_errors, go_values, gvk, k8s, meta, selectors, status
 from kubette.apimachinery.objects import Object
 from kubette.kube_apiserver.admission.interfaces import AdmissionAttributes, Plugin
 from kubette.kube_apiserver.admission.matching import GROUP
@@ -15,13 +15,13 @@ class Misconfigured(Exception):
     """A policy cannot be asked; its failure policy decides."""
 
 
-def definition_of(catalogue: Catalogue, param_kind: Object) -> Definition | None:
+def definition_of(catalogue: Catalogue, param_kind: k8s.ParamKind) -> Definition | None:
     kind = catalogue.current.table.by_kind(*gvk.of(param_kind))
     found = catalogue.current.find(*kind.gvr) if kind else None
     return found if found and found.store is not None else None
 
 
-async def collect(source: Definition, reference: Object, request_namespace: str) -> list[Object]:
+async def collect(source: Definition, reference: k8s.ParamRef, request_namespace: str) -> list[Object]:
     """Raises Misconfigured, and ApiError when they cannot be read."""
     namespace = reference.get("namespace") or (request_namespace if source.kind.namespaced else "")
     if source.kind.namespaced and not namespace:
@@ -83,7 +83,9 @@ class ParamAccess(Plugin):
                     f"{attrs.kind}.{GROUP}", attrs.name, [field_errors.forbidden(f"spec.{name}", objection)]
                 )
 
-    async def _may(self, user: UserInfo, verb: str, param_kind: Object | None, namespace: str, name: str) -> bool:
+    async def _may(
+        self, user: UserInfo, verb: str, param_kind: k8s.ParamKind | None, namespace: str, name: str
+    ) -> bool:
         """What is not known yet may become anything."""
         group, version, _ = gvk.of(param_kind) if param_kind else ("*", "*", "")
         source = definition_of(self._catalogue, param_kind) if param_kind else None

@@ -9,11 +9,11 @@ import asyncio
 import os
 import uuid
 from dataclasses import dataclass
-from typing import Any, NamedTuple
+from typing import NamedTuple
 
 import orjson
 
-from kubette.apimachinery import meta, patch, status
+from kubette.apimachinery import k8s, meta, patch, status
 from kubette.apimachinery.objects import Object
 from kubette.component_base import logs
 from kubette.kube_apiserver.admission import configuration, matching
@@ -52,7 +52,7 @@ class Means:
 class Invocation(NamedTuple):
     """A webhook that a request concerns, and the AdmissionRequest for it."""
 
-    hook: Object
+    hook: k8s.MutatingWebhook  # A validating webhook has the same fields, except for `reinvocationPolicy`.
     version: Version
     request: Object
 
@@ -62,7 +62,7 @@ class _Webhooks(Plugin):
     step = ""
     may_patch = False
 
-    def __init__(self, means: Means, document: Any) -> None:
+    def __init__(self, means: Means, document: object) -> None:
         self._means = means
         try:
             self._credentials = Credentials(_kubeconfig_path(document))
@@ -72,12 +72,12 @@ class _Webhooks(Plugin):
     def handles(self, attrs: AdmissionAttributes) -> bool:
         return not matching.is_exempt(attrs)
 
-    async def _hooks(self) -> list[tuple[str, Object]]:
+    async def _hooks(self) -> list[tuple[str, k8s.MutatingWebhook]]:
         """Each with the name of its configuration."""
         found = await self._means.lister.list(matching.GROUP, self.resource)
         return [(meta.name(one), hook) for one in sorted(found, key=meta.name) for hook in one.get("webhooks") or ()]
 
-    async def _invocation(self, attrs: AdmissionAttributes, hook: Object) -> Invocation | None:
+    async def _invocation(self, attrs: AdmissionAttributes, hook: k8s.MutatingWebhook) -> Invocation | None:
         version = matching.by_rules(attrs, hook.get("rules") or (), hook["matchPolicy"])
         if version is None or not matching.by_object(attrs, hook.get("objectSelector")):
             return None
@@ -88,7 +88,7 @@ class _Webhooks(Plugin):
         request["oldObject"] = await attrs.request.shown(attrs.old_object, version)
         return Invocation(hook, version, request) if await self._meets_conditions(attrs, hook, request) else None
 
-    async def _meets_conditions(self, attrs: AdmissionAttributes, hook: Object, request: Object) -> bool:
+    async def _meets_conditions(self, attrs: AdmissionAttributes, hook: k8s.MutatingWebhook, request: Object) -> bool:
         if not hook.get("matchConditions"):
             return True
         from kubette.kube_apiserver.expressions import match_conditions
@@ -221,7 +221,7 @@ def _patched(invocation: Invocation, operations: list[Object]) -> Object:
         raise status.internal(str(error)) from None
 
 
-def _kubeconfig_path(document: Any) -> str:
+def _kubeconfig_path(document: object) -> str:
     if document is None:
         return ""
     kind = (

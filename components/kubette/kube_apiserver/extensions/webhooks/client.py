@@ -9,7 +9,7 @@ from dataclasses import replace
 
 import orjson
 
-from kubette.apimachinery import codec
+from kubette.apimachinery import codec, k8s
 from kubette.apimachinery.objects import Object
 from kubette.kube_apiserver import connections
 from kubette.kube_apiserver.connections import SHOWN_BYTES_MAX as SHOWN_BYTES_MAX
@@ -39,7 +39,11 @@ class WebhookClient:
         self.connections = Connections("kube-apiserver-admission")
 
     async def post(
-        self, client_config: Object, review: Object, timeout_s: float = 30.0, credentials: Credentials | None = None
+        self,
+        client_config: k8s.AdmissionregistrationWebhookClientConfig,
+        review: Object,
+        timeout_s: float = 30.0,
+        credentials: Credentials | None = None,
     ) -> Object:
         """The decoded answer; what it holds is for the caller to check. Raises WebhookError."""
         service = client_config.get("service")
@@ -62,7 +66,7 @@ class WebhookClient:
         return decode(reply)
 
 
-def _destination(client_config: Object) -> tuple[Address, str, str]:
+def _destination(client_config: k8s.AdmissionregistrationWebhookClientConfig) -> tuple[Address, str, str]:
     """The server, how its URL spells it, and the path."""
     if service := client_config.get("service"):
         name = services.name_of(service)

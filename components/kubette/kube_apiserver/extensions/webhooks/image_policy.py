@@ -2,14 +2,13 @@
 while.
 """
 
-import asyncio
+import math
 import urllib.parse
 from dataclasses import replace
-from typing import Any
 
 import orjson
 
-from kubette.apimachinery import meta, validation
+from kubette.apimachinery import k8s, meta, validation
 from kubette.apimachinery.objects import Object
 from kubette.apimachinery.schema import Schema
 from kubette.client import kubeconfig
@@ -22,7 +21,10 @@ from kubette.kube_apiserver.admission.interfaces import AdmissionAttributes, Ope
 from kubette.kube_apiserver.connections import BadCredentials, Connections, Unreachable
 from kubette.kube_apiserver.extensions.webhooks import client
 from kubette.kube_apiserver.extensions.webhooks.client import WebhookError
+from kubette.stdx import polling
+from kubette.stdx.backoff import Backoff
 from kubette.stdx.clock import Clock
+from kubette.stdx.mappings import get_in
 
 log = logs.logger(__name__)
 
@@ -55,7 +57,7 @@ _REVIEW = configuration.document(
 class ImagePolicyWebhook(Plugin):
     name = "ImagePolicyWebhook"
 
-    def __init__(self, document: Any, connections: Connections, clock: Clock) -> None:
+    def __init__(self, document: object, connections: Connections, clock: Clock) -> None:
         """Raises StartupError when the configuration cannot be used, or is missing."""
         self._connections = connections
         self._clock = clock
@@ -85,7 +87,7 @@ class ImagePolicyWebhook(Plugin):
         is_pod = attrs.resource == "pods" and not attrs.group and attrs.subresource in ("", "ephemeralcontainers")
         return is_pod and attrs.operation in (Operation.create, Operation.update)
 
-    async def validate(self, attrs: AdmissionAttributes) -> None:
+    async def validate(self, attrs: AdmissionAttributes[k8s.Pod]) -> None:
         pod = attrs.object
         assert pod is not None
         try:
@@ -118,14 +120,15 @@ class ImagePolicyWebhook(Plugin):
         return said
 
     async def _insist(self, question: bytes) -> Object:
-        for attempt in range(RETRIES):
+        pause = Backoff(self._backoff_s, math.inf, BACKOFF_FACTOR)
+        async for _ in polling.Attempts(pause=pause, count_max=RETRIES + 1):
             try:
                 return await self._ask(question)
             except WebhookError as error:
                 if error.code not in PASSING:
                     raise
-            await asyncio.sleep(self._backoff_s * BACKOFF_FACTOR**attempt)
-        return await self._ask(question)
+                failure = error
+        raise failure
 
     async def _ask(self, question: bytes) -> Object:
         try:
@@ -140,10 +143,10 @@ class ImagePolicyWebhook(Plugin):
         return answer.get("status") or {}
 
 
-def _question(pod: Object, namespace: str, subresource: str) -> bytes:
+def _question(pod: k8s.Pod, namespace: str, subresource: str) -> bytes:
     lists = ("ephemeralContainers",) if subresource else ("containers", "initContainers")
     spec = {
-        "containers": [{"image": one["image"]} for name in lists for one in pod["spec"].get(name) or ()],
+        "containers": [{"image": one["image"]} for name in lists for one in get_in(pod, "spec", name) or ()],
         "namespace": namespace,
     }
     annotations = {key: value for key, value in sorted(meta.annotations(pod).items()) if ".image-policy.k8s.io/" in key}

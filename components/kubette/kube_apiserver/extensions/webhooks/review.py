@@ -3,7 +3,7 @@
 import base64
 from dataclasses import dataclass
 
-from kubette.apimachinery import codec, go_values, names, validation
+from kubette.apimachinery import codec, go_values, k8s, names, validation
 from kubette.apimachinery.field_errors import show
 from kubette.apimachinery.objects import Object
 from kubette.apimachinery.schema import Schema
@@ -52,7 +52,7 @@ class Verdict:
     annotations: dict[str, str]
 
 
-def question(hook: Object, request: Object) -> Object:
+def question(hook: k8s.ValidatingWebhook, request: Object) -> Object:
     version = next(one for one in hook["admissionReviewVersions"] if one in REVIEW_VERSIONS)
     return {"kind": "AdmissionReview", "apiVersion": f"admission.k8s.io/{version}", "request": request}
 

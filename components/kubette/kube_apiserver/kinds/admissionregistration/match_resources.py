@@ -1,10 +1,10 @@
 """Pure: MatchResources: which requests a policy or its binding is about."""
 
-from kubette.apimachinery import names
+from kubette.apimachinery import k8s, names
+from kubette.apimachinery.field_errors import Errors
 from kubette.apimachinery.object_meta import label_selector
-from kubette.apimachinery.objects import Object
 from kubette.kube_apiserver.admission import rules
-from kubette.kube_apiserver.kinds.shared.rules import Errors, all_of, each, struct, text, unique, word
+from kubette.kube_apiserver.kinds.shared.rules import all_of, each, struct, text, unique, word
 from kubette.kube_apiserver.kinds.shared.walk import Field
 
 _RULES = each(all_of(struct(resourceNames=each(text(names.path_segment), unique())), rules.validate))
@@ -19,7 +19,7 @@ VALID = struct(
 )
 
 
-def default(match: Object | None) -> None:
+def default(match: k8s.MatchResources | None) -> None:
     if match is None:
         return
     match.setdefault("matchPolicy", "Equivalent")

@@ -3,11 +3,12 @@
 from collections.abc import Iterator
 from typing import TYPE_CHECKING
 
-from kubette.apimachinery.field_errors import FieldError
+from kubette.apimachinery import k8s
+from kubette.apimachinery.field_errors import Errors, FieldError
 from kubette.kube_apiserver.kinds import cells
 from kubette.kube_apiserver.kinds.admissionregistration import match_resources
 from kubette.kube_apiserver.kinds.admissionregistration.policies import PolicyStrategy
-from kubette.kube_apiserver.kinds.shared.rules import Errors, required, struct, word
+from kubette.kube_apiserver.kinds.shared.rules import required, struct, word
 from kubette.kube_apiserver.kinds.shared.walk import Field
 
 if TYPE_CHECKING:
@@ -18,7 +19,7 @@ _PATCH_TYPE = struct(patchType=required(word(*PATCH_FIELDS)))
 _REINVOCATION = struct(reinvocationPolicy=required(word("IfNeeded", "Never")))
 
 
-class MutatingAdmissionPolicyStrategy(PolicyStrategy):
+class MutatingAdmissionPolicyStrategy(PolicyStrategy[k8s.MutatingAdmissionPolicy]):
     printer_columns = cells.columns("Name", "Mutations#", "ParamKind", "Age")
     counted = "mutations"
 

@@ -2,16 +2,16 @@
 
 import re
 from collections.abc import Iterator
-from typing import TYPE_CHECKING, Any
+from typing import TYPE_CHECKING, TypeVar
 
-from kubette.apimachinery import names
-from kubette.apimachinery.field_errors import FieldError, invalid
-from kubette.apimachinery.objects import Object
+from kubette.apimachinery import k8s, names
+from kubette.apimachinery.field_errors import Errors, FieldError, invalid
 from kubette.kube_apiserver.kinds import cells
 from kubette.kube_apiserver.kinds.admissionregistration import match_resources
-from kubette.kube_apiserver.kinds.shared.rules import Errors, optional, required, struct, word
+from kubette.kube_apiserver.kinds.shared.rules import optional, required, struct, word
 from kubette.kube_apiserver.kinds.shared.walk import Field
 from kubette.kube_apiserver.kinds.strategy import Strategy
+from kubette.stdx.mappings import get_in
 
 if TYPE_CHECKING:
     from kubette.api.cel.admission import Compiler
@@ -42,7 +42,7 @@ _SPEC = struct(
 )
 
 
-def _expressions(value: Any) -> Iterator[str]:
+def _expressions(value: object) -> Iterator[str]:
     if isinstance(value, list):
         for item in value:
             yield from _expressions(item)
@@ -51,37 +51,40 @@ def _expressions(value: Any) -> Iterator[str]:
             yield from (one, one.strip()) if name.lower().endswith("expression") else _expressions(one)
 
 
-class PolicyStrategy(Strategy):
+_Policy = TypeVar("_Policy", k8s.ValidatingAdmissionPolicy, k8s.MutatingAdmissionPolicy)
+
+
+class PolicyStrategy(Strategy[_Policy]):
     has_generation = True
     allow_unconditional_update = False
     qualified_finalizers = False
     counted = ""  # the list whose length `kubectl get` shows
 
-    def default(self, obj: Object) -> None:
+    def default(self, obj: _Policy) -> None:
         spec = obj.setdefault("spec", {})
         spec.setdefault("failurePolicy", "Fail")
         match_resources.default(spec.get("matchConstraints"))
 
-    def validate(self, obj: Object) -> Errors:
+    def validate(self, obj: _Policy) -> Errors:
         return self.validate_metadata(obj) + self._validate(obj, set())
 
-    def validate_transition(self, obj: Object, old: Object) -> Errors:
+    def validate_transition(self, obj: _Policy, old: _Policy) -> Errors:
         return self._validate(obj, set(_expressions(old.get("spec"))))
 
-    def _validate(self, obj: Object, stored: set[str]) -> Errors:
+    def _validate(self, obj: _Policy, stored: set[str]) -> Errors:
         from kubette.api.cel.admission import Compiler
         from kubette.api.cel.types import DYN
         from kubette.kube_apiserver.expressions.match_conditions import check_match_conditions
 
         spec = Field(obj)["spec"]
         has_params = spec["paramKind"].is_set
-        compiler = Compiler(
+        compiler: Compiler = Compiler(
             DYN if has_params else None,
             spec["variables"].is_set or spec["mutations"].is_set,
             minor=self.minor,
             stored=stored,
         )
-        errors = spec.check(_SPEC) + self.validate_constraints(spec["matchConstraints"])
+        errors: Errors = spec.check(_SPEC) + self.validate_constraints(spec["matchConstraints"])
         errors += spec["matchConditions"].otherwise([]).check(check_match_conditions, has_params, stored, self.minor)
         for variable in spec["variables"]:
             errors += _variable(variable, compiler)
@@ -91,13 +94,13 @@ class PolicyStrategy(Strategy):
         return []
 
     def validate_effects(self, policy: Field, compiler: "Compiler") -> Iterator[FieldError]:
-        """What the policy does with a request that it matches."""
+        """Check the fields that say what the policy does with a matching request."""
         raise NotImplementedError
 
-    def cells(self, obj: Object, now: float) -> list[Any]:
-        spec = cells.spec(obj)
+    def cells(self, obj: _Policy, now: float) -> list[object]:
+        spec = obj.get("spec") or {}
         kind = "{apiVersion}/{kind}".format(**spec["paramKind"]) if "paramKind" in spec else "<unset>"
-        return [cells.name(obj), len(spec.get(self.counted, ())), kind, cells.age(obj, now)]
+        return [cells.name(obj), len(get_in(obj, "spec", self.counted, default=())), kind, cells.age(obj, now)]
 
 
 def _variable(variable: Field, compiler: "Compiler") -> Iterator[FieldError]:

@@ -1,18 +1,18 @@
 """Pure: what the bindings of validating and of mutating admission policies have in common."""
 
-from typing import Any
+from typing import TypeVar
 
-from kubette.apimachinery import names
+from kubette.apimachinery import k8s, names
+from kubette.apimachinery.field_errors import Errors
 from kubette.apimachinery.object_meta import label_selector
-from kubette.apimachinery.objects import Object
 from kubette.kube_apiserver.kinds import cells
 from kubette.kube_apiserver.kinds.admissionregistration import match_resources
-from kubette.kube_apiserver.kinds.shared.rules import SUBDOMAIN, Errors, optional, required, struct, text, word
+from kubette.kube_apiserver.kinds.shared.rules import SUBDOMAIN, optional, required, struct, text, word
 from kubette.kube_apiserver.kinds.shared.walk import Field
 from kubette.kube_apiserver.kinds.strategy import Strategy
 
 
-def _name_or_selector(reference: Object, path: str) -> Errors:
+def _name_or_selector(reference: k8s.ParamRef, path: str) -> Errors:
     found = Field(reference, path)
     given = {
         name: rule
@@ -34,20 +34,23 @@ _SPEC = struct(
 )
 
 
-class PolicyBindingStrategy(Strategy):
+_PolicyBinding = TypeVar("_PolicyBinding", k8s.ValidatingAdmissionPolicyBinding, k8s.MutatingAdmissionPolicyBinding)
+
+
+class PolicyBindingStrategy(Strategy[_PolicyBinding]):
     has_generation = True
     allow_unconditional_update = False
     qualified_finalizers = False
     printer_columns = cells.columns("Name", "PolicyName", "ParamRef", "Age")
 
-    def default(self, obj: Object) -> None:
+    def default(self, obj: _PolicyBinding) -> None:
         match_resources.default(obj.setdefault("spec", {}).get("matchResources"))
 
-    def validate_spec(self, obj: Object) -> Errors:
+    def validate_spec(self, obj: _PolicyBinding) -> Errors:
         return Field(obj)["spec"].check(_SPEC)
 
-    def cells(self, obj: Object, now: float) -> list[Any]:
-        spec = cells.spec(obj)
+    def cells(self, obj: _PolicyBinding, now: float) -> list[object]:
+        spec = obj.get("spec") or {}
         return [
             cells.name(obj),
             spec.get("policyName", ""),
@@ -56,7 +59,7 @@ class PolicyBindingStrategy(Strategy):
         ]
 
 
-def _reference_text(reference: Object) -> str:
+def _reference_text(reference: k8s.ParamRef) -> str:
     if "name" in reference:
         return f"{reference.get('namespace', '*')}/{reference['name']}"
     if "selector" not in reference:

@@ -3,14 +3,14 @@
 from collections.abc import Iterator
 from typing import TYPE_CHECKING
 
-from kubette.apimachinery import meta
-from kubette.apimachinery.field_errors import FieldError, Struct
+from kubette.apimachinery import k8s, meta
+from kubette.apimachinery.field_errors import Errors, FieldError, Struct
 from kubette.apimachinery.objects import Object
 from kubette.kube_apiserver.kinds import cells
 from kubette.kube_apiserver.kinds.admissionregistration import field_reference
 from kubette.kube_apiserver.kinds.admissionregistration.policies import PolicyStrategy
 from kubette.kube_apiserver.kinds.shared.conditions import CONDITIONS
-from kubette.kube_apiserver.kinds.shared.rules import QUALIFIED_NAME, Errors, each, optional, required, struct, word
+from kubette.kube_apiserver.kinds.shared.rules import QUALIFIED_NAME, each, optional, required, struct, word
 from kubette.kube_apiserver.kinds.shared.walk import Field
 
 if TYPE_CHECKING:
@@ -34,7 +34,7 @@ _STATUS = struct(
 )
 
 
-class ValidatingAdmissionPolicyStrategy(PolicyStrategy):
+class ValidatingAdmissionPolicyStrategy(PolicyStrategy[k8s.ValidatingAdmissionPolicy]):
     initial_status: Object = {}
     status_keeps_labels = True
     printer_columns = cells.columns("Name", "Validations#", "ParamKind", "Age")
@@ -65,7 +65,7 @@ class ValidatingAdmissionPolicyStrategy(PolicyStrategy):
                 yield from key.duplicate()
             seen.add(key.value)
 
-    def validate_status(self, obj: Object, old: Object) -> Errors:
+    def validate_status(self, obj: k8s.ValidatingAdmissionPolicy, old: k8s.ValidatingAdmissionPolicy) -> Errors:
         return Field(obj)["status"].check(_STATUS)
 
 

@@ -4,10 +4,10 @@ broken.
 
 from collections.abc import Iterator
 
-from kubette.apimachinery.field_errors import FieldError
-from kubette.apimachinery.objects import Object
+from kubette.apimachinery import k8s
+from kubette.apimachinery.field_errors import Errors, FieldError
 from kubette.kube_apiserver.kinds.admissionregistration.policy_bindings import PolicyBindingStrategy
-from kubette.kube_apiserver.kinds.shared.rules import Errors, word
+from kubette.kube_apiserver.kinds.shared.rules import word
 from kubette.kube_apiserver.kinds.shared.walk import Field
 
 _TWICE = (
@@ -30,6 +30,6 @@ def _actions(actions: Field) -> Iterator[FieldError]:
         yield from actions.required("at least one validation action is required")
 
 
-class ValidatingAdmissionPolicyBindingStrategy(PolicyBindingStrategy):
-    def validate_spec(self, obj: Object) -> Errors:
+class ValidatingAdmissionPolicyBindingStrategy(PolicyBindingStrategy[k8s.ValidatingAdmissionPolicyBinding]):
+    def validate_spec(self, obj: k8s.ValidatingAdmissionPolicyBinding) -> Errors:
         return [*super().validate_spec(obj), *_actions(Field(obj)["spec"]["validationActions"])]

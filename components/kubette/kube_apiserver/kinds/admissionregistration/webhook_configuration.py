@@ -1,9 +1,9 @@
 """What the two kinds of webhook configuration share."""
 
-from typing import Any
+from typing import cast
 
-from kubette.apimachinery import names, object_meta
-from kubette.apimachinery.field_errors import FieldError
+from kubette.apimachinery import k8s, names, object_meta
+from kubette.apimachinery.field_errors import Errors
 from kubette.apimachinery.objects import Object
 from kubette.kube_apiserver.admission import rules
 from kubette.kube_apiserver.kinds import cells
@@ -12,36 +12,38 @@ from kubette.kube_apiserver.kinds.shared.rules import each
 from kubette.kube_apiserver.kinds.shared.walk import Field
 from kubette.kube_apiserver.kinds.strategy import Strategy
 
-Errors = list[FieldError]
-
 _SELECTORS = ("namespaceSelector", "objectSelector")
 _SIDE_EFFECTS = ("None", "NoneOnDryRun")
 
 
-class WebhookConfigurationStrategy(Strategy):
+class WebhookConfigurationStrategy(Strategy[k8s.ValidatingWebhookConfiguration]):
     has_generation = True
     qualified_finalizers = False
     allow_unconditional_update = False
     printer_columns = cells.columns("Name", "Webhooks#", "Age")
     webhook_defaults: Object = {"failurePolicy": "Fail", "matchPolicy": "Equivalent", "timeoutSeconds": 10}
 
-    def default(self, obj: Object) -> None:
+    def default(self, obj: k8s.ValidatingWebhookConfiguration) -> None:
         for hook in obj.get("webhooks") or ():
             for name, value in self.webhook_defaults.items():
-                hook.setdefault(name, value)
-            for name in _SELECTORS:
-                hook.setdefault(name, {})
+                cast(Object, hook).setdefault(name, value)  # A mutating webhook has one more field.
+            hook.setdefault("namespaceSelector", {})
+            hook.setdefault("objectSelector", {})
             client_config.default(hook.setdefault("clientConfig", {}))
             for rule in hook.get("rules") or ():
                 rules.default(rule)
 
-    def generation_changes(self, obj: Object, old: Object) -> bool:
+    def generation_changes(
+        self, obj: k8s.ValidatingWebhookConfiguration, old: k8s.ValidatingWebhookConfiguration
+    ) -> bool:
         return obj.get("webhooks") != old.get("webhooks")
 
-    def validate(self, obj: Object) -> Errors:
+    def validate(self, obj: k8s.ValidatingWebhookConfiguration) -> Errors:
         return self.validate_metadata(obj) + self.validate_transition(obj, {})
 
-    def validate_transition(self, obj: Object, old: Object) -> Errors:
+    def validate_transition(
+        self, obj: k8s.ValidatingWebhookConfiguration, old: k8s.ValidatingWebhookConfiguration
+    ) -> Errors:
         """Conditions that are stored already may use what a newer release had."""
         stored = {one["expression"] for hook in old.get("webhooks") or () for one in hook.get("matchConditions") or ()}
         errors: Errors = []
@@ -54,7 +56,7 @@ class WebhookConfigurationStrategy(Strategy):
             seen.add(name.value)
         return errors
 
-    def cells(self, obj: Object, now: float) -> list[Any]:
+    def cells(self, obj: k8s.ValidatingWebhookConfiguration, now: float) -> list[object]:
         return [cells.name(obj), len(obj.get("webhooks") or ()), cells.age(obj, now)]
 
 

@@ -4,11 +4,12 @@ Manifests often hold a placeholder until an injector fills it in.
 """
 
 import base64
-from typing import Any
+
+from kubette.apimachinery import k8s
 
 
-def fault(crd: dict[str, Any]) -> str:
-    """Empty for a good bundle, a blank one, and none."""
+def fault(crd: k8s.CustomResourceDefinition) -> str:
+    """Return why the conversion webhook's CA bundle is invalid, or "" if it is valid, blank or absent."""
     client_config = crd["spec"].get("conversion", {}).get("webhook", {}).get("clientConfig", {})
     bundle = base64.b64decode(client_config.get("caBundle", ""))
     if not bundle.strip():

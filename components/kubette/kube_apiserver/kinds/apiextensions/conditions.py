@@ -3,10 +3,10 @@ and how far its deletion is.
 """
 
 import re
-from collections.abc import Iterable, Iterator
-from typing import NamedTuple
+from collections.abc import Iterable, Iterator, Mapping
+from typing import Any, NamedTuple, cast
 
-from kubette.apimachinery import field_errors, meta
+from kubette.apimachinery import field_errors, k8s, meta
 from kubette.apimachinery.objects import Object
 from kubette.apimachinery.validation import copy
 from kubette.kube_apiserver.custom_schemas import keywords, structure
@@ -47,18 +47,19 @@ def deletion_failed(why: str) -> Condition:
     return Condition("Terminating", True, "InstanceDeletionFailed", f"could not issue all deletes: {why}")
 
 
-def put(status: Object, condition: Condition, now: str) -> None:
+def put(status: k8s.CustomResourceDefinitionStatus, condition: Condition, now: str) -> None:
     """Its time is that at which it last began or ceased to hold."""
     status["conditions"] = entries = status.get("conditions") or []
     entry = next((one for one in entries if one.get("type") == condition.type), None)
     if entry is None:
-        entries.append(entry := {"type": condition.type})
+        entry = {"type": condition.type}
+        entries.append(entry)
     if entry.get("status") != str(condition.holds):
         entry |= {"status": str(condition.holds), "lastTransitionTime": now}
     entry |= {"reason": condition.reason, "message": condition.message}
 
 
-def begin_deletion(crd: Object, now: str) -> None:
+def begin_deletion(crd: k8s.CustomResourceDefinition, now: str) -> None:
     """A definition never goes at once: its objects go first."""
     meta.metadata(crd).update(
         deletionTimestamp=now, finalizers=list(dict.fromkeys([*meta.finalizers(crd), CLEANUP_FINALIZER]))
@@ -66,9 +67,11 @@ def begin_deletion(crd: Object, now: str) -> None:
     put(crd.setdefault("status", {}), DELETION_PENDING, now)
 
 
-def plan_status(crd: Object, group: Iterable[Object], now: str) -> Object:
+def plan_status(
+    crd: k8s.CustomResourceDefinition, group: Iterable[k8s.CustomResourceDefinition], now: str
+) -> k8s.CustomResourceDefinitionStatus:
     """`group` are the other definitions of its group."""
-    status: Object = copy(crd["status"])
+    status: k8s.CustomResourceDefinitionStatus = copy(crd["status"])
     if approved := approval(crd):
         put(status, approved, now)
     if crd["spec"].get("preserveUnknownFields"):
@@ -84,16 +87,18 @@ def plan_status(crd: Object, group: Iterable[Object], now: str) -> Object:
     return status
 
 
-def accepted_names(crd: Object) -> Object:
+def accepted_names(crd: k8s.CustomResourceDefinition) -> k8s.CustomResourceDefinitionNames:
     return crd["status"].get("acceptedNames") or {}
 
 
-def _spelled(names: Object, field: str) -> list[str]:
+def _spelled(names: Mapping[str, Any], field: str) -> list[str]:
     found = names.get(field) or []
     return found if isinstance(found, list) else [found]
 
 
-def _claim_names(crd: Object, of_others: list[Object]) -> tuple[Object, Condition]:
+def _claim_names(
+    crd: k8s.CustomResourceDefinition, of_others: list[k8s.CustomResourceDefinitionNames]
+) -> tuple[k8s.CustomResourceDefinitionNames, Condition]:
     """A name that is taken stays as it was accepted before. Of several conflicts the last is told."""
     wanted = crd["spec"]["names"]
     before = accepted_names(crd)
@@ -108,10 +113,11 @@ def _claim_names(crd: Object, of_others: list[Object]) -> tuple[Object, Conditio
                 message = keywords.listed(f'"{name}" is already in use' for name in taken)
                 outcome = Condition("NamesAccepted", False, f"{field[0].upper()}{field[1:]}Conflict", message)
     accepted["categories"] = wanted.get("categories")
-    return {field: value for field, value in accepted.items() if value or field in ("plural", "kind")}, outcome
+    kept = {field: value for field, value in accepted.items() if value or field in ("plural", "kind")}
+    return cast(k8s.CustomResourceDefinitionNames, kept), outcome
 
 
-def _established(crd: Object, has_names: bool) -> Condition:
+def _established(crd: k8s.CustomResourceDefinition, has_names: bool) -> Condition:
     if not has_names:
         return Condition("Established", False, "NotAccepted", "not all names are accepted")
     if authorities.fault(crd):
@@ -119,7 +125,7 @@ def _established(crd: Object, has_names: bool) -> Condition:
     return Condition("Established", True, "InitialNamesAccepted", "the initial names have been accepted")
 
 
-def _non_structural(crd: Object) -> Condition:
+def _non_structural(crd: k8s.CustomResourceDefinition) -> Condition:
     """Such a definition cannot be created any more; the etcd of a cluster from the days of v1beta1 may hold one."""
 
     def violations() -> Iterator[field_errors.FieldError]:
@@ -132,7 +138,7 @@ def _non_structural(crd: Object) -> Condition:
     return Condition("NonStructuralSchema", True, "Violations", keywords.listed(violations()))
 
 
-def approval(crd: Object) -> Condition | None:
+def approval(crd: k8s.CustomResourceDefinition) -> Condition | None:
     """Groups of the Kubernetes project say where they were reviewed. None for all others."""
     if not f".{crd['spec'].get('group', '')}".endswith((".k8s.io", ".kubernetes.io")):
         return None

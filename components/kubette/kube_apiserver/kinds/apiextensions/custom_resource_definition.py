@@ -7,9 +7,8 @@ Errors name the fields of upstream's internal form, in which what all versions h
 import re
 from collections.abc import Iterator
 
-from kubette.apimachinery import meta, names, object_meta
+from kubette.apimachinery import k8s, meta, names, object_meta
 from kubette.apimachinery.field_errors import FieldError, show
-from kubette.apimachinery.objects import Object
 from kubette.kube_apiserver.custom_schemas import formats, internal_form, keywords, markers, schema_checks
 from kubette.kube_apiserver.custom_schemas.keywords import Node
 from kubette.kube_apiserver.kinds.apiextensions import authorities, conditions
@@ -29,32 +28,37 @@ _COLUMN_TYPES = ("boolean", "date", "integer", "number", "string")
 _COLUMN_FORMATS = ("byte", "date", "date-time", "double", "float", "int32", "int64", "password")
 
 
-class CustomResourceDefinitionStrategy(Strategy):
+class CustomResourceDefinitionStrategy(Strategy[k8s.CustomResourceDefinition]):
     has_generation = True
     allow_unconditional_update = False
     qualified_finalizers = False
     status_keeps_labels = True
     initial_status = {"conditions": None, "acceptedNames": {"plural": "", "kind": ""}}
 
-    def default(self, obj: Object) -> None:
+    def default(self, obj: k8s.CustomResourceDefinition) -> None:
         spec = obj.setdefault("spec", {})
         given = spec.setdefault("names", {})
         if kind := given.get("kind"):
             given.setdefault("singular", kind.lower())
             given.setdefault("listKind", kind + "List")
         for version in spec.get("versions", ()):
-            version |= {name: version.get(name, False) for name in ("served", "storage")}
+            version.setdefault("served", False)
+            version.setdefault("storage", False)
         conversion = spec.setdefault("conversion", {"strategy": "None"})
         if not any(value != [] for value in conversion.get("webhook", {}).values()):
             conversion.pop("webhook", None)
         client_config.default(conversion.get("webhook", {}).get("clientConfig", {}))
 
-    def prepare_for_create(self, obj: Object, context: Context) -> None:
+    def prepare_for_create(self, obj: k8s.CustomResourceDefinition, context: Context) -> None:
         super().prepare_for_create(obj, context)
         _note_storage_version(obj)
 
     def prepare_for_update(
-        self, obj: Object, old: Object, subresource: str = "", context: Context | None = None
+        self,
+        obj: k8s.CustomResourceDefinition,
+        old: k8s.CustomResourceDefinition,
+        subresource: str = "",
+        context: Context | None = None,
     ) -> None:
         super().prepare_for_update(obj, old, subresource, context)
         if subresource:
@@ -65,7 +69,7 @@ class CustomResourceDefinitionStrategy(Strategy):
     def reset_fields(self, subresource: str = "") -> tuple[tuple[str, ...], ...]:
         return (("metadata",), ("spec",)) if subresource else (("status",),)
 
-    def validate(self, obj: Object) -> list[FieldError]:
+    def validate(self, obj: k8s.CustomResourceDefinition) -> list[FieldError]:
         wanted = f"{obj['spec']['names'].get('plural', '')}.{obj['spec'].get('group', '')}"
 
         def name_check(name: str) -> list[str]:
@@ -80,14 +84,16 @@ class CustomResourceDefinitionStrategy(Strategy):
             *_policies(obj, None),
         ]
 
-    def validate_update(self, obj: Object, old: Object, subresource: str = "") -> list[FieldError]:
+    def validate_update(
+        self, obj: k8s.CustomResourceDefinition, old: k8s.CustomResourceDefinition, subresource: str = ""
+    ) -> list[FieldError]:
         errors = object_meta.validate_update(obj, old)
         if subresource:
             return [*errors, *_names(Field(obj)["status"]["acceptedNames"].showing(conditions.accepted_names(obj)))]
         errors += [*_spec(obj, old, self.minor), *_kept(obj, old), *_stored_versions(obj), *_policies(obj, old)]
         return errors or object_meta.generated_name(obj, names.path_segment)
 
-    def warnings(self, obj: Object, old: Object | None = None) -> list[str]:
+    def warnings(self, obj: k8s.CustomResourceDefinition, old: k8s.CustomResourceDefinition | None = None) -> list[str]:
         if old is not None and obj["spec"] == old["spec"]:
             return []
         before = _string_formats(old) if old is not None else []
@@ -98,11 +104,11 @@ class CustomResourceDefinitionStrategy(Strategy):
         ]
 
 
-def _schemas(crd: Object) -> list[Node]:
+def _schemas(crd: k8s.CustomResourceDefinition) -> list[Node]:
     return [schema for schema in map(keywords.of_version, crd["spec"].get("versions", ())) if schema is not None]
 
 
-def _string_formats(crd: Object) -> list[str]:
+def _string_formats(crd: k8s.CustomResourceDefinition) -> list[str]:
     return [
         node["format"]
         for schema in _schemas(crd)
@@ -111,7 +117,7 @@ def _string_formats(crd: Object) -> list[str]:
     ]
 
 
-def _note_storage_version(obj: Object) -> None:
+def _note_storage_version(obj: k8s.CustomResourceDefinition) -> None:
     storage = [version.get("name", "") for version in obj["spec"].get("versions", ()) if version.get("storage")][:1]
     obj["status"] = {
         **obj["status"],
@@ -124,7 +130,7 @@ def _label(name: Field) -> Errors:
         yield from name.invalid(",".join(faults))
 
 
-def _spec(crd: Object, old: Object | None, minor: int) -> Errors:
+def _spec(crd: k8s.CustomResourceDefinition, old: k8s.CustomResourceDefinition | None, minor: int) -> Errors:
     spec = Field(crd)["spec"]
     versions = spec["versions"].value or []
     common = {}
@@ -140,7 +146,7 @@ def _spec(crd: Object, old: Object | None, minor: int) -> Errors:
     # What an older cluster let in may stay as it is.
     is_legacy = old is not None and old["spec"].get("preserveUnknownFields") and spec["preserveUnknownFields"].value
 
-    def schema_errors(holder: Field, users: list[Object]) -> list[FieldError]:
+    def schema_errors(holder: Field, users: list[k8s.CustomResourceDefinitionVersion]) -> list[FieldError]:
         schema = holder["openAPIV3Schema"]
         if not schema.is_set or (is_legacy and schema.value in former):
             return []
@@ -195,7 +201,7 @@ def _names(given: Field) -> Errors:
         yield from _label(name)
 
 
-def _warning_faults(version: Object) -> Iterator[str]:
+def _warning_faults(version: k8s.CustomResourceDefinitionVersion) -> Iterator[str]:
     text = version.get("deprecationWarning")
     if text is None:
         return
@@ -220,7 +226,7 @@ def _versions_together(versions: Field) -> Errors:
 
 
 def _views(holder: Field, schema_condition: str) -> Errors:
-    """The paths into objects: of the scale, of columns, of selectable fields."""
+    """Check the JSON paths of the scale subresource, the columns and the selectable fields."""
     if (scale := holder["subresources"]["scale"]).is_set:
         yield from _json_path(scale["specReplicasPath"], ".spec")
         yield from _json_path(scale["statusReplicasPath"], ".status")
@@ -296,7 +302,7 @@ def _follow(text: str, node: Node) -> Node | str:
     return node
 
 
-def _conversion(crd: Object, old: Object | None) -> Errors:
+def _conversion(crd: k8s.CustomResourceDefinition, old: k8s.CustomResourceDefinition | None) -> Errors:
     spec = Field(crd)["spec"]
     conversion = spec["conversion"]
     strategy = conversion["strategy"].otherwise("")
@@ -326,7 +332,7 @@ def _conversion(crd: Object, old: Object | None) -> Errors:
     yield from client_config.review_versions(understood) if understood else understood.required()
 
 
-def _kept(crd: Object, old: Object) -> Errors:
+def _kept(crd: k8s.CustomResourceDefinition, old: k8s.CustomResourceDefinition) -> Errors:
     spec = Field(crd)["spec"]
     before = Field(old)["spec"]
     if meta.is_condition_true(old, "Established"):
@@ -336,7 +342,7 @@ def _kept(crd: Object, old: Object) -> Errors:
     yield from spec["names"]["plural"].otherwise("").same_as(before["names"]["plural"])
 
 
-def _stored_versions(crd: Object) -> Errors:
+def _stored_versions(crd: k8s.CustomResourceDefinition) -> Errors:
     stored = Field(crd)["status"]["storedVersions"]
     if not stored:
         yield from stored.showing(None).invalid("must have at least one stored version")
@@ -356,8 +362,8 @@ def _stored_versions(crd: Object) -> Errors:
         yield from stored[stored.value.index(name)].invalid(why)
 
 
-def _policies(crd: Object, old: Object | None) -> Errors:
-    """What is refused only when it is new."""
+def _policies(crd: k8s.CustomResourceDefinition, old: k8s.CustomResourceDefinition | None) -> Errors:
+    """Check the approval annotation and `preserveUnknownFields`. An update may keep their old values."""
     approval = conditions.approval(crd)
     annotation = Field(crd)["metadata"]["annotations"].entry(conditions.APPROVAL_ANNOTATION)
     if approval is not None and (old is None or approval != conditions.approval(old)):

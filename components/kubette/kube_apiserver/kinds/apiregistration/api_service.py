@@ -1,10 +1,7 @@
 """Pure: API services: who serves a version of a group."""
 
-from typing import Any
-
-from kubette.apimachinery import meta, names
-from kubette.apimachinery.field_errors import FieldError
-from kubette.apimachinery.objects import Object
+from kubette.apimachinery import k8s, meta, names
+from kubette.apimachinery.field_errors import Errors
 from kubette.kube_apiserver.kinds import cells
 from kubette.kube_apiserver.kinds.apiregistration import conditions
 from kubette.kube_apiserver.kinds.shared import rules
@@ -12,28 +9,26 @@ from kubette.kube_apiserver.kinds.shared.walk import Field
 from kubette.kube_apiserver.kinds.strategy import Context, Strategy
 from kubette.stdx.mappings import get_in
 
-Errors = list[FieldError]
-
 _STATUS = rules.struct(conditions=rules.each(rules.struct(status=rules.word("True", "False", "Unknown"))))
 
 
-class APIServiceStrategy(Strategy):
+class APIServiceStrategy(Strategy[k8s.APIService]):
     qualified_finalizers = False
     name_check = staticmethod(names.path_segment)  # the core group's is `v1.`
     initial_status = {}
     printer_columns = cells.columns("Name", "Service", "Available", "Age")
 
-    def default(self, obj: Object) -> None:
+    def default(self, obj: k8s.APIService) -> None:
         service = get_in(obj, "spec", "service")
         if service is not None:
             service.setdefault("port", 443)
 
-    def prepare_for_create(self, obj: Object, context: Context) -> None:
+    def prepare_for_create(self, obj: k8s.APIService, context: Context) -> None:
         obj["status"] = (
-            conditions.status_of({}, conditions.LOCAL, context.now) if cells.spec(obj).get("service") is None else {}
+            conditions.status_of({}, conditions.LOCAL, context.now) if get_in(obj, "spec", "service") is None else {}
         )
 
-    def validate_spec(self, obj: Object) -> Errors:
+    def validate_spec(self, obj: k8s.APIService) -> Errors:
         spec = Field(obj)["spec"]
         version = spec["version"]
         group = spec["group"]
@@ -71,11 +66,11 @@ class APIServiceStrategy(Strategy):
             is_unverified.invalid("may not be true if caBundle is present") if is_unverified and authorities else []
         )
 
-    def validate_status(self, obj: Object, old: Object) -> list[FieldError]:
+    def validate_status(self, obj: k8s.APIService, old: k8s.APIService) -> Errors:
         return Field(obj)["status"].check(_STATUS)
 
-    def cells(self, obj: Object, now: float) -> list[Any]:
-        service = cells.spec(obj).get("service")
+    def cells(self, obj: k8s.APIService, now: float) -> list[object]:
+        service = get_in(obj, "spec", "service")
         shown = f"{service.get('namespace')}/{service.get('name')}" if service else "Local"
         condition = meta.condition(obj, "Available")
         available = "Unknown"

@@ -2,8 +2,7 @@
 
 from typing import NamedTuple
 
-from kubette.apimachinery import meta
-from kubette.apimachinery.objects import Object
+from kubette.apimachinery import k8s, meta
 from kubette.stdx.mappings import get_in
 
 
@@ -17,7 +16,7 @@ LOCAL = Availability("Local", "Local APIServices are always available", True)
 PASSED = Availability("Passed", "all checks passed", True)
 
 
-def status_of(api_service: Object, found: Availability, now: str) -> Object:
+def status_of(api_service: k8s.APIService, found: Availability, now: str) -> k8s.APIServiceStatus:
     """The time is that of the last change between yes and no."""
     before = meta.condition(api_service, "Available") or {}
     said = str(found.is_available)

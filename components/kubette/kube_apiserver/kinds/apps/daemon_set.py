@@ -1,18 +1,13 @@
 """Pure: daemon sets."""
 
-from typing import Any
-
-from kubette.apimachinery import field_errors, meta, object_meta
-from kubette.apimachinery.field_errors import FieldError, child
-from kubette.apimachinery.objects import Object
+from kubette.apimachinery import k8s, meta, object_meta
+from kubette.apimachinery.field_errors import Errors
 from kubette.kube_apiserver.kinds import cells
 from kubette.kube_apiserver.kinds.pod_spec import pod_validation
 from kubette.kube_apiserver.kinds.shared import rules, workload
 from kubette.kube_apiserver.kinds.shared.walk import Field
 from kubette.kube_apiserver.kinds.strategy import Context
 from kubette.stdx.mappings import get_in
-
-Errors = list[FieldError]
 
 # The template's own generation, from before ControllerRevisions; kubectl still shows it.
 _TEMPLATE_GENERATION = "deprecated.daemonset.template.generation"
@@ -25,7 +20,7 @@ _STATUS = rules.all_of(
 )
 
 
-class DaemonSetStrategy(workload.WorkloadStrategy):
+class DaemonSetStrategy(workload.WorkloadStrategy[k8s.DaemonSet]):
     initial_status = {
         "currentNumberScheduled": 0,
         "numberMisscheduled": 0,
@@ -47,8 +42,8 @@ class DaemonSetStrategy(workload.WorkloadStrategy):
         "Selector*",
     )
 
-    def default(self, obj: Object) -> None:
-        spec = workload.spec_of(obj)
+    def default(self, obj: k8s.DaemonSet) -> None:
+        spec = obj.setdefault("spec", {})
         workload.default_template(spec)
         strategy = spec.setdefault("updateStrategy", {})
         if not strategy.get("type"):
@@ -59,12 +54,12 @@ class DaemonSetStrategy(workload.WorkloadStrategy):
             rolling.setdefault("maxSurge", 0)
         spec.setdefault("revisionHistoryLimit", 10)
 
-    def prepare_for_create(self, obj: Object, context: Context) -> None:
+    def prepare_for_create(self, obj: k8s.DaemonSet, context: Context) -> None:
         super().prepare_for_create(obj, context)
         meta.metadata(obj).setdefault("annotations", {}).setdefault(_TEMPLATE_GENERATION, "1")
 
     def prepare_for_update(
-        self, obj: Object, old: Object, subresource: str = "", context: Context | None = None
+        self, obj: k8s.DaemonSet, old: k8s.DaemonSet, subresource: str = "", context: Context | None = None
     ) -> None:
         super().prepare_for_update(obj, old, subresource, context)
         if subresource == "status":
@@ -75,7 +70,7 @@ class DaemonSetStrategy(workload.WorkloadStrategy):
         if generation:
             meta.metadata(obj).setdefault("annotations", {})[_TEMPLATE_GENERATION] = str(generation)
 
-    def validate_spec(self, obj: Object) -> Errors:
+    def validate_spec(self, obj: k8s.DaemonSet) -> Errors:
         spec = Field(obj)["spec"]
         selector = spec["selector"]
         template = spec["template"]
@@ -86,15 +81,15 @@ class DaemonSetStrategy(workload.WorkloadStrategy):
         errors += template.check_struct(pod_validation.pod_template) + workload.runs_for_ever(template, "DaemonSet")
         errors += spec["minReadySeconds"].not_negative()
         if strategy["type"].value == "RollingUpdate":
-            errors += strategy["rollingUpdate"].check_struct(_rolling_update)
+            errors += _rolling_update(strategy["rollingUpdate"])
         elif strategy["type"].value != "OnDelete":
             errors += strategy.not_supported(("RollingUpdate", "OnDelete"))
         return errors + spec["revisionHistoryLimit"].not_negative()
 
-    def validate_change(self, obj: Object, old: Object) -> Errors:
+    def validate_change(self, obj: k8s.DaemonSet, old: k8s.DaemonSet) -> Errors:
         return self.validate_transition(obj, old) + self.validate_spec(obj)
 
-    def cells(self, obj: Object, now: float) -> list[Any]:
+    def cells(self, obj: k8s.DaemonSet, now: float) -> list[object]:
         fields = (
             "desiredNumberScheduled",
             "currentNumberScheduled",
@@ -103,26 +98,24 @@ class DaemonSetStrategy(workload.WorkloadStrategy):
             "numberAvailable",
         )
         node_selector = cells.labels(get_in(cells.template(obj), "spec", "nodeSelector"))
-        counts = [cells.status(obj).get(field) or 0 for field in fields]
+        counts = [get_in(obj, "status", field) or 0 for field in fields]
         return [
             cells.name(obj),
             *counts,
             node_selector,
             cells.age(obj, now),
             *cells.containers(cells.template(obj)),
-            cells.selector(cells.spec(obj).get("selector")),
+            cells.selector(get_in(obj, "spec", "selector")),
         ]
 
 
-def _rolling_update(rolling: Object, path: str) -> Errors:
-    fields = [(rolling.get(name), child(path, name)) for name in ("maxUnavailable", "maxSurge")]
-    errors = [error for value, where in fields for error in workload.int_or_percent(value, where)]
-    errors += [error for value, where in fields for error in workload.at_most_all(value, where)]
-    unavailable, surge = (not workload.is_zero(value) for value, _ in fields)
-    if unavailable and surge:
-        errors.append(
-            field_errors.invalid(fields[1][1], fields[1][0], "may not be set when maxUnavailable is non-zero")
-        )
-    elif not unavailable and not surge:
-        errors.append(field_errors.required(fields[0][1], "cannot be 0 when maxSurge is 0"))
+def _rolling_update(rolling: Field) -> Errors:
+    unavailable = rolling["maxUnavailable"]
+    surge = rolling["maxSurge"]
+    errors = unavailable.check(workload.int_or_percent) + surge.check(workload.int_or_percent)
+    errors += unavailable.check(workload.at_most_all) + surge.check(workload.at_most_all)
+    if not workload.is_zero(unavailable.value) and not workload.is_zero(surge.value):
+        errors += surge.invalid("may not be set when maxUnavailable is non-zero")
+    elif workload.is_zero(unavailable.value) and workload.is_zero(surge.value):
+        errors += unavailable.required("cannot be 0 when maxSurge is 0")
     return errors

@@ -1,15 +1,10 @@
 """Pure: deployments."""
 
-from typing import Any
-
-from kubette.apimachinery import field_errors, meta
-from kubette.apimachinery.field_errors import FieldError, child
-from kubette.apimachinery.objects import Object
+from kubette.apimachinery import field_errors, k8s, meta
+from kubette.apimachinery.field_errors import Errors, child
 from kubette.kube_apiserver.kinds import cells
 from kubette.kube_apiserver.kinds.shared import rules, workload
 from kubette.kube_apiserver.kinds.shared.walk import Field
-
-Errors = list[FieldError]
 
 _STATUS = rules.all_of(
     rules.counts(
@@ -21,7 +16,7 @@ _STATUS = rules.all_of(
 )
 
 
-class DeploymentStrategy(workload.WorkloadStrategy):
+class DeploymentStrategy(workload.WorkloadStrategy[k8s.Deployment]):
     initial_status = {}
     gated = {"DeploymentReplicaSetTerminatingReplicas": ("status.terminatingReplicas",)}
     status_rule = staticmethod(_STATUS)
@@ -29,8 +24,8 @@ class DeploymentStrategy(workload.WorkloadStrategy):
         "Name", "Ready", "Up-to-date", "Available", "Age", "Containers*", "Images*", "Selector*"
     )
 
-    def default(self, obj: Object) -> None:
-        spec = workload.spec_of(obj)
+    def default(self, obj: k8s.Deployment) -> None:
+        spec = obj.setdefault("spec", {})
         workload.default_template(spec)
         spec.setdefault("replicas", 1)
         strategy = spec.setdefault("strategy", {})
@@ -43,11 +38,11 @@ class DeploymentStrategy(workload.WorkloadStrategy):
         spec.setdefault("revisionHistoryLimit", 10)
         spec.setdefault("progressDeadlineSeconds", 600)
 
-    def generation_changes(self, obj: Object, old: Object) -> bool:
+    def generation_changes(self, obj: k8s.Deployment, old: k8s.Deployment) -> bool:
         # Annotations of a deployment count too: rollbacks and pauses of old were written there.
         return super().generation_changes(obj, old) or meta.annotations(obj) != meta.annotations(old)
 
-    def validate_spec(self, obj: Object) -> Errors:
+    def validate_spec(self, obj: k8s.Deployment) -> Errors:
         spec = Field(obj)["spec"]
         errors = spec["replicas"].not_negative() + workload.selected_template(spec, "deployment")
         errors += workload.runs_for_ever(spec["template"], "ReplicaSet") + spec["strategy"].check_struct(_strategy)
@@ -57,9 +52,9 @@ class DeploymentStrategy(workload.WorkloadStrategy):
             errors += deadline.invalid("must be greater than minReadySeconds")
         return errors
 
-    def cells(self, obj: Object, now: float) -> list[Any]:
-        spec = cells.spec(obj)
-        status = cells.status(obj)
+    def cells(self, obj: k8s.Deployment, now: float) -> list[object]:
+        spec = obj.get("spec") or {}
+        status = obj.get("status") or {}
         ready = f"{status.get('readyReplicas') or 0}/{spec.get('replicas', 1)}"
         counts = [status.get("updatedReplicas") or 0, status.get("availableReplicas") or 0]
         return [
@@ -72,7 +67,7 @@ class DeploymentStrategy(workload.WorkloadStrategy):
         ]
 
 
-def _strategy(strategy: Object, path: str) -> Errors:
+def _strategy(strategy: k8s.DeploymentStrategy, path: str) -> Errors:
     kind = strategy.get("type")
     rolling = strategy.get("rollingUpdate")
     if kind == "Recreate":
@@ -87,7 +82,7 @@ def _strategy(strategy: Object, path: str) -> Errors:
     return _rolling_update(rolling, child(path, "rollingUpdate"))
 
 
-def _rolling_update(rolling: Object, path: str) -> Errors:
+def _rolling_update(rolling: k8s.RollingUpdateDeployment, path: str) -> Errors:
     unavailable = rolling.get("maxUnavailable")
     surge = rolling.get("maxSurge")
     where = child(path, "maxUnavailable")

@@ -1,15 +1,12 @@
 """Pure: replica sets: so many pods of one template."""
 
-from typing import Any
-
-from kubette.apimachinery.field_errors import FieldError
-from kubette.apimachinery.objects import Object
+from kubette.apimachinery import k8s
+from kubette.apimachinery.field_errors import Errors
 from kubette.kube_apiserver.kinds import cells
 from kubette.kube_apiserver.kinds.shared import rules, workload
 from kubette.kube_apiserver.kinds.shared.walk import Field
+from kubette.kube_apiserver.object_type import Stored
 from kubette.stdx.mappings import get_in
-
-Errors = list[FieldError]
 
 _STATUS = rules.all_of(
     rules.counts(
@@ -25,7 +22,9 @@ _STATUS = rules.all_of(
 )
 
 
-class ReplicaSetStrategy(workload.WorkloadStrategy):
+class ReplicasStrategy(workload.WorkloadStrategy[Stored]):
+    """The behaviour that ReplicaSets and ReplicationControllers share."""
+
     initial_status = {"replicas": 0}
     selectable = ("status.replicas",)
     gated = {"DeploymentReplicaSetTerminatingReplicas": ("status.terminatingReplicas",)}
@@ -34,23 +33,25 @@ class ReplicaSetStrategy(workload.WorkloadStrategy):
         "Name", "Desired#", "Current#", "Ready#", "Age", "Containers*", "Images*", "Selector*"
     )
 
-    def default(self, obj: Object) -> None:
-        spec = workload.spec_of(obj)
+    def selectable_fields(self, obj: Stored) -> dict[str, str]:
+        return super().selectable_fields(obj) | {"status.replicas": str(get_in(obj, "status", "replicas") or 0)}
+
+
+class ReplicaSetStrategy(ReplicasStrategy[k8s.ReplicaSet]):
+    def default(self, obj: k8s.ReplicaSet) -> None:
+        spec = obj.setdefault("spec", {})
         workload.default_template(spec)
         spec.setdefault("replicas", 1)
 
-    def selectable_fields(self, obj: Object) -> dict[str, str]:
-        return super().selectable_fields(obj) | {"status.replicas": str(get_in(obj, "status", "replicas") or 0)}
-
-    def validate_spec(self, obj: Object) -> Errors:
+    def validate_spec(self, obj: k8s.ReplicaSet) -> Errors:
         spec = Field(obj)["spec"]
         errors = spec.check(rules.counts("replicas", "minReadySeconds"))
         errors += workload.selected_template(spec, "deployment")  # upstream says deployment here too
         return errors + workload.runs_for_ever(spec["template"], "ReplicaSet")
 
-    def cells(self, obj: Object, now: float) -> list[Any]:
-        spec = cells.spec(obj)
-        status = cells.status(obj)
+    def cells(self, obj: k8s.ReplicaSet, now: float) -> list[object]:
+        spec = obj.get("spec") or {}
+        status = obj.get("status") or {}
         counts = [spec.get("replicas", 1), status.get("replicas") or 0, status.get("readyReplicas") or 0]
         return [
             cells.name(obj),

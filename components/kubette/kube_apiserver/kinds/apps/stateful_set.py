@@ -1,18 +1,13 @@
 """Pure: stateful sets, their claim templates included."""
 
-from typing import Any
-
-from kubette.apimachinery import field_errors, go_structs, names
-from kubette.apimachinery.field_errors import FieldError
-from kubette.apimachinery.objects import Object
+from kubette.apimachinery import field_errors, go_structs, k8s, names
+from kubette.apimachinery.field_errors import Errors
 from kubette.kube_apiserver.kinds import cells
 from kubette.kube_apiserver.kinds.core import persistent_volume_claim
 from kubette.kube_apiserver.kinds.shared import rules, workload
 from kubette.kube_apiserver.kinds.shared.walk import Field
 from kubette.kube_apiserver.kinds.strategy import Context
 from kubette.stdx.mappings import get_in
-
-Errors = list[FieldError]
 
 _VALID_CLAIM_TEMPLATES_SINCE_MINOR = 34
 _VALID_SERVICE_NAME_SINCE_MINOR = 33
@@ -48,14 +43,14 @@ _STATUS = rules.all_of(
 )
 
 
-class StatefulSetStrategy(workload.WorkloadStrategy):
+class StatefulSetStrategy(workload.WorkloadStrategy[k8s.StatefulSet]):
     name_check = staticmethod(names.dns1123_label)  # it begins the host names of the pods
     initial_status = {"replicas": 0, "availableReplicas": 0}
     status_rule = staticmethod(_STATUS)
     printer_columns = cells.columns("Name", "Ready", "Age", "Containers*", "Images*")
 
-    def default(self, obj: Object) -> None:
-        spec = workload.spec_of(obj)
+    def default(self, obj: k8s.StatefulSet) -> None:
+        spec = obj.setdefault("spec", {})
         workload.default_template(spec)
         spec.setdefault("podManagementPolicy", "OrderedReady")
         strategy = spec.setdefault("updateStrategy", {})
@@ -75,23 +70,23 @@ class StatefulSetStrategy(workload.WorkloadStrategy):
             claim["apiVersion"], claim["kind"] = "v1", "PersistentVolumeClaim"
             persistent_volume_claim.default(claim)
 
-    def prepare_for_create(self, obj: Object, context: Context) -> None:
+    def prepare_for_create(self, obj: k8s.StatefulSet, context: Context) -> None:
         super().prepare_for_create(obj, context)
         _prepare_max_unavailable(obj, context)
 
     def prepare_for_update(
-        self, obj: Object, old: Object, subresource: str = "", context: Context | None = None
+        self, obj: k8s.StatefulSet, old: k8s.StatefulSet, subresource: str = "", context: Context | None = None
     ) -> None:
         assert context is not None
         if not subresource and "maxUnavailable" not in _rolling_update(old):
             _prepare_max_unavailable(obj, context)
         super().prepare_for_update(obj, old, subresource, context)
 
-    def prepare_for_status_update(self, obj: Object, old: Object) -> None:
+    def prepare_for_status_update(self, obj: k8s.StatefulSet, old: k8s.StatefulSet) -> None:
         super().prepare_for_status_update(obj, old)
         obj.setdefault("status", {}).setdefault("availableReplicas", 0)
 
-    def validate(self, obj: Object) -> Errors:
+    def validate(self, obj: k8s.StatefulSet) -> Errors:
         # What cannot change later is looked at once.
         spec = Field(obj)["spec"]
         errors: Errors = []
@@ -102,7 +97,7 @@ class StatefulSetStrategy(workload.WorkloadStrategy):
             errors += spec["serviceName"].text(names.dns1123_label)
         return self.validate_metadata(obj) + errors + self.validate_spec(obj) + self.validate_ratcheted(obj)
 
-    def validate_spec(self, obj: Object) -> Errors:
+    def validate_spec(self, obj: k8s.StatefulSet) -> Errors:
         spec = Field(obj)["spec"]
         policy = spec["podManagementPolicy"]
         strategy = spec["updateStrategy"].otherwise({})
@@ -122,59 +117,57 @@ class StatefulSetStrategy(workload.WorkloadStrategy):
             errors += spec["persistentVolumeClaimRetentionPolicy"][name].one_of(*_RETENTION)
         errors += spec.check(rules.counts("replicas", "minReadySeconds")) + spec["ordinals"]["start"].not_negative()
         errors += workload.selected_template(
-            spec, "statefulset", template=_pods_template(spec.value or {}), no_selector=""
+            spec, "statefulset", template=_pods_template(obj.get("spec") or {}), no_selector=""
         )
         return errors + workload.runs_for_ever(spec["template"], "StatefulSet")
 
-    def validate_transition(self, obj: Object, old: Object) -> Errors:
+    def validate_transition(self, obj: k8s.StatefulSet, old: k8s.StatefulSet) -> Errors:
         is_same = go_structs.same(self._fixed_part(obj), self._fixed_part(old), "apps.StatefulSetSpec")
         return [] if is_same else Field(obj)["spec"].forbidden(_IMMUTABLE_TEXT)
 
-    def _fixed_part(self, obj: Object) -> Object:
+    def _fixed_part(self, obj: k8s.StatefulSet) -> dict[str, object]:
         mutable = set(_MUTABLE)
         if self.minor < _MUTABLE_HISTORY_LIMIT_SINCE_MINOR:
             mutable.remove("revisionHistoryLimit")
         return {name: value for name, value in (obj.get("spec") or {}).items() if name not in mutable}
 
-    def warnings(self, obj: Object, old: Object | None = None) -> list[str]:
+    def warnings(self, obj: k8s.StatefulSet, old: k8s.StatefulSet | None = None) -> list[str]:
         texts = super().warnings(obj, old)
         limit = Field(obj)["spec"]["revisionHistoryLimit"].otherwise(0)
         if limit.value < 0 and self.minor >= _MUTABLE_HISTORY_LIMIT_SINCE_MINOR:
             texts += limit.warning("a negative value retains all historical revisions; a value >= 0 is recommended")
         return texts
 
-    def cells(self, obj: Object, now: float) -> list[Any]:
-        ready = f"{cells.status(obj).get('readyReplicas') or 0}/{cells.spec(obj).get('replicas', 1)}"
+    def cells(self, obj: k8s.StatefulSet, now: float) -> list[object]:
+        ready = f"{get_in(obj, 'status', 'readyReplicas') or 0}/{get_in(obj, 'spec', 'replicas', default=1)}"
         return [cells.name(obj), ready, cells.age(obj, now), *cells.containers(cells.template(obj))]
 
 
-def _pods_template(spec: Object) -> Object:
-    """The template as the pods will have it: each claim template is a volume, before the template's own, and hides one
-    of its name.
-    """
-    template: Object = spec.get("template") or {}
-    pod: Object = {
-        name: value for name, value in (template.get("spec") or {}).items() if name not in ("hostname", "subdomain")
-    }
+def _pods_template(spec: k8s.StatefulSetSpec) -> k8s.PodTemplateSpec:
+    """Return the pods' template, in which each claim template is a volume that replaces any of the same name."""
+    template = spec.get("template") or {}
+    pod = (template.get("spec") or {}).copy()
+    pod.pop("hostname", None)
+    pod.pop("subdomain", None)
     claims = dict.fromkeys(get_in(claim, "metadata", "name") or "" for claim in spec.get("volumeClaimTemplates") or [])
     if claims:
         own = [volume for volume in pod.get("volumes") or [] if volume.get("name") not in claims]
-        pod["volumes"] = [{"name": name, "persistentVolumeClaim": {"claimName": name}} for name in claims] + own
-    return template | {"spec": pod}
+        pod["volumes"] = [{"name": name, "persistentVolumeClaim": {"claimName": name}} for name in claims]
+        pod["volumes"] += own
+    return {**template, "spec": pod}
 
 
-def _rolling_update(obj: Object) -> Object:
-    found: Object = get_in(obj, "spec", "updateStrategy", "rollingUpdate") or {}
-    return found
+def _rolling_update(obj: k8s.StatefulSet) -> k8s.RollingUpdateStatefulSetStrategy:
+    return get_in(obj, "spec", "updateStrategy", "rollingUpdate") or {}
 
 
-def _prepare_max_unavailable(obj: Object, context: Context) -> None:
-    """Where the feature is off the field is as if it had not been sent; what an object has of it from before stays."""
+def _prepare_max_unavailable(obj: k8s.StatefulSet, context: Context) -> None:
+    """Drop `maxUnavailable` if its feature is off."""
     if not context.features["MaxUnavailableStatefulSet"]:
         _rolling_update(obj).pop("maxUnavailable", None)
 
 
-def _max_unavailable(value: Any, path: str) -> Errors:
+def _max_unavailable(value: int | str | None, path: str) -> Errors:
     if value is None:
         return []
     errors = workload.int_or_percent(value, path)

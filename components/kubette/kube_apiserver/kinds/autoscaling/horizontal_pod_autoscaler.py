@@ -1,19 +1,20 @@
 """Pure: horizontal pod autoscalers: what is scaled, by which metrics, how fast."""
 
-from typing import Any
+import math
+from collections.abc import Mapping
+from typing import Any, cast
 
-from kubette.apimachinery import field_errors, names, quantity
-from kubette.apimachinery.field_errors import FieldError, child
+from kubette.apimachinery import field_errors, k8s, names, quantity
+from kubette.apimachinery.field_errors import Errors, child
 from kubette.apimachinery.objects import Object
 from kubette.apimachinery.validation import copy
 from kubette.kube_apiserver.kinds import cells
 from kubette.kube_apiserver.kinds.pod_spec import resource_validation
+from kubette.kube_apiserver.kinds.shared import field_checks
 from kubette.kube_apiserver.kinds.shared.rules import counts
 from kubette.kube_apiserver.kinds.shared.walk import Field
 from kubette.kube_apiserver.kinds.strategy import Context, Strategy
 from kubette.stdx.mappings import get_in
-
-Errors = list[FieldError]
 
 _SCALE_UP = {
     "stabilizationWindowSeconds": 0,
@@ -36,46 +37,49 @@ _SOURCES = {
 }
 
 
-def _directions(obj: Object) -> list[Object]:
-    behavior = get_in(obj, "spec", "behavior") or {}
-    return [behavior.get(name) or {} for name, _ in _DIRECTIONS]
+def _directions(obj: k8s.HorizontalPodAutoscaler) -> list[k8s.HPAScalingRules]:
+    return [get_in(obj, "spec", "behavior", name) or {} for name, _ in _DIRECTIONS]
 
 
-def _drop_tolerances(obj: Object, context: Context) -> None:
+def _drop_tolerances(obj: k8s.HorizontalPodAutoscaler, context: Context) -> None:
     if not context.features["HPAConfigurableTolerance"]:
         for rules in _directions(obj):
             rules.pop("tolerance", None)
 
 
-class HorizontalPodAutoscalerStrategy(Strategy):
+class HorizontalPodAutoscalerStrategy(Strategy[k8s.HorizontalPodAutoscaler]):
     rechecks_name = False
     initial_status = {"desiredReplicas": 0, "currentMetrics": None}
     printer_columns = cells.columns("Name", "Reference", "Targets", "MinPods", "MaxPods", "Replicas", "Age")
 
-    def default(self, obj: Object) -> None:
+    def default(self, obj: k8s.HorizontalPodAutoscaler) -> None:
         spec = obj.setdefault("spec", {})
         spec.setdefault("minReplicas", 1)
         if not spec.get("metrics"):
-            target = {"type": "Utilization", "averageUtilization": 80}
+            target: k8s.MetricTarget = {"type": "Utilization", "averageUtilization": 80}
             spec["metrics"] = [{"type": "Resource", "resource": {"name": "cpu", "target": target}}]
         if spec.get("behavior") is not None:
             for name, defaults in _DIRECTIONS:
-                rules = spec["behavior"].setdefault(name, {})
+                rules = cast(Object, spec["behavior"]).setdefault(name, {})
                 for field, value in defaults.items():
                     rules.setdefault(field, copy(value))
 
-    def prepare_for_create(self, obj: Object, context: Context) -> None:
+    def prepare_for_create(self, obj: k8s.HorizontalPodAutoscaler, context: Context) -> None:
         super().prepare_for_create(obj, context)
         _drop_tolerances(obj, context)
 
     def prepare_for_update(
-        self, obj: Object, old: Object, subresource: str = "", context: Context | None = None
+        self,
+        obj: k8s.HorizontalPodAutoscaler,
+        old: k8s.HorizontalPodAutoscaler,
+        subresource: str = "",
+        context: Context | None = None,
     ) -> None:
         if context is not None and not subresource and not any("tolerance" in rules for rules in _directions(old)):
             _drop_tolerances(obj, context)
         super().prepare_for_update(obj, old, subresource, context)
 
-    def validate_spec(self, obj: Object) -> Errors:
+    def validate_spec(self, obj: k8s.HorizontalPodAutoscaler) -> Errors:
         spec = Field(obj)["spec"]
         low = spec["minReplicas"]
         high = spec["maxReplicas"].otherwise(0)
@@ -93,15 +97,15 @@ class HorizontalPodAutoscalerStrategy(Strategy):
             )
         for name, _ in _DIRECTIONS:
             if spec["behavior"][name].is_set:
-                errors += spec["behavior"][name].check(_rules)
+                errors += _rules(spec["behavior"][name])
         return errors
 
-    def validate_status(self, obj: Object, old: Object) -> list[FieldError]:
+    def validate_status(self, obj: k8s.HorizontalPodAutoscaler, old: k8s.HorizontalPodAutoscaler) -> Errors:
         return Field(obj)["status"].check(counts("currentReplicas", "desiredReplicas"))
 
-    def cells(self, obj: Object, now: float) -> list[Any]:
-        spec = cells.spec(obj)
-        status = cells.status(obj)
+    def cells(self, obj: k8s.HorizontalPodAutoscaler, now: float) -> list[object]:
+        spec = obj.get("spec") or {}
+        status = obj.get("status") or {}
         reference = spec.get("scaleTargetRef") or {}
         metrics = spec.get("metrics") or []
         current = status.get("currentMetrics") or []
@@ -123,21 +127,16 @@ class HorizontalPodAutoscalerStrategy(Strategy):
         ]
 
 
-def _segment(value: str, path: str, missing: str = "") -> Errors:
-    if not value:
-        return [field_errors.required(path, missing)]
-    return [field_errors.invalid(path, value, text) for text in names.path_segment(value)]
-
-
-def _reference(reference: Object, path: str, *, versioned: bool) -> Errors:
-    errors = [error for name in ("kind", "name") for error in _segment(reference.get(name) or "", child(path, name))]
+def _reference(reference: k8s.CrossVersionObjectReference, path: str, *, versioned: bool) -> Errors:
+    errors = field_checks.segment(reference.get("kind"), child(path, "kind"))
+    errors += field_checks.segment(reference.get("name"), child(path, "name"))
     version = reference.get("apiVersion") or ""
     if versioned and "/" not in version and (version, reference.get("kind")) != ("v1", "ReplicationController"):
         errors.append(field_errors.invalid(child(path, "apiVersion"), version, "apiVersion must specify API group"))
     return errors
 
 
-def _metric(metric: Object, path: str) -> Errors:
+def _metric(metric: Mapping[str, Any], path: str) -> Errors:
     kind = metric.get("type") or ""
     errors: Errors = []
     if not kind:
@@ -162,7 +161,7 @@ def _metric(metric: Object, path: str) -> Errors:
 
 def _source(kind: str, source: Object, path: str) -> Errors:
     errors: Errors = []
-    target = source.get("target") or {}
+    target: k8s.MetricTarget = source.get("target") or {}
     where = child(path, "target")
     value = target.get("value")
     average = target.get("averageValue")
@@ -182,7 +181,7 @@ def _source(kind: str, source: Object, path: str) -> Errors:
             errors.insert(0, field_errors.required(child(path, "name"), "must specify a resource name"))
         elif kind == "containerResource":
             errors = resource_validation.container_resource(name, child(path, "name")) + errors
-        errors += _target(target, where)
+        errors += _target(Field(target, where))
         if utilization is None and average is None:
             text = "must set either a target raw value or a target utilization"
             errors.append(field_errors.required(child(where, "averageUtilization"), text))
@@ -193,8 +192,8 @@ def _source(kind: str, source: Object, path: str) -> Errors:
     if kind == "object":
         errors += _reference(source.get("describedObject") or {}, child(path, "describedObject"), versioned=False)
     metric = source.get("metric") or {}
-    errors += _segment(metric.get("name") or "", child(path, "metric.name"), "must specify a metric name")
-    errors += _target(target, where)
+    errors += field_checks.segment(metric.get("name") or "", child(path, "metric.name"), "must specify a metric name")
+    errors += _target(Field(target, where))
     if kind == "pods":
         if average is None:
             errors.append(
@@ -216,65 +215,44 @@ def _source(kind: str, source: Object, path: str) -> Errors:
     return errors
 
 
-def _target(target: Object, path: str) -> Errors:
-    kind = target.get("type") or ""
-    errors = [] if kind else [field_errors.required(child(path, "type"), "must specify a metric target type")]
-    if kind not in ("Utilization", "Value", "AverageValue"):
-        errors.append(
-            field_errors.invalid(child(path, "type"), kind, "must be either Utilization, Value, or AverageValue")
-        )
-    amounts = {name: target[name] for name in ("value", "averageValue") if target.get(name) is not None}
-    errors += [
-        field_errors.invalid(child(path, name), one, "must be positive")
-        for name, one in amounts.items()
-        if quantity.parse(one).nanos <= 0
-    ]
-    utilization = target.get("averageUtilization")
-    if utilization is not None and utilization < 1:
-        errors.append(field_errors.invalid(child(path, "averageUtilization"), utilization, "must be greater than 0"))
+def _target(target: Field) -> Errors:
+    kind = target["type"].otherwise("")
+    errors = [] if kind else kind.required("must specify a metric target type")
+    if kind.value not in ("Utilization", "Value", "AverageValue"):
+        errors += kind.invalid("must be either Utilization, Value, or AverageValue")
+    for amount in (target["value"], target["averageValue"]):
+        if amount.is_set and quantity.parse(amount.value).nanos <= 0:
+            errors += amount.invalid("must be positive")
+    utilization = target["averageUtilization"]
+    if utilization.is_set and utilization.value < 1:
+        errors += utilization.invalid("must be greater than 0")
     return errors
 
 
-def _within(value: Any, path: str, limit: int, *, zero: bool = False) -> Errors:
-    if value < 0 or (value == 0 and not zero):
-        return [
-            field_errors.invalid(
-                path, value, "must be greater than or equal to zero" if zero else "must be greater than zero"
-            )
-        ]
-    return (
-        [field_errors.invalid(path, value, f"must be less than or equal to {limit}")] if limit and value > limit else []
-    )
+def _within(number: Field, limit: float, *, zero: bool = False) -> Errors:
+    number = number.otherwise(0)
+    if number.value < 0 or (number.value == 0 and not zero):
+        return number.invalid("must be greater than or equal to zero" if zero else "must be greater than zero")
+    return number.invalid(f"must be less than or equal to {limit}") if number.value > limit else []
 
 
-def _rules(rules: Object, path: str) -> Errors:
-    errors: Errors = []
-    if rules.get("stabilizationWindowSeconds") is not None:
-        errors += _within(
-            rules["stabilizationWindowSeconds"], child(path, "stabilizationWindowSeconds"), _WINDOW_S_MAX, zero=True
-        )
-    if rules.get("selectPolicy") not in (None, "Disabled", "Max", "Min"):
-        errors.append(
-            field_errors.not_supported(child(path, "selectPolicy"), rules["selectPolicy"], ("Disabled", "Max", "Min"))
-        )
-    if not rules.get("policies"):
-        errors.append(field_errors.required(child(path, "policies"), "must specify at least one Policy"))
-    for index, policy in enumerate(rules.get("policies") or []):
-        where = child(child(path, "policies"), index)
-        if policy.get("type") not in ("Percent", "Pods"):
-            errors.append(
-                field_errors.not_supported(child(where, "type"), policy.get("type") or "", ("Percent", "Pods"))
-            )
-        errors += _within(policy.get("value") or 0, child(where, "value"), 0)
-        errors += _within(policy.get("periodSeconds") or 0, child(where, "periodSeconds"), _PERIOD_S_MAX)
+def _rules(rules: Field) -> Errors:
+    errors = _within(rules["stabilizationWindowSeconds"], _WINDOW_S_MAX, zero=True)
+    errors += rules["selectPolicy"].if_set_one_of("Disabled", "Max", "Min")
+    if not rules["policies"]:
+        errors += rules["policies"].required("must specify at least one Policy")
+    for policy in rules["policies"]:
+        errors += policy["type"].otherwise("").one_of("Percent", "Pods")
+        errors += _within(policy["value"], math.inf)
+        errors += _within(policy["periodSeconds"], _PERIOD_S_MAX)
     return errors
 
 
-def _pair(current: Any, target: Any) -> str:
+def _pair(current: str | None, target: str | None) -> str:
     return f"{'<unknown>' if current is None else current}/{target}"
 
 
-def _metric_cell(metric: dict[str, Any], current: dict[str, Any]) -> str:
+def _metric_cell(metric: Mapping[str, Any], current: Mapping[str, Any]) -> str:
     field = str(metric.get("type") or "")
     field = field[:1].lower() + field[1:]
     source = metric.get(field) or {}

@@ -1,27 +1,19 @@
 """Pure: cron jobs."""
 
-from typing import Any
-
-from kubette.apimachinery import meta, names
-from kubette.apimachinery.field_errors import FieldError
-from kubette.apimachinery.objects import Object
+from kubette.apimachinery import k8s, meta, names
+from kubette.apimachinery.field_errors import Errors
 from kubette.kube_apiserver.kinds import cells
 from kubette.kube_apiserver.kinds.batch import cron_schedule, job
-from kubette.kube_apiserver.kinds.pod_spec import feature_fields, pod_warnings, release_rules
 from kubette.kube_apiserver.kinds.shared import workload
 from kubette.kube_apiserver.kinds.shared.walk import Field
-from kubette.kube_apiserver.kinds.strategy import Context, Strategy
 from kubette.stdx.mappings import get_in
-
-Errors = list[FieldError]
 
 # Appended to the name for each job.
 _SUFFIX_LENGTH = 11
 
 
-class CronJobStrategy(Strategy):
+class CronJobStrategy(workload.TemplateStrategy[k8s.CronJob]):
     rechecks_name = False
-    has_generation = True
     initial_status = {}
     printer_columns = cells.columns(
         "Name",
@@ -36,8 +28,8 @@ class CronJobStrategy(Strategy):
         "Selector*",
     )
 
-    def default(self, obj: Object) -> None:
-        spec = workload.spec_of(obj)
+    def default(self, obj: k8s.CronJob) -> None:
+        spec = obj.setdefault("spec", {})
         jobs = spec.setdefault("jobTemplate", {}).setdefault("spec", {})
         workload.default_template(jobs)
         job.default_failure_policy(jobs)
@@ -47,40 +39,16 @@ class CronJobStrategy(Strategy):
         spec.setdefault("successfulJobsHistoryLimit", 3)
         spec.setdefault("failedJobsHistoryLimit", 1)
 
-    def prepare_for_create(self, obj: Object, context: Context) -> None:
-        super().prepare_for_create(obj, context)
-        feature_fields.drop_disabled(workload.pod_of(obj["spec"]["jobTemplate"]), None, context.features)
-        feature_fields.drop_newer(obj, workload.pod_of(obj["spec"]["jobTemplate"]), None, self.minor, context.features)
+    def template(self, obj: k8s.CronJob) -> Field:
+        return Field(obj)["spec"]["jobTemplate"]["spec"]["template"]
 
-    def prepare_for_update(
-        self, obj: Object, old: Object, subresource: str = "", context: Context | None = None
-    ) -> None:
-        if context is not None and not subresource:
-            before = get_in(old, "spec", "jobTemplate") or {}
-            feature_fields.drop_disabled(
-                workload.pod_of(obj["spec"]["jobTemplate"]), workload.pod_of(before), context.features
-            )
-            feature_fields.drop_newer(
-                obj, workload.pod_of(obj["spec"]["jobTemplate"]), workload.pod_of(before), self.minor, context.features
-            )
-        super().prepare_for_update(obj, old, subresource, context)
-
-    def warnings(self, obj: Object, old: Object | None = None) -> list[str]:
-        if old is not None and meta.generation(old) == meta.generation(obj):
-            return []
-        texts = pod_warnings.of_name(obj) if old is None else []
-        return texts + pod_warnings.of_template(Field(obj)["spec"]["jobTemplate"]["spec"]["template"], self.minor)
-
-    def validate_ratcheted(self, obj: Object) -> list[FieldError]:
-        return release_rules.validate(obj, Field(obj)["spec"]["jobTemplate"]["spec"]["template"]["spec"], self.minor)
-
-    def validate(self, obj: Object) -> Errors:
+    def validate(self, obj: k8s.CronJob) -> Errors:
         is_too_long = len(meta.name(obj)) > names.LABEL_LENGTH_MAX - _SUFFIX_LENGTH
         return super().validate(obj) + (
             Field(obj)["metadata"]["name"].invalid("must be no more than 52 characters") if is_too_long else []
         )
 
-    def validate_spec(self, obj: Object) -> Errors:
+    def validate_spec(self, obj: k8s.CronJob) -> Errors:
         spec = Field(obj)["spec"]
         schedule = spec["schedule"]
         zone = spec["timeZone"]
@@ -98,9 +66,9 @@ class CronJobStrategy(Strategy):
             errors + spec["successfulJobsHistoryLimit"].not_negative() + spec["failedJobsHistoryLimit"].not_negative()
         )
 
-    def cells(self, obj: Object, now: float) -> list[Any]:
-        spec = cells.spec(obj)
-        status = cells.status(obj)
+    def cells(self, obj: k8s.CronJob, now: float) -> list[object]:
+        spec = obj.get("spec") or {}
+        status = obj.get("status") or {}
         last = status.get("lastScheduleTime")
         job_spec = get_in(spec, "jobTemplate", "spec") or {}
         return [

@@ -1,20 +1,15 @@
 """Pure: jobs, and what a cron job says of them."""
 
-from typing import Any
-
-from kubette.apimachinery import field_errors, meta, names, object_meta, timestamps
-from kubette.apimachinery.field_errors import OMITTED, FieldError, child
-from kubette.apimachinery.objects import Object
+from kubette.apimachinery import field_errors, k8s, meta, names, object_meta, timestamps
+from kubette.apimachinery.field_errors import OMITTED, Errors, child
 from kubette.kube_apiserver.kinds import cells
 from kubette.kube_apiserver.kinds.batch import indexes, job_status, job_template
-from kubette.kube_apiserver.kinds.pod_spec import feature_fields, pod_validation, pod_warnings, release_rules
+from kubette.kube_apiserver.kinds.pod_spec import pod_validation
 from kubette.kube_apiserver.kinds.shared import field_checks, workload
 from kubette.kube_apiserver.kinds.shared.field_checks import INT32_MAX, not_negative
 from kubette.kube_apiserver.kinds.shared.walk import Field
-from kubette.kube_apiserver.kinds.strategy import Context, Strategy
+from kubette.kube_apiserver.kinds.strategy import Context
 from kubette.stdx.mappings import get_in
-
-Errors = list[FieldError]
 
 _CONTROLLER_UID = "batch.kubernetes.io/controller-uid"
 _JOB_NAME = "batch.kubernetes.io/job-name"
@@ -38,24 +33,23 @@ _SUCCEEDED_INDEXES_LENGTH_MAX = 64 * 1024
 _ACTIONS = ("Count", "FailIndex", "FailJob", "Ignore")
 
 
-def default_failure_policy(spec: Object) -> None:
+def default_failure_policy(spec: k8s.JobSpec) -> None:
     for rule in get_in(spec, "podFailurePolicy", "rules") or []:
         for condition in rule.get("onPodConditions") or []:
             condition["status"] = condition.get("status") or "True"
 
 
-class JobStrategy(Strategy):
+class JobStrategy(workload.TemplateStrategy[k8s.Job]):
     """Jobs select their pods by the job's own uid, unless `manualSelector`."""
 
-    has_generation = True
     initial_status = {}
     selectable = ("status.successful",)
     printer_columns = cells.columns(
         "Name", "Status", "Completions", "Duration", "Age", "Containers*", "Images*", "Selector*"
     )
 
-    def default(self, obj: Object) -> None:
-        spec = workload.spec_of(obj)
+    def default(self, obj: k8s.Job) -> None:
+        spec = obj.setdefault("spec", {})
         workload.default_template(spec)
         if spec.get("completions") is None and spec.get("parallelism") is None:
             spec["completions"] = 1
@@ -74,11 +68,9 @@ class JobStrategy(Strategy):
             # One map, as upstream: what the template is given later, the job has too.
             meta.metadata(obj)["labels"] = labels
 
-    def prepare_for_create(self, obj: Object, context: Context) -> None:
+    def prepare_for_create(self, obj: k8s.Job, context: Context) -> None:
         super().prepare_for_create(obj, context)
-        spec = workload.spec_of(obj)
-        feature_fields.drop_disabled(workload.pod_of(obj), None, context.features)
-        feature_fields.drop_newer(obj, workload.pod_of(obj), None, self.minor, context.features)
+        spec = obj.setdefault("spec", {})
         if not spec.get("manualSelector"):
             labels = spec.setdefault("template", {}).setdefault("metadata", {}).setdefault("labels", {})
             for name, value in _generated_labels(obj).items():
@@ -89,24 +81,7 @@ class JobStrategy(Strategy):
                 # Upstream's defaulting runs again when the object is read, so a job shows the labels of its template.
                 meta.metadata(obj)["labels"] = dict(labels)
 
-    def prepare_for_update(
-        self, obj: Object, old: Object, subresource: str = "", context: Context | None = None
-    ) -> None:
-        if context is not None and not subresource:
-            feature_fields.drop_disabled(workload.pod_of(obj), workload.pod_of(old), context.features)
-            feature_fields.drop_newer(obj, workload.pod_of(obj), workload.pod_of(old), self.minor, context.features)
-        super().prepare_for_update(obj, old, subresource, context)
-
-    def warnings(self, obj: Object, old: Object | None = None) -> list[str]:
-        if old is not None and meta.generation(old) == meta.generation(obj):
-            return []
-        texts = pod_warnings.of_name(obj) if old is None else []
-        return texts + pod_warnings.of_template(Field(obj)["spec"]["template"], self.minor)
-
-    def validate_ratcheted(self, obj: Object) -> list[FieldError]:
-        return release_rules.validate(obj, Field(obj)["spec"]["template"]["spec"], self.minor)
-
-    def validate(self, obj: Object) -> Errors:
+    def validate(self, obj: k8s.Job) -> Errors:
         errors = self.validate_metadata(obj)
         errors += _generated_selector(obj) + self.validate_spec(obj) + self.validate_ratcheted(obj)
         spec = obj.get("spec") or {}
@@ -117,7 +92,7 @@ class JobStrategy(Strategy):
                 errors += Field(obj)["metadata"]["name"].otherwise("").invalid(text)
         return errors
 
-    def validate_spec(self, obj: Object) -> Errors:
+    def validate_spec(self, obj: k8s.Job) -> Errors:
         spec = Field(obj)["spec"]
         selector = spec["selector"]
         wrong = selector.check(object_meta.label_selector) if selector.is_set else selector.required()
@@ -125,10 +100,10 @@ class JobStrategy(Strategy):
             wrong += workload.unmatched(spec["template"], selector.value)
         return spec.check_struct(job_spec) + wrong
 
-    def validate_change(self, obj: Object, old: Object) -> Errors:
+    def validate_change(self, obj: k8s.Job, old: k8s.Job) -> Errors:
         return _generated_selector(obj) + super().validate_change(obj, old)
 
-    def validate_transition(self, obj: Object, old: Object) -> Errors:
+    def validate_transition(self, obj: k8s.Job, old: k8s.Job) -> Errors:
         spec = Field(obj)["spec"]
         before = Field(old)["spec"]
         errors = _completions_transition(spec, before) + spec["selector"].same_as(before["selector"])
@@ -137,15 +112,15 @@ class JobStrategy(Strategy):
             errors += spec[name].same_as(before[name])
         return errors
 
-    def validate_status(self, obj: Object, old: Object) -> Errors:
+    def validate_status(self, obj: k8s.Job, old: k8s.Job) -> Errors:
         return job_status.validate(obj, old, self.minor)
 
-    def selectable_fields(self, obj: Object) -> dict[str, str]:
+    def selectable_fields(self, obj: k8s.Job) -> dict[str, str]:
         return super().selectable_fields(obj) | {"status.successful": str(get_in(obj, "status", "succeeded") or 0)}
 
-    def cells(self, obj: Object, now: float) -> list[Any]:
-        spec = cells.spec(obj)
-        status = cells.status(obj)
+    def cells(self, obj: k8s.Job, now: float) -> list[object]:
+        spec = obj.get("spec") or {}
+        status = obj.get("status") or {}
         succeeded = status.get("succeeded") or 0
         wanted = spec.get("completions")
         parallelism = spec.get("parallelism")
@@ -165,13 +140,13 @@ class JobStrategy(Strategy):
         return [*first, *cells.containers(cells.template(obj)), cells.selector(spec.get("selector"))]
 
 
-def _generated_labels(obj: Object) -> dict[str, str]:
+def _generated_labels(obj: k8s.Job) -> dict[str, str]:
     uid = meta.uid(obj)
     name = meta.name(obj)
     return {_LEGACY_CONTROLLER_UID: uid, _LEGACY_JOB_NAME: name, _CONTROLLER_UID: uid, _JOB_NAME: name}
 
 
-def _generated_selector(obj: Object) -> Errors:
+def _generated_selector(obj: k8s.Job) -> Errors:
     """Whoever sends these labels himself would have the job count other pods."""
     spec = Field(obj)["spec"]
     selector = spec["selector"]
@@ -203,7 +178,7 @@ def _completions_transition(spec: Field, before: Field) -> Errors:
     return completions.invalid(f"can only be modified in tandem with {parallelism.path}")
 
 
-def job_spec(spec: Object, path: str) -> Errors:
+def job_spec(spec: k8s.JobSpec, path: str) -> Errors:
     errors: Errors = []
     for name in (
         "parallelism",
@@ -233,7 +208,7 @@ def job_spec(spec: Object, path: str) -> Errors:
     return errors + _template(spec, child(path, "template"))
 
 
-def _template(spec: Object, path: str) -> Errors:
+def _template(spec: k8s.JobSpec, path: str) -> Errors:
     template = spec.get("template") or {}
     errors = pod_validation.pod_template(template, path)
     policy = get_in(template, "spec", "restartPolicy")
@@ -250,7 +225,7 @@ def _template(spec: Object, path: str) -> Errors:
     return errors
 
 
-def _completion_mode(spec: Object, path: str) -> Errors:
+def _completion_mode(spec: k8s.JobSpec, path: str) -> Errors:
     mode = spec.get("completionMode")
     errors: Errors = []
     if mode not in (None, "NonIndexed", _INDEXED):
@@ -260,11 +235,11 @@ def _completion_mode(spec: Object, path: str) -> Errors:
     else:
         text = "requires indexed completion mode"
         given = [name for name in ("backoffLimitPerIndex", "maxFailedIndexes") if spec.get(name) is not None]
-        errors += [field_errors.invalid(child(path, name), spec[name], text) for name in given]
+        errors += [field_errors.invalid(child(path, name), spec.get(name), text) for name in given]
     return errors
 
 
-def _indexed(spec: Object, path: str) -> Errors:
+def _indexed(spec: k8s.JobSpec, path: str) -> Errors:
     completions = spec.get("completions")
     parallelism = spec.get("parallelism") or 0
     failed = spec.get("maxFailedIndexes")
@@ -295,24 +270,24 @@ def _indexed(spec: Object, path: str) -> Errors:
     return errors
 
 
-def _replacement_policy(spec: Object, path: str) -> Errors:
+def _replacement_policy(spec: k8s.JobSpec, path: str) -> Errors:
     policy = spec.get("podReplacementPolicy")
     supported = ("Failed",) if spec.get("podFailurePolicy") is not None else ("Failed", "TerminatingOrFailed")
     return [] if policy in (None, *supported) else [field_errors.not_supported(path, policy, supported)]
 
 
 def _values(supported: tuple[str, ...]) -> str:
-    """As Go prints a list of strings."""
+    """List the valid values as Go prints a slice of strings."""
     return "valid values: [" + " ".join(f'"{one}"' for one in supported) + "]"
 
 
-def _required_word(value: Any, path: str, supported: tuple[str, ...]) -> Errors:
+def _required_word(value: str | None, path: str, supported: tuple[str, ...]) -> Errors:
     if not value:
         return [field_errors.required(path, _values(supported))]
     return [] if value in supported else [field_errors.not_supported(path, value, supported)]
 
 
-def _failure_policy(spec: Object, path: str) -> Errors:
+def _failure_policy(spec: k8s.JobSpec, path: str) -> Errors:
     rules = spec["podFailurePolicy"].get("rules") or []
     where = child(path, "rules")
     errors = [field_errors.too_many(where, len(rules), _RULES_MAX)] if len(rules) > _RULES_MAX else []
@@ -323,7 +298,7 @@ def _failure_policy(spec: Object, path: str) -> Errors:
     return errors
 
 
-def _failure_rule(spec: Object, rule: Object, path: str, containers: set[Any]) -> Errors:
+def _failure_rule(spec: k8s.JobSpec, rule: k8s.PodFailurePolicyRule, path: str, containers: set[str | None]) -> Errors:
     if rule.get("action") == "FailIndex" and spec.get("backoffLimitPerIndex") is None:
         errors = [
             field_errors.invalid(child(path, "action"), "FailIndex", "requires the backoffLimitPerIndex to be set")
@@ -340,7 +315,7 @@ def _failure_rule(spec: Object, rule: Object, path: str, containers: set[Any]) -
     for index, condition in enumerate(conditions):
         kind = condition.get("type") or ""
         at = child(where, index)
-        errors += [field_errors.invalid(child(at, "type"), kind, text) for text in names.qualified_name(kind)]
+        errors += field_errors.malformed(child(at, "type"), kind, names.qualified_name)
         errors += _required_word(condition.get("status"), child(at, "status"), ("False", "True", "Unknown"))
     if codes is not None and conditions:
         errors.append(
@@ -353,7 +328,9 @@ def _failure_rule(spec: Object, rule: Object, path: str, containers: set[Any]) -
     return errors
 
 
-def _exit_codes(requirement: Object, path: str, containers: set[Any]) -> Errors:
+def _exit_codes(
+    requirement: k8s.PodFailurePolicyOnExitCodesRequirement, path: str, containers: set[str | None]
+) -> Errors:
     errors = _required_word(requirement.get("operator"), child(path, "operator"), ("In", "NotIn"))
     name = requirement.get("containerName")
     if name is not None and name not in containers:
@@ -375,7 +352,7 @@ def _exit_codes(requirement: Object, path: str, containers: set[Any]) -> Errors:
     return errors
 
 
-def _success_policy(spec: Object, path: str) -> Errors:
+def _success_policy(spec: k8s.JobSpec, path: str) -> Errors:
     rules = spec["successPolicy"].get("rules") or []
     where = child(path, "rules")
     if spec.get("completionMode") != _INDEXED:
@@ -392,7 +369,7 @@ def _success_policy(spec: Object, path: str) -> Errors:
     return errors
 
 
-def _success_rule(rule: Object, completions: int, path: str) -> Errors:
+def _success_rule(rule: k8s.SuccessPolicyRule, completions: int, path: str) -> Errors:
     count = rule.get("succeededCount")
     listed = rule.get("succeededIndexes")
     if count is None and listed is None:
@@ -421,7 +398,7 @@ def _success_rule(rule: Object, completions: int, path: str) -> Errors:
     return errors
 
 
-def _job_status(obj: Object, minor: int) -> str:
+def _job_status(obj: k8s.Job, minor: int) -> str:
     for condition in ("Complete", "Failed"):
         if meta.is_condition_true(obj, condition):
             return condition

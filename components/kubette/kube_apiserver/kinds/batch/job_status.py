@@ -5,13 +5,12 @@ Most rules are asked only when what they are about changes: an old fault must no
 anything else.
 """
 
-from collections.abc import Iterator
+from collections.abc import Iterator, Mapping
 from dataclasses import dataclass
-from typing import Any
+from typing import Any, Literal
 
-from kubette.apimachinery import field_errors
+from kubette.apimachinery import field_errors, k8s
 from kubette.apimachinery.field_errors import OMITTED, FieldError, child
-from kubette.apimachinery.objects import Object
 from kubette.kube_apiserver.kinds.batch import indexes
 from kubette.kube_apiserver.kinds.shared import rules
 from kubette.kube_apiserver.kinds.shared.walk import Field
@@ -28,9 +27,9 @@ FAILING = "FailureTarget"
 
 @dataclass(frozen=True, slots=True)
 class _Change:
-    spec: Object
-    new: Object
-    old: Object
+    spec: k8s.JobSpec
+    new: k8s.JobStatus
+    old: k8s.JobStatus
     path: str
     minor: int
 
@@ -41,16 +40,16 @@ class _Change:
         return _is_true(self.old, condition)
 
     def touches(self, *names: str) -> bool:
-        """Fields or conditions."""
+        """Return whether the update changes any of these fields or conditions."""
         return any(self.has(name) != self.had(name) or self.new.get(name) != self.old.get(name) for name in names)
 
     def finishes(self, name: str) -> bool:
-        """Whether this field of a finished job is to be looked at."""
+        """Return whether the job is finished, and the update either finishes it or changes this field."""
         return (self.has(COMPLETE) or self.has(FAILED)) and (
             self.touches(name) or not (self.had(COMPLETE) or self.had(FAILED))
         )
 
-    def invalid(self, name: str, why: str, absent: Any = None) -> FieldError:
+    def invalid(self, name: str, why: str, absent: object = None) -> FieldError:
         return field_errors.invalid(
             child(self.path, name), OMITTED if name == "conditions" else self.new.get(name, absent), why
         )
@@ -59,13 +58,13 @@ class _Change:
         return field_errors.required(child(self.path, name), why)
 
 
-def _is_true(status: Object, condition: str) -> bool:
+def _is_true(status: k8s.JobStatus, condition: str) -> bool:
     return any(one.get("type") == condition and one.get("status") == "True" for one in status.get("conditions", ()))
 
 
-def validate(job: Object, old: Object, minor: int) -> list[FieldError]:
+def validate(job: k8s.Job, old: k8s.Job, minor: int) -> list[FieldError]:
     status = Field(job)["status"]
-    change = _Change(old.get("spec") or {}, status.value or {}, old.get("status") or {}, status.path, minor)
+    change = _Change(old.get("spec") or {}, job.get("status") or {}, old.get("status") or {}, status.path, minor)
     errors = rules.counts("active", "succeeded", "failed", "ready", "terminating")(change.new, change.path)
     errors += rules.struct(uncountedTerminatedPods=_uncounted)(change.new, change.path)
     if minor >= STRICT_SINCE_MINOR:
@@ -75,7 +74,7 @@ def validate(job: Object, old: Object, minor: int) -> list[FieldError]:
     return errors
 
 
-def _uncounted(pods: Object | None, path: str) -> list[FieldError]:
+def _uncounted(pods: Mapping[str, Any] | None, path: str) -> list[FieldError]:
     errors = []
     seen = set()
     for name in ("succeeded", "failed"):
@@ -120,7 +119,10 @@ def _finished(change: _Change) -> Errors:
 def _indexes(change: _Change) -> Errors:
     completions = change.spec.get("completions")
     is_per_index = "backoffLimitPerIndex" in change.spec
-    sets: dict[str, list[range]] = {"completedIndexes": [], "failedIndexes": []}
+    sets: dict[Literal["completedIndexes", "failedIndexes"], list[range]] = {
+        "completedIndexes": [],
+        "failedIndexes": [],
+    }
     for name in sets if completions is not None else ():
         try:
             sets[name] = indexes.intervals(change.new.get(name, ""), completions or 0)
@@ -170,9 +172,10 @@ def _no_way_back(change: _Change) -> Errors:
         if change.had(condition) and not change.has(condition):
             yield change.invalid("conditions", f"cannot disable the terminal {condition}=True condition")
     may_shrink = spec.get("completionMode") == "Indexed" and spec.get("completions") == spec.get("parallelism")
-    for name in ("failed",) if may_shrink else ("failed", "succeeded"):
-        if new.get(name, 0) < old.get(name, 0):
-            yield change.invalid(name, f"cannot decrease the {name} counter", 0)
+    if new.get("failed", 0) < old.get("failed", 0):
+        yield change.invalid("failed", "cannot decrease the failed counter", 0)
+    if not may_shrink and new.get("succeeded", 0) < old.get("succeeded", 0):
+        yield change.invalid("succeeded", "cannot decrease the succeeded counter", 0)
     if "completionTime" in new and "completionTime" in old and change.touches("completionTime"):
         yield change.invalid("completionTime", field_errors.IMMUTABLE)
     is_resumed = change.had("Suspended") and not change.has("Suspended")

@@ -1,9 +1,9 @@
 """Pure: what may change in the pod template of a Job. The template is fixed unless the Job is suspended."""
 
-from kubette.apimachinery import field_errors, go_structs, meta
+from kubette.apimachinery import field_errors, go_structs, k8s, meta
 from kubette.apimachinery.field_errors import FieldError
-from kubette.apimachinery.objects import Object
 from kubette.apimachinery.validation import copy
+from kubette.kube_apiserver.kinds.pod_spec.container_lists import ContainerList
 from kubette.kube_apiserver.kinds.shared.walk import Field
 from kubette.kube_apiserver.kinds.strategy import restore
 from kubette.stdx.mappings import get_in
@@ -12,7 +12,7 @@ from kubette.stdx.mappings import get_in
 _MUTABLE_RESOURCES_SINCE_MINOR = 36
 
 
-def validate_change(template: Field, old_job: Object, minor: int) -> list[FieldError]:
+def validate_change(template: Field, old_job: k8s.Job, minor: int) -> list[FieldError]:
     old = get_in(old_job, "spec", "template") or {}
     # What may change is put back in a copy, so any difference that remains is forbidden.
     new = copy(template.value or {})
@@ -28,7 +28,7 @@ def validate_change(template: Field, old_job: Object, minor: int) -> list[FieldE
     return [] if is_same else template.invalid(field_errors.IMMUTABLE)
 
 
-def _is_mutable(job: Object, minor: int) -> bool:
+def _is_mutable(job: k8s.Job, minor: int) -> bool:
     if not get_in(job, "spec", "suspend"):
         return False
     status = job.get("status") or {}
@@ -40,7 +40,7 @@ def _is_mutable(job: Object, minor: int) -> bool:
     return never_started or meta.is_condition_true(job, "Suspended")
 
 
-def _restore_scheduling_directives(template: Object, old: Object) -> None:
+def _restore_scheduling_directives(template: k8s.PodTemplateSpec, old: k8s.PodTemplateSpec) -> None:
     pod = template.setdefault("spec", {})
     old_pod = old.get("spec") or {}
     for name in ("nodeSelector", "tolerations", "schedulingGates"):
@@ -51,12 +51,13 @@ def _restore_scheduling_directives(template: Object, old: Object) -> None:
         restore(template.setdefault("metadata", {}), old.get("metadata") or {}, name)
 
 
-def _affinity_to_pods(pod: Object) -> Object:
+def _affinity_to_pods(pod: k8s.PodSpec) -> dict[str, object]:
     affinity = pod.get("affinity") or {}
     return {name: value for name, value in affinity.items() if name != "nodeAffinity"}
 
 
-def _restore_resources(pod: Object, old_pod: Object) -> None:
+def _restore_resources(pod: k8s.PodSpec, old_pod: k8s.PodSpec) -> None:
+    group: ContainerList
     for group in ("containers", "initContainers"):
         for container, old in zip(pod.get(group) or [], old_pod.get(group) or [], strict=False):
             restore(container, old, "resources")

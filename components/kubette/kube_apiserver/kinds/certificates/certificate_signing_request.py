@@ -5,18 +5,15 @@ The requester's identity is recorded by the server; approval and issuing have a 
 
 import base64
 import re
-from typing import Any
 
-from kubette.apimachinery import field_errors, names, timestamps
-from kubette.apimachinery.field_errors import FieldError, child
-from kubette.apimachinery.objects import Object
+from kubette.apimachinery import field_errors, k8s, names, timestamps
+from kubette.apimachinery.field_errors import Errors, child
 from kubette.apimachinery.validation import copy
 from kubette.kube_apiserver.kinds import cells
 from kubette.kube_apiserver.kinds.shared import field_checks
 from kubette.kube_apiserver.kinds.shared.walk import Field
-from kubette.kube_apiserver.kinds.strategy import Context, Strategy, restore
-
-Errors = list[FieldError]
+from kubette.kube_apiserver.kinds.strategy import Context, Strategy, drop, restore
+from kubette.stdx.mappings import get_in
 
 _USAGES = tuple(
     sorted(
@@ -51,18 +48,17 @@ _SIGNER_LENGTH_MAX = 571
 PEM = re.compile(rb"-----BEGIN ([^-\n]*)-----\n(.*?)-----END \1-----", re.DOTALL)
 
 
-class CertificateSigningRequestStrategy(Strategy):
+class CertificateSigningRequestStrategy(Strategy[k8s.CertificateSigningRequest]):
     rechecks_name = False
     name_check = staticmethod(names.path_segment)
     initial_status = {}
     selectable = ("spec.signerName",)
     printer_columns = cells.columns("Name", "Age", "SignerName", "Requestor", "RequestedDuration", "Condition")
 
-    def prepare_for_create(self, obj: Object, context: Context) -> None:
+    def prepare_for_create(self, obj: k8s.CertificateSigningRequest, context: Context) -> None:
         super().prepare_for_create(obj, context)
         spec = obj.setdefault("spec", {})
-        for name in ("username", "uid", "groups", "extra"):
-            spec.pop(name, None)
+        drop(spec, "username", "uid", "groups", "extra")
         spec["username"] = context.username
         if context.uid:
             spec["uid"] = context.uid
@@ -72,7 +68,11 @@ class CertificateSigningRequestStrategy(Strategy):
             spec["extra"] = copy(dict(context.extra))
 
     def prepare_for_update(
-        self, obj: Object, old: Object, subresource: str = "", context: Context | None = None
+        self,
+        obj: k8s.CertificateSigningRequest,
+        old: k8s.CertificateSigningRequest,
+        subresource: str = "",
+        context: Context | None = None,
     ) -> None:
         super().prepare_for_update(obj, old, subresource, context)
         restore(obj, old, "spec")
@@ -93,10 +93,12 @@ class CertificateSigningRequestStrategy(Strategy):
                 condition.setdefault("lastUpdateTime", context.now)
                 condition.setdefault("lastTransitionTime", context.now)
 
-    def validate_update(self, obj: Object, old: Object, subresource: str = "") -> Errors:
+    def validate_update(
+        self, obj: k8s.CertificateSigningRequest, old: k8s.CertificateSigningRequest, subresource: str = ""
+    ) -> Errors:
         errors = super().validate_update(obj, old, subresource)
         status = Field(obj)["status"]
-        before = cells.status(old)
+        before = old.get("status") or {}
         conditions = status["conditions"].otherwise([])
         certificate = status["certificate"].otherwise("")
         errors += conditions.check(_conditions)
@@ -107,7 +109,7 @@ class CertificateSigningRequestStrategy(Strategy):
             errors += certificate.forbidden("updates may not modify existing certificate content")
         return errors
 
-    def validate_spec(self, obj: Object) -> Errors:
+    def validate_spec(self, obj: k8s.CertificateSigningRequest) -> Errors:
         spec = Field(obj)["spec"]
         request = spec["request"]
         usages = spec["usages"]
@@ -128,8 +130,8 @@ class CertificateSigningRequestStrategy(Strategy):
             errors += seconds.invalid("may not specify a duration less than 600 seconds (10 minutes)")
         return errors
 
-    def cells(self, obj: Object, now: float) -> list[Any]:
-        spec = cells.spec(obj)
+    def cells(self, obj: k8s.CertificateSigningRequest, now: float) -> list[object]:
+        spec = obj.get("spec") or {}
         seconds = spec.get("expirationSeconds")
         duration = "<none>" if seconds is None else timestamps.human_duration(seconds)
         return [
@@ -157,7 +159,7 @@ def _request_problems(request: str) -> list[str]:
 
 
 def signer_name(signer: str, path: str) -> Errors:
-    """`example.com/signer-name`."""
+    """Check that the name has the form `example.com/signer-name`."""
     if not signer:
         return [field_errors.required(path)]
     domain, *rest = signer.split("/")
@@ -202,7 +204,11 @@ def _certificate_problems(certificate: str) -> list[str]:
     return []
 
 
-def _decisions_stay(conditions: list[Object], before: list[Object], path: str) -> Errors:
+def _decisions_stay(
+    conditions: list[k8s.CertificateSigningRequestCondition],
+    before: list[k8s.CertificateSigningRequestCondition],
+    path: str,
+) -> Errors:
     gone = {one.get("type") for one in before} - {one.get("type") for one in conditions}
     return [
         field_errors.forbidden(path, f'updates may not remove a condition of type "{kind}"')
@@ -211,7 +217,7 @@ def _decisions_stay(conditions: list[Object], before: list[Object], path: str) -
     ]
 
 
-def _conditions(conditions: list[Object], path: str) -> Errors:
+def _conditions(conditions: list[k8s.CertificateSigningRequestCondition], path: str) -> Errors:
     errors: Errors = []
     types = [one.get("type") for one in conditions]
     for index, condition in enumerate(conditions):
@@ -229,10 +235,10 @@ def _conditions(conditions: list[Object], path: str) -> Errors:
     return errors
 
 
-def _condition_cell(obj: Object) -> str:
-    """`Pending`, `Approved,Issued`, `Denied`, …"""
-    types = {one.get("type") for one in cells.status(obj).get("conditions") or []}
+def _condition_cell(obj: k8s.CertificateSigningRequest) -> str:
+    """Return the request's state, such as `Pending` or `Approved,Issued`."""
+    types = {one.get("type") for one in get_in(obj, "status", "conditions") or []}
     text = "Denied" if "Denied" in types else "Approved" if "Approved" in types else "Pending"
     if "Failed" in types:
         text += ",Failed"
-    return text + ",Issued" if cells.status(obj).get("certificate") else text
+    return text + ",Issued" if get_in(obj, "status", "certificate") else text

@@ -4,47 +4,46 @@ One that belongs to a signer has that in its name.
 """
 
 import re
-from typing import Any
 
-from kubette.apimachinery import field_errors, names, object_meta
-from kubette.apimachinery.objects import Object
+from kubette.apimachinery import field_errors, k8s, names, object_meta
+from kubette.apimachinery.field_errors import Errors
 from kubette.kube_apiserver.kinds import cells
 from kubette.kube_apiserver.kinds.certificates.certificate_signing_request import PEM, signer_name
 from kubette.kube_apiserver.kinds.shared.rules import (
-    Errors,
     bytes_at_most,
     optional,
     struct,
 )
 from kubette.kube_apiserver.kinds.shared.walk import Field
 from kubette.kube_apiserver.kinds.strategy import Strategy
+from kubette.stdx.mappings import get_in
 
 _BYTES_MAX = 1024 * 1024
 
 
-class ClusterTrustBundleStrategy(Strategy):
+class ClusterTrustBundleStrategy(Strategy[k8s.ClusterTrustBundle]):
     name_check = staticmethod(names.path_segment)
     allow_unconditional_update = False
     selectable = ("spec.signerName",)
     printer_columns = cells.columns("Name", "SignerName")
 
-    def validate_metadata(self, obj: Object) -> Errors:
+    def validate_metadata(self, obj: k8s.ClusterTrustBundle) -> Errors:
         return object_meta.validate(
             obj, False, lambda name: _name_problems(name, _signer(obj))
         ) + object_meta.unqualified_finalizers(obj)
 
-    def validate_spec(self, obj: Object) -> Errors:
+    def validate_spec(self, obj: k8s.ClusterTrustBundle) -> Errors:
         return Field(obj)["spec"].check(struct(signerName=optional(signer_name), trustBundle=_bundle))
 
-    def validate_transition(self, obj: Object, old: Object) -> Errors:
+    def validate_transition(self, obj: k8s.ClusterTrustBundle, old: k8s.ClusterTrustBundle) -> Errors:
         return Field(obj)["spec"]["signerName"].otherwise("").same_as(Field(old)["spec"]["signerName"].otherwise(""))
 
-    def cells(self, obj: Object, now: float) -> list[Any]:
+    def cells(self, obj: k8s.ClusterTrustBundle, now: float) -> list[object]:
         return [cells.name(obj), _signer(obj) or "<none>"]
 
 
-def _signer(obj: Object) -> str:
-    return str(cells.spec(obj).get("signerName", ""))
+def _signer(obj: k8s.ClusterTrustBundle) -> str:
+    return get_in(obj, "spec", "signerName", default="")
 
 
 def _name_problems(name: str, signer: str) -> list[str]:

@@ -1,17 +1,15 @@
 """Pure: a kubelet's request for a certificate of one pod. Its signer answers once, in the status."""
 
 import base64
-from typing import Any
 
-from kubette.apimachinery import field_errors, meta, timestamps
-from kubette.apimachinery.objects import Object
+from kubette.apimachinery import field_errors, k8s, meta, timestamps
+from kubette.apimachinery.field_errors import Errors
 from kubette.kube_apiserver.kinds import cells
 from kubette.kube_apiserver.kinds.certificates.certificate_signing_request import PEM, signer_name
 from kubette.kube_apiserver.kinds.shared import field_checks
 from kubette.kube_apiserver.kinds.shared.conditions import CONDITIONS
 from kubette.kube_apiserver.kinds.shared.rules import (
     SUBDOMAIN,
-    Errors,
     all_of,
     at_most,
     bytes_at_most,
@@ -44,17 +42,17 @@ _WHOSE = struct(
 _OUTCOME = struct(conditions=each(struct(type=word(*_OUTCOMES), status=word("True")), at_most(1), CONDITIONS))
 
 
-class PodCertificateRequestStrategy(Strategy):
+class PodCertificateRequestStrategy(Strategy[k8s.PodCertificateRequest]):
     initial_status = {}
     status_keeps_labels = True
     allow_unconditional_update = False
     selectable = ("spec.signerName", "spec.podName", "spec.nodeName")
     printer_columns = cells.columns("Name", "PodName", "ServiceAccountName", "NodeName", "SignerName", "State")
 
-    def default(self, obj: Object) -> None:
+    def default(self, obj: k8s.PodCertificateRequest) -> None:
         obj.setdefault("spec", {}).setdefault("maxExpirationSeconds", _DAY_S)
 
-    def validate(self, obj: Object) -> Errors:
+    def validate(self, obj: k8s.PodCertificateRequest) -> Errors:
         domain = obj["spec"].get("signerName", "").partition("/")[0]
         longest = _DAY_S if f".{domain}".endswith(".kubernetes.io") else 91 * _DAY_S
         life = holds(lambda seconds: _HOUR_S <= seconds <= longest, f"must be in the range [{_HOUR_S}, {longest}]")
@@ -62,10 +60,10 @@ class PodCertificateRequestStrategy(Strategy):
             all_of(_WHOSE, struct(maxExpirationSeconds=life, stubPKCS10Request=required(_request)))
         )
 
-    def validate_transition(self, obj: Object, old: Object) -> Errors:
+    def validate_transition(self, obj: k8s.PodCertificateRequest, old: k8s.PodCertificateRequest) -> Errors:
         return Field(obj)["spec"].same_as(Field(old)["spec"])
 
-    def validate_status(self, obj: Object, old: Object) -> Errors:
+    def validate_status(self, obj: k8s.PodCertificateRequest, old: k8s.PodCertificateRequest) -> Errors:
         status = Field(obj)["status"].otherwise({})
         if (errors := status.check(_OUTCOME)) or status.value == cells.status(old):
             return errors
@@ -78,7 +76,7 @@ class PodCertificateRequestStrategy(Strategy):
         why = "non-condition status fields must be empty when denying or failing the PodCertificateRequest"
         return _refused(status.path, why) if status.value.keys() != {"conditions"} else []
 
-    def cells(self, obj: Object, now: float) -> list[Any]:
+    def cells(self, obj: k8s.PodCertificateRequest, now: float) -> list[object]:
         return [
             cells.name(obj),
             *(cells.spec(obj).get(name, "") for name in ("podName", "serviceAccountName", "nodeName", "signerName")),
@@ -86,7 +84,7 @@ class PodCertificateRequestStrategy(Strategy):
         ]
 
 
-def _state(obj: Object) -> str:
+def _state(obj: k8s.PodCertificateRequest) -> str:
     return next((outcome for outcome in _OUTCOMES if meta.is_condition_true(obj, outcome)), "Pending")
 
 
@@ -120,7 +118,7 @@ def _request(encoded: str, path: str) -> Errors:
     return [] if request.is_signature_valid else _refused(path, "invalid signature")
 
 
-def _issued(spec: Object, status: Field) -> Errors:
+def _issued(spec: k8s.PodCertificateRequestSpec, status: Field) -> Errors:
     """The certificate is for the key that asked, and the status tells its times."""
     from cryptography import exceptions, x509
 

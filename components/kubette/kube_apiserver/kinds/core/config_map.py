@@ -1,21 +1,16 @@
 """Pure: config maps: texts and bytes by key."""
 
-from typing import Any
-
-from kubette.apimachinery import names
-from kubette.apimachinery.field_errors import FieldError
-from kubette.apimachinery.objects import Object
+from kubette.apimachinery import k8s, names
+from kubette.apimachinery.field_errors import Errors
 from kubette.kube_apiserver.kinds import cells
 from kubette.kube_apiserver.kinds.shared.walk import Field
 from kubette.kube_apiserver.kinds.strategy import Strategy
-
-Errors = list[FieldError]
 
 # Of the values of a ConfigMap or Secret together.
 DATA_BYTES_MAX = 1024 * 1024
 
 
-def immutable_data(obj: Object, old: Object, fields: tuple[str, ...]) -> Errors:
+def immutable_data(obj: k8s.ConfigMap | k8s.Secret, old: k8s.ConfigMap | k8s.Secret, fields: tuple[str, ...]) -> Errors:
     if not old.get("immutable"):
         return []
     changed = [] if obj.get("immutable") else ["immutable"]
@@ -25,10 +20,10 @@ def immutable_data(obj: Object, old: Object, fields: tuple[str, ...]) -> Errors:
     ]
 
 
-class ConfigMapStrategy(Strategy):
+class ConfigMapStrategy(Strategy[k8s.ConfigMap]):
     printer_columns = cells.columns("Name", "Data", "Age")
 
-    def validate_spec(self, obj: Object) -> Errors:
+    def validate_spec(self, obj: k8s.ConfigMap) -> Errors:
         errors: Errors = []
         data = Field(obj)["data"].otherwise({})
         binary = Field(obj)["binaryData"].otherwise({})
@@ -46,8 +41,8 @@ class ConfigMapStrategy(Strategy):
             errors += Field(obj).too_long(DATA_BYTES_MAX)
         return errors
 
-    def validate_transition(self, obj: Object, old: Object) -> Errors:
+    def validate_transition(self, obj: k8s.ConfigMap, old: k8s.ConfigMap) -> Errors:
         return immutable_data(obj, old, ("data", "binaryData"))
 
-    def cells(self, obj: Object, now: float) -> list[Any]:
+    def cells(self, obj: k8s.ConfigMap, now: float) -> list[object]:
         return [cells.name(obj), len(obj.get("data") or {}) + len(obj.get("binaryData") or {}), cells.age(obj, now)]

@@ -1,30 +1,26 @@
 """Pure: endpoints: the addresses behind a service, in the form that came before slices."""
 
 import ipaddress
-from typing import Any
 
-from kubette.apimachinery import field_errors, names
-from kubette.apimachinery.field_errors import FieldError, child
-from kubette.apimachinery.objects import Object
+from kubette.apimachinery import field_errors, k8s, names
+from kubette.apimachinery.field_errors import Errors, child
 from kubette.kube_apiserver.kinds import cells
 from kubette.kube_apiserver.kinds.shared import field_checks
 from kubette.kube_apiserver.kinds.shared.addresses import ip_errors, ip_warnings
 from kubette.kube_apiserver.kinds.shared.walk import Field
 from kubette.kube_apiserver.kinds.strategy import Strategy
 
-Errors = list[FieldError]
 
-
-class EndpointsStrategy(Strategy):
+class EndpointsStrategy(Strategy[k8s.Endpoints]):
     allow_create_on_update = True
     printer_columns = cells.columns("Name", "Endpoints", "Age")
 
-    def default(self, obj: Object) -> None:
+    def default(self, obj: k8s.Endpoints) -> None:
         for subset in obj.get("subsets") or []:
             for port in subset.get("ports") or []:
                 port.setdefault("protocol", "TCP")
 
-    def validate_spec(self, obj: Object) -> Errors:
+    def validate_spec(self, obj: k8s.Endpoints) -> Errors:
         errors: Errors = []
         for subset in Field(obj)["subsets"]:
             if not subset["addresses"] and not subset["notReadyAddresses"]:
@@ -43,13 +39,13 @@ class EndpointsStrategy(Strategy):
                     errors += port["appProtocol"].text(names.qualified_name)
         return errors
 
-    def validate_ratcheted(self, obj: Object) -> Errors:
+    def validate_ratcheted(self, obj: k8s.Endpoints) -> Errors:
         return ip_errors(_ips(obj), self.minor)
 
-    def warnings(self, obj: Object, old: Object | None = None) -> list[str]:
+    def warnings(self, obj: k8s.Endpoints, old: k8s.Endpoints | None = None) -> list[str]:
         return ip_warnings(_ips(obj), self.minor)
 
-    def cells(self, obj: Object, now: float) -> list[Any]:
+    def cells(self, obj: k8s.Endpoints, now: float) -> list[object]:
         addresses: list[str] = []
         count = 0
         for subset in obj.get("subsets") or []:
@@ -67,28 +63,28 @@ class EndpointsStrategy(Strategy):
         return [cells.name(obj), text or "<none>", cells.age(obj, now)]
 
 
-def _ips(endpoints: Object) -> list[Field]:
+def _ips(endpoints: k8s.Endpoints) -> list[Field]:
     ips: list[Field] = []
     for subset in Field(endpoints)["subsets"]:
         ips += (address["ip"] for address in (*subset["addresses"], *subset["notReadyAddresses"]))
     return ips
 
 
-def _endpoint_address(address: Object, path: str) -> Errors:
+def _endpoint_address(address: k8s.EndpointAddress, path: str) -> Errors:
     ip = address.get("ip", "")
     where = child(path, "ip")
     errors = [] if field_checks.is_ip(ip) else [field_errors.invalid(where, ip, field_checks.NOT_AN_IP)]
     host = address.get("hostname")
     node = address.get("nodeName")
     if host:
-        errors += [field_errors.invalid(child(path, "hostname"), host, text) for text in names.dns1123_label(host)]
+        errors += field_errors.malformed(child(path, "hostname"), host, names.dns1123_label)
     if node is not None:
-        errors += [field_errors.invalid(child(path, "nodeName"), node, text) for text in names.dns1123_subdomain(node)]
+        errors += field_errors.malformed(child(path, "nodeName"), node, names.dns1123_subdomain)
     return errors + endpoint_ip(ip, where)
 
 
-def endpoint_ip(value: Any, path: str) -> Errors:
-    """An address that traffic may be sent to."""
+def endpoint_ip(value: str | None, path: str) -> Errors:
+    """Check that traffic may be sent to the address."""
     try:
         address = ipaddress.ip_address(str(value or ""))
     except ValueError:
@@ -102,5 +98,5 @@ def endpoint_ip(value: Any, path: str) -> Errors:
     return []
 
 
-def _join_host_port(host: str, port: Any) -> str:
+def _join_host_port(host: str, port: int | None) -> str:
     return f"[{host}]:{port}" if ":" in host else f"{host}:{port}"

@@ -1,21 +1,16 @@
 """Pure: events. Those that carry an `eventTime` say who reports what."""
 
-from typing import Any
-
-from kubette.apimachinery import meta, names
-from kubette.apimachinery.field_errors import FieldError
-from kubette.apimachinery.objects import Object
+from kubette.apimachinery import k8s, meta, names
+from kubette.apimachinery.field_errors import Errors
 from kubette.kube_apiserver.kinds import cells
 from kubette.kube_apiserver.kinds.shared.walk import Field
 from kubette.kube_apiserver.kinds.strategy import Strategy
 from kubette.stdx.mappings import get_in
 
-Errors = list[FieldError]
-
 _LENGTH_MAX = {"reportingInstance": 128, "action": 128, "reason": 128, "message": 1024}
 
 
-class EventStrategy(Strategy):
+class EventStrategy(Strategy[k8s.Event]):
     name_check = staticmethod(names.path_segment)
     qualified_finalizers = False
     allow_create_on_update = True
@@ -38,11 +33,11 @@ class EventStrategy(Strategy):
         "Last Seen", "Type", "Reason", "Object", "Subobject*", "Source*", "Message", "First Seen*", "Count*", "Name*"
     )
 
-    def selectable_fields(self, obj: Object) -> dict[str, str]:
+    def selectable_fields(self, obj: k8s.Event) -> dict[str, str]:
         source = get_in(obj, "source", "component") or obj.get("reportingComponent") or ""
         return super().selectable_fields(obj) | {"source": str(source)}
 
-    def validate_spec(self, obj: Object) -> Errors:
+    def validate_spec(self, obj: k8s.Event) -> Errors:
         involved = get_in(obj, "involvedObject", "namespace") or ""
         namespace = meta.namespace(obj)
         errors: Errors = []
@@ -56,25 +51,23 @@ class EventStrategy(Strategy):
             errors += Field(obj)["involvedObject"]["namespace"].otherwise("").invalid("does not match event.namespace")
         return errors + (_reported(Field(obj), self.reporter) if is_new else [])
 
-    def cells(self, obj: Object, now: float) -> list[Any]:
-        first = cells.since(
-            obj.get("firstTimestamp") or obj.get("deprecatedFirstTimestamp") or obj.get("eventTime"), now
-        )
-        last_time = obj.get("lastTimestamp") or obj.get("deprecatedLastTimestamp")
+    def cells(self, obj: k8s.Event, now: float) -> list[object]:
+        first = cells.since(obj.get("firstTimestamp") or obj.get("eventTime"), now)
+        last_time = obj.get("lastTimestamp")
         last = cells.since(last_time, now) if last_time else first
-        count = obj.get("count") or obj.get("deprecatedCount") or 1
+        count = obj.get("count") or 1
         series = obj.get("series")
         if series:
             last = cells.since(series.get("lastObservedTime"), now)
             # The event that began the series is not counted in it.
             count = int(series.get("count") or 0) + 1
-        regarding = obj.get("involvedObject") or obj.get("regarding") or {}
-        kind = str(regarding.get("kind") or "").lower()
+        regarding = obj.get("involvedObject") or {}
+        kind = (regarding.get("kind") or "").lower()
         target = f"{kind}/{regarding['name']}" if regarding.get("name") else kind
-        source = obj.get("source") or obj.get("deprecatedSource") or {}
-        component = source.get("component") or obj.get("reportingComponent") or obj.get("reportingController") or ""
+        source = obj.get("source") or {}
+        component = source.get("component") or obj.get("reportingComponent") or ""
         instance = source.get("host") or obj.get("reportingInstance")
-        message = str(obj.get("message") or obj.get("note") or "").strip()
+        message = (obj.get("message") or "").strip()
         return [
             last,
             obj.get("type") or "",
@@ -90,7 +83,7 @@ class EventStrategy(Strategy):
 
 
 def _reported(event: Field, reporter: str) -> Errors:
-    """By whom, what and why."""
+    """Check the fields that say who reported the event, what happened and why."""
     controller = event["reportingComponent"].named_as(event[reporter])
     errors = ([] if controller else controller.required()) + controller.text(names.qualified_name)
     for name, longest in _LENGTH_MAX.items():

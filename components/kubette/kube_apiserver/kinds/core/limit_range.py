@@ -1,17 +1,15 @@
 """Pure: limit ranges: what one pod, container or claim may ask for (upstream's `ValidateLimitRange`)."""
 
-from collections.abc import Callable
+from collections.abc import Callable, Mapping
+from typing import Any
 
-from kubette.apimachinery import field_errors, meta, names, quantity
-from kubette.apimachinery.field_errors import FieldError, child, key
-from kubette.apimachinery.objects import Object
+from kubette.apimachinery import field_errors, k8s, meta, names, quantity
+from kubette.apimachinery.field_errors import Errors, child, key
 from kubette.apimachinery.quantity import Quantity
 from kubette.kube_apiserver.kinds.pod_spec import resource_validation
 from kubette.kube_apiserver.kinds.shared.walk import Field
 from kubette.kube_apiserver.kinds.strategy import Context, Strategy
 from kubette.stdx.mappings import get_in
-
-Errors = list[FieldError]
 
 _TYPES = ("Container", "PersistentVolumeClaim", "Pod")
 _AMOUNTS = ("max", "min", "default", "defaultRequest", "maxLimitRequestRatio")
@@ -27,10 +25,10 @@ _ORDER = (
 )
 
 
-class LimitRangeStrategy(Strategy):
+class LimitRangeStrategy(Strategy[k8s.LimitRange]):
     allow_create_on_update = True
 
-    def default(self, obj: Object) -> None:
+    def default(self, obj: k8s.LimitRange) -> None:
         for item in get_in(obj, "spec", "limits") or []:
             if item.get("type") != "Container":
                 continue
@@ -39,16 +37,17 @@ class LimitRangeStrategy(Strategy):
             for source, target in ((item.get("max"), default), (default, request), (item.get("min"), request)):
                 for name, amount in (source or {}).items():
                     target.setdefault(name, amount)
-            for name in ("default", "defaultRequest"):
-                if not item[name]:
-                    del item[name]
+            if not default:
+                del item["default"]
+            if not request:
+                del item["defaultRequest"]
 
-    def prepare_for_create(self, obj: Object, context: Context) -> None:
+    def prepare_for_create(self, obj: k8s.LimitRange, context: Context) -> None:
         super().prepare_for_create(obj, context)
         if not meta.name(obj) and meta.uid(obj):
             meta.metadata(obj)["name"] = meta.uid(obj)
 
-    def validate_spec(self, obj: Object) -> Errors:
+    def validate_spec(self, obj: k8s.LimitRange) -> Errors:
         errors: Errors = []
         seen: set[str] = set()
         for item in Field(obj)["spec"]["limits"]:
@@ -66,7 +65,7 @@ def _type_problems(kind: str) -> list[str]:
     return problems or ([] if "/" in kind or kind in _TYPES else ["must be a standard limit type or fully qualified"])
 
 
-def _limit(item: Object, kind: str, path: str) -> Errors:
+def _limit(item: Mapping[str, Any], kind: str, path: str) -> Errors:
     errors: Errors = []
     is_of_pods = kind in ("Pod", "Container")
     check: Callable[[str, str], Errors] = (
@@ -93,7 +92,7 @@ def _limit(item: Object, kind: str, path: str) -> Errors:
 
 
 def _order(amounts: dict[str, Quantity], name: str, path: str) -> Errors:
-    """Of one resource."""
+    """Check that the minimum, the defaults, the maximum and the ratio of one resource agree."""
     errors: Errors = []
     for field, less, more, less_text, more_text in _ORDER:
         if less in amounts and more in amounts and amounts[less] > amounts[more]:

@@ -1,34 +1,30 @@
 """Pure: namespaces, with the finalizers in their spec."""
 
-from typing import Any
-
-from kubette.apimachinery import meta, names, object_meta
-from kubette.apimachinery.field_errors import FieldError
-from kubette.apimachinery.objects import Object
+from kubette.apimachinery import k8s, meta, names, object_meta
+from kubette.apimachinery.field_errors import Errors
 from kubette.apimachinery.validation import copy
 from kubette.kube_apiserver.kinds import cells
 from kubette.kube_apiserver.kinds.shared.walk import Field
 from kubette.kube_apiserver.kinds.strategy import Context, Strategy, restore
+from kubette.stdx.mappings import get_in
 
-Errors = list[FieldError]
 
-
-class NamespaceStrategy(Strategy):
+class NamespaceStrategy(Strategy[k8s.Namespace]):
     name_check = staticmethod(names.dns1123_label)
     initial_status = {"phase": "Active"}
     selectable = ("status.phase",)
     printer_columns = cells.columns("Name", "Status", "Age")
 
-    def default(self, obj: Object) -> None:
+    def default(self, obj: k8s.Namespace) -> None:
         if meta.name(obj):
             self._label(obj)
         obj.setdefault("spec", {})
         obj.setdefault("status", {}).setdefault("phase", "Active")
 
-    def _label(self, obj: Object) -> None:
+    def _label(self, obj: k8s.Namespace) -> None:
         meta.metadata(obj).setdefault("labels", {})["kubernetes.io/metadata.name"] = meta.name(obj)
 
-    def prepare_for_create(self, obj: Object, context: Context) -> None:
+    def prepare_for_create(self, obj: k8s.Namespace, context: Context) -> None:
         super().prepare_for_create(obj, context)
         self._label(obj)
         finalizers = obj["spec"].setdefault("finalizers", [])
@@ -36,7 +32,7 @@ class NamespaceStrategy(Strategy):
             finalizers.append("kubernetes")
 
     def prepare_for_update(
-        self, obj: Object, old: Object, subresource: str = "", context: Context | None = None
+        self, obj: k8s.Namespace, old: k8s.Namespace, subresource: str = "", context: Context | None = None
     ) -> None:
         super().prepare_for_update(obj, old, subresource, context)
         if subresource == "finalize":
@@ -48,7 +44,7 @@ class NamespaceStrategy(Strategy):
         elif not subresource:
             restore(obj, old, "spec")
 
-    def validate_spec(self, obj: Object) -> Errors:
+    def validate_spec(self, obj: k8s.Namespace) -> Errors:
         finalizers = Field(obj)["spec"]["finalizers"]
         each = (one.named_as(finalizers) for one in finalizers)
         return [
@@ -57,7 +53,7 @@ class NamespaceStrategy(Strategy):
             for error in one.text(names.qualified_name) or one.check(object_meta.unqualified_finalizer)
         ]
 
-    def validate_status(self, obj: Object, old: Object) -> Errors:
+    def validate_status(self, obj: k8s.Namespace, old: k8s.Namespace) -> Errors:
         status = Field(obj)["status"]
         wanted, when = ("Terminating", "not empty") if meta.is_being_deleted(obj) else ("Active", "empty")
         phase = status["phase"].named_as(status["Phase"])
@@ -65,5 +61,5 @@ class NamespaceStrategy(Strategy):
             [] if phase.value == wanted else phase.invalid(f"may only be '{wanted}' if `deletionTimestamp` is {when}")
         )
 
-    def cells(self, obj: Object, now: float) -> list[Any]:
-        return [cells.name(obj), cells.status(obj).get("phase") or "", cells.age(obj, now)]
+    def cells(self, obj: k8s.Namespace, now: float) -> list[object]:
+        return [cells.name(obj), get_in(obj, "status", "phase") or "", cells.age(obj, now)]

@@ -1,19 +1,16 @@
 """Pure: nodes: their taints, their ranges of addresses, what their kubelets report."""
 
 import ipaddress
-from typing import Any
+from typing import cast
 
-from kubette.apimachinery import field_errors, names
-from kubette.apimachinery.field_errors import FieldError, child
-from kubette.apimachinery.objects import Object
+from kubette.apimachinery import field_errors, k8s, names
+from kubette.apimachinery.field_errors import Errors, FieldError, child
 from kubette.kube_apiserver.kinds import cells
 from kubette.kube_apiserver.kinds.pod_spec import pod_defaults
 from kubette.kube_apiserver.kinds.shared import field_checks, rules
 from kubette.kube_apiserver.kinds.shared.walk import Field
 from kubette.kube_apiserver.kinds.strategy import Context, Strategy
 from kubette.stdx.mappings import get_in
-
-Errors = list[FieldError]
 
 _ARCHITECTURE_SHOWN_SINCE_MINOR = 36
 _NODE_INFO = (
@@ -30,7 +27,7 @@ _NODE_INFO = (
 )
 
 
-def _amounts(amounts: Object | None, path: str) -> Errors:
+def _amounts(amounts: dict[str, str] | None, path: str) -> Errors:
     return [
         error
         for name, amount in (amounts or {}).items()
@@ -38,7 +35,7 @@ def _amounts(amounts: Object | None, path: str) -> Errors:
     ]
 
 
-def _addresses(found: list[Object] | None, path: str) -> Errors:
+def _addresses(found: list[k8s.NodeAddress] | None, path: str) -> Errors:
     errors = []
     seen = set()
     for index, one in enumerate(found or ()):
@@ -51,7 +48,7 @@ def _addresses(found: list[Object] | None, path: str) -> Errors:
 _RESOURCES = rules.struct(capacity=_amounts, allocatable=_amounts)
 
 
-class NodeStrategy(Strategy):
+class NodeStrategy(Strategy[k8s.Node]):
     """Nodes: kubelets create them with a status, so that is kept."""
 
     selectable = ("spec.unschedulable",)
@@ -68,12 +65,12 @@ class NodeStrategy(Strategy):
         "Container-Runtime*",
     )
 
-    def default(self, obj: Object) -> None:
+    def default(self, obj: k8s.Node) -> None:
         status = obj.get("status")
         if status and status.get("capacity") and not status.get("allocatable"):
             status["allocatable"] = dict(status["capacity"])
         for name in ("capacity", "allocatable"):
-            pod_defaults.round_up((status or {}).get(name))
+            pod_defaults.round_up(get_in(obj, "status", name))
         (status or {}).pop("config", None)
         spec = obj.setdefault("spec", {})
         spec.pop("configSource", None)  # no kubelet takes its configuration from the API any more
@@ -82,20 +79,21 @@ class NodeStrategy(Strategy):
         elif spec.get("podCIDRs"):
             spec["podCIDR"] = spec["podCIDRs"][0]
 
-    def prepare_for_create(self, obj: Object, context: Context) -> None:
+    def prepare_for_create(self, obj: k8s.Node, context: Context) -> None:
         super().prepare_for_create(obj, context)
         status = obj.get("status") or {}
         # Two fields whose parts are always written; a kubelet fills them in.
         obj["status"] = {
             "daemonEndpoints": {"kubeletEndpoint": {"Port": 0}},
-            "nodeInfo": dict.fromkeys(_NODE_INFO, ""),
-        } | status
+            "nodeInfo": cast(k8s.NodeSystemInfo, dict.fromkeys(_NODE_INFO, "")),
+            **status,
+        }
 
-    def warnings(self, obj: Object, old: Object | None = None) -> list[str]:
+    def warnings(self, obj: k8s.Node, old: k8s.Node | None = None) -> list[str]:
         external = Field(obj)["spec"]["externalID"]
         return external.warning("this field is deprecated, and is unused by Kubernetes") if external else []
 
-    def validate_spec(self, obj: Object) -> Errors:
+    def validate_spec(self, obj: k8s.Node) -> Errors:
         node = Field(obj)
         seen = set()
         errors: Errors = []
@@ -119,7 +117,7 @@ class NodeStrategy(Strategy):
                 errors += cidr.invalid(field_checks.NOT_A_CIDR)
         return errors + node["status"].check(_RESOURCES)
 
-    def validate_transition(self, obj: Object, old: Object) -> Errors:
+    def validate_transition(self, obj: k8s.Node, old: k8s.Node) -> Errors:
         spec = Field(obj)["spec"]
         before = Field(old)["spec"]
         errors: Errors = []
@@ -131,23 +129,23 @@ class NodeStrategy(Strategy):
             errors += spec["providerID"].forbidden('node updates may not change providerID except from "" to valid')
         return errors
 
-    def validate_status(self, obj: Object, old: Object) -> Errors:
+    def validate_status(self, obj: k8s.Node, old: k8s.Node) -> Errors:
         status = Field(obj)["status"]
         return status.check(_RESOURCES) + status["addresses"].check(_addresses)
 
-    def selectable_fields(self, obj: Object) -> dict[str, str]:
+    def selectable_fields(self, obj: k8s.Node) -> dict[str, str]:
         return super().selectable_fields(obj) | {
             "spec.unschedulable": "true" if get_in(obj, "spec", "unschedulable") else "false"
         }
 
-    def cells(self, obj: Object, now: float) -> list[Any]:
-        status = cells.status(obj)
+    def cells(self, obj: k8s.Node, now: float) -> list[object]:
+        status = obj.get("status") or {}
         states = [
             "Ready" if condition.get("status") == "True" else "NotReady"
             for condition in status.get("conditions") or []
             if condition.get("type") == "Ready"
         ] or ["Unknown"]
-        if cells.spec(obj).get("unschedulable"):
+        if get_in(obj, "spec", "unschedulable"):
             states.append("SchedulingDisabled")
         roles = set()
         for key, value in (get_in(obj, "metadata", "labels") or {}).items():

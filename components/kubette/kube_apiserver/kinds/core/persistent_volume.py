@@ -1,19 +1,15 @@
 """Pure: persistent volumes (upstream's `ValidatePersistentVolumeSpec`)."""
 
 import posixpath
-from typing import Any
 
-from kubette.apimachinery import go_structs, names, quantity
-from kubette.apimachinery.field_errors import FieldError
-from kubette.apimachinery.objects import Object
+from kubette.apimachinery import go_structs, k8s, names, quantity
+from kubette.apimachinery.field_errors import Errors
 from kubette.kube_apiserver.kinds import cells
 from kubette.kube_apiserver.kinds.core.persistent_volume_claim import access_modes
 from kubette.kube_apiserver.kinds.pod_spec import pod_defaults, scheduling_validation, volume_sources
 from kubette.kube_apiserver.kinds.shared.walk import Field
 from kubette.kube_apiserver.kinds.strategy import Strategy
 from kubette.stdx.mappings import get_in
-
-Errors = list[FieldError]
 
 _COMMON = frozenset(
     [
@@ -31,7 +27,7 @@ _COMMON = frozenset(
 _POLICIES = ("Delete", "Recycle", "Retain")
 
 
-class PersistentVolumeStrategy(Strategy):
+class PersistentVolumeStrategy(Strategy[k8s.PersistentVolume]):
     initial_status = {"phase": "Pending"}
     introduced = {34: ("spec.volumeAttributesClassName",)}
     printer_columns = cells.columns(
@@ -48,7 +44,7 @@ class PersistentVolumeStrategy(Strategy):
         "VolumeMode*",
     )
 
-    def default(self, obj: Object) -> None:
+    def default(self, obj: k8s.PersistentVolume) -> None:
         spec = obj.setdefault("spec", {})
         if not spec.get("persistentVolumeReclaimPolicy"):
             spec["persistentVolumeReclaimPolicy"] = "Retain"
@@ -57,7 +53,7 @@ class PersistentVolumeStrategy(Strategy):
         pod_defaults.round_up(spec.get("capacity"))
         pod_defaults.default_volume_source(spec)
 
-    def validate_spec(self, obj: Object) -> Errors:
+    def validate_spec(self, obj: k8s.PersistentVolume) -> Errors:
         spec = Field(obj)["spec"]
         policy = spec["persistentVolumeReclaimPolicy"]
         affinity = spec["nodeAffinity"]
@@ -67,14 +63,14 @@ class PersistentVolumeStrategy(Strategy):
         elif affinity.is_set:
             errors += affinity["required"].required("must specify required node constraints")
         errors += spec.check_struct(volume_sources.source, persistent=True)
-        if volume_sources.kind(spec.value or {}) == "local" and not affinity.is_set:
+        if volume_sources.kind(obj.get("spec") or k8s.PersistentVolumeSpec()) == "local" and not affinity.is_set:
             errors += affinity.required("Local volume requires node affinity")
         if policy.value == "Recycle" and posixpath.normpath(spec["hostPath"]["path"].value or ".") == "/":
             errors += policy.forbidden("may not be 'recycle' for a hostPath mount of '/'")
         errors += spec["storageClassName"].text(names.dns1123_subdomain) if spec["storageClassName"] else []
         return errors + spec["volumeMode"].if_set_one_of("Block", "Filesystem") + _attributes_class(spec)
 
-    def validate_transition(self, obj: Object, old: Object) -> Errors:
+    def validate_transition(self, obj: k8s.PersistentVolume, old: k8s.PersistentVolume) -> Errors:
         spec = Field(obj)["spec"]
         before = Field(old)["spec"]
         new = {name: value for name, value in (spec.value or {}).items() if name not in _COMMON}
@@ -89,7 +85,7 @@ class PersistentVolumeStrategy(Strategy):
         errors += spec["volumeMode"].named_as(Field(obj)["volumeMode"]).same_as(before["volumeMode"])
         return errors + (spec["nodeAffinity"].same_as(before["nodeAffinity"]) if before["nodeAffinity"].is_set else [])
 
-    def warnings(self, obj: Object, old: Object | None = None) -> list[str]:
+    def warnings(self, obj: k8s.PersistentVolume, old: k8s.PersistentVolume | None = None) -> list[str]:
         policy = Field(obj)["spec"]["persistentVolumeReclaimPolicy"]
         if policy.value != "Recycle":
             return []
@@ -98,8 +94,8 @@ class PersistentVolumeStrategy(Strategy):
             "dynamic provisioning."
         )
 
-    def cells(self, obj: Object, now: float) -> list[Any]:
-        spec = cells.spec(obj)
+    def cells(self, obj: k8s.PersistentVolume, now: float) -> list[object]:
+        spec = obj.get("spec") or {}
         claim = spec.get("claimRef")
         return [
             cells.name(obj),
@@ -110,7 +106,7 @@ class PersistentVolumeStrategy(Strategy):
             f"{claim.get('namespace', '')}/{claim.get('name', '')}" if claim else "",
             cells.storage_class_name(obj),
             spec.get("volumeAttributesClassName") or "<unset>",
-            cells.status(obj).get("reason") or "",
+            get_in(obj, "status", "reason") or "",
             cells.age(obj, now),
             spec.get("volumeMode") or "<unset>",
         ]

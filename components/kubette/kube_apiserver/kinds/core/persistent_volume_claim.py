@@ -1,18 +1,16 @@
 """Pure: claims for storage, by themselves and as templates (in stateful sets and ephemeral volumes)."""
 
-from typing import Any
+from collections.abc import Mapping
+from typing import Any, cast
 
-from kubette.apimachinery import field_errors, go_structs, names, object_meta, quantity
-from kubette.apimachinery.field_errors import FieldError, child
-from kubette.apimachinery.objects import Object
+from kubette.apimachinery import field_errors, go_structs, k8s, names, object_meta, quantity
+from kubette.apimachinery.field_errors import Errors, child
 from kubette.apimachinery.validation import copy
 from kubette.kube_apiserver.kinds import cells
 from kubette.kube_apiserver.kinds.shared import field_checks, rules
 from kubette.kube_apiserver.kinds.shared.walk import Field
 from kubette.kube_apiserver.kinds.strategy import Context, Strategy, restore
 from kubette.stdx.mappings import get_in
-
-Errors = list[FieldError]
 
 _RECOVERY_SINCE_MINOR = 32  # RecoverVolumeExpansionFailure is on
 _CLASS_ANNOTATION = "volume.beta.kubernetes.io/storage-class"
@@ -28,19 +26,19 @@ def access_modes(modes: list[str] | None, path: str, missing: str = "at least 1 
     return errors
 
 
-def default(claim: Object) -> None:
-    """A claim or a template of one."""
+def default(claim: k8s.PersistentVolumeClaim) -> None:
+    """Set the defaults of a claim or of a claim template."""
     default_spec(claim.setdefault("spec", {}))
     claim.setdefault("status", {}).setdefault("phase", "Pending")
 
 
-def default_spec(spec: Object) -> None:
+def default_spec(spec: k8s.PersistentVolumeClaimSpec) -> None:
     spec.setdefault("volumeMode", "Filesystem")
     spec.setdefault("resources", {})
 
 
-def claim_spec(spec: Object, path: str) -> Errors:
-    """What is wrong with the spec of a claim or of a template."""
+def claim_spec(spec: k8s.PersistentVolumeClaimSpec, path: str) -> Errors:
+    """Check the spec of a claim or of a claim template."""
     errors = access_modes(spec.get("accessModes"), child(path, "accessModes"))
     errors += object_meta.label_selector(spec.get("selector"), child(path, "selector"))
     # Upstream leaves `requests` out of the path.
@@ -62,10 +60,10 @@ def claim_spec(spec: Object, path: str) -> Errors:
 
 
 def _class_name(name: str | None, path: str) -> Errors:
-    return [field_errors.invalid(path, name, text) for text in names.dns1123_subdomain(name)] if name else []
+    return field_errors.malformed(path, name, names.dns1123_subdomain) if name else []
 
 
-def _data_source(source: Object, path: str) -> Errors:
+def _data_source(source: Mapping[str, Any], path: str) -> Errors:
     errors = [field_errors.required(child(path, name)) for name in ("name", "kind") if not source.get(name)]
     group = source.get("apiGroup") or ""
     namespace = source.get("namespace") or ""
@@ -73,13 +71,9 @@ def _data_source(source: Object, path: str) -> Errors:
         text = "must be 'PersistentVolumeClaim' when referencing the default apiGroup"
         errors.append(field_errors.invalid(path, source.get("kind") or "", text))
     if group:
-        errors += [
-            field_errors.invalid(child(path, "apiGroup"), group, text) for text in names.dns1123_subdomain(group)
-        ]
+        errors += field_errors.malformed(child(path, "apiGroup"), group, names.dns1123_subdomain)
     if namespace:
-        errors += [
-            field_errors.invalid(child(path, "namespace"), namespace, text) for text in names.dns1123_label(namespace)
-        ]
+        errors += field_errors.malformed(child(path, "namespace"), namespace, names.dns1123_label)
     return errors
 
 
@@ -89,7 +83,7 @@ _CLAIM_TEXT = (
 )
 
 
-def _normalize_sources(spec: Object) -> None:
+def _normalize_sources(spec: k8s.PersistentVolumeClaimSpec) -> None:
     """`dataSource` and `dataSourceRef` are two spellings of one field.
 
     The older one only knows claims and snapshots, and forgets all else.
@@ -103,16 +97,18 @@ def _normalize_sources(spec: Object) -> None:
         # Sources in other namespaces are alpha upstream, and off.
         spec.pop("dataSourceRef")
     elif reference is not None and source is None:
-        spec["dataSource"] = {name: value for name, value in reference.items() if name != "namespace"}
+        local = reference.copy()
+        local.pop("namespace", None)
+        spec["dataSource"] = local
     elif source is not None and reference is None:
-        spec["dataSourceRef"] = dict(source)
+        spec["dataSourceRef"] = cast(k8s.TypedObjectReference, source.copy())
 
 
-def _requested(claim: Object) -> quantity.Quantity:
+def _requested(claim: k8s.PersistentVolumeClaim) -> quantity.Quantity:
     return quantity.parse(get_in(claim, "spec", "resources", "requests", "storage") or "0")
 
 
-def _capacity(claim: Object) -> str:
+def _capacity(claim: k8s.PersistentVolumeClaim) -> str:
     return str(get_in(claim, "status", "capacity", "storage") or "0")
 
 
@@ -125,7 +121,7 @@ def _attributes_class_stays(wanted: Field, old: Field) -> Errors:
     return wanted.forbidden(f"update to {nothing} is forbidden when status.currentVolumeAttributesClassName is not nil")
 
 
-def _capacities(amounts: Object | None, path: str) -> Errors:
+def _capacities(amounts: dict[str, str] | None, path: str) -> Errors:
     numbers = {name: quantity.parse(amount).nanos // 10**9 for name, amount in (amounts or {}).items()}
     return [
         field_errors.invalid(field_errors.key(path, name), one, "must be a valid resource quantity")
@@ -135,9 +131,9 @@ def _capacities(amounts: Object | None, path: str) -> Errors:
 
 
 def _of_resources(of_value: rules.Rule) -> rules.Rule:
-    """Of a map by the resources of a claim: storage, or somebody's own."""
+    """Return a rule for a map whose keys are a claim's resources: storage, or an extended resource."""
 
-    def check(found: Object | None, path: str) -> Errors:
+    def check(found: dict[str, str] | None, path: str) -> Errors:
         errors: Errors = []
         for name, value in (found or {}).items():
             wrong = rules.QUALIFIED_NAME(name, path)
@@ -170,7 +166,7 @@ _STATUS = rules.struct(
 )
 
 
-class PersistentVolumeClaimStrategy(Strategy):
+class PersistentVolumeClaimStrategy(Strategy[k8s.PersistentVolumeClaim]):
     initial_status = {"phase": "Pending"}
     introduced = {
         _RECOVERY_SINCE_MINOR: ("status.allocatedResources", "status.allocatedResourceStatuses"),
@@ -188,24 +184,28 @@ class PersistentVolumeClaimStrategy(Strategy):
         "VolumeMode*",
     )
 
-    def default(self, obj: Object) -> None:
+    def default(self, obj: k8s.PersistentVolumeClaim) -> None:
         default(obj)
 
-    def prepare_for_create(self, obj: Object, context: Context) -> None:
+    def prepare_for_create(self, obj: k8s.PersistentVolumeClaim, context: Context) -> None:
         super().prepare_for_create(obj, context)
         _normalize_sources(obj["spec"])
 
     def prepare_for_update(
-        self, obj: Object, old: Object, subresource: str = "", context: Context | None = None
+        self,
+        obj: k8s.PersistentVolumeClaim,
+        old: k8s.PersistentVolumeClaim,
+        subresource: str = "",
+        context: Context | None = None,
     ) -> None:
         super().prepare_for_update(obj, old, subresource, context)
         if not subresource:
             _normalize_sources(obj.setdefault("spec", {}))
 
-    def validate_spec(self, obj: Object) -> Errors:
+    def validate_spec(self, obj: k8s.PersistentVolumeClaim) -> Errors:
         return Field(obj)["spec"].check_struct(claim_spec)
 
-    def validate_transition(self, obj: Object, old: Object) -> Errors:
+    def validate_transition(self, obj: k8s.PersistentVolumeClaim, old: k8s.PersistentVolumeClaim) -> Errors:
         new = copy(obj.get("spec") or {})
         former = copy(old.get("spec") or {})
         if get_in(old, "status", "phase") == "Bound":
@@ -237,7 +237,7 @@ class PersistentVolumeClaimStrategy(Strategy):
             Field(old)["spec"]["volumeMode"]
         )
 
-    def warnings(self, obj: Object, old: Object | None = None) -> list[str]:
+    def warnings(self, obj: k8s.PersistentVolumeClaim, old: k8s.PersistentVolumeClaim | None = None) -> list[str]:
         if old is not None and self.differs(obj, old, "status"):
             return []  # A controller that writes the status cannot act on them.
         claim = Field(obj)
@@ -249,12 +249,12 @@ class PersistentVolumeClaimStrategy(Strategy):
             texts += field_checks.fractional_bytes(claim["spec"]["resources"][side].entry("storage"))
         return texts
 
-    def validate_status(self, obj: Object, old: Object) -> list[FieldError]:
+    def validate_status(self, obj: k8s.PersistentVolumeClaim, old: k8s.PersistentVolumeClaim) -> Errors:
         return Field(obj)["status"].check(_STATUS)
 
-    def cells(self, obj: Object, now: float) -> list[Any]:
-        spec = cells.spec(obj)
-        status = cells.status(obj)
+    def cells(self, obj: k8s.PersistentVolumeClaim, now: float) -> list[object]:
+        spec = obj.get("spec") or {}
+        status = obj.get("status") or {}
         bound = bool(spec.get("volumeName"))
         return [
             cells.name(obj),

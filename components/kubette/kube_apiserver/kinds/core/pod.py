@@ -1,11 +1,8 @@
 """Pure: pods (upstream's `pkg/registry/core/pod`). What they share with templates is in `pod_spec`."""
 
-from typing import Any
-
 from kubette.api import qos
-from kubette.apimachinery import go_structs, meta, names
+from kubette.apimachinery import go_structs, k8s, meta, names
 from kubette.apimachinery.field_errors import FieldError
-from kubette.apimachinery.objects import Object
 from kubette.apimachinery.validation import copy
 from kubette.kube_apiserver.kinds import cells
 from kubette.kube_apiserver.kinds.core import pod_resize, pod_status, pod_status_text
@@ -21,7 +18,7 @@ from kubette.kube_apiserver.kinds.pod_spec import (
 )
 from kubette.kube_apiserver.kinds.shared.field_checks import INT32_MAX
 from kubette.kube_apiserver.kinds.shared.walk import Field
-from kubette.kube_apiserver.kinds.strategy import Context, Strategy, restore
+from kubette.kube_apiserver.kinds.strategy import Context, Row, Strategy, restore
 from kubette.stdx.mappings import get_in
 
 # Since this release `metadata.generation` of pods counts.
@@ -36,7 +33,7 @@ _UPDATE_TEXT = (
 )
 
 
-class PodStrategy(Strategy):
+class PodStrategy(Strategy[k8s.Pod]):
     """Pods: little may change once they exist."""
 
     initial_status = {"phase": "Pending"}
@@ -59,13 +56,12 @@ class PodStrategy(Strategy):
         "Name", "Ready", "Status", "Restarts", "Age", "IP*", "Node*", "Nominated Node*", "Readiness Gates*"
     )
 
-    def default(self, obj: Object) -> None:
+    def default(self, obj: k8s.Pod) -> None:
         pod_defaults.default_pod(obj)
 
-    def prepare_for_create(self, obj: Object, context: Context) -> None:
+    def prepare_for_create(self, obj: k8s.Pod, context: Context) -> None:
         super().prepare_for_create(obj, context)
-        feature_fields.drop_disabled(obj["spec"], None, context.features)
-        feature_fields.drop_newer(obj, obj["spec"], None, self.minor, context.features)
+        feature_fields.drop_unsupported(obj, obj["spec"], None, self.minor, context.features)
         pod_defaults.default_pod_level_resources(obj["spec"])
         label_keys.merge(obj["spec"], meta.labels(obj), self.minor)
         app_armor.copy_to_fields(meta.annotations(obj), obj["spec"])
@@ -86,11 +82,10 @@ class PodStrategy(Strategy):
             ]
 
     def prepare_for_update(
-        self, obj: Object, old: Object, subresource: str = "", context: Context | None = None
+        self, obj: k8s.Pod, old: k8s.Pod, subresource: str = "", context: Context | None = None
     ) -> None:
         if context is not None:
-            feature_fields.drop_disabled(obj.setdefault("spec", {}), old.get("spec") or {}, context.features)
-            feature_fields.drop_newer(
+            feature_fields.drop_unsupported(
                 obj, obj.setdefault("spec", {}), old.get("spec") or {}, self.minor, context.features
             )
         _mend_grace_period(obj.get("spec") or {})
@@ -115,7 +110,7 @@ class PodStrategy(Strategy):
         if subresource in ("ephemeralcontainers", "resize"):
             restore(obj, old, "status")
 
-    def prepare_for_status_update(self, obj: Object, old: Object) -> None:
+    def prepare_for_status_update(self, obj: k8s.Pod, old: k8s.Pod) -> None:
         super().prepare_for_status_update(obj, old)
         pod_status.default(obj.get("status") or {})
         pod_status.drop_disabled(obj.get("status") or {}, self.minor)
@@ -124,7 +119,7 @@ class PodStrategy(Strategy):
         if quality:
             obj.setdefault("status", {}).setdefault("qosClass", quality)
 
-    def validate_spec(self, obj: Object) -> list[FieldError]:
+    def validate_spec(self, obj: k8s.Pod) -> list[FieldError]:
         pod = Field(obj)
         spec = pod["spec"].otherwise({})
         annotations = pod["metadata"]["annotations"]
@@ -135,10 +130,10 @@ class PodStrategy(Strategy):
         errors += app_armor.validate(annotations.value or {}, spec.value, annotations.path, spec.path)
         return errors + spec.check(container_validation.untrimmed_images)
 
-    def validate_ratcheted(self, obj: Object) -> list[FieldError]:
+    def validate_ratcheted(self, obj: k8s.Pod) -> list[FieldError]:
         return release_rules.validate(obj, Field(obj)["spec"], self.minor)
 
-    def validate_update(self, obj: Object, old: Object, subresource: str = "") -> list[FieldError]:
+    def validate_update(self, obj: k8s.Pod, old: k8s.Pod, subresource: str = "") -> list[FieldError]:
         if subresource in ("ephemeralcontainers", "resize", "binding"):
             errors = self.validate_metadata_update(obj, old) + self.new_violations(obj, old)
             if subresource == "resize":
@@ -148,15 +143,15 @@ class PodStrategy(Strategy):
             )
         return super().validate_update(obj, old, subresource)
 
-    def new_violations(self, obj: Object, old: Object) -> list[FieldError]:
+    def new_violations(self, obj: k8s.Pod, old: k8s.Pod) -> list[FieldError]:
         return [] if obj.get("spec") == old.get("spec") else super().new_violations(obj, old)
 
-    def validate_change(self, obj: Object, old: Object) -> list[FieldError]:
+    def validate_change(self, obj: k8s.Pod, old: k8s.Pod) -> list[FieldError]:
         # Most updates of a pod are of its labels or finalizers, and its spec is the dearest of all to validate.
         is_as_it_was = obj.get("spec") == old.get("spec") and meta.annotations(obj) == meta.annotations(old)
         return [] if is_as_it_was else super().validate_change(obj, old)
 
-    def validate_transition(self, obj: Object, old: Object) -> list[FieldError]:
+    def validate_transition(self, obj: k8s.Pod, old: k8s.Pod) -> list[FieldError]:
         new_spec = obj.get("spec") or {}
         old_spec = old.get("spec") or {}
         if new_spec == old_spec:
@@ -166,7 +161,7 @@ class PodStrategy(Strategy):
         allowed = copy(new_spec)
         for name in ("containers", "initContainers"):
             new_list = allowed.get(name) or []
-            old_list = old_spec.get(name) or []
+            old_list = get_in(old, "spec", name) or []
             if len(new_list) != len(old_list):
                 return spec[name].forbidden("pod updates may not add or remove containers")
             errors += [error for one in spec[name] if not one["image"] for error in one["image"].required()]
@@ -192,10 +187,10 @@ class PodStrategy(Strategy):
             errors += spec.forbidden(_UPDATE_TEXT + go_structs.difference(old_spec, allowed, "core.PodSpec"))
         return errors
 
-    def validate_status(self, obj: Object, old: Object) -> list[FieldError]:
+    def validate_status(self, obj: k8s.Pod, old: k8s.Pod) -> list[FieldError]:
         return Field(obj)["status"].check_struct(pod_status.validate, old, self.minor)
 
-    def warnings(self, obj: Object, old: Object | None = None) -> list[str]:
+    def warnings(self, obj: k8s.Pod, old: k8s.Pod | None = None) -> list[str]:
         if old is not None:
             return []  # nothing of it could be mended now
         pod = Field(obj)
@@ -203,16 +198,16 @@ class PodStrategy(Strategy):
         texts = app_armor.warnings(annotations) + pod_warnings.of_name(obj, used_in="the Pod's hostname")
         return texts + pod_warnings.of_template(pod, self.minor)
 
-    def selectable_fields(self, obj: Object) -> dict[str, str]:
+    def selectable_fields(self, obj: k8s.Pod) -> dict[str, str]:
         fields = super().selectable_fields(obj)
         fields["spec.hostNetwork"] = fields["spec.hostNetwork"] or "false"
         fields["status.podIP"] = str((get_in(obj, "status", "podIPs") or [{}])[0].get("ip") or fields["status.podIP"])
         fields["status.podIPs"] = ""  # a legal name upstream, which no pod has a value for
         return fields
 
-    def cells(self, obj: Object, now: float) -> list[Any]:
-        spec = cells.spec(obj)
-        status = cells.status(obj)
+    def cells(self, obj: k8s.Pod, now: float) -> list[object]:
+        spec = obj.get("spec") or {}
+        status = obj.get("status") or {}
         text = pod_status_text.pod_text(obj, now, self.minor)
         pod_ips = status.get("podIPs") or []
         address = pod_ips[0].get("ip") if pod_ips else status.get("podIP")
@@ -231,16 +226,16 @@ class PodStrategy(Strategy):
             f"{met}/{len(gates)}" if gates else "<none>",
         ]
 
-    def row(self, obj: Object, now: float) -> Object:
+    def row(self, obj: k8s.Pod, now: float) -> Row:
         row = super().row(obj, now)
-        phase = cells.status(obj).get("phase")
+        phase = get_in(obj, "status", "phase")
         if phase in ("Succeeded", "Failed"):
             message = "The pod failed." if phase == "Failed" else "The pod has completed successfully."
             row["conditions"] = [{"type": "Completed", "status": "True", "reason": phase, "message": message}]
         return row
 
 
-def _mend_grace_period(spec: Object) -> None:
+def _mend_grace_period(spec: k8s.PodSpec) -> None:
     if (spec.get("terminationGracePeriodSeconds") or 0) < 0:
         spec["terminationGracePeriodSeconds"] = 1
 
@@ -274,14 +269,14 @@ def _deadline(wanted: Field, current: int | None) -> list[FieldError]:
     )
 
 
-def _tolerations_only_grow(new: Field, old: list[Any]) -> list[FieldError]:
+def _tolerations_only_grow(new: Field, old: list[k8s.Toleration]) -> list[FieldError]:
     but_for_seconds = [{**one.value, "tolerationSeconds": None} for one in new]
     if all({**toleration, "tolerationSeconds": None} in but_for_seconds for toleration in old):
         return []
     return new.forbidden("existing toleration can not be modified except its tolerationSeconds")
 
 
-def _gates_only_shrink(new: Field, old_names: list[Any]) -> list[FieldError]:
+def _gates_only_shrink(new: Field, old_names: list[str | None]) -> list[FieldError]:
     added = (gate["name"] for gate in new if gate["name"].value not in old_names)
     return [
         error

@@ -1,30 +1,32 @@
 """Pure: what `pods/resize` may change: the CPU and memory of containers and of the pod, within the pod's QoS class."""
 
+from typing import Literal
+
 from kubette.api import qos
-from kubette.apimachinery import meta
-from kubette.apimachinery.objects import Object
+from kubette.apimachinery import k8s, meta
+from kubette.apimachinery.field_errors import Errors
 from kubette.apimachinery.validation import copy
-from kubette.kube_apiserver.kinds.shared.rules import Errors
+from kubette.kube_apiserver.kinds.pod_spec.container_lists import ContainerList
 from kubette.kube_apiserver.kinds.shared.walk import Field
 from kubette.kube_apiserver.kinds.strategy import restore
 from kubette.stdx.mappings import get_in
 
 _RESIZABLE = ("cpu", "memory")
-_SIDES = ("requests", "limits")
-_LISTS = ("containers", "initContainers")
+_SIDES: tuple[Literal["requests", "limits"], ...] = ("requests", "limits")
+_LISTS: tuple[ContainerList, ...] = ("containers", "initContainers")
 _INIT_CONTAINERS_SINCE_MINOR = 36
 _POD_LEVEL_SINCE_MINOR = 36
 _ONLY_CPU_AND_MEMORY = "only cpu and memory resources are mutable"
 
 
-def resized_spec(wanted: Object, old: Object, minor: int) -> Object:
+def resized_spec(wanted: k8s.PodSpec, old: k8s.PodSpec, minor: int) -> k8s.PodSpec:
     """Return the old spec with the resources of the wanted one.
 
     A request that names other containers is left as it is, for validation to refuse.
     """
     if any(_names(wanted, name) != _names(old, name) for name in _LISTS):
         return wanted
-    spec: Object = copy(old)
+    spec: k8s.PodSpec = copy(old)
     for name in _LISTS:
         for container, new in zip(spec.get(name, ()), wanted.get(name, ()), strict=True):
             restore(container, new, "resources")
@@ -34,11 +36,11 @@ def resized_spec(wanted: Object, old: Object, minor: int) -> Object:
     return spec
 
 
-def _names(spec: Object, list_name: str) -> list[str]:
+def _names(spec: k8s.PodSpec, list_name: ContainerList) -> list[str | None]:
     return [container.get("name") for container in spec.get(list_name, ())]
 
 
-def validate(pod: Object, old: Object, minor: int) -> Errors:
+def validate(pod: k8s.Pod, old: k8s.Pod, minor: int) -> Errors:
     # Upstream reports some of these errors under a path with an empty name.
     nowhere = Field(pod).entry("")
     if "kubernetes.io/config.mirror" in meta.annotations(old):
@@ -71,7 +73,7 @@ def _no_pod_level_resize(minor: int) -> str:
     )
 
 
-def _pod_level(spec: Field, before: Object | None) -> Errors:
+def _pod_level(spec: Field, before: k8s.ResourceRequirements | None) -> Errors:
     wanted = spec["resources"]
     if not wanted.is_set:
         return wanted.forbidden("pod-level resources cannot be removed")
@@ -81,7 +83,7 @@ def _pod_level(spec: Field, before: Object | None) -> Errors:
     return errors
 
 
-def _other_containers(spec: Field, old: Object) -> Errors:
+def _other_containers(spec: Field, old: k8s.PodSpec) -> Errors:
     errors: Errors = []
     for name in _LISTS:
         old_names = _names(old, name)
@@ -94,7 +96,7 @@ def _other_containers(spec: Field, old: Object) -> Errors:
     return errors
 
 
-def _init_container(spec: Field, container: Field, before: Object, minor: int) -> Errors:
+def _init_container(spec: Field, container: Field, before: k8s.Container, minor: int) -> Errors:
     is_sidecar = before.get("restartPolicy") == "Always"
     is_changed = container.value != before
     if minor < _INIT_CONTAINERS_SINCE_MINOR:
@@ -114,7 +116,7 @@ def _init_container(spec: Field, container: Field, before: Object, minor: int) -
     return errors
 
 
-def _container(container: Field, before: Object, if_more_changed: Errors) -> Errors:
+def _container(container: Field, before: k8s.Container, if_more_changed: Errors) -> Errors:
     wanted = container["resources"].otherwise({})
     old_resources = before.get("resources", {})
     errors = _removed(wanted, old_resources, "resource")
@@ -123,7 +125,7 @@ def _container(container: Field, before: Object, if_more_changed: Errors) -> Err
     return errors
 
 
-def _removed(wanted: Field, before: Object, what: str) -> Errors:
+def _removed(wanted: Field, before: k8s.ResourceRequirements, what: str) -> Errors:
     errors: Errors = []
     for side in _SIDES:
         if before.get(side, {}).keys() - wanted.value.get(side, {}).keys():
@@ -131,7 +133,7 @@ def _removed(wanted: Field, before: Object, what: str) -> Errors:
     return errors
 
 
-def _fixed(resources: Object) -> Object:
+def _fixed(resources: k8s.ResourceRequirements) -> dict[str, object]:
     """Return the part of the resources that no resize may change."""
     fixed = dict(resources)
     for side in _SIDES:

@@ -1,21 +1,23 @@
 """Pure: what may be said of a pod in its status, whoever says it (upstream's ValidatePodStatusUpdate)."""
 
+from collections.abc import Sequence
+from typing import Final, Literal
+
 from kubette.api.releases import NEWEST_MINOR
-from kubette.apimachinery import field_errors, names
-from kubette.apimachinery.field_errors import FieldError, child
-from kubette.apimachinery.objects import Object
+from kubette.apimachinery import field_errors, k8s, names
+from kubette.apimachinery.field_errors import Errors, FieldError, child
+from kubette.kube_apiserver.kinds.pod_spec.container_lists import ContainerList
 from kubette.kube_apiserver.kinds.shared import field_checks, rules
 from kubette.kube_apiserver.kinds.shared.walk import Field
 from kubette.stdx.mappings import get_in
 
-Errors = list[FieldError]
-
-_LISTS = {
+_Statuses = Literal["containerStatuses", "initContainerStatuses", "ephemeralContainerStatuses"]
+_LISTS: dict[_Statuses, ContainerList] = {
     "containerStatuses": "containers",
     "initContainerStatuses": "initContainers",
     "ephemeralContainerStatuses": "ephemeralContainers",
 }
-_HEALTH = "allocatedResourcesStatus"
+_HEALTH: Final = "allocatedResourcesStatus"
 _HEALTH_SINCE_MINOR = 36  # ResourceHealthStatus is on
 NO_NOMINATION_WHEN_BOUND_SINCE_MINOR = 35  # ClearingNominatedNodeNameAfterBinding is on
 _IMMUTABLE_QOS_CLASS_SINCE_MINOR = 32
@@ -27,9 +29,10 @@ _ID = rules.text(
 _USERS = rules.each(
     rules.struct(user=rules.struct(linux=rules.struct(uid=_ID, gid=_ID, supplementalGroups=rules.each(_ID))))
 )
+_ALL_USERS = rules.struct(containerStatuses=_USERS, initContainerStatuses=_USERS, ephemeralContainerStatuses=_USERS)
 
 
-def default(status: Object) -> None:
+def default(status: k8s.PodStatus) -> None:
     """`podIP` is the first of `podIPs`; where they disagree, the older field wins."""
     first = status["podIPs"][0].get("ip") if status.get("podIPs") else None
     if status.get("podIP") and status["podIP"] != first:
@@ -38,14 +41,14 @@ def default(status: Object) -> None:
         status["podIP"] = first
 
 
-def drop_disabled(status: Object, minor: int) -> None:
+def drop_disabled(status: k8s.PodStatus, minor: int) -> None:
     if minor < _HEALTH_SINCE_MINOR:
         for name in _LISTS:
             for one in status.get(name) or ():
                 one.pop(_HEALTH, None)
 
 
-def keep_observed_generations(status: Object, old: Object) -> None:
+def keep_observed_generations(status: k8s.PodStatus, old: k8s.PodStatus) -> None:
     """Restore the generations that the update lacks, because a client that does not know the field would erase them."""
     _keep_observed_generation(status, old)
     old_conditions = {condition.get("type"): condition for condition in old.get("conditions", ())}
@@ -53,12 +56,12 @@ def keep_observed_generations(status: Object, old: Object) -> None:
         _keep_observed_generation(condition, old_conditions.get(condition.get("type"), {}))
 
 
-def _keep_observed_generation(new: Object, old: Object) -> None:
+def _keep_observed_generation(new: k8s.PodStatus | k8s.PodCondition, old: k8s.PodStatus | k8s.PodCondition) -> None:
     if old.get("observedGeneration") and not new.get("observedGeneration"):
         new["observedGeneration"] = old["observedGeneration"]
 
 
-def validate(status: Object, path: str, old: Object, minor: int = NEWEST_MINOR) -> Errors:
+def validate(status: k8s.PodStatus, path: str, old: k8s.Pod, minor: int = NEWEST_MINOR) -> Errors:
     spec = old.get("spec") or {}
     before = old.get("status") or {}
     errors = rules.struct(conditions=rules.each(_condition))(status, path)
@@ -76,7 +79,7 @@ def validate(status: Object, path: str, old: Object, minor: int = NEWEST_MINOR) 
     errors += _claims(status.get("resourceClaimStatuses", ()), spec, child(path, "resourceClaimStatuses"))
     errors += _addresses(status.get("podIPs", []), child(path, "podIPs"))
     errors += _host_addresses(status.get("hostIPs", []), status.get("hostIP", ""), child(path, "hostIPs"))
-    errors += rules.struct(**dict.fromkeys(_LISTS, _USERS))(status, path)
+    errors += _ALL_USERS(status, path)
     for name, group in _LISTS.items():
         # Nearly no status tells of devices, and every pod's is written several times.
         if any(_HEALTH in one for one in status.get(name, ())):
@@ -84,7 +87,7 @@ def validate(status: Object, path: str, old: Object, minor: int = NEWEST_MINOR) 
     return errors
 
 
-def _health_of_devices(statuses: Field, spec: Object, group: str) -> Errors:
+def _health_of_devices(statuses: Field, spec: k8s.PodSpec, group: ContainerList) -> Errors:
     errors: Errors = []
     wanted = {one.get("name"): one.get("resources", {}) for one in spec.get(group, ())}
     for status in statuses:
@@ -104,7 +107,7 @@ def _health_of_devices(statuses: Field, spec: Object, group: str) -> Errors:
     return errors
 
 
-def _asked_for(name: Field, resources: Object) -> Errors:
+def _asked_for(name: Field, resources: k8s.ResourceRequirements) -> Errors:
     if not name.value.startswith("claim:"):
         return (
             []
@@ -122,11 +125,17 @@ def _asked_for(name: Field, resources: Object) -> Errors:
     return [] if name.value in claims else name.invalid(why)
 
 
-def _condition(condition: Object, path: str) -> Errors:
+def _condition(condition: k8s.PodCondition, path: str) -> Errors:
     return _GENERATION(condition, path) + rules.QUALIFIED_NAME(condition.get("type"), child(path, "Type"))
 
 
-def _ended_for_good(spec: Object, listed_in: str, statuses: list[Object], before: list[Object], path: str) -> Errors:
+def _ended_for_good(
+    spec: k8s.PodSpec,
+    listed_in: _Statuses,
+    statuses: Sequence[k8s.ContainerStatus],
+    before: Sequence[k8s.ContainerStatus],
+    path: str,
+) -> Errors:
     """A container that will not be started again stays terminated."""
     errors: Errors = []
     for index, one in enumerate(before):
@@ -142,7 +151,7 @@ def _ended_for_good(spec: Object, listed_in: str, statuses: list[Object], before
     return errors
 
 
-def _may_restart(spec: Object, listed_in: str, name: str | None, exit_code: int) -> bool:
+def _may_restart(spec: k8s.PodSpec, listed_in: _Statuses, name: str | None, exit_code: int) -> bool:
     if listed_in == "ephemeralContainerStatuses":
         return False
     if any(one.get("restartPolicyRules") for group in _LISTS.values() for one in spec.get(group, ())):
@@ -152,7 +161,7 @@ def _may_restart(spec: Object, listed_in: str, name: str | None, exit_code: int)
     return policy == "Always" or (policy == "OnFailure" and exit_code != 0)
 
 
-def _claims(statuses: list[Object], spec: Object, path: str) -> Errors:
+def _claims(statuses: Sequence[k8s.PodResourceClaimStatus], spec: k8s.PodSpec, path: str) -> Errors:
     errors: Errors = []
     wanted = {one.get("name") for one in spec.get("resourceClaims", ())}
     seen = set()
@@ -172,7 +181,7 @@ def _claims(statuses: list[Object], spec: Object, path: str) -> Errors:
     return errors
 
 
-def _addresses(listed: list[Object], path: str) -> Errors:
+def _addresses(listed: list[k8s.PodIP], path: str) -> Errors:
     addresses = [one.get("ip", "") for one in listed]
     errors = rules.each(field_checks.ip)(addresses, path)
     if len(addresses) < 2:
@@ -192,7 +201,7 @@ def _addresses(listed: list[Object], path: str) -> Errors:
     return errors
 
 
-def _host_addresses(listed: list[Object], first: str, path: str) -> Errors:
+def _host_addresses(listed: list[k8s.HostIP], first: str, path: str) -> Errors:
     if listed and listed[0].get("ip", "") != first:
         wrong = field_errors.invalid(child(child(path, 0), "ip"), listed[0].get("ip", ""), "must be equal to `hostIP`")
         return [wrong, *_addresses(listed, path)]

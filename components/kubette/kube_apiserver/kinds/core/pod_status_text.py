@@ -1,10 +1,9 @@
 """Pure: the READY, STATUS and RESTARTS of a pod: the most-read words of Kubernetes (`printPod`)."""
 
-from typing import Any, NamedTuple
+from typing import NamedTuple
 
 from kubette.api.releases import NEWEST_MINOR
-from kubette.apimachinery import meta, timestamps
-from kubette.apimachinery.objects import Object
+from kubette.apimachinery import k8s, meta, timestamps
 from kubette.stdx.mappings import get_in
 
 _TERMINAL_WHILE_DELETED_SINCE_MINOR = 31
@@ -19,7 +18,7 @@ class PodText(NamedTuple):
     restarts: str
 
 
-def pod_text(pod: Object, now: float, minor: int = NEWEST_MINOR) -> PodText:
+def pod_text(pod: k8s.Pod, now: float, minor: int = NEWEST_MINOR) -> PodText:
     spec = pod.get("spec") or {}
     status = pod.get("status") or {}
     init_specs = {one.get("name"): one for one in spec.get("initContainers") or []}
@@ -93,7 +92,7 @@ def pod_text(pod: Object, now: float, minor: int = NEWEST_MINOR) -> PodText:
     return PodText(f"{ready}/{total}", reason, shown)
 
 
-def _terminated_text(terminated: dict[str, Any]) -> str:
+def _terminated_text(terminated: k8s.ContainerStateTerminated) -> str:
     if terminated.get("reason"):
         return str(terminated["reason"])
     if terminated.get("signal"):
@@ -101,7 +100,7 @@ def _terminated_text(terminated: dict[str, Any]) -> str:
     return f"ExitCode:{terminated.get('exitCode') or 0}"
 
 
-def _last_finished(container: dict[str, Any]) -> float:
+def _last_finished(container: k8s.ContainerStatus) -> float:
     finished = get_in(container, "lastState", "terminated", "finishedAt")
     try:
         return timestamps.parse_time(finished) if finished else 0.0

@@ -1,31 +1,23 @@
 """Pure: replication controllers, which replica sets come from."""
 
-from typing import Any
-
-from kubette.apimachinery import meta
-from kubette.apimachinery.field_errors import FieldError
-from kubette.apimachinery.objects import Object
+from kubette.apimachinery import k8s, meta
+from kubette.apimachinery.field_errors import Errors
 from kubette.kube_apiserver.kinds import cells
-from kubette.kube_apiserver.kinds.apps.replica_set import ReplicaSetStrategy
+from kubette.kube_apiserver.kinds.apps.replica_set import ReplicasStrategy
 from kubette.kube_apiserver.kinds.pod_spec import pod_defaults, pod_validation
 from kubette.kube_apiserver.kinds.shared import workload
 from kubette.kube_apiserver.kinds.shared.walk import Field
 from kubette.stdx.mappings import get_in
 
-Errors = list[FieldError]
 
-
-class ReplicationControllerStrategy(ReplicaSetStrategy):
+class ReplicationControllerStrategy(ReplicasStrategy[k8s.ReplicationController]):
     """Its selector is a map, and its template may be missing."""
 
     rechecks_name = True
     status_keeps_labels = False
-    printer_columns = cells.columns(
-        "Name", "Desired#", "Current#", "Ready#", "Age", "Containers*", "Images*", "Selector*"
-    )
 
-    def default(self, obj: Object) -> None:
-        spec = workload.spec_of(obj)
+    def default(self, obj: k8s.ReplicationController) -> None:
+        spec = obj.setdefault("spec", {})
         if spec.get("template") is not None:
             pod_defaults.default_pod_spec(spec["template"].setdefault("spec", {}))
         labels = get_in(spec, "template", "metadata", "labels")
@@ -36,7 +28,7 @@ class ReplicationControllerStrategy(ReplicaSetStrategy):
                 meta.metadata(obj)["labels"] = dict(labels)
         spec.setdefault("replicas", 1)
 
-    def validate_spec(self, obj: Object) -> Errors:
+    def validate_spec(self, obj: k8s.ReplicationController) -> Errors:
         spec = Field(obj)["spec"]
         selector = spec["selector"]
         template = spec["template"]
@@ -52,12 +44,12 @@ class ReplicationControllerStrategy(ReplicaSetStrategy):
         )
         return errors + workload.runs_for_ever(template, "ReplicationController")
 
-    def validate_transition(self, obj: Object, old: Object) -> Errors:
+    def validate_transition(self, obj: k8s.ReplicationController, old: k8s.ReplicationController) -> Errors:
         return []
 
-    def cells(self, obj: Object, now: float) -> list[Any]:
-        spec = cells.spec(obj)
-        status = cells.status(obj)
+    def cells(self, obj: k8s.ReplicationController, now: float) -> list[object]:
+        spec = obj.get("spec") or {}
+        status = obj.get("status") or {}
         template = spec.get("template") or {}
         counts = [spec.get("replicas") or 0, status.get("replicas") or 0, status.get("readyReplicas") or 0]
         return [

@@ -1,18 +1,14 @@
 """Pure: resource quotas: what may be limited, and for which objects (upstream's `ValidateResourceQuotaSpec`)."""
 
-from typing import Any
-
-from kubette.apimachinery import field_errors
-from kubette.apimachinery.field_errors import FieldError, key
-from kubette.apimachinery.objects import Object
+from kubette.apimachinery import field_errors, k8s
+from kubette.apimachinery.field_errors import Errors, key
 from kubette.kube_apiserver.kinds import cells
+from kubette.kube_apiserver.kinds.cells import ColumnDefinition
 from kubette.kube_apiserver.kinds.pod_spec import pod_defaults, resource_validation
 from kubette.kube_apiserver.kinds.shared import field_checks, rules
 from kubette.kube_apiserver.kinds.shared.walk import Field
 from kubette.kube_apiserver.kinds.strategy import Strategy
 from kubette.stdx.mappings import get_in
-
-Errors = list[FieldError]
 
 _OF_PODS = frozenset(["pods", "cpu", "memory", "requests.cpu", "requests.memory", "limits.cpu", "limits.memory"])
 _SCOPES = {
@@ -35,43 +31,43 @@ _NOT_FOR_IT = "unsupported scope applied to resource"
 _AGE_LAST_SINCE_MINOR = 33
 
 
-class ResourceQuotaStrategy(Strategy):
+class ResourceQuotaStrategy(Strategy[k8s.ResourceQuota]):
     rechecks_name = False
     initial_status = {}
     allow_create_on_update = True
     printer_columns = cells.columns("Name", "Request", "Limit", "Age")
 
-    def default(self, obj: Object) -> None:
+    def default(self, obj: k8s.ResourceQuota) -> None:
         pod_defaults.round_up(get_in(obj, "spec", "hard"))
         for name in ("hard", "used"):
-            pod_defaults.round_up(cells.status(obj).get(name))
+            pod_defaults.round_up(get_in(obj, "status", name))
 
-    def validate_spec(self, obj: Object) -> Errors:
+    def validate_spec(self, obj: k8s.ResourceQuota) -> Errors:
         spec = Field(obj)["spec"]
         # Scopes restrict only the standard names, not those of extended resources or object counts.
         hard = {name for name in spec["hard"].value or () if "/" not in name}
         errors = spec["hard"].check(_amounts) + (_selector(spec, hard) if spec["scopeSelector"].is_set else [])
         return errors + _scopes(spec["scopes"], hard)
 
-    def validate_change(self, obj: Object, old: Object) -> Errors:
+    def validate_change(self, obj: k8s.ResourceQuota, old: k8s.ResourceQuota) -> Errors:
         """An earlier kubette accepted scopes on ephemeral storage. Those quotas must stay updatable."""
         tolerated = {str(error) for error in self.validate_spec(old)}
         return [error for error in super().validate_change(obj, old) if str(error) not in tolerated]
 
-    def validate_transition(self, obj: Object, old: Object) -> Errors:
+    def validate_transition(self, obj: k8s.ResourceQuota, old: k8s.ResourceQuota) -> Errors:
         spec = Field(obj)["spec"]
         before = Field(old)["spec"]
         return spec["scopes"].same_as(before["scopes"])
 
-    def validate_status(self, obj: Object, old: Object) -> list[FieldError]:
+    def validate_status(self, obj: k8s.ResourceQuota, old: k8s.ResourceQuota) -> Errors:
         return Field(obj)["status"].check(rules.struct(hard=_amounts, used=_amounts))
 
-    def columns(self) -> list[dict[str, Any]]:
+    def columns(self) -> list[ColumnDefinition]:
         name, request, limit, age = super().columns()
         return [name, request, limit, age] if self.minor >= _AGE_LAST_SINCE_MINOR else [name, age, request, limit]
 
-    def cells(self, obj: Object, now: float) -> list[Any]:
-        status = cells.status(obj)
+    def cells(self, obj: k8s.ResourceQuota, now: float) -> list[object]:
+        status = obj.get("status") or {}
         hard = status.get("hard") or {}
         used = status.get("used") or {}
         shown = {resource: f"{resource}: {used.get(resource, '0')}/{hard[resource]}" for resource in sorted(hard)}
@@ -82,7 +78,7 @@ class ResourceQuotaStrategy(Strategy):
         return [cells.name(obj), requests, limits, cells.age(obj, now)]
 
 
-def _amounts(amounts: Object | None, path: str) -> Errors:
+def _amounts(amounts: dict[str, str] | None, path: str) -> Errors:
     errors: Errors = []
     for name, amount in (amounts or {}).items():
         where = key(path, name)

@@ -2,17 +2,13 @@
 
 import base64
 import json
-from typing import Any
 
-from kubette.apimachinery import go_values, meta, names
-from kubette.apimachinery.field_errors import FieldError
-from kubette.apimachinery.objects import Object
+from kubette.apimachinery import go_values, k8s, meta, names
+from kubette.apimachinery.field_errors import Errors
 from kubette.kube_apiserver.kinds import cells
 from kubette.kube_apiserver.kinds.core.config_map import DATA_BYTES_MAX, immutable_data
 from kubette.kube_apiserver.kinds.shared.walk import Field
 from kubette.kube_apiserver.kinds.strategy import Strategy
-
-Errors = list[FieldError]
 
 # Of the values of a ConfigMap or Secret together.
 
@@ -31,7 +27,7 @@ _JSON_SECRETS = ("kubernetes.io/dockercfg", "kubernetes.io/dockerconfigjson")
 
 
 def _json_problem(content: bytes) -> str:
-    """Why this is no JSON object, as Go would say in the common cases."""
+    """Return why the content is no JSON object, in Go's words for the common cases."""
     try:
         found = json.loads(content)
     except ValueError as error:
@@ -48,11 +44,11 @@ def _json_problem(content: bytes) -> str:
     return f"json: cannot unmarshal {go_values.kind(found)} into Go value of type map[string]interface {{}}"
 
 
-class SecretStrategy(Strategy):
+class SecretStrategy(Strategy[k8s.Secret]):
     selectable = ("type",)
     printer_columns = cells.columns("Name", "Type", "Data", "Age")
 
-    def default(self, obj: Object) -> None:
+    def default(self, obj: k8s.Secret) -> None:
         if not obj.get("type"):
             obj["type"] = "Opaque"
         plain = obj.pop("stringData", None)
@@ -61,7 +57,7 @@ class SecretStrategy(Strategy):
             for name, value in plain.items():
                 data[name] = base64.b64encode(value.encode()).decode()
 
-    def validate_spec(self, obj: Object) -> Errors:
+    def validate_spec(self, obj: k8s.Secret) -> Errors:
         data = Field(obj)["data"].otherwise({})
         kind = obj.get("type")
         errors: Errors = []
@@ -81,9 +77,9 @@ class SecretStrategy(Strategy):
             errors += data.entry("username").required() + data.entry("password").required()
         return errors
 
-    def validate_transition(self, obj: Object, old: Object) -> Errors:
+    def validate_transition(self, obj: k8s.Secret, old: k8s.Secret) -> Errors:
         """The type stays in any case, the data once the secret is `immutable`."""
         return Field(obj)["type"].same_as(Field(old)["type"]) + immutable_data(obj, old, ("data",))
 
-    def cells(self, obj: Object, now: float) -> list[Any]:
+    def cells(self, obj: k8s.Secret, now: float) -> list[object]:
         return [cells.name(obj), obj.get("type") or "", len(obj.get("data") or {}), cells.age(obj, now)]

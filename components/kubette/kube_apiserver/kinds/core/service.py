@@ -3,26 +3,22 @@
 Addresses and node ports are allocated by the caller, between preparation and validation.
 """
 
-from typing import Any
-
 from kubette.api.kinds import Kind
 from kubette.api.releases import NEWEST_MINOR
-from kubette.apimachinery.field_errors import FieldError
-from kubette.apimachinery.objects import Object
+from kubette.apimachinery import k8s
+from kubette.apimachinery.field_errors import Errors
 from kubette.kube_apiserver.kinds import cells
 from kubette.kube_apiserver.kinds.core import service_validation
 from kubette.kube_apiserver.kinds.core.service_validation import NEEDS_NODE_PORT
 from kubette.kube_apiserver.kinds.shared import field_checks, load_balancer
 from kubette.kube_apiserver.kinds.shared.walk import Field
-from kubette.kube_apiserver.kinds.strategy import Context, Strategy
+from kubette.kube_apiserver.kinds.strategy import Context, Strategy, drop
 from kubette.stdx.mappings import get_in
-
-Errors = list[FieldError]
 
 _CLIENT_IP_TIMEOUT_S = 10800
 
 
-class ServiceStrategy(Strategy):
+class ServiceStrategy(Strategy[k8s.Service]):
     rechecks_name = False
     initial_status = {"loadBalancer": {}}
     allow_create_on_update = True
@@ -33,7 +29,7 @@ class ServiceStrategy(Strategy):
         super().__init__(kind, minor)
         self.name_check = service_validation.name_check(minor)
 
-    def default(self, obj: Object) -> None:
+    def default(self, obj: k8s.Service) -> None:
         spec = obj.setdefault("spec", {})
         if not spec.get("sessionAffinity"):
             spec["sessionAffinity"] = "None"
@@ -48,7 +44,7 @@ class ServiceStrategy(Strategy):
             if not port.get("protocol"):
                 port["protocol"] = "TCP"
             if port.get("targetPort") in (None, 0, ""):
-                port["targetPort"] = port.get("port")
+                port["targetPort"] = port.get("port", 0)
         if spec["type"] in ("NodePort", "LoadBalancer") and not spec.get("externalTrafficPolicy"):
             spec["externalTrafficPolicy"] = "Cluster"
         if spec["type"] != "ExternalName" and spec.get("internalTrafficPolicy") is None:
@@ -62,12 +58,12 @@ class ServiceStrategy(Strategy):
         if spec.get("clusterIP") and not spec.get("clusterIPs"):
             spec["clusterIPs"] = [spec["clusterIP"]]
 
-    def prepare_for_create(self, obj: Object, context: Context) -> None:
+    def prepare_for_create(self, obj: k8s.Service, context: Context) -> None:
         super().prepare_for_create(obj, context)
         _default_families(obj["spec"])
 
     def prepare_for_update(
-        self, obj: Object, old: Object, subresource: str = "", context: Context | None = None
+        self, obj: k8s.Service, old: k8s.Service, subresource: str = "", context: Context | None = None
     ) -> None:
         super().prepare_for_update(obj, old, subresource, context)
         if subresource:
@@ -75,18 +71,18 @@ class ServiceStrategy(Strategy):
         _keep_allocated(obj.setdefault("spec", {}), old.get("spec") or {})
         _default_families(obj["spec"])
         if obj["spec"].get("type") != "LoadBalancer":
-            obj["status"] = cells.status(obj) | {"loadBalancer": {}}
+            obj["status"] = {**(obj.get("status") or {}), "loadBalancer": {}}
 
-    def validate_spec(self, obj: Object) -> Errors:
+    def validate_spec(self, obj: k8s.Service) -> Errors:
         return service_validation.service(obj)
 
-    def validate_ratcheted(self, obj: Object) -> Errors:
+    def validate_ratcheted(self, obj: k8s.Service) -> Errors:
         return service_validation.of_release(obj, self.minor)
 
-    def warnings(self, obj: Object, old: Object | None = None) -> list[str]:
+    def warnings(self, obj: k8s.Service, old: k8s.Service | None = None) -> list[str]:
         return service_validation.warnings(obj, self.minor)
 
-    def validate_transition(self, obj: Object, old: Object) -> Errors:
+    def validate_transition(self, obj: k8s.Service, old: k8s.Service) -> Errors:
         spec = Field(obj)["spec"]
         before = Field(old)["spec"]
         errors: Errors = []
@@ -101,12 +97,12 @@ class ServiceStrategy(Strategy):
             errors += spec["loadBalancerClass"].invalid("may not change once set")
         return errors
 
-    def validate_status(self, obj: Object, old: Object) -> Errors:
+    def validate_status(self, obj: k8s.Service, old: k8s.Service) -> Errors:
         rule = load_balancer.OF_SERVICE if obj["spec"].get("type") == "LoadBalancer" else load_balancer.OF_OTHER_SERVICE
         return Field(obj)["status"].check(rule)
 
-    def cells(self, obj: Object, now: float) -> list[Any]:
-        spec = cells.spec(obj)
+    def cells(self, obj: k8s.Service, now: float) -> list[object]:
+        spec = obj.get("spec") or {}
         ports = []
         for port in spec.get("ports") or []:
             node_port = f":{port['nodePort']}" if port.get("nodePort") else ""
@@ -124,8 +120,8 @@ class ServiceStrategy(Strategy):
         return [*first, cells.labels(spec.get("selector"))]
 
 
-def _default_families(spec: Object) -> None:
-    """A single-stack cluster: the family of the given address, else IPv4."""
+def _default_families(spec: k8s.ServiceSpec) -> None:
+    """Default to the family of the given address, or else to IPv4. The cluster has a single stack."""
     if spec.get("type") == "ExternalName":
         return
     if not spec.get("ipFamilies"):
@@ -135,10 +131,8 @@ def _default_families(spec: Object) -> None:
         spec["ipFamilyPolicy"] = "RequireDualStack" if len(spec["ipFamilies"]) == 2 else "SingleStack"
 
 
-def _keep_allocated(spec: Object, old: Object) -> None:
-    """An update that does not mention what was allocated keeps it (`patchAllocatedValues`); a change of type drops what
-    no longer fits.
-    """
+def _keep_allocated(spec: k8s.ServiceSpec, old: k8s.ServiceSpec) -> None:
+    """Keep the allocated values that an update omits (`patchAllocatedValues`), unless its new type lacks them."""
     needs_ip = spec.get("type") != "ExternalName"
     if needs_ip and old.get("type") != "ExternalName":
         if old.get("clusterIP"):
@@ -149,11 +143,8 @@ def _keep_allocated(spec: Object, old: Object) -> None:
             if name not in spec and old.get(name):
                 spec[name] = old[name]
     if not needs_ip:
-        for name in ("clusterIP", "clusterIPs"):
-            if spec.get(name) == old.get(name):
-                spec.pop(name, None)
-        for name in ("ipFamilies", "ipFamilyPolicy", "internalTrafficPolicy"):
-            spec.pop(name, None)
+        _drop_unchanged(spec, old, "clusterIP", "clusterIPs")
+        drop(spec, "ipFamilies", "ipFamilyPolicy", "internalTrafficPolicy")
     used = {(port.get("protocol"), port.get("port")): port.get("nodePort") for port in old.get("ports") or []}
     taken = {port.get("nodePort") for port in spec.get("ports") or [] if port.get("nodePort")}
     for port in spec.get("ports") or []:
@@ -164,13 +155,9 @@ def _keep_allocated(spec: Object, old: Object) -> None:
         elif old.get("type") in NEEDS_NODE_PORT and port.get("nodePort") in used.values():
             port.pop("nodePort", None)
     if spec.get("type") not in NEEDS_NODE_PORT and old.get("type") in NEEDS_NODE_PORT:
-        for name in ("externalTrafficPolicy", "healthCheckNodePort", "allocateLoadBalancerNodePorts"):
-            if spec.get(name) == old.get(name):
-                spec.pop(name, None)
+        _drop_unchanged(spec, old, "externalTrafficPolicy", "healthCheckNodePort", "allocateLoadBalancerNodePorts")
     elif spec.get("type") != "LoadBalancer" and old.get("type") == "LoadBalancer":
-        for name in ("allocateLoadBalancerNodePorts", "healthCheckNodePort", "loadBalancerClass"):
-            if spec.get(name) == old.get(name):
-                spec.pop(name, None)
+        _drop_unchanged(spec, old, "allocateLoadBalancerNodePorts", "healthCheckNodePort", "loadBalancerClass")
     elif (
         spec.get("type") == old.get("type") == "LoadBalancer"
         and not spec.get("healthCheckNodePort")
@@ -180,14 +167,18 @@ def _keep_allocated(spec: Object, old: Object) -> None:
             spec["healthCheckNodePort"] = old["healthCheckNodePort"]
 
 
-def _external_ip(obj: Object) -> str:
-    external = cells.spec(obj).get("externalIPs") or []
-    match cells.spec(obj).get("type"):
+def _drop_unchanged(spec: k8s.ServiceSpec, old: k8s.ServiceSpec, *names: str) -> None:
+    drop(spec, *(name for name in names if spec.get(name) == old.get(name)))
+
+
+def _external_ip(obj: k8s.Service) -> str:
+    external = get_in(obj, "spec", "externalIPs") or []
+    match get_in(obj, "spec", "type"):
         case "ClusterIP" | "NodePort":
             return ",".join(external) or "<none>"
         case "LoadBalancer":
             addresses = cells.load_balancer(obj)
             return ",".join([*([addresses] if addresses else []), *external]) or "<pending>"
         case "ExternalName":
-            return str(cells.spec(obj).get("externalName") or "")
+            return get_in(obj, "spec", "externalName") or ""
     return "<unknown>"

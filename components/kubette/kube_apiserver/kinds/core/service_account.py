@@ -1,38 +1,37 @@
 """Pure: service accounts: who pods are."""
 
-from typing import Any
-
-from kubette.apimachinery.objects import Object
+from kubette.apimachinery import k8s
 from kubette.kube_apiserver.kinds import cells
+from kubette.kube_apiserver.kinds.cells import ColumnDefinition
 from kubette.kube_apiserver.kinds.strategy import Context, Strategy
 
 _NO_SECRETS_COLUMN_SINCE_MINOR = 35
 
 
-class ServiceAccountStrategy(Strategy):
+class ServiceAccountStrategy(Strategy[k8s.ServiceAccount]):
     printer_columns = cells.columns("Name", "Secrets", "Age")
 
-    def prepare_for_create(self, obj: Object, context: Context) -> None:
+    def prepare_for_create(self, obj: k8s.ServiceAccount, context: Context) -> None:
         super().prepare_for_create(obj, context)
         _keep_names(obj)
 
     def prepare_for_update(
-        self, obj: Object, old: Object, subresource: str = "", context: Context | None = None
+        self, obj: k8s.ServiceAccount, old: k8s.ServiceAccount, subresource: str = "", context: Context | None = None
     ) -> None:
         super().prepare_for_update(obj, old, subresource, context)
         _keep_names(obj)
 
-    def columns(self) -> list[dict[str, Any]]:
+    def columns(self) -> list[ColumnDefinition]:
         has_secrets = self.minor < _NO_SECRETS_COLUMN_SINCE_MINOR
         return [column for column in super().columns() if has_secrets or column["name"] != "Secrets"]
 
-    def cells(self, obj: Object, now: float) -> list[Any]:
+    def cells(self, obj: k8s.ServiceAccount, now: float) -> list[object]:
         if self.minor >= _NO_SECRETS_COLUMN_SINCE_MINOR:
             return [cells.name(obj), cells.age(obj, now)]
         return [cells.name(obj), len(obj.get("secrets") or []), cells.age(obj, now)]
 
 
-def _keep_names(obj: Object) -> None:
+def _keep_names(obj: k8s.ServiceAccount) -> None:
     """Secrets of an account are of its namespace."""
     if obj.get("secrets"):
         obj["secrets"] = [{"name": secret["name"]} if secret.get("name") else {} for secret in obj["secrets"]]

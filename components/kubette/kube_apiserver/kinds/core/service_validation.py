@@ -5,13 +5,10 @@ from collections.abc import Callable
 from typing import Any
 
 from kubette.api.releases import NEWEST_MINOR
-from kubette.apimachinery import field_errors, meta, names, object_meta
-from kubette.apimachinery.field_errors import FieldError
-from kubette.apimachinery.objects import Object
+from kubette.apimachinery import field_errors, k8s, meta, names, object_meta
+from kubette.apimachinery.field_errors import Errors
 from kubette.kube_apiserver.kinds.shared import addresses, field_checks
 from kubette.kube_apiserver.kinds.shared.walk import Field
-
-Errors = list[FieldError]
 
 NEEDS_NODE_PORT = ("NodePort", "LoadBalancer")
 
@@ -30,7 +27,7 @@ _SOURCE_RANGES = "service.beta.kubernetes.io/load-balancer-source-ranges"
 _TOPOLOGY_HINTS = "service.kubernetes.io/topology-aware-hints"
 
 
-def service(obj: Object) -> Errors:
+def service(obj: k8s.Service) -> Errors:
     spec = Field(obj)["spec"]
     kind = spec["type"].value
     headless = spec["clusterIP"].value == "None"
@@ -56,7 +53,7 @@ def name_check(minor: int) -> Callable[[str], list[str]]:
     return names.dns1123_label if minor >= _RELAXED_NAMES_SINCE_MINOR else names.dns1035_label
 
 
-def of_release(obj: Object, minor: int) -> Errors:
+def of_release(obj: k8s.Service, minor: int) -> Errors:
     """Apply the rules that only some releases have."""
     spec = Field(obj)["spec"]
     errors: Errors = []
@@ -76,7 +73,7 @@ def of_release(obj: Object, minor: int) -> Errors:
     return errors + addresses.cidr_errors((cidr.showing(cidr.value.strip()) for cidr in ranges), minor)
 
 
-def warnings(obj: Object, minor: int = NEWEST_MINOR) -> list[str]:
+def warnings(obj: k8s.Service, minor: int = NEWEST_MINOR) -> list[str]:
     spec = obj.get("spec") or {}
     texts: list[str] = []
     if _TOPOLOGY_HINTS in meta.annotations(obj):
@@ -99,7 +96,7 @@ def warnings(obj: Object, minor: int = NEWEST_MINOR) -> list[str]:
     return texts
 
 
-def _ignored_when_headless(spec: Object, minor: int) -> list[str]:
+def _ignored_when_headless(spec: k8s.ServiceSpec, minor: int) -> list[str]:
     if minor < 34:
         return []
     ignored = [name for name in ("loadBalancerIP", "externalIPs") if spec.get(name)]
@@ -138,7 +135,7 @@ def _ports(ports: Field) -> Errors:
     return errors
 
 
-def _node_ports(ports: Field, kind: Any) -> Errors:
+def _node_ports(ports: Field, kind: str | None) -> Errors:
     errors: Errors = []
     seen: set[tuple[Any, Any]] = set()
     for port in ports:
@@ -211,8 +208,8 @@ def _external_ips(ips: Field) -> Errors:
     return errors
 
 
-def _source_ranges(service: Field, kind: Any) -> Errors:
-    """Who may use a load balancer: a field, and before it an annotation."""
+def _source_ranges(service: Field, kind: str | None) -> Errors:
+    """Check a load balancer's source ranges, which come from the field or else from the older annotation."""
     ranges = service["spec"]["loadBalancerSourceRanges"].named_as(service["spec"]["LoadBalancerSourceRanges"])
     written = service["metadata"]["annotations"].entry(_SOURCE_RANGES)
     if not ranges and written.is_set:
@@ -228,13 +225,13 @@ def _source_ranges(service: Field, kind: Any) -> Errors:
     return errors
 
 
-def _load_balancer_class(name: Field, kind: Any) -> Errors:
+def _load_balancer_class(name: Field, kind: str | None) -> Errors:
     if not name.is_set:
         return []
     return name.text(names.qualified_name) if kind == "LoadBalancer" else name.forbidden(_ONLY_LOAD_BALANCER)
 
 
-def _traffic(spec: Field, kind: Any) -> Errors:
+def _traffic(spec: Field, kind: str | None) -> Errors:
     errors: Errors = []
     if external := spec["externalTrafficPolicy"]:
         is_reachable = kind in NEEDS_NODE_PORT or spec["externalIPs"]

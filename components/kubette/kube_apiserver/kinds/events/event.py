@@ -1,14 +1,10 @@
 """Pure: events that come by events.k8s.io. They are stored as those of the core group, but more is asked of them."""
 
-from typing import Any
-
-from kubette.apimachinery import names, object_meta
-from kubette.apimachinery.field_errors import FieldError
-from kubette.apimachinery.objects import Object
+from kubette.apimachinery import k8s, names, object_meta
+from kubette.apimachinery.field_errors import Errors
 from kubette.kube_apiserver.kinds.core import event
 from kubette.kube_apiserver.kinds.shared.walk import Field
 
-Errors = list[FieldError]
 # What nobody may change of an event that came by events.k8s.io, beside `related` and who reports.
 _FIXED = {
     "involvedObject": None,
@@ -30,12 +26,12 @@ class EventStrategy(event.EventStrategy):
     qualified_finalizers = True
     reporter = "reportingController"
 
-    def validate_metadata(self, obj: Object) -> Errors:
+    def validate_metadata(self, obj: k8s.Event) -> Errors:
         return object_meta.validate(
             obj, self.kind.namespaced, names.dns1123_subdomain
         ) + object_meta.unqualified_finalizers(obj)
 
-    def validate(self, obj: Object) -> Errors:
+    def validate(self, obj: k8s.Event) -> Errors:
         new = Field(obj)
         errors = super().validate(obj) + _series(new["series"])
         if not new["eventTime"]:
@@ -46,11 +42,11 @@ class EventStrategy(event.EventStrategy):
         of_old = (new["firstTimestamp"], new["lastTimestamp"], new["count"], source)
         return errors + [error for one in of_old if one for error in one.showing("").invalid("needs to be unset")]
 
-    def validate_transition(self, obj: Object, old: Object) -> Errors:
+    def validate_transition(self, obj: k8s.Event, old: k8s.Event) -> Errors:
         new = Field(obj)
         before = Field(old)
 
-        def kept(name: str, zero: Any, called: str = "") -> Errors:
+        def kept(name: str, zero: object, called: str = "") -> Errors:
             return (
                 new[called or name].showing(obj.get(name) or zero).same_as(before[name].showing(old.get(name) or zero))
             )

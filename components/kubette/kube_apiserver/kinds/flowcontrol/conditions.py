@@ -1,13 +1,11 @@
 """Pure: the status of flow schemas and priority levels, which is conditions alone."""
 
-from typing import Any
-
-from kubette.apimachinery import field_errors
+from kubette.apimachinery import field_errors, k8s
 from kubette.apimachinery.field_errors import FieldError, child
 from kubette.kube_apiserver.kinds.shared import rules
 
 
-def _conditions(found: list[dict[str, Any]] | None, path: str) -> list[FieldError]:
+def _conditions(found: list[k8s.FlowSchemaCondition] | None, path: str) -> list[FieldError]:
     errors = []
     seen = set()
     for index, condition in enumerate(found or ()):

@@ -2,42 +2,42 @@
 
 from typing import Any
 
-from kubette.apimachinery import field_errors, meta
-from kubette.apimachinery.field_errors import FieldError, child
-from kubette.apimachinery.objects import Object
+from kubette.apimachinery import field_errors, k8s, meta
+from kubette.apimachinery.field_errors import Errors, child
 from kubette.kube_apiserver.kinds import cells
 from kubette.kube_apiserver.kinds.flowcontrol import conditions
+from kubette.kube_apiserver.kinds.shared.rules import at_least
 from kubette.kube_apiserver.kinds.shared.walk import Field
 from kubette.kube_apiserver.kinds.strategy import Strategy
 from kubette.stdx.mappings import get_in
 
-Errors = list[FieldError]
 # The queues that a request may go to are dealt like cards, out of a number of 60 bits.
 _HAND_ENTROPY_BITS_MAX = 60
 _QUEUES_MAX = 10_000_000
 
 
-class PriorityLevelConfigurationStrategy(Strategy):
+class PriorityLevelConfigurationStrategy(Strategy[k8s.PriorityLevelConfiguration]):
     has_generation = True
     initial_status = {}
     printer_columns = cells.columns(
         "Name", "Type", "NominalConcurrencyShares", "Queues", "HandSize", "QueueLengthLimit", "Age"
     )
 
-    def default(self, obj: Object) -> None:
+    def default(self, obj: k8s.PriorityLevelConfiguration) -> None:
         spec = obj.setdefault("spec", {})
         if spec.get("limited") is not None:
             spec["limited"].setdefault("nominalConcurrencyShares", 30)
             spec["limited"].setdefault("lendablePercent", 0)
             queuing = get_in(spec["limited"], "limitResponse", "queuing")
             if queuing is not None:
-                for name, value in (("queues", 64), ("handSize", 8), ("queueLengthLimit", 50)):
-                    queuing[name] = queuing.get(name) or value
+                queuing["queues"] = queuing.get("queues") or 64
+                queuing["handSize"] = queuing.get("handSize") or 8
+                queuing["queueLengthLimit"] = queuing.get("queueLengthLimit") or 50
         if spec.get("exempt") is not None:
             spec["exempt"].setdefault("nominalConcurrencyShares", 0)
             spec["exempt"].setdefault("lendablePercent", 0)
 
-    def validate_spec(self, obj: Object) -> Errors:
+    def validate_spec(self, obj: k8s.PriorityLevelConfiguration) -> Errors:
         spec = Field(obj)["spec"]
         kind = spec["type"].otherwise("")
         limited = spec["limited"]
@@ -48,17 +48,17 @@ class PriorityLevelConfigurationStrategy(Strategy):
             return kind.invalid("must be 'Exempt' if and only if `name` is 'exempt'")
         if kind.value == "Exempt":
             errors = limited.forbidden("must be nil if the type is not Limited") if limited.is_set else []
-            return errors + (exempt.check(_shares) if exempt.is_set else [])
+            return errors + (_shares(exempt) if exempt.is_set else [])
         errors = exempt.forbidden("must be nil if the type is Limited") if exempt.is_set else []
         return errors + (
-            limited.check(_limited) if limited.is_set else limited.required("must not be empty when type is Limited")
+            _limited(limited) if limited.is_set else limited.required("must not be empty when type is Limited")
         )
 
-    def validate_status(self, obj: Object, old: Object) -> list[FieldError]:
+    def validate_status(self, obj: k8s.PriorityLevelConfiguration, old: k8s.PriorityLevelConfiguration) -> Errors:
         return Field(obj)["status"].check(conditions.STATUS)
 
-    def cells(self, obj: Object, now: float) -> list[Any]:
-        spec = cells.spec(obj)
+    def cells(self, obj: k8s.PriorityLevelConfiguration, now: float) -> list[object]:
+        spec = obj.get("spec") or {}
         limited = spec.get("limited") or {}
         queuing = get_in(limited, "limitResponse", "queuing") or {}
         numbers = [
@@ -73,56 +73,28 @@ class PriorityLevelConfigurationStrategy(Strategy):
         ]
 
 
-def _shares(found: Object, path: str, least: int = 0) -> Errors:
-    errors: Errors = []
-    shares = found.get("nominalConcurrencyShares") or 0
-    lendable = found.get("lendablePercent") or 0
-    if shares < least:
-        errors.append(
-            field_errors.invalid(child(path, "nominalConcurrencyShares"), shares, "must be a non-negative integer")
-        )
-    if not 0 <= lendable <= 100:
-        errors.append(
-            field_errors.invalid(child(path, "lendablePercent"), lendable, "must be between 0 and 100, inclusive")
-        )
+def _shares(level: Field) -> Errors:
+    errors = level["nominalConcurrencyShares"].check(at_least(0, "must be a non-negative integer"))
+    lendable = level["lendablePercent"].otherwise(0)
+    if not 0 <= lendable.value <= 100:
+        errors += lendable.invalid("must be between 0 and 100, inclusive")
     return errors
 
 
-def _limited(limited: Object, path: str) -> Errors:
-    errors = _shares(limited, path)
-    response = limited.get("limitResponse") or {}
-    where = child(path, "limitResponse")
-    kind = response.get("type") or ""
-    queuing = response.get("queuing")
-    if kind == "Reject":
-        if queuing is not None:
-            errors.append(
-                field_errors.forbidden(
-                    child(where, "queuing"), "must be nil if limited.limitResponse.type is not Limited"
-                )
-            )
-    elif kind == "Queue":
-        if queuing is None:
-            errors.append(
-                field_errors.required(
-                    child(where, "queuing"), "must not be empty if limited.limitResponse.type is Limited"
-                )
-            )
-        else:
-            errors += _queuing(queuing, child(where, "queuing"))
-    else:
-        errors.append(field_errors.not_supported(child(where, "type"), kind, ("Queue", "Reject")))
-    borrowing = limited.get("borrowingLimitPercent")
-    if borrowing is not None and borrowing < 0:
-        errors.append(
-            field_errors.invalid(
-                child(path, "borrowingLimitPercent"), borrowing, "if specified, must be a non-negative integer"
-            )
-        )
-    return errors
+def _limited(limited: Field) -> Errors:
+    kind = limited["limitResponse"]["type"].otherwise("")
+    queuing = limited["limitResponse"]["queuing"]
+    errors = _shares(limited) + kind.one_of("Queue", "Reject")
+    if kind.value == "Reject" and queuing.is_set:
+        errors += queuing.forbidden("must be nil if limited.limitResponse.type is not Limited")
+    elif kind.value == "Queue" and queuing.is_set:
+        errors += queuing.check(_queuing)
+    elif kind.value == "Queue":
+        errors += queuing.required("must not be empty if limited.limitResponse.type is Limited")
+    return errors + limited["borrowingLimitPercent"].check(at_least(0, "if specified, must be a non-negative integer"))
 
 
-def _queuing(queuing: Object, path: str) -> Errors:
+def _queuing(queuing: k8s.QueuingConfiguration, path: str) -> Errors:
     errors: Errors = []
     values: dict[str, Any] = {name: queuing.get(name) or 0 for name in ("queueLengthLimit", "queues", "handSize")}
     errors += [

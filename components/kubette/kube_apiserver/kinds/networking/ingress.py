@@ -1,10 +1,7 @@
 """Pure: ingresses: hosts and paths that lead to services."""
 
-from typing import Any
-
-from kubette.apimachinery import field_errors, meta, names
-from kubette.apimachinery.field_errors import FieldError, child
-from kubette.apimachinery.objects import Object
+from kubette.apimachinery import field_errors, k8s, meta, names
+from kubette.apimachinery.field_errors import Errors, child
 from kubette.kube_apiserver.kinds import cells
 from kubette.kube_apiserver.kinds.core import service_validation
 from kubette.kube_apiserver.kinds.shared import field_checks, load_balancer
@@ -12,16 +9,15 @@ from kubette.kube_apiserver.kinds.shared.walk import Field
 from kubette.kube_apiserver.kinds.strategy import Strategy
 from kubette.stdx.mappings import get_in
 
-Errors = list[FieldError]
 _CLASS_ANNOTATION = "kubernetes.io/ingress.class"
 
 
-class IngressStrategy(Strategy):
+class IngressStrategy(Strategy[k8s.Ingress]):
     has_generation = True
     initial_status = {"loadBalancer": {}}
     printer_columns = cells.columns("Name", "Class", "Hosts", "Address", "Ports", "Age")
 
-    def warnings(self, obj: Object, old: Object | None = None) -> list[str]:
+    def warnings(self, obj: k8s.Ingress, old: k8s.Ingress | None = None) -> list[str]:
         if (
             old is not None
             or _CLASS_ANNOTATION not in meta.annotations(obj)
@@ -30,7 +26,7 @@ class IngressStrategy(Strategy):
             return []
         return [f"annotation \"{_CLASS_ANNOTATION}\" is deprecated, please use 'spec.ingressClassName' instead"]
 
-    def validate_spec(self, obj: Object) -> Errors:
+    def validate_spec(self, obj: k8s.Ingress) -> Errors:
         spec = Field(obj)["spec"]
         backend = spec["defaultBackend"]
         class_name = spec["ingressClassName"]
@@ -50,11 +46,11 @@ class IngressStrategy(Strategy):
             errors += tls["secretName"].text(names.dns1123_subdomain) if tls["secretName"] else []
         return errors + (class_name.text(names.dns1123_subdomain) if class_name.is_set else [])
 
-    def validate_status(self, obj: Object, old: Object) -> list[FieldError]:
+    def validate_status(self, obj: k8s.Ingress, old: k8s.Ingress) -> Errors:
         return Field(obj)["status"].check(load_balancer.OF_INGRESS)
 
-    def cells(self, obj: Object, now: float) -> list[Any]:
-        spec = cells.spec(obj)
+    def cells(self, obj: k8s.Ingress, now: float) -> list[object]:
+        spec = obj.get("spec") or {}
         rules = spec.get("rules") or []
         hosts = [str(rule["host"]) for rule in rules[:3] if rule.get("host")]
         shown = ",".join(hosts) or "*"
@@ -75,7 +71,7 @@ def _host_problems(host: str) -> list[str]:
     return names.wildcard_subdomain(host) if "*" in host else names.dns1123_subdomain(host)
 
 
-def _http_paths(paths: list[Object], where: str, minor: int) -> Errors:
+def _http_paths(paths: list[k8s.HTTPIngressPath], where: str, minor: int) -> Errors:
     if not paths:
         return [field_errors.required(where)]
     errors: Errors = []
@@ -88,28 +84,19 @@ def _http_paths(paths: list[Object], where: str, minor: int) -> Errors:
             errors.append(
                 field_errors.not_supported(child(at, "pathType"), kind, ("Exact", "ImplementationSpecific", "Prefix"))
             )
-        elif (kind != "ImplementationSpecific" or path.get("path")) and not str(path.get("path") or "").startswith("/"):
+        elif (kind != "ImplementationSpecific" or path.get("path")) and not (path.get("path") or "").startswith("/"):
             errors.append(field_errors.invalid(child(at, "path"), path.get("path") or "", "must be an absolute path"))
         errors += _backend(path.get("backend") or {}, child(at, "backend"), minor)
     return errors
 
 
-def _backend(backend: Object, path: str, minor: int) -> Errors:
+def _backend(backend: k8s.IngressBackend, path: str, minor: int) -> Errors:
     service = backend.get("service")
     resource = backend.get("resource")
     if service is not None and resource is not None:
         return [field_errors.invalid(path, "", "cannot set both resource and service backends")]
     if resource is not None:
-        where = child(path, "resource")
-        group = resource.get("apiGroup")
-        found: Errors = []
-        if group is not None:
-            found += [
-                field_errors.invalid(child(where, "apiGroup"), group, text) for text in names.dns1123_subdomain(group)
-            ]
-        for name in ("kind", "name"):
-            found += field_checks.segment(resource.get(name), child(where, name))
-        return found
+        return field_checks.local_reference(resource, child(path, "resource"))
     if service is None:
         return [field_errors.invalid(path, "", "resource or service backend is required")]
     errors: Errors = []
@@ -122,15 +109,9 @@ def _backend(backend: Object, path: str, minor: int) -> Errors:
     if port.get("name") and port.get("number"):
         errors.append(field_errors.invalid(path, "", "cannot set both port name & port number"))
     elif port.get("name"):
-        errors += [
-            field_errors.invalid(child(where, "port.name"), port["name"], text)
-            for text in names.port_name(port["name"])
-        ]
+        errors += field_errors.malformed(child(where, "port.name"), port["name"], names.port_name)
     elif port.get("number"):
-        errors += [
-            field_errors.invalid(child(where, "port.number"), port["number"], text)
-            for text in names.port_number(port["number"])
-        ]
+        errors += field_errors.malformed(child(where, "port.number"), port["number"], names.port_number)
     else:
         errors.append(field_errors.required(path, "port name or number is required"))
     return errors

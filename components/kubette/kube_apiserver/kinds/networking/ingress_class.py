@@ -1,31 +1,27 @@
 """Pure: ingress classes: which controller serves an ingress."""
 
-from typing import Any
-
-from kubette.apimachinery import field_errors, meta, names
-from kubette.apimachinery.field_errors import FieldError, child
-from kubette.apimachinery.objects import Object
+from kubette.apimachinery import field_errors, k8s, meta
+from kubette.apimachinery.field_errors import Errors, child
 from kubette.kube_apiserver.kinds import cells
 from kubette.kube_apiserver.kinds.shared import field_checks
 from kubette.kube_apiserver.kinds.shared.walk import Field
 from kubette.kube_apiserver.kinds.strategy import Strategy
 from kubette.stdx.mappings import get_in
 
-Errors = list[FieldError]
 _CONTROLLER_LENGTH_MAX = 250
 _DEFAULT_SHOWN_SINCE_MINOR = 36
 
 
-class IngressClassStrategy(Strategy):
+class IngressClassStrategy(Strategy[k8s.IngressClass]):
     has_generation = True
     printer_columns = cells.columns("Name", "Controller", "Parameters", "Age")
 
-    def default(self, obj: Object) -> None:
+    def default(self, obj: k8s.IngressClass) -> None:
         parameters = get_in(obj, "spec", "parameters")
         if parameters is not None:
             parameters.setdefault("scope", "Cluster")
 
-    def validate_spec(self, obj: Object) -> Errors:
+    def validate_spec(self, obj: k8s.IngressClass) -> Errors:
         spec = Field(obj)["spec"]
         controller = spec["controller"].otherwise("")
         parameters = spec["parameters"]
@@ -37,16 +33,16 @@ class IngressClassStrategy(Strategy):
         errors += controller.check(field_checks.domain_prefixed_path)
         return errors + (parameters.check(_class_parameters) if parameters.is_set else [])
 
-    def validate_transition(self, obj: Object, old: Object) -> Errors:
+    def validate_transition(self, obj: k8s.IngressClass, old: k8s.IngressClass) -> Errors:
         spec = Field(obj)["spec"]
         before = Field(old)["spec"]
         return spec["controller"].otherwise("").same_as(before["controller"].otherwise(""))
 
-    def validate_change(self, obj: Object, old: Object) -> Errors:
+    def validate_change(self, obj: k8s.IngressClass, old: k8s.IngressClass) -> Errors:
         return self.validate_transition(obj, old) + self.validate_spec(obj)
 
-    def cells(self, obj: Object, now: float) -> list[Any]:
-        spec = cells.spec(obj)
+    def cells(self, obj: k8s.IngressClass, now: float) -> list[object]:
+        spec = obj.get("spec") or {}
         reference = spec.get("parameters")
         shown = "<none>"
         if reference:
@@ -59,19 +55,10 @@ class IngressClassStrategy(Strategy):
         return [name, spec.get("controller") or "", shown, cells.age(obj, now)]
 
 
-def _class_parameters(reference: Object, path: str) -> Errors:
-    group = reference.get("apiGroup")
+def _class_parameters(reference: k8s.IngressClassParametersReference, path: str) -> Errors:
     scope = reference.get("scope")
     namespace = reference.get("namespace")
-    errors = (
-        [field_errors.invalid(child(path, "apiGroup"), group, text) for text in names.dns1123_subdomain(group)]
-        if group is not None
-        else []
-    )
-    for name in ("kind", "name"):
-        value = reference.get(name) or ""
-        errors += [field_errors.invalid(child(path, name), value, text) for text in names.path_segment(value)]
-        errors += [] if value else [field_errors.required(child(path, name))]
+    errors = field_checks.local_reference(reference, path)
     if scope not in ("Cluster", "Namespace"):
         errors.append(field_errors.not_supported(child(path, "scope"), scope, ("Cluster", "Namespace")))
     elif scope == "Cluster" and namespace is not None:

@@ -1,17 +1,14 @@
 """Pure: IP addresses that are taken, and by whom."""
 
 import ipaddress
-from typing import Any
 
-from kubette.apimachinery import names
-from kubette.apimachinery.field_errors import FieldError
-from kubette.apimachinery.objects import Object
+from kubette.apimachinery import k8s, names
+from kubette.apimachinery.field_errors import Errors
 from kubette.kube_apiserver.kinds import cells
 from kubette.kube_apiserver.kinds.shared import field_checks
 from kubette.kube_apiserver.kinds.shared.walk import Field
 from kubette.kube_apiserver.kinds.strategy import Strategy
-
-Errors = list[FieldError]
+from kubette.stdx.mappings import get_in
 
 
 def _address_name(name: str) -> list[str]:
@@ -21,12 +18,12 @@ def _address_name(name: str) -> list[str]:
     return [] if canonical == name else [f'must be in canonical form ("{canonical}")']
 
 
-class IPAddressStrategy(Strategy):
+class IPAddressStrategy(Strategy[k8s.IPAddress]):
     name_check = staticmethod(_address_name)
     selectable = ("spec.parentRef.resource",)
     printer_columns = cells.columns("Name", "ParentRef")
 
-    def validate_spec(self, obj: Object) -> Errors:
+    def validate_spec(self, obj: k8s.IPAddress) -> Errors:
         parent = Field(obj)["spec"]["parentRef"]
         if not parent.is_set:
             return parent.required()
@@ -34,12 +31,12 @@ class IPAddressStrategy(Strategy):
         errors += parent["resource"].check(field_checks.segment) + parent["name"].check(field_checks.segment)
         return errors + (parent["namespace"].check(field_checks.segment) if parent["namespace"] else [])
 
-    def validate_transition(self, obj: Object, old: Object) -> Errors:
+    def validate_transition(self, obj: k8s.IPAddress, old: k8s.IPAddress) -> Errors:
         spec = Field(obj)["spec"]
         before = Field(old)["spec"]
         return spec["parentRef"].same_as(before["parentRef"])
 
-    def cells(self, obj: Object, now: float) -> list[Any]:
-        parent = cells.spec(obj).get("parentRef") or {}
+    def cells(self, obj: k8s.IPAddress, now: float) -> list[object]:
+        parent = get_in(obj, "spec", "parentRef") or {}
         path = "/".join(str(parent[field]) for field in ("group", "resource", "namespace", "name") if parent.get(field))
         return [cells.name(obj), path]

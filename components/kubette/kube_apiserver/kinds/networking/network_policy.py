@@ -1,33 +1,29 @@
 """Pure: network policies: who may talk to which pods."""
 
-from typing import Any
-
-from kubette.apimachinery import field_errors, names, object_meta
-from kubette.apimachinery.field_errors import FieldError, child
-from kubette.apimachinery.objects import Object
+from kubette.apimachinery import field_errors, k8s, names, object_meta
+from kubette.apimachinery.field_errors import Errors, child
 from kubette.kube_apiserver.kinds import cells
 from kubette.kube_apiserver.kinds.shared import addresses, field_checks, rules
 from kubette.kube_apiserver.kinds.shared.walk import Field
 from kubette.kube_apiserver.kinds.strategy import Strategy
+from kubette.stdx.mappings import get_in
 
-Errors = list[FieldError]
 
-
-class NetworkPolicyStrategy(Strategy):
+class NetworkPolicyStrategy(Strategy[k8s.NetworkPolicy]):
     has_generation = True
     printer_columns = cells.columns("Name", "Pod-Selector", "Age")
 
-    def default(self, obj: Object) -> None:
+    def default(self, obj: k8s.NetworkPolicy) -> None:
         spec = obj.setdefault("spec", {})
         spec.setdefault("podSelector", {})
         for direction in ("ingress", "egress"):
-            for rule in spec.get(direction) or []:
+            for rule in get_in(obj, "spec", direction) or []:
                 for port in rule.get("ports") or []:
                     port.setdefault("protocol", "TCP")
         if not spec.get("policyTypes"):
             spec["policyTypes"] = ["Ingress", "Egress"] if spec.get("egress") else ["Ingress"]
 
-    def validate_spec(self, obj: Object) -> Errors:
+    def validate_spec(self, obj: k8s.NetworkPolicy) -> Errors:
         spec = Field(obj)["spec"]
         errors = spec["podSelector"].check(object_meta.label_selector)
         for direction, peers in (("ingress", "from"), ("egress", "to")):
@@ -36,17 +32,17 @@ class NetworkPolicyStrategy(Strategy):
                 errors += [error for peer in rule[peers] for error in peer.check(_policy_peer)]
         return errors + [error for kind in spec["policyTypes"] for error in kind.one_of("Ingress", "Egress")]
 
-    def warnings(self, obj: Object, old: Object | None = None) -> list[str]:
+    def warnings(self, obj: k8s.NetworkPolicy, old: k8s.NetworkPolicy | None = None) -> list[str]:
         return addresses.cidr_warnings(_cidrs(obj), self.minor)
 
-    def validate_ratcheted(self, obj: Object) -> Errors:
+    def validate_ratcheted(self, obj: k8s.NetworkPolicy) -> Errors:
         return addresses.cidr_errors(_cidrs(obj), self.minor)
 
-    def cells(self, obj: Object, now: float) -> list[Any]:
-        return [cells.name(obj), cells.selector(cells.spec(obj).get("podSelector") or {}), cells.age(obj, now)]
+    def cells(self, obj: k8s.NetworkPolicy, now: float) -> list[object]:
+        return [cells.name(obj), cells.selector(get_in(obj, "spec", "podSelector") or {}), cells.age(obj, now)]
 
 
-def _cidrs(policy: Object) -> list[Field]:
+def _cidrs(policy: k8s.NetworkPolicy) -> list[Field]:
     cidrs: list[Field] = []
     for direction, peers in (("ingress", "from"), ("egress", "to")):
         for rule in Field(policy)["spec"][direction]:
@@ -55,7 +51,7 @@ def _cidrs(policy: Object) -> list[Field]:
     return cidrs
 
 
-def _policy_port(port: Object, path: str) -> Errors:
+def _policy_port(port: k8s.NetworkPolicyPort, path: str) -> Errors:
     errors: Errors = []
     number = port.get("port")
     end = port.get("endPort")
@@ -70,17 +66,17 @@ def _policy_port(port: Object, path: str) -> Errors:
         else:
             if end < number:
                 errors.append(field_errors.invalid(where, number, "must be greater than or equal to `port`"))
-            errors += [field_errors.invalid(where, end, text) for text in names.port_number(end)]
+            errors += field_errors.malformed(where, end, names.port_number)
     if port.get("port") is not None:
         errors += field_checks.port_or_name(port["port"], child(path, "port"))
     return errors
 
 
-def _policy_peer(peer: Object, path: str) -> Errors:
+def _policy_peer(peer: k8s.NetworkPolicyPeer, path: str) -> Errors:
     errors: Errors = []
     used = [name for name in ("podSelector", "namespaceSelector", "ipBlock") if peer.get(name) is not None]
     for name in used:
-        errors += (_block if name == "ipBlock" else object_meta.label_selector)(peer[name], child(path, name))
+        errors += Field(peer, path)[name].check(_block if name == "ipBlock" else object_meta.label_selector)
     if not used:
         errors.append(field_errors.required(path, "must specify a peer"))
     elif "ipBlock" in used and len(used) > 1:
@@ -88,7 +84,7 @@ def _policy_peer(peer: Object, path: str) -> Errors:
     return errors
 
 
-def _block(block: Object, path: str) -> Errors:
+def _block(block: k8s.IPBlock, path: str) -> Errors:
     if not block.get("cidr"):
         return [field_errors.required(child(path, "cidr"))]
     network = field_checks.network(block["cidr"])

@@ -1,23 +1,20 @@
 """Pure: the ranges that addresses of services come from."""
 
-from typing import Any
-
-from kubette.apimachinery.field_errors import FieldError
-from kubette.apimachinery.objects import Object
+from kubette.apimachinery import k8s
+from kubette.apimachinery.field_errors import Errors
 from kubette.kube_apiserver.kinds import cells
 from kubette.kube_apiserver.kinds.shared import field_checks
 from kubette.kube_apiserver.kinds.shared.walk import Field
 from kubette.kube_apiserver.kinds.strategy import Strategy
+from kubette.stdx.mappings import get_in
 
-Errors = list[FieldError]
 
-
-class ServiceCIDRStrategy(Strategy):
+class ServiceCIDRStrategy(Strategy[k8s.ServiceCIDR]):
     rechecks_name = False
     initial_status = {}
     printer_columns = cells.columns("Name", "CIDRs", "Age")
 
-    def validate_spec(self, obj: Object) -> Errors:
+    def validate_spec(self, obj: k8s.ServiceCIDR) -> Errors:
         cidrs = Field(obj)["spec"]["cidrs"]
         if not cidrs:
             return cidrs.required("at least one CIDR required")
@@ -32,7 +29,7 @@ class ServiceCIDRStrategy(Strategy):
             errors += cidrs.invalid(why if len(cidrs.value) == 2 else "may only hold up to 2 values")
         return errors
 
-    def validate_change(self, obj: Object, old: Object) -> Errors:
+    def validate_change(self, obj: k8s.ServiceCIDR, old: k8s.ServiceCIDR) -> Errors:
         """A range of the other family may be added."""
         cidrs = Field(obj)["spec"]["cidrs"]
         before = Field(old)["spec"]["cidrs"]
@@ -41,5 +38,5 @@ class ServiceCIDRStrategy(Strategy):
         errors = [error for cidr, former in zip(cidrs, before, strict=False) for error in cidr.same_as(former)]
         return errors or (self.validate_spec(obj) if cidrs.value != before.value else [])
 
-    def cells(self, obj: Object, now: float) -> list[Any]:
-        return [cells.name(obj), ",".join(cells.spec(obj).get("cidrs") or []), cells.age(obj, now)]
+    def cells(self, obj: k8s.ServiceCIDR, now: float) -> list[object]:
+        return [cells.name(obj), ",".join(get_in(obj, "spec", "cidrs") or []), cells.age(obj, now)]

@@ -1,28 +1,23 @@
 """Pure: runtime classes: how containers of a pod are run, and what that costs its node."""
 
-from typing import Any
-
-from kubette.apimachinery import names, object_meta
-from kubette.apimachinery.field_errors import FieldError
-from kubette.apimachinery.objects import Object
+from kubette.apimachinery import k8s, names, object_meta
+from kubette.apimachinery.field_errors import Errors
 from kubette.kube_apiserver.kinds import cells
 from kubette.kube_apiserver.kinds.pod_spec import pod_defaults, resource_validation, scheduling_validation
 from kubette.kube_apiserver.kinds.shared.walk import Field
 from kubette.kube_apiserver.kinds.strategy import Strategy
 from kubette.stdx.mappings import get_in
 
-Errors = list[FieldError]
 
-
-class RuntimeClassStrategy(Strategy):
+class RuntimeClassStrategy(Strategy[k8s.RuntimeClass]):
     qualified_finalizers = False
     allow_create_on_update = True
     printer_columns = cells.columns("Name", "Handler", "Age")
 
-    def default(self, obj: Object) -> None:
+    def default(self, obj: k8s.RuntimeClass) -> None:
         pod_defaults.round_up(get_in(obj, "overhead", "podFixed"))
 
-    def validate_spec(self, obj: Object) -> Errors:
+    def validate_spec(self, obj: k8s.RuntimeClass) -> Errors:
         runtime = Field(obj)
         errors = runtime["handler"].text(names.dns1123_label)
         if fixed := runtime["overhead"]["podFixed"]:
@@ -39,8 +34,8 @@ class RuntimeClassStrategy(Strategy):
             seen.add(identity)
         return errors
 
-    def validate_transition(self, obj: Object, old: Object) -> Errors:
+    def validate_transition(self, obj: k8s.RuntimeClass, old: k8s.RuntimeClass) -> Errors:
         return Field(obj)["handler"].otherwise("").same_as(Field(old)["handler"])
 
-    def cells(self, obj: Object, now: float) -> list[Any]:
+    def cells(self, obj: k8s.RuntimeClass, now: float) -> list[object]:
         return [cells.name(obj), obj.get("handler") or "", cells.age(obj, now)]

@@ -2,21 +2,18 @@
 `ValidateAppArmorPodAnnotations`).
 """
 
-from kubette.apimachinery import field_errors
-from kubette.apimachinery.field_errors import FieldError, child, key
-from kubette.apimachinery.objects import Object
+from kubette.apimachinery import field_errors, k8s
+from kubette.apimachinery.field_errors import Errors, child, key
+from kubette.kube_apiserver.kinds.pod_spec.container_lists import CONTAINER_LISTS
 from kubette.kube_apiserver.kinds.shared.walk import Field
 from kubette.stdx.mappings import get_in
-
-Errors = list[FieldError]
 
 _PREFIX = "container.apparmor.security.beta.kubernetes.io/"
 _LOCAL = "localhost/"
 _TYPES = {"unconfined": "Unconfined", "runtime/default": "RuntimeDefault"}
-_KINDS = ("initContainers", "containers", "ephemeralContainers")
 
 
-def copy_to_fields(annotations: dict[str, str], spec: Object) -> None:
+def copy_to_fields(annotations: dict[str, str], spec: k8s.PodSpec) -> None:
     """A new pod's annotations count for the containers that say nothing themselves."""
     if not any(name.startswith(_PREFIX) for name in annotations) or _is_for_windows(spec):
         return
@@ -37,7 +34,7 @@ def warnings(annotations: Field) -> list[str]:
     ]
 
 
-def validate(annotations: dict[str, str], spec: Object, annotations_path: str, spec_path: str) -> Errors:
+def validate(annotations: dict[str, str], spec: k8s.PodSpec, annotations_path: str, spec_path: str) -> Errors:
     found = {name: text for name, text in annotations.items() if name.startswith(_PREFIX)}
     if not found:
         return []
@@ -54,7 +51,7 @@ def validate(annotations: dict[str, str], spec: Object, annotations_path: str, s
     return errors if _is_for_windows(spec) else errors + _contradictions(found, spec, containers)
 
 
-def _contradictions(found: dict[str, str], spec: Object, containers: list[tuple[str, Object]]) -> Errors:
+def _contradictions(found: dict[str, str], spec: k8s.PodSpec, containers: list[tuple[str, k8s.Container]]) -> Errors:
     of_pod = get_in(spec, "securityContext", "appArmorProfile")
     errors: Errors = []
     for path, container in containers:
@@ -77,16 +74,20 @@ def _contradictions(found: dict[str, str], spec: Object, containers: list[tuple[
     return errors
 
 
-def _profile(text: str) -> Object | None:
+def _profile(text: str) -> k8s.AppArmorProfile | None:
     if text in _TYPES:
         return {"type": _TYPES[text]}
     local = text.removeprefix(_LOCAL)
     return {"type": "Localhost", "localhostProfile": local} if local and local != text else None
 
 
-def _containers(spec: Object, path: str) -> list[tuple[str, Object]]:
-    return [(child(child(path, kind), index), one) for kind in _KINDS for index, one in enumerate(spec.get(kind) or [])]
+def _containers(spec: k8s.PodSpec, path: str) -> list[tuple[str, k8s.Container]]:
+    return [
+        (child(child(path, kind), index), one)
+        for kind in CONTAINER_LISTS
+        for index, one in enumerate(spec.get(kind) or [])
+    ]
 
 
-def _is_for_windows(spec: Object) -> bool:
-    return bool(get_in(spec, "os", "name") == "windows")
+def _is_for_windows(spec: k8s.PodSpec) -> bool:
+    return get_in(spec, "os", "name") == "windows"

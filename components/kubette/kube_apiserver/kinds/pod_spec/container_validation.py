@@ -1,23 +1,21 @@
 """Pure: the containers of a pod, with probes, hooks and ports (upstream's `validateContainers` and its siblings)."""
 
+from collections.abc import Mapping
 from typing import Any
 
-from kubette.apimachinery import field_errors, names
-from kubette.apimachinery.field_errors import FieldError, child
-from kubette.apimachinery.objects import Object
+from kubette.apimachinery import field_errors, k8s, names
+from kubette.apimachinery.field_errors import Errors, child
 from kubette.kube_apiserver.kinds.pod_spec import (
     environment_validation,
     resource_validation,
     security_validation,
     volume_validation,
 )
+from kubette.kube_apiserver.kinds.pod_spec.container_lists import ContainerList
 from kubette.kube_apiserver.kinds.shared import field_checks
 from kubette.kube_apiserver.kinds.shared.walk import Field
 from kubette.stdx.mappings import get_in
 
-Errors = list[FieldError]
-
-_PROTOCOLS = ("SCTP", "TCP", "UDP")
 _FOR_EPHEMERAL = frozenset(
     [
         "name",
@@ -45,7 +43,7 @@ _RESTART_ALL_SINCE_MINOR = 36
 _RESTART_RULES_MAX = 20
 _EXIT_CODES_MAX = 255
 _SIGNALS_OF_WINDOWS = ("SIGKILL", "SIGTERM")
-_SIGNALS = tuple(
+SIGNALS = tuple(
     sorted(
         [
             "SIGABRT",
@@ -91,8 +89,8 @@ _SIGNALS = tuple(
 )
 
 
-def containers(spec: Object, volumes: dict[str, Object], path: str) -> Errors:
-    """All three lists: their names share one namespace."""
+def containers(spec: k8s.PodSpec, volumes: dict[str, k8s.Volume], path: str) -> Errors:
+    """Check all three lists of containers. A name must be unique across them."""
     errors: Errors = []
     seen: set[str] = set()
     where = child(path, "containers")
@@ -127,7 +125,7 @@ def containers(spec: Object, volumes: dict[str, Object], path: str) -> Errors:
     return errors
 
 
-def _unique(container: Object, seen: set[str], path: str) -> Errors:
+def _unique(container: k8s.Container, seen: set[str], path: str) -> Errors:
     name = container.get("name") or ""
     if name in seen:
         return [field_errors.duplicate(child(path, "name"), name)]
@@ -136,14 +134,11 @@ def _unique(container: Object, seen: set[str], path: str) -> Errors:
     return []
 
 
-def _container(container: Object, volumes: dict[str, Object], path: str, spec: Object) -> Errors:
-    """What all containers have."""
+def _container(container: k8s.Container, volumes: dict[str, k8s.Volume], path: str, spec: k8s.PodSpec) -> Errors:
+    """Check the fields that all containers have."""
     errors: Errors = []
     name = container.get("name") or ""
-    if not name:
-        errors.append(field_errors.required(child(path, "name")))
-    else:
-        errors += [field_errors.invalid(child(path, "name"), name, text) for text in names.dns1123_label(name)]
+    errors += field_checks.required_name(name, child(path, "name"), names.dns1123_label)
     if not container.get("image"):
         errors.append(field_errors.required(child(path, "image")))
     errors += field_checks.one_of(
@@ -169,9 +164,10 @@ def _container(container: Object, volumes: dict[str, Object], path: str, spec: O
     )
 
 
-def untrimmed_images(spec: Object, path: str) -> Errors:
+def untrimmed_images(spec: k8s.PodSpec, path: str) -> Errors:
     """Templates may have them: some wrote one on purpose, to be replaced."""
     errors: Errors = []
+    field: ContainerList
     for field in ("containers", "initContainers"):
         for index, container in enumerate(spec.get(field) or []):
             image = container.get("image") or ""
@@ -184,8 +180,8 @@ def untrimmed_images(spec: Object, path: str) -> Errors:
 # --- restarts and resizes ---------------------------------------------------------------------------------------------
 
 
-def _restart_policy(container: Object, path: str) -> Errors:
-    """A container's own policy, and rules by exit code that go before it."""
+def _restart_policy(container: k8s.Container, path: str) -> Errors:
+    """Check a container's own restart policy, and its rules by exit code."""
     policy = container.get("restartPolicy")
     rules = container.get("restartPolicyRules") or []
     supported = ("Always", "Never", "OnFailure")
@@ -241,9 +237,9 @@ def newer_restart_rules(spec: Field, minor: int) -> Errors:
     return errors
 
 
-def _resize_policy(policies: list[Object], restart_policy: Any, path: str) -> Errors:
+def _resize_policy(policies: list[k8s.ContainerResizePolicy], restart_policy: str | None, path: str) -> Errors:
     errors: Errors = []
-    seen: set[Any] = set()
+    seen: set[str] = set()
     for index, policy in enumerate(policies):
         resource = policy.get("resourceName") or ""
         restart = policy.get("restartPolicy") or ""
@@ -263,7 +259,12 @@ def _resize_policy(policies: list[Object], restart_policy: Any, path: str) -> Er
 
 
 def _ephemeral_container(
-    container: Object, volumes: dict[str, Object], path: str, seen: set[str], regular: set[str], spec: Object
+    container: k8s.EphemeralContainer,
+    volumes: dict[str, k8s.Volume],
+    path: str,
+    seen: set[str],
+    regular: set[str],
+    spec: k8s.PodSpec,
 ) -> Errors:
     errors = _container(container, volumes, path, spec) + _unique(container, seen, path)
     target = container.get("targetContainerName")
@@ -283,8 +284,8 @@ def _ephemeral_container(
     return errors
 
 
-def ephemeral_containers(pod: Object, old: Object) -> Errors:
-    """An update of the ephemeralcontainers subresource: additions only."""
+def ephemeral_containers(pod: k8s.Pod, old: k8s.Pod) -> Errors:
+    """Check an update of the ephemeralcontainers subresource, which may only add containers."""
     spec = Field(pod)["spec"].otherwise({})
     listed = spec["ephemeralContainers"]
     volumes, _ = volume_validation.volumes(spec["volumes"].value or [], spec["volumes"].path)
@@ -304,8 +305,8 @@ def ephemeral_containers(pod: Object, old: Object) -> Errors:
 # --- hooks and probes -------------------------------------------------------------------------------------------------
 
 
-def _life(container: Object, path: str, spec: Object) -> Errors:
-    """Of containers that run as long as the pod."""
+def _life(container: k8s.Container, path: str, spec: k8s.PodSpec) -> Errors:
+    """Check the hooks and probes of a container that runs as long as its pod."""
     errors: Errors = []
     grace = spec.get("terminationGracePeriodSeconds")
     lifecycle = container.get("lifecycle") or {}
@@ -315,10 +316,10 @@ def _life(container: Object, path: str, spec: Object) -> Errors:
     if lifecycle.get("stopSignal") is not None:
         errors += _stop_signal(lifecycle["stopSignal"], get_in(spec, "os", "name"), child(path, "lifecycle.stopSignal"))
     for name in ("livenessProbe", "readinessProbe", "startupProbe"):
-        probe = container.get(name)
-        where = child(path, name)
-        if probe is None:
+        if container.get(name) is None:
             continue
+        probe = container[name]
+        where = child(path, name)
         errors += _probe(probe, where, grace)
         if name == "readinessProbe":
             given = probe.get("terminationGracePeriodSeconds")
@@ -338,11 +339,11 @@ def _life(container: Object, path: str, spec: Object) -> Errors:
 def _stop_signal(signal: str, system: str | None, path: str) -> Errors:
     if system is None:
         return [field_errors.forbidden(path, "may not be set for containers with empty `spec.os.name`")]
-    supported = _SIGNALS_OF_WINDOWS if system == "windows" else _SIGNALS
+    supported = _SIGNALS_OF_WINDOWS if system == "windows" else SIGNALS
     return [] if signal in supported else [field_errors.not_supported(path, signal, supported)]
 
 
-def _probe(probe: Object, path: str, grace: Any) -> Errors:
+def _probe(probe: k8s.Probe, path: str, grace: int | None) -> Errors:
     errors = _handler(probe, path, grace)
     for name in ("initialDelaySeconds", "timeoutSeconds", "periodSeconds", "successThreshold", "failureThreshold"):
         errors += field_checks.not_negative(probe.get(name), child(path, name))
@@ -352,7 +353,7 @@ def _probe(probe: Object, path: str, grace: Any) -> Errors:
     return errors
 
 
-def _handler(handler: Object, path: str, grace: Any) -> Errors:
+def _handler(handler: Mapping[str, Any], path: str, grace: int | None) -> Errors:
     kinds = [name for name in ("exec", "httpGet", "tcpSocket", "grpc", "sleep") if handler.get(name) is not None]
     if not kinds:
         return [field_errors.required(path, "must specify a handler type")]
@@ -395,7 +396,7 @@ def _handler(handler: Object, path: str, grace: Any) -> Errors:
 # --- ports ------------------------------------------------------------------------------------------------------------
 
 
-def _ports(ports: list[Object], path: str) -> Errors:
+def _ports(ports: list[k8s.ContainerPort], path: str) -> Errors:
     errors: Errors = []
     seen: set[str] = set()
     for index, port in enumerate(ports):
@@ -411,19 +412,15 @@ def _ports(ports: list[Object], path: str) -> Errors:
         if not number:
             errors.append(field_errors.required(child(where, "containerPort")))
         else:
-            errors += [
-                field_errors.invalid(child(where, "containerPort"), number, text) for text in names.port_number(number)
-            ]
+            errors += field_errors.malformed(child(where, "containerPort"), number, names.port_number)
         host_port = port.get("hostPort") or 0
         if host_port:
-            errors += [
-                field_errors.invalid(child(where, "hostPort"), host_port, text) for text in names.port_number(host_port)
-            ]
-        errors += field_checks.one_of(port.get("protocol"), child(where, "protocol"), _PROTOCOLS)
+            errors += field_errors.malformed(child(where, "hostPort"), host_port, names.port_number)
+        errors += field_checks.one_of(port.get("protocol"), child(where, "protocol"), field_checks.PROTOCOLS)
     return errors
 
 
-def ports_on_the_host(spec: Object, path: str) -> Errors:
+def ports_on_the_host(spec: k8s.PodSpec, path: str) -> Errors:
     """In the host's network a container's port is the host's.
 
     A template may leave it out, and its pods get it as a default.
@@ -438,7 +435,7 @@ def ports_on_the_host(spec: Object, path: str) -> Errors:
     return errors
 
 
-def _host_ports(found: list[Object], path: str) -> Errors:
+def _host_ports(found: list[k8s.Container], path: str) -> Errors:
     errors: Errors = []
     seen: set[str] = set()
     for index, container in enumerate(found):

@@ -3,13 +3,9 @@
 """
 
 import re
-from typing import Any
 
-from kubette.apimachinery import field_errors, names, quantity
-from kubette.apimachinery.field_errors import FieldError, child
-from kubette.apimachinery.objects import Object
-
-Errors = list[FieldError]
+from kubette.apimachinery import field_errors, k8s, names, quantity
+from kubette.apimachinery.field_errors import Errors, child
 
 IN_VARIABLES = (
     "metadata.name",
@@ -37,9 +33,9 @@ _HUGE_PAGES = ("requests.hugepages-", "limits.hugepages-")
 _BYTES = ("1", "1k", "1M", "1G", "1T", "1P", "1E", "1Ki", "1Mi", "1Gi", "1Ti", "1Pi", "1Ei")
 
 
-def field(reference: Object, supported: tuple[str, ...], path: str) -> Errors:
+def field(reference: k8s.ObjectFieldSelector, supported: tuple[str, ...], path: str) -> Errors:
     version = reference.get("apiVersion") or ""
-    wanted = str(reference.get("fieldPath") or "")
+    wanted = reference.get("fieldPath") or ""
     where = child(path, "fieldPath")
     if not version:
         return [field_errors.required(child(path, "apiVersion"))]
@@ -56,10 +52,10 @@ def field(reference: Object, supported: tuple[str, ...], path: str) -> Errors:
     if name not in ("metadata.annotations", "metadata.labels"):
         return [field_errors.invalid(path, name, "does not support subscript")]
     key = subscripted[2].lower() if name == "metadata.annotations" else subscripted[2]
-    return [field_errors.invalid(path, key, text) for text in names.qualified_name(key)]
+    return field_errors.malformed(path, key, names.qualified_name)
 
 
-def resource(reference: Object, path: str, *, in_file: bool) -> Errors:
+def resource(reference: k8s.ResourceFieldSelector, path: str, *, in_file: bool) -> Errors:
     """A file belongs to no container, so it has to name one."""
     wanted = reference.get("resource") or ""
     errors: Errors = []
@@ -72,7 +68,7 @@ def resource(reference: Object, path: str, *, in_file: bool) -> Errors:
     return errors + _divisor(wanted, reference.get("divisor"), child(path, "divisor"))
 
 
-def _divisor(wanted: str, divisor: Any, path: str) -> Errors:
+def _divisor(wanted: str, divisor: str | None, path: str) -> Errors:
     if divisor is None or not quantity.parse(divisor).nanos:
         return []
     if wanted.endswith(".cpu"):

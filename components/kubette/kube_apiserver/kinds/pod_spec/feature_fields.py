@@ -4,25 +4,34 @@
 What an object has from a time when the feature was on stays.
 """
 
-from collections.abc import Callable, Iterator
+from collections.abc import Callable, Iterator, Mapping
+from typing import Any
 
 from kubette.api.pod_containers import all_containers
-from kubette.apimachinery.objects import Object
+from kubette.apimachinery import k8s
 from kubette.component_base.feature_gates import FeatureGates
 from kubette.kube_apiserver.kinds.pod_spec import label_keys, release_rules
+from kubette.kube_apiserver.kinds.pod_spec.container_lists import CONTAINER_LISTS
 from kubette.kube_apiserver.kinds.shared import gated_fields
 from kubette.kube_apiserver.kinds.shared.walk import Field
 from kubette.stdx.mappings import get_in
 
-Places = Iterator[tuple[Object, str]]
+Places = Iterator[tuple[Any, str]]  # Each is a part of the spec and the name of a field in it.
 
-_CONTAINERS = ("initContainers", "containers", "ephemeralContainers")
 _PROC_MOUNT_SINCE_MINOR = 33
 _HOST_USERS_SINCE_MINOR = 33
 
 
-def drop_disabled(spec: Object, old: Object | None, features: FeatureGates) -> None:
-    """Of the spec of a pod or a template; `old` is what it was before an update."""
+def drop_unsupported(
+    obj: Mapping[str, object], spec: k8s.PodSpec, old: k8s.PodSpec | None, minor: int, features: FeatureGates
+) -> None:
+    """Drop the fields of the object's pod spec that the feature gates or the release do not allow."""
+    drop_disabled(spec, old, features)
+    drop_newer(obj, spec, old, minor, features)
+
+
+def drop_disabled(spec: k8s.PodSpec, old: k8s.PodSpec | None, features: FeatureGates) -> None:
+    """Drop the fields whose feature gate is off, unless the old spec already uses them."""
     gated_fields.drop_alpha(_ALPHA, spec, old)
     for gate, places in _FIELDS.items():
         if features[gate]:
@@ -35,7 +44,13 @@ def drop_disabled(spec: Object, old: Object | None, features: FeatureGates) -> N
         _tidy(spec)
 
 
-def drop_newer(obj: Object, spec: Object, old: Object | None, minor: int, features: FeatureGates | None = None) -> None:
+def drop_newer(
+    obj: Mapping[str, object],
+    spec: k8s.PodSpec,
+    old: k8s.PodSpec | None,
+    minor: int,
+    features: FeatureGates | None = None,
+) -> None:
     """Drop the fields that are off, and that templates stored by an earlier kubette may have all the same.
 
     `spec` is the pod spec of `obj`. Only `hostUsers` has a gate here. The others follow the release.
@@ -57,17 +72,17 @@ def drop_newer(obj: Object, spec: Object, old: Object | None, minor: int, featur
             term.pop("mismatchLabelKeys", None)
 
 
-def _unmasked(spec: Object) -> list[Object]:
+def _unmasked(spec: k8s.PodSpec) -> list[k8s.SecurityContext]:
     contexts = [container.get("securityContext") or {} for container in all_containers(spec)]
     return [context for context in contexts if context.get("procMount") not in (None, "Default")]
 
 
-def _terms_with_label_keys(spec: Object) -> list[Object]:
+def _terms_with_label_keys(spec: k8s.PodSpec) -> list[k8s.PodAffinityTerm]:
     terms = label_keys.affinity_terms(Field(spec))
     return [term.value for term in terms if term["matchLabelKeys"] or term["mismatchLabelKeys"]]
 
 
-def _tidy(spec: Object) -> None:
+def _tidy(spec: k8s.PodSpec) -> None:
     """Without its only source a volume is nothing, and neither is a mount of it."""
     gone = {volume.get("name") for volume in spec.get("volumes") or [] if set(volume) <= {"name"}}
     if gone:
@@ -81,24 +96,24 @@ def _tidy(spec: Object) -> None:
             del container["lifecycle"]
 
 
-def _in_spec(*names: str) -> Callable[[Object], Places]:
+def _in_spec(*names: str) -> Callable[[k8s.PodSpec], Places]:
     return lambda spec: ((spec, name) for name in names)
 
 
-def _stop_signals(spec: Object) -> Places:
+def _stop_signals(spec: k8s.PodSpec) -> Places:
     return ((container["lifecycle"], "stopSignal") for container in all_containers(spec) if container.get("lifecycle"))
 
 
-def _restart_rules(spec: Object) -> Places:
+def _restart_rules(spec: k8s.PodSpec) -> Places:
     """Before there were rules only sidecars had a policy of their own."""
-    for field in _CONTAINERS:
+    for field in CONTAINER_LISTS:
         for container in spec.get(field) or []:
             yield container, "restartPolicyRules"
             if field != "initContainers" or container.get("restartPolicy") != "Always":
                 yield container, "restartPolicy"
 
 
-def _file_variables(spec: Object) -> Places:
+def _file_variables(spec: k8s.PodSpec) -> Places:
     for container in all_containers(spec):
         yield from (
             (variable["valueFrom"], "fileKeyRef")
@@ -107,19 +122,19 @@ def _file_variables(spec: Object) -> Places:
         )
 
 
-def _projected(name: str) -> Callable[[Object], Places]:
-    def places(spec: Object) -> Places:
+def _projected(name: str) -> Callable[[k8s.PodSpec], Places]:
+    def places(spec: k8s.PodSpec) -> Places:
         for volume in spec.get("volumes") or []:
             yield from ((source, name) for source in get_in(volume, "projected", "sources") or [])
 
     return places
 
 
-def _images(spec: Object) -> Places:
+def _images(spec: k8s.PodSpec) -> Places:
     return ((volume, "image") for volume in spec.get("volumes") or [])
 
 
-_FIELDS: dict[str, Callable[[Object], Places]] = {
+_FIELDS: dict[str, Callable[[k8s.PodSpec], Places]] = {
     "ClusterTrustBundleProjection": _projected("clusterTrustBundle"),
     "ContainerRestartRules": _restart_rules,
     "ContainerStopSignals": _stop_signals,
@@ -132,7 +147,7 @@ _FIELDS: dict[str, Callable[[Object], Places]] = {
 
 # These restrict access to volumes. If they were stored, a pod would seem to have a protection that it lacks.
 _ALPHA = (
-    *(f"{name}.volumeMounts.bindMountOptions" for name in _CONTAINERS),
+    *(f"{name}.volumeMounts.bindMountOptions" for name in CONTAINER_LISTS),
     "volumes.emptyDir.mode",
     *(f"volumes.{kind}.defaultUser" for kind in ("configMap", "downwardAPI", "projected", "secret")),
     *(f"volumes.{kind}.items.user" for kind in ("configMap", "downwardAPI", "secret")),
@@ -141,11 +156,11 @@ _ALPHA = (
 )
 
 _INTRODUCED: gated_fields.Introduced = {
-    31: tuple(f"{name}.volumeMounts.recursiveReadOnly" for name in _CONTAINERS),
+    31: tuple(f"{name}.volumeMounts.recursiveReadOnly" for name in CONTAINER_LISTS),
     33: (
         "securityContext.seLinuxChangePolicy",
         "securityContext.supplementalGroupsPolicy",
-        *(f"{name}.resizePolicy" for name in _CONTAINERS),
+        *(f"{name}.resizePolicy" for name in CONTAINER_LISTS),
     ),
 }
 _LAST_INTRODUCTION = max(_INTRODUCED)

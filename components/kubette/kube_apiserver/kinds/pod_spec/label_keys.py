@@ -3,8 +3,8 @@
 A new pod's own values for these labels are merged into the selector beside them.
 """
 
+from kubette.apimachinery import k8s
 from kubette.apimachinery.field_errors import FieldError
-from kubette.apimachinery.objects import Object
 from kubette.kube_apiserver.kinds.shared.walk import Field
 
 AFFINITY_SINCE_MINOR = 31  # MatchLabelKeysInPodAffinity is on
@@ -26,7 +26,7 @@ def affinity_terms(spec: Field) -> list[Field]:
     return terms
 
 
-def merge(spec: Object, labels: dict[str, str], minor: int) -> None:
+def merge(spec: k8s.PodSpec, labels: dict[str, str], minor: int) -> None:
     for term in _merged_terms(Field(spec), minor):
         selector = term["labelSelector"].value
         if selector is None:

@@ -1,8 +1,11 @@
 """Pure: defaults of pods and pod templates (upstream's `pkg/apis/core/v1/defaults.go`)."""
 
+from collections.abc import Mapping
+from typing import Any
+
 from kubette.api import pod_resources
-from kubette.api.pod_containers import without_ephemeral
-from kubette.apimachinery import quantity
+from kubette.api.pod_containers import all_containers, without_ephemeral
+from kubette.apimachinery import k8s, quantity
 from kubette.apimachinery.objects import Object
 from kubette.kube_apiserver.kinds.core import persistent_volume_claim
 from kubette.stdx.mappings import get_in
@@ -12,8 +15,8 @@ DEFAULT_MODE = 0o644
 TOKEN_EXPIRATION_S = 3600
 
 
-def default_pod_spec(spec: Object) -> None:
-    """What pods and templates have in common."""
+def default_pod_spec(spec: k8s.PodSpec) -> None:
+    """Set the defaults that pods and templates share."""
     spec.setdefault("dnsPolicy", "ClusterFirst")
     spec.setdefault("restartPolicy", "Always")
     spec.setdefault("securityContext", {})
@@ -23,18 +26,15 @@ def default_pod_spec(spec: Object) -> None:
     account = spec.get("serviceAccountName") or spec.get("serviceAccount")
     if account:
         spec["serviceAccountName"] = spec["serviceAccount"] = account
-    for name in ("initContainers", "containers", "ephemeralContainers"):
-        for container in spec.get(name) or []:
-            default_container(container)
+    for container in all_containers(spec):
+        default_container(container)
     for volume in spec.get("volumes") or []:
         default_volume(volume)
-    overhead = spec.get("overhead")
-    if overhead:
-        _round_up(overhead)
+    round_up(spec.get("overhead"))
 
 
-def default_pod(pod: Object) -> None:
-    """What only pods have, not templates: so that it changes with the release without changing templates' hashes."""
+def default_pod(pod: k8s.Pod) -> None:
+    """Set a pod's defaults. Templates get fewer, so that their hashes do not change with the release."""
     spec = pod.setdefault("spec", {})
     default_pod_spec(spec)
     spec.setdefault("enableServiceLinks", True)
@@ -49,12 +49,13 @@ def default_pod(pod: Object) -> None:
                 requests.setdefault(name, amount)
 
 
-def default_pod_level_resources(spec: Object) -> None:
+def default_pod_level_resources(spec: k8s.PodSpec) -> None:
     """A pod with limits of its own requests what its containers request together, or else its limits."""
     resources = spec.get("resources")
     if not resources:
         return
-    containers_only = {**spec, "resources": None}
+    containers_only = spec.copy()
+    del containers_only["resources"]
     for name, amount in pod_resources.total(containers_only, "limits", with_overhead=False).items():
         if name.startswith("hugepages-") and name not in resources.get("requests", {}):
             resources.setdefault("limits", {}).setdefault(name, str(amount))
@@ -72,19 +73,17 @@ def default_pod_level_resources(spec: Object) -> None:
 
 
 def image_tag(image: str) -> str:
-    """`latest` if the reference has neither tag nor digest;
-    nothing for a digest and for what is no name of an image.
-    """
+    """Return the image's tag, which defaults to `latest`. Return "" for a digest or a malformed name."""
     if "@" in image:
         return ""
     name, _, tag = image.rpartition("/")[2].partition(":")
     return tag or ("latest" if name == name.lower() and 0 < len(image) <= _IMAGE_NAME_LENGTH_MAX else "")
 
 
-def default_container(container: Object, host_network: bool = False) -> None:
+def default_container(container: k8s.Container, host_network: bool = False) -> None:
     if not container.get("imagePullPolicy"):
         container["imagePullPolicy"] = (
-            "Always" if image_tag(str(container.get("image") or "")) == "latest" else "IfNotPresent"
+            "Always" if image_tag(container.get("image") or "") == "latest" else "IfNotPresent"
         )
     container.setdefault("terminationMessagePath", "/dev/termination-log")
     container.setdefault("terminationMessagePolicy", "File")
@@ -92,38 +91,39 @@ def default_container(container: Object, host_network: bool = False) -> None:
     resources = container.setdefault("resources", {})
     for name in ("limits", "requests"):
         if resources.get(name):
-            _round_up(resources[name])
+            round_up(resources[name])
     for port in container.get("ports") or []:
         port.setdefault("protocol", "TCP")
         if host_network and not port.get("hostPort"):
-            port["hostPort"] = port.get("containerPort")
+            port["hostPort"] = port.get("containerPort", 0)
     for variable in container.get("env") or []:
         reference = get_in(variable, "valueFrom", "fieldRef")
         if reference is not None:
             reference.setdefault("apiVersion", "v1")
         _default_divisor(get_in(variable, "valueFrom", "resourceFieldRef"))
-    for name in ("livenessProbe", "readinessProbe", "startupProbe"):
-        probe = container.get(name)
+    for probe in (container.get("livenessProbe"), container.get("readinessProbe"), container.get("startupProbe")):
         if probe is not None:
             _default_probe(probe)
-    for hook in (container.get("lifecycle") or {}).values():
-        if isinstance(hook, dict):
+    lifecycle = container.get("lifecycle") or {}
+    for hook in (lifecycle.get("postStart"), lifecycle.get("preStop")):
+        if hook is not None:
             _default_http_get(hook)
             if hook.get("sleep") is not None:
                 hook["sleep"].setdefault("seconds", 0)
 
 
-def _default_probe(probe: Object) -> None:
-    for name, value in (("timeoutSeconds", 1), ("periodSeconds", 10), ("successThreshold", 1), ("failureThreshold", 3)):
-        if not probe.get(name):
-            probe[name] = value
+def _default_probe(probe: k8s.Probe) -> None:
+    probe["timeoutSeconds"] = probe.get("timeoutSeconds") or 1
+    probe["periodSeconds"] = probe.get("periodSeconds") or 10
+    probe["successThreshold"] = probe.get("successThreshold") or 1
+    probe["failureThreshold"] = probe.get("failureThreshold") or 3
     _default_http_get(probe)
     grpc = probe.get("grpc")
     if grpc is not None:
         grpc.setdefault("service", "")
 
 
-def _default_http_get(handler: Object) -> None:
+def _default_http_get(handler: k8s.Probe | k8s.LifecycleHandler) -> None:
     action = handler.get("httpGet")
     if action is not None:
         action.setdefault("path", "/")
@@ -143,7 +143,7 @@ _VOLUME_SOURCE_DEFAULTS: dict[str, Object] = {
 }
 
 
-def default_volume(volume: Object) -> None:
+def default_volume(volume: k8s.Volume) -> None:
     """An unnamed source is an emptyDir; sources get their modes."""
     if not any(value is not None for name, value in volume.items() if name != "name"):
         volume["emptyDir"] = {}
@@ -159,11 +159,11 @@ def default_volume(volume: Object) -> None:
         persistent_volume_claim.default_spec(template.setdefault("spec", {}))
     image = volume.get("image")
     if image is not None and not image.get("pullPolicy"):
-        image["pullPolicy"] = "Always" if image_tag(str(image.get("reference") or "")) == "latest" else "IfNotPresent"
+        image["pullPolicy"] = "Always" if image_tag(image.get("reference") or "") == "latest" else "IfNotPresent"
 
 
-def default_volume_source(source: Object) -> None:
-    """Of a volume or of a persistent volume's spec."""
+def default_volume_source(source: Mapping[str, Any]) -> None:
+    """Set the defaults of the source in a volume or in a persistent volume's spec."""
     for name, defaults in _VOLUME_SOURCE_DEFAULTS.items():
         found = source.get(name)
         if found is not None:
@@ -171,25 +171,21 @@ def default_volume_source(source: Object) -> None:
                 found.setdefault(field, value)
 
 
-def _default_field_refs(items: list[Object]) -> None:
+def _default_field_refs(items: list[k8s.DownwardAPIVolumeFile]) -> None:
     for item in items:
         if item.get("fieldRef") is not None:
             item["fieldRef"].setdefault("apiVersion", "v1")
         _default_divisor(item.get("resourceFieldRef"))
 
 
-def _default_divisor(reference: Object | None) -> None:
-    """A Go struct that is always written."""
+def _default_divisor(reference: k8s.ResourceFieldSelector | None) -> None:
+    """Set the divisor, because Go always writes this field."""
     if reference is not None:
         reference.setdefault("divisor", "0")
 
 
-def _round_up(resources: Object) -> None:
-    """Resource lists keep nothing finer than thousandths."""
-    for name, amount in resources.items():
-        resources[name] = str(quantity.parse(amount).round_up_milli())
-
-
-def round_up(resources: Object | None) -> None:
+def round_up(resources: dict[str, str] | None) -> None:
+    """Round each amount up to thousandths, because resource lists keep nothing finer."""
     if resources:
-        _round_up(resources)
+        for name, amount in resources.items():
+            resources[name] = str(quantity.parse(amount).round_up_milli())

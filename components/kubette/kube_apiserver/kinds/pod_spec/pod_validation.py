@@ -1,9 +1,11 @@
 """Pure: what a valid pod spec is (upstream's `ValidatePodSpec`)."""
 
+from collections.abc import Mapping
+from typing import Any
+
 from kubette.api.pod_containers import all_containers
-from kubette.apimachinery import field_errors, names, object_meta
-from kubette.apimachinery.field_errors import FieldError, child
-from kubette.apimachinery.objects import Object
+from kubette.apimachinery import field_errors, k8s, names, object_meta
+from kubette.apimachinery.field_errors import Errors, child
 from kubette.kube_apiserver.kinds.pod_spec import (
     app_armor,
     container_validation,
@@ -13,16 +15,15 @@ from kubette.kube_apiserver.kinds.pod_spec import (
     volume_validation,
 )
 from kubette.kube_apiserver.kinds.shared import field_checks
+from kubette.kube_apiserver.kinds.shared.walk import Field
 from kubette.stdx.mappings import get_in
-
-Errors = list[FieldError]
 
 DNS_NAMESERVERS_MAX = 3
 DNS_SEARCHES_MAX = 32
 DNS_SEARCHES_LENGTH_MAX = 2048
 
 
-def pod_template(template: Object, path: str) -> Errors:
+def pod_template(template: k8s.PodTemplateSpec, path: str) -> Errors:
     """Metadata and spec of a template."""
     metadata = template.get("metadata") or {}
     errors = object_meta.labels(metadata.get("labels"), child(path, "labels"))
@@ -39,7 +40,7 @@ def pod_template(template: Object, path: str) -> Errors:
     )
 
 
-def pod_spec(spec: Object, path: str) -> Errors:
+def pod_spec(spec: k8s.PodSpec, path: str) -> Errors:
     errors: Errors = []
     volumes, volume_errors = volume_validation.volumes(spec.get("volumes") or [], child(path, "volumes"))
     errors += volume_errors
@@ -59,18 +60,12 @@ def pod_spec(spec: Object, path: str) -> Errors:
     if spec.get("affinity"):
         errors += scheduling_validation.affinity(spec["affinity"], child(path, "affinity"))
     errors += _dns_config(spec, path)
-    for index, gate in enumerate(spec.get("readinessGates") or []):
+    for index, readiness in enumerate(spec.get("readinessGates") or []):
         where = child(child(child(path, "readinessGates"), index), "conditionType")
-        errors += [
-            field_errors.invalid(where, gate.get("conditionType") or "", text)
-            for text in names.qualified_name(gate.get("conditionType") or "")
-        ]
+        errors += field_errors.malformed(where, readiness.get("conditionType") or "", names.qualified_name)
     for index, gate in enumerate(spec.get("schedulingGates") or []):
         where = child(child(path, "schedulingGates"), index)
-        errors += [
-            field_errors.invalid(where, gate.get("name") or "", text)
-            for text in names.qualified_name(gate.get("name") or "")
-        ]
+        errors += field_errors.malformed(where, gate.get("name") or "", names.qualified_name)
         if gate in spec["schedulingGates"][:index]:
             errors.append(field_errors.duplicate(where, gate.get("name")))
     errors += scheduling_validation.topology_spread(
@@ -84,7 +79,7 @@ def pod_spec(spec: Object, path: str) -> Errors:
             errors.append(field_errors.invalid(child(where, "ip"), alias.get("ip") or "", field_checks.NOT_AN_IP))
         for number, hostname in enumerate(alias.get("hostnames") or []):
             at = child(child(where, "hostnames"), number)
-            errors += [field_errors.invalid(at, hostname, text) for text in names.dns1123_subdomain(hostname)]
+            errors += field_errors.malformed(at, hostname, names.dns1123_subdomain)
     deadline = spec.get("activeDeadlineSeconds")
     if deadline is not None and not 1 <= deadline <= field_checks.INT32_MAX:
         errors.append(
@@ -98,7 +93,7 @@ def pod_spec(spec: Object, path: str) -> Errors:
     return errors + _host_users(spec, path) + _system(spec, path)
 
 
-def _resource_claims(claims: list[Object], path: str) -> Errors:
+def _resource_claims(claims: list[k8s.PodResourceClaim], path: str) -> Errors:
     errors: Errors = []
     sources = ("resourceClaimName", "resourceClaimTemplateName")
     for index, claim in enumerate(claims):
@@ -109,24 +104,21 @@ def _resource_claims(claims: list[Object], path: str) -> Errors:
         elif name in [one.get("name") for one in claims[:index]]:
             errors.append(field_errors.duplicate(child(where, "name"), name))
         else:
-            errors += [field_errors.invalid(child(where, "name"), name, text) for text in names.dns1123_label(name)]
+            errors += field_errors.malformed(child(where, "name"), name, names.dns1123_label)
         given = [source for source in sources if claim.get(source) is not None]
         if len(given) != 1:
             text = "at most one of `resourceClaimName` or `resourceClaimTemplateName` may be specified"
             text = text if given else "must specify one of: `resourceClaimName`, `resourceClaimTemplateName`"
             errors.append(field_errors.invalid(where, claim, text))
-        errors += [
-            field_errors.invalid(child(where, one), claim[one], text)
-            for one in given
-            for text in names.dns1123_subdomain(claim[one])
-        ]
+        for source in given:
+            errors += Field(claim, where)[source].text(names.dns1123_subdomain)
     return errors
 
 
-def _host_processes(spec: Object, path: str) -> Errors:
+def _host_processes(spec: k8s.PodSpec, path: str) -> Errors:
     """On Windows all containers of a pod are processes of the host, or none is."""
 
-    def wish(holder: Object, otherwise: bool) -> bool:
+    def wish(holder: k8s.PodSpec | k8s.Container, otherwise: bool) -> bool:
         return bool(holder.get("securityContext", {}).get("windowsOptions", {}).get("hostProcess", otherwise))
 
     wishes = [wish(container, wish(spec, False)) for container in all_containers(spec)]
@@ -143,7 +135,7 @@ def _host_processes(spec: Object, path: str) -> Errors:
     return errors
 
 
-def _host_users(spec: Object, path: str) -> Errors:
+def _host_users(spec: k8s.PodSpec, path: str) -> Errors:
     """Users of its own are no use to a pod in namespaces of the host."""
     if spec.get("hostUsers") is not False:
         return []
@@ -152,7 +144,7 @@ def _host_users(spec: Object, path: str) -> Errors:
     return [field_errors.forbidden(child(path, shown), text) for name, shown in fields if spec.get(name)]
 
 
-def _system(spec: Object, path: str) -> Errors:
+def _system(spec: k8s.PodSpec, path: str) -> Errors:
     if spec.get("os") is None:
         return []
     name = spec["os"].get("name") or ""
@@ -169,7 +161,7 @@ def _system(spec: Object, path: str) -> Errors:
     return []
 
 
-def _names(spec: Object, path: str) -> Errors:
+def _names(spec: Mapping[str, Any], path: str) -> Errors:
     errors: Errors = []
     checks = (
         ("serviceAccountName", names.dns1123_subdomain),
@@ -180,7 +172,7 @@ def _names(spec: Object, path: str) -> Errors:
     )
     for name, check in checks:
         if spec.get(name):
-            errors += [field_errors.invalid(child(path, name), spec[name], text) for text in check(spec[name])]
+            errors += field_errors.malformed(child(path, name), spec[name], check)
     if spec.get("runtimeClassName") is not None:
         problems = names.dns1123_subdomain(spec["runtimeClassName"])
         errors += [
@@ -192,7 +184,7 @@ def _names(spec: Object, path: str) -> Errors:
     return errors
 
 
-def _pull_secrets(found: list[Object], path: str) -> Errors:
+def _pull_secrets(found: list[k8s.LocalObjectReference], path: str) -> Errors:
     return [
         field_errors.invalid(child(path, index), secret, "only name may be set")
         for index, secret in enumerate(found)
@@ -200,7 +192,7 @@ def _pull_secrets(found: list[Object], path: str) -> Errors:
     ]  # fmt: skip
 
 
-def _dns_config(spec: Object, path: str) -> Errors:
+def _dns_config(spec: k8s.PodSpec, path: str) -> Errors:
     config = spec.get("dnsConfig")
     where = child(path, "dnsConfig")
     errors: Errors = []

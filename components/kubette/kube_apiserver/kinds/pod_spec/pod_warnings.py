@@ -1,8 +1,9 @@
 """Pure: what the API server warns of in pods and templates (upstream: `pkg/api/pod/warnings.go`)."""
 
+from collections.abc import Mapping
+
 from kubette.api.releases import NEWEST_MINOR
-from kubette.apimachinery import meta, names
-from kubette.apimachinery.objects import Object
+from kubette.apimachinery import k8s, meta, names
 from kubette.kube_apiserver.kinds.pod_spec import label_keys, release_rules
 from kubette.kube_apiserver.kinds.shared import addresses, field_checks
 from kubette.kube_apiserver.kinds.shared.walk import Field
@@ -46,7 +47,7 @@ _REMOVED_VOLUMES = {
 }
 
 
-def of_name(obj: Object, used_in: str = "Pod names and hostnames") -> list[str]:
+def of_name(obj: Mapping[str, object], used_in: str = "Pod names and hostnames") -> list[str]:
     problems = names.dns1123_label(meta.name(obj))
     if not problems:
         return []
@@ -191,7 +192,7 @@ def _port_warnings(containers: list[Field], minor: int) -> list[str]:
     return texts
 
 
-def _go_text(port: Object) -> str:
+def _go_text(port: k8s.ContainerPort) -> str:
     numbers = f"HostPort:0 ContainerPort:{port.get('containerPort')}"
     return f"{{Name:{port.get('name', '')} {numbers} Protocol:{port.get('protocol')} HostIP:{port['hostIP']}}}"
 

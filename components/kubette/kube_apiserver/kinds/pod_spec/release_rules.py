@@ -4,15 +4,13 @@ A stored object may break them, so they are applied through `Strategy.validate_r
 """
 
 import re
+from collections.abc import Mapping
 
 from kubette.apimachinery import field_errors, meta, names
-from kubette.apimachinery.field_errors import FieldError
-from kubette.apimachinery.objects import Object
+from kubette.apimachinery.field_errors import Errors
 from kubette.kube_apiserver.kinds.pod_spec import container_validation, label_keys, volume_sources
 from kubette.kube_apiserver.kinds.shared import addresses
 from kubette.kube_apiserver.kinds.shared.walk import Field
-
-Errors = list[FieldError]
 
 _RELAXED_VARIABLE_NAMES_SINCE_MINOR = 32
 _RELAXED_SEARCHES_SINCE_MINOR = 33
@@ -33,7 +31,7 @@ _TEMPLATE_OWNERS = {
 }
 
 
-def is_made_from_template(obj: Object) -> bool:
+def is_made_from_template(obj: Mapping[str, object]) -> bool:
     """Whether a built-in controller made the object.
 
     Its owner's template has either met the rules of the release or was stored without them. Such a workload must go on
@@ -43,7 +41,7 @@ def is_made_from_template(obj: Object) -> bool:
     return owner is not None and owner.get("kind") in _TEMPLATE_OWNERS.get(owner.get("apiVersion", ""), ())
 
 
-def validate(obj: Object, spec: Field, minor: int) -> Errors:
+def validate(obj: Mapping[str, object], spec: Field, minor: int) -> Errors:
     if is_made_from_template(obj):
         return []
     errors = container_validation.newer_restart_rules(spec, minor)

@@ -2,15 +2,12 @@
 `ValidateContainerResourceRequirements`, `validatePodResources`).
 """
 
-from typing import Any
+from collections.abc import Callable
 
-from kubette.apimachinery import field_errors, names, quantity
-from kubette.apimachinery.field_errors import FieldError, child, key
-from kubette.apimachinery.objects import Object
+from kubette.apimachinery import field_errors, k8s, names, quantity
+from kubette.apimachinery.field_errors import Errors, FieldError, child, key
 from kubette.kube_apiserver.kinds.shared import field_checks
 from kubette.stdx.mappings import get_in
-
-Errors = list[FieldError]
 
 _OF_CONTAINERS = frozenset({"cpu", "memory", "ephemeral-storage"})
 _OF_PODS = frozenset({"cpu", "memory"})
@@ -38,13 +35,13 @@ OF_QUOTAS = _OF_CONTAINERS | {
 _STANDARD = OF_QUOTAS | {"storage"}
 
 
-def of_container(resources: Object, claims: set[Any], path: str) -> Errors:
+def of_container(resources: k8s.ResourceRequirements, claims: set[str | None], path: str) -> Errors:
     return _requirements(resources, path, container_resource) + _claims(
         resources.get("claims") or [], claims, child(path, "claims")
     )
 
 
-def of_pod(spec: Object, path: str) -> Errors:
+def of_pod(spec: k8s.PodSpec, path: str) -> Errors:
     """Resources that the containers of a pod share."""
     resources = spec.get("resources")
     if resources is None:
@@ -59,7 +56,7 @@ def of_pod(spec: Object, path: str) -> Errors:
     return errors + _consistency(spec, resources, path)
 
 
-def _consistency(spec: Object, resources: Object, path: str) -> Errors:
+def _consistency(spec: k8s.PodSpec, resources: k8s.ResourceRequirements, path: str) -> Errors:
     """Containers ask for no more together than the pod does, and none may use more than the pod."""
     errors: Errors = []
     requests = resources.get("requests") or {}
@@ -82,8 +79,8 @@ def _consistency(spec: Object, resources: Object, path: str) -> Errors:
     return errors
 
 
-def _requirements(resources: Object, path: str, check: Any) -> Errors:
-    """Known names, nothing negative, requests within limits."""
+def _requirements(resources: k8s.ResourceRequirements, path: str, check: Callable[[str, str], Errors]) -> Errors:
+    """Check that the names are known, no amount is negative, and the requests are within the limits."""
     errors: Errors = []
     limits = resources.get("limits") or {}
     requests = resources.get("requests") or {}
@@ -114,7 +111,7 @@ def _requirements(resources: Object, path: str, check: Any) -> Errors:
 
 
 def standard_name(name: str, path: str) -> Errors:
-    """A resource of Kubernetes, or somebody's own with his domain before it."""
+    """Check that the name is a standard resource or has a domain."""
     problems = names.qualified_name(name)
     if problems:
         return [field_errors.invalid(path, name, text) for text in problems]
@@ -124,7 +121,7 @@ def standard_name(name: str, path: str) -> Errors:
 
 
 def container_resource(name: str, path: str) -> Errors:
-    """What a container may ask for."""
+    """Check that a container may ask for this resource."""
     errors = standard_name(name, path)
     if "/" not in name:
         if name not in _OF_CONTAINERS and not name.startswith(_HUGE_PAGES):
@@ -141,7 +138,7 @@ def _pod_resource(name: str, path: str) -> Errors:
     return errors
 
 
-def _claims(found: list[Object], known: set[Any], path: str) -> Errors:
+def _claims(found: list[k8s.CoreResourceClaim], known: set[str | None], path: str) -> Errors:
     errors: Errors = []
     seen: set[str] = set()
     for index, claim in enumerate(found):
@@ -152,9 +149,7 @@ def _claims(found: list[Object], known: set[Any], path: str) -> Errors:
             errors.append(field_errors.required(where))
             continue
         if request:
-            errors += [
-                field_errors.invalid(child(where, "request"), request, text) for text in names.dns1123_label(request)
-            ]
+            errors += field_errors.malformed(child(where, "request"), request, names.dns1123_label)
         pair = f"{name}/{request}" if request else name
         if pair in seen:
             errors.append(field_errors.duplicate(where, pair))

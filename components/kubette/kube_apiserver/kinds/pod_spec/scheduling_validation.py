@@ -1,17 +1,15 @@
 """Pure: where a pod may run: tolerations, affinity, node selectors, topology spread."""
 
-from typing import Any
+from collections.abc import Mapping
+from typing import Any, Final, Literal
 
-from kubette.apimachinery import field_errors, names, object_meta
-from kubette.apimachinery.field_errors import FieldError, child
-from kubette.apimachinery.objects import Object
-
-Errors = list[FieldError]
+from kubette.apimachinery import field_errors, k8s, names, object_meta
+from kubette.apimachinery.field_errors import Errors, child
 
 _TAINT_EFFECTS = ("NoSchedule", "PreferNoSchedule", "NoExecute")
 
 
-def tolerations(found: list[Object], path: str) -> Errors:
+def tolerations(found: list[k8s.Toleration], path: str) -> Errors:
     errors: Errors = []
     for index, toleration in enumerate(found):
         where = child(path, index)
@@ -19,7 +17,7 @@ def tolerations(found: list[Object], path: str) -> Errors:
         operator = toleration.get("operator")
         effect = toleration.get("effect")
         if name:
-            errors += [field_errors.invalid(child(where, "key"), name, text) for text in names.qualified_name(name)]
+            errors += field_errors.malformed(child(where, "key"), name, names.qualified_name)
         elif operator != "Exists":
             text = 'operator must be Exists when `key` is empty, which means "match all values and all keys"'
             errors.append(field_errors.invalid(child(where, "operator"), operator or "", text))
@@ -44,23 +42,24 @@ def tolerations(found: list[Object], path: str) -> Errors:
     return errors
 
 
-def affinity(affinity: Object, path: str) -> Errors:
+def affinity(affinity: k8s.Affinity, path: str) -> Errors:
     errors: Errors = []
     node = affinity.get("nodeAffinity") or {}
     where = child(path, "nodeAffinity")
-    required = "requiredDuringSchedulingIgnoredDuringExecution"
-    preferred = "preferredDuringSchedulingIgnoredDuringExecution"
+    required: Final = "requiredDuringSchedulingIgnoredDuringExecution"
+    preferred: Final = "preferredDuringSchedulingIgnoredDuringExecution"
     if node.get(required) is not None:
         errors += node_selector(node[required], child(where, required))
     for index, term in enumerate(node.get(preferred) or []):
         at = child(child(where, preferred), index)
         errors += _weight(term.get("weight"), child(at, "weight"))
         errors += _node_selector_term(term.get("preference") or {}, child(at, "preference"))
+    kind: Literal["podAffinity", "podAntiAffinity"]
     for kind in ("podAffinity", "podAntiAffinity"):
         found = affinity.get(kind) or {}
         where = child(path, kind)
-        for index, term in enumerate(found.get(required) or []):
-            errors += _pod_affinity_term(term, child(child(where, required), index))
+        for index, demand in enumerate(found.get(required) or []):
+            errors += _pod_affinity_term(demand, child(child(where, required), index))
         for index, weighted in enumerate(found.get(preferred) or []):
             at = child(child(where, preferred), index)
             errors += _weight(weighted.get("weight"), child(at, "weight"))
@@ -68,7 +67,7 @@ def affinity(affinity: Object, path: str) -> Errors:
     return errors
 
 
-def _weight(weight: Any, path: str) -> Errors:
+def _weight(weight: int | None, path: str) -> Errors:
     return (
         []
         if isinstance(weight, int) and 1 <= weight <= 100
@@ -76,7 +75,7 @@ def _weight(weight: Any, path: str) -> Errors:
     )
 
 
-def node_selector(selector: Object, path: str) -> Errors:
+def node_selector(selector: k8s.NodeSelector, path: str) -> Errors:
     terms = selector.get("nodeSelectorTerms") or []
     where = child(path, "nodeSelectorTerms")
     if not terms:
@@ -84,7 +83,7 @@ def node_selector(selector: Object, path: str) -> Errors:
     return [error for index, term in enumerate(terms) for error in _node_selector_term(term, child(where, index))]
 
 
-def _node_selector_term(term: Object, path: str) -> Errors:
+def _node_selector_term(term: k8s.NodeSelectorTerm, path: str) -> Errors:
     errors: Errors = []
     for index, requirement in enumerate(term.get("matchExpressions") or []):
         where = child(child(path, "matchExpressions"), index)
@@ -132,23 +131,19 @@ def _node_selector_term(term: Object, path: str) -> Errors:
     return errors
 
 
-def _pod_affinity_term(term: Object, path: str) -> Errors:
+def _pod_affinity_term(term: k8s.PodAffinityTerm, path: str) -> Errors:
     errors = object_meta.label_selector(term.get("labelSelector"), child(path, "labelSelector"))
     errors += object_meta.label_selector(term.get("namespaceSelector"), child(path, "namespaceSelector"))
     for namespace in term.get("namespaces") or []:
-        errors += [
-            field_errors.invalid(child(path, "namespace"), namespace, text) for text in names.dns1123_label(namespace)
-        ]
+        errors += field_errors.malformed(child(path, "namespace"), namespace, names.dns1123_label)
     errors += _label_keys(term, path)
     topology = term.get("topologyKey") or ""
     if not topology:
         errors.append(field_errors.required(child(path, "topologyKey"), "can not be empty"))
-    return errors + [
-        field_errors.invalid(child(path, "topologyKey"), topology, text) for text in names.qualified_name(topology)
-    ]
+    return errors + field_errors.malformed(child(path, "topologyKey"), topology, names.qualified_name)
 
 
-def _label_keys(term: Object, path: str) -> Errors:
+def _label_keys(term: Mapping[str, Any], path: str) -> Errors:
     """Labels of the new pod whose values other pods must have too, or must not."""
     errors: Errors = []
     matched = term.get("matchLabelKeys") or []
@@ -159,7 +154,7 @@ def _label_keys(term: Object, path: str) -> Errors:
             errors.append(field_errors.forbidden(where, "must not be specified when labelSelector is not set"))
             continue
         for index, name in enumerate(keys):
-            errors += [field_errors.invalid(child(where, index), name, text) for text in names.qualified_name(name)]
+            errors += field_errors.malformed(child(where, index), name, names.qualified_name)
     both = [index for index, name in enumerate(matched) if name in mismatched]
     return errors + [
         field_errors.invalid(
@@ -171,7 +166,7 @@ def _label_keys(term: Object, path: str) -> Errors:
     ]
 
 
-def topology_spread(constraints: list[Object], path: str) -> Errors:
+def topology_spread(constraints: list[k8s.TopologySpreadConstraint], path: str) -> Errors:
     errors: Errors = []
     for index, constraint in enumerate(constraints):
         where = child(path, index)

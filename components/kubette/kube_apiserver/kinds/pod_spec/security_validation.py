@@ -4,14 +4,11 @@
 
 import re
 
-from kubette.apimachinery import field_errors, names
-from kubette.apimachinery.field_errors import FieldError, child
-from kubette.apimachinery.objects import Object
+from kubette.apimachinery import field_errors, k8s, names
+from kubette.apimachinery.field_errors import Errors, child
 from kubette.kube_apiserver.kinds.pod_spec import volume_sources
 from kubette.kube_apiserver.kinds.shared import field_checks
 from kubette.stdx.mappings import get_in
-
-Errors = list[FieldError]
 
 _PROFILES = ("Localhost", "RuntimeDefault", "Unconfined")
 _LOCAL_PROFILE_LENGTH_MAX = 4095
@@ -23,7 +20,7 @@ _NET_SYSCTLS = ("net.",)
 _IPC_SYSCTLS = ("kernel.shm", "kernel.msg", "kernel.sem", "fs.mqueue.")
 
 
-def pod_context(spec: Object, path: str) -> Errors:
+def pod_context(spec: k8s.PodSpec, path: str) -> Errors:
     context = spec.get("securityContext") or {}
     if not context and not spec.get("hostPID"):
         return []  # as most pods; no path need be made for them
@@ -49,7 +46,7 @@ def pod_context(spec: Object, path: str) -> Errors:
     return errors + _word(context, "seLinuxChangePolicy", ("MountOption", "Recursive"), where)
 
 
-def container_context(context: Object, path: str, *, host_users: bool = True) -> Errors:
+def container_context(context: k8s.SecurityContext, path: str, *, host_users: bool = True) -> Errors:
     errors: Errors = []
     for name in ("runAsUser", "runAsGroup"):
         if context.get(name) is not None:
@@ -78,7 +75,9 @@ def container_context(context: Object, path: str, *, host_users: bool = True) ->
     return errors + _app_armor(context.get("appArmorProfile"), child(path, "appArmorProfile"))
 
 
-def _word(context: Object, name: str, supported: tuple[str, ...], path: str) -> Errors:
+def _word(
+    context: k8s.SecurityContext | k8s.PodSecurityContext, name: str, supported: tuple[str, ...], path: str
+) -> Errors:
     value = context.get(name)
     return (
         [] if value is None or value in supported else [field_errors.not_supported(child(path, name), value, supported)]
@@ -93,7 +92,7 @@ def _identifier(value: int, path: str) -> Errors:
     )
 
 
-def _sysctls(found: list[Object], spec: Object, path: str) -> Errors:
+def _sysctls(found: list[k8s.Sysctl], spec: k8s.PodSpec, path: str) -> Errors:
     errors: Errors = []
     seen: set[str] = set()
     for index, one in enumerate(found):
@@ -117,7 +116,7 @@ def _sysctls(found: list[Object], spec: Object, path: str) -> Errors:
     return errors
 
 
-def _seccomp(profile: Object | None, path: str) -> Errors:
+def _seccomp(profile: k8s.SeccompProfile | None, path: str) -> Errors:
     if profile is None:
         return []
     kind = profile.get("type") or ""
@@ -140,7 +139,7 @@ def _seccomp(profile: Object | None, path: str) -> Errors:
     return errors + volume_sources.descending_path(local, where)
 
 
-def _app_armor(profile: Object | None, path: str) -> Errors:
+def _app_armor(profile: k8s.AppArmorProfile | None, path: str) -> Errors:
     if profile is None:
         return []
     kind = profile.get("type") or ""
@@ -166,7 +165,7 @@ def _app_armor(profile: Object | None, path: str) -> Errors:
     return errors
 
 
-def _windows(options: Object | None, path: str) -> Errors:
+def _windows(options: k8s.WindowsSecurityContextOptions | None, path: str) -> Errors:
     """A manifest for Windows is right or wrong here too, though no node can run it."""
     options = options or {}
     errors: Errors = []
@@ -174,10 +173,7 @@ def _windows(options: Object | None, path: str) -> Errors:
     spec = options.get("gmsaCredentialSpec")
     user = options.get("runAsUserName")
     if name is not None:
-        errors += [
-            field_errors.invalid(child(path, "gmsaCredentialSpecName"), name, text)
-            for text in names.dns1123_subdomain(name)
-        ]
+        errors += field_errors.malformed(child(path, "gmsaCredentialSpecName"), name, names.dns1123_subdomain)
     if spec == "":
         errors.append(
             field_errors.invalid(child(path, "gmsaCredentialSpec"), "", "gmsaCredentialSpec cannot be an empty string")
@@ -199,7 +195,7 @@ def _windows(options: Object | None, path: str) -> Errors:
 
 
 def _user_problems(name: str) -> list[str]:
-    """`user` or `domain\\user`."""
+    """Check a Windows user name, which may begin with a domain and a backslash."""
     if not name:
         return [" cannot be an empty string"]
     if name.count("\\") > 1:

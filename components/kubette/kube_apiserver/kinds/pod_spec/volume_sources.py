@@ -6,15 +6,15 @@ wherever it is applied.
 """
 
 import re
-from collections.abc import Callable
+from collections.abc import Callable, Mapping
+from typing import Any
 
-from kubette.apimachinery import field_errors, names, object_meta, quantity
-from kubette.apimachinery.field_errors import FieldError, child, key
-from kubette.apimachinery.objects import Object
+from kubette.apimachinery import field_errors, k8s, names, object_meta, quantity
+from kubette.apimachinery.field_errors import Errors, child, key
 from kubette.kube_apiserver.kinds.core import persistent_volume_claim
 from kubette.kube_apiserver.kinds.pod_spec import downward_references
-
-Errors = list[FieldError]
+from kubette.kube_apiserver.kinds.shared import field_checks
+from kubette.stdx.mappings import get_in
 
 FILE_MODE_MAX = 0o777
 _MODE_TEXT = "must be a number between 0 and 0777 (octal), both inclusive"
@@ -94,11 +94,11 @@ _ORDER = (
 )
 
 
-def kind(holder: Object) -> str:
+def kind(holder: k8s.Volume | k8s.PersistentVolumeSpec) -> str:
     return next((name for name in _ORDER if holder.get(name) is not None), "")
 
 
-def source(holder: Object, path: str, *, persistent: bool = False) -> Errors:
+def source(holder: Mapping[str, Any], path: str, *, persistent: bool = False) -> Errors:
     """`holder` is a volume of a pod, or the spec of a persistent volume."""
     kinds = [name for name in _ORDER if holder.get(name) is not None]
     if persistent and len(kinds) > 1 and "flexVolume" in kinds[1:]:
@@ -139,20 +139,20 @@ def no_backsteps(found: str, path: str) -> Errors:
 
 
 def descending_path(found: str, path: str) -> Errors:
-    """Relative, and never upwards."""
+    """Check that the path is relative and has no `..`."""
     errors = [field_errors.invalid(path, found, "must be a relative path")] if found.startswith("/") else []
     return errors + no_backsteps(found, path)
 
 
 def _file_path(found: str, path: str) -> Errors:
-    """A path in a volume that the kubelet writes; names that begin with two dots are its own."""
+    """Check the path of a file that the kubelet writes. Names that begin with two dots are reserved for it."""
     errors = descending_path(found, path)
     if found.startswith("..") and not found.startswith("../"):
         errors.append(field_errors.invalid(path, found, "must not start with '..'"))
     return errors
 
 
-def _mode(holder: Object, name: str, path: str) -> Errors:
+def _mode(holder: Mapping[str, Any], name: str, path: str) -> Errors:
     mode = holder.get(name)
     return (
         [field_errors.invalid(child(path, name), mode, _MODE_TEXT)]
@@ -161,7 +161,7 @@ def _mode(holder: Object, name: str, path: str) -> Errors:
     )
 
 
-def _items(found: Object, path: str) -> Errors:
+def _items(found: k8s.SecretVolumeSource | k8s.ConfigMapVolumeSource, path: str) -> Errors:
     errors: Errors = []
     for index, item in enumerate(found.get("items") or []):
         where = child(child(path, "items"), index)
@@ -170,8 +170,8 @@ def _items(found: Object, path: str) -> Errors:
     return errors
 
 
-def _files(found: Object, path: str) -> Errors:
-    """Of the downward API. Upstream does not say which one."""
+def _files(found: k8s.DownwardAPIProjection, path: str) -> Errors:
+    """Check the files of the downward API. As upstream, an error does not give the file's index."""
     errors: Errors = []
     for item in found.get("items") or []:
         if not item.get("path"):
@@ -195,7 +195,7 @@ def _files(found: Object, path: str) -> Errors:
     return errors
 
 
-def _in_range(found: Object, name: str, limit: int, path: str, text: str) -> Errors:
+def _in_range(found: Mapping[str, Any], name: str, limit: int, path: str, text: str) -> Errors:
     value = found.get(name) or 0
     return [] if 0 <= value <= limit else [field_errors.invalid(child(path, name), value, text)]
 
@@ -203,14 +203,14 @@ def _in_range(found: Object, name: str, limit: int, path: str, text: str) -> Err
 # --- one by one -------------------------------------------------------------------------------------------------------
 
 
-def _empty_dir(found: Object, path: str) -> Errors:
+def _empty_dir(found: k8s.EmptyDirVolumeSource, path: str) -> Errors:
     limit = found.get("sizeLimit")
     if limit is None or quantity.parse(limit).nanos >= 0:
         return []
     return [field_errors.forbidden(child(path, "sizeLimit"), "SizeLimit field must be a valid resource quantity")]
 
 
-def _host_path(found: Object, path: str) -> Errors:
+def _host_path(found: k8s.HostPathVolumeSource, path: str) -> Errors:
     where = found.get("path") or ""
     if not where:
         return [field_errors.required(child(path, "path"))]
@@ -220,15 +220,15 @@ def _host_path(found: Object, path: str) -> Errors:
     return errors
 
 
-def _disk(found: Object, path: str) -> Errors:
+def _disk(found: k8s.GCEPersistentDiskVolumeSource | k8s.AWSElasticBlockStoreVolumeSource, path: str) -> Errors:
     return _in_range(found, "partition", _PARTITION_MAX, path, names.between(1, _PARTITION_MAX))
 
 
-def _key_files(found: Object, path: str) -> Errors:
+def _key_files(found: k8s.SecretVolumeSource | k8s.ConfigMapVolumeSource, path: str) -> Errors:
     return _mode(found, "defaultMode", path) + _items(found, path)
 
 
-def _nfs(found: Object, path: str) -> Errors:
+def _nfs(found: k8s.NFSVolumeSource, path: str) -> Errors:
     where = found.get("path") or ""
     return (
         [] if where.startswith("/") else [field_errors.invalid(child(path, "path"), where, "must be an absolute path")]
@@ -242,11 +242,10 @@ _ISCSI_NAMES = {
 }
 
 
-def _iscsi(found: Object, path: str) -> Errors:
+def _iscsi(found: k8s.ISCSIVolumeSource, path: str) -> Errors:
     errors: Errors = []
-    for name, where in (("iqn", "iqn"), ("initiatorName", "initiatorname")):
-        value = found.get(name)
-        if value is None or (name == "iqn" and not value):
+    for value, where in ((found.get("iqn") or None, "iqn"), (found.get("initiatorName"), "initiatorname")):
+        if value is None:
             continue
         pattern = _ISCSI_NAMES.get(value[:3])
         if pattern is None:
@@ -261,7 +260,7 @@ def _iscsi(found: Object, path: str) -> Errors:
     return errors
 
 
-def _flocker(found: Object, path: str) -> Errors:
+def _flocker(found: k8s.FlockerVolumeSource, path: str) -> Errors:
     name = found.get("datasetName") or ""
     uuid = found.get("datasetUUID") or ""
     errors: Errors = []
@@ -279,7 +278,7 @@ def _flocker(found: Object, path: str) -> Errors:
 _QUOBYTE_TEXT = "must be a host:port pair or multiple pairs separated by commas"
 
 
-def _quobyte(found: Object, path: str) -> Errors:
+def _quobyte(found: k8s.QuobyteVolumeSource, path: str) -> Errors:
     registry = found.get("registry") or ""
     if not registry:
         errors = [field_errors.required(child(path, "registry"), _QUOBYTE_TEXT)]
@@ -293,11 +292,11 @@ def _quobyte(found: Object, path: str) -> Errors:
     return errors + ([] if found.get("volume") else [field_errors.required(child(path, "volume"))])
 
 
-def _downward_api(found: Object, path: str) -> Errors:
+def _downward_api(found: k8s.DownwardAPIVolumeSource, path: str) -> Errors:
     return _mode(found, "defaultMode", path) + _files(found, path)
 
 
-def _fibre_channel(found: Object, path: str) -> Errors:
+def _fibre_channel(found: k8s.FCVolumeSource, path: str) -> Errors:
     targets = found.get("targetWWNs") or []
     where = child(path, "targetWWNs")
     if not targets and not found.get("wwids"):
@@ -312,7 +311,7 @@ def _fibre_channel(found: Object, path: str) -> Errors:
     return errors
 
 
-def _flex(found: Object, path: str) -> Errors:
+def _flex(found: k8s.FlexVolumeSource, path: str) -> Errors:
     return [
         field_errors.invalid(
             key(child(path, "options"), name), name, "kubernetes.io and k8s.io namespaces are reserved"
@@ -326,7 +325,7 @@ _AZURE_MANAGED = "/subscriptions/{sub-id}/resourcegroups/{group-name}/providers/
 _AZURE_BLOB = "https://{account-name}.blob.core.windows.net/{container-name}/{disk-name}.vhd"
 
 
-def _azure_disk(found: Object, path: str) -> Errors:
+def _azure_disk(found: k8s.AzureDiskVolumeSource, path: str) -> Errors:
     caching = found.get("cachingMode")
     kind = found.get("kind")
     uri = found.get("diskURI") or ""
@@ -343,7 +342,7 @@ def _azure_disk(found: Object, path: str) -> Errors:
     return errors
 
 
-def _storage_os(found: Object, path: str) -> Errors:
+def _storage_os(found: Mapping[str, Any], path: str) -> Errors:
     given = [name for name in ("volumeName", "volumeNamespace") if found.get(name)]
     return [
         field_errors.invalid(child(path, name), found[name], text)
@@ -359,20 +358,17 @@ def csi_driver(name: str, path: str) -> Errors:
     return errors + [field_errors.invalid(path, name, text) for text in names.dns1123_subdomain(name.lower())]
 
 
-def _csi(found: Object, path: str) -> Errors:
+def _csi(found: k8s.CSIVolumeSource, path: str) -> Errors:
     errors = csi_driver(found.get("driver") or "", child(path, "driver"))
     secret = found.get("nodePublishSecretRef")
     if secret is None:
         return errors
     if not secret.get("name"):
         return [*errors, field_errors.required(child(path, "nodePublishSecretRef.name"))]
-    return errors + [
-        field_errors.invalid(child(path, "name"), secret["name"], text)
-        for text in names.dns1123_subdomain(secret["name"])
-    ]
+    return errors + field_errors.malformed(child(path, "name"), secret["name"], names.dns1123_subdomain)
 
 
-def _csi_of_volume(found: Object, path: str) -> Errors:
+def _csi_of_volume(found: k8s.CSIPersistentVolumeSource, path: str) -> Errors:
     errors = csi_driver(found.get("driver") or "", child(path, "driver"))
     if not found.get("volumeHandle"):
         errors.append(field_errors.required(child(path, "volumeHandle")))
@@ -382,21 +378,14 @@ def _csi_of_volume(found: Object, path: str) -> Errors:
         "nodePublishSecretRef",
         "nodeExpandSecretRef",
     ):
-        secret = found.get(name)
-        if secret is None:
+        if found.get(name) is None:
             continue
         for part, check in (("name", names.dns1123_subdomain), ("namespace", names.dns1123_label)):
-            where = child(child(path, name), part)
-            value = secret.get(part)
-            errors += (
-                [field_errors.invalid(where, value, text) for text in check(value)]
-                if value
-                else [field_errors.required(where)]
-            )
+            errors += field_checks.required_name(get_in(found, name, part), child(child(path, name), part), check)
     return errors
 
 
-def _ephemeral(found: Object, path: str) -> Errors:
+def _ephemeral(found: k8s.EphemeralVolumeSource, path: str) -> Errors:
     template = found.get("volumeClaimTemplate")
     where = child(path, "volumeClaimTemplate")
     if template is None:
@@ -405,7 +394,7 @@ def _ephemeral(found: Object, path: str) -> Errors:
     return errors + persistent_volume_claim.claim_spec(template.get("spec") or {}, child(where, "spec"))
 
 
-def _image(found: Object, path: str) -> Errors:
+def _image(found: k8s.ImageVolumeSource, path: str) -> Errors:
     policy = found.get("pullPolicy")
     supported = ("Always", "IfNotPresent", "Never")
     return (
@@ -413,32 +402,30 @@ def _image(found: Object, path: str) -> Errors:
     )
 
 
-def _glusterfs_of_volume(found: Object, path: str) -> Errors:
+def _glusterfs_of_volume(found: k8s.GlusterfsPersistentVolumeSource, path: str) -> Errors:
     namespace = found.get("endpointsNamespace")
     where = child(path, "endpointsNamespace")
     if namespace == "":
         return [field_errors.invalid(where, "", "if the endpointnamespace is set, it must be a valid namespace name")]
-    return (
-        [field_errors.invalid(where, namespace, text) for text in names.dns1123_label(namespace)] if namespace else []
-    )
+    return field_errors.malformed(where, namespace, names.dns1123_label) if namespace else []
 
 
-def _azure_file_of_volume(found: Object, path: str) -> Errors:
+def _azure_file_of_volume(found: k8s.AzureFilePersistentVolumeSource, path: str) -> Errors:
     return [field_errors.required(child(path, "secretNamespace"))] if found.get("secretNamespace") == "" else []
 
 
-def _git_repo(found: Object, path: str) -> Errors:
+def _git_repo(found: k8s.GitRepoVolumeSource, path: str) -> Errors:
     return descending_path(found.get("directory") or "", child(path, "directory"))
 
 
-def _local(found: Object, path: str) -> Errors:
+def _local(found: k8s.LocalVolumeSource, path: str) -> Errors:
     return no_backsteps(found.get("path") or "", child(path, "path"))
 
 
 # --- projected volumes ------------------------------------------------------------------------------------------------
 
 
-def _projected(found: Object, path: str) -> Errors:
+def _projected(found: k8s.ProjectedVolumeSource, path: str) -> Errors:
     errors = _mode(found, "defaultMode", path)
     seen: set[str] = set()
     for index, projection in enumerate(found.get("sources") or []):
@@ -449,7 +436,7 @@ def _projected(found: Object, path: str) -> Errors:
             if projection.get(name) is not None
         ]
         for kind in kinds:
-            one = projection[kind]
+            one: Any = projection.get(kind)
             at = child(where, kind)
             written: list[tuple[str, str]] = []  # paths, and what upstream calls the culprit when one is there already
             if kind in ("secret", "configMap"):
@@ -472,7 +459,7 @@ def _projected(found: Object, path: str) -> Errors:
     return errors
 
 
-def _token(token: Object, path: str, projected: str) -> Errors:
+def _token(token: k8s.ServiceAccountTokenProjection, path: str, projected: str) -> Errors:
     errors: Errors = []
     seconds = token.get("expirationSeconds") or 0
     where = child(path, "expirationSeconds")
@@ -485,7 +472,7 @@ def _token(token: Object, path: str, projected: str) -> Errors:
     return errors + _file_path(token["path"], child(projected, "path"))
 
 
-def _trust_bundle(bundle: Object, path: str) -> Errors:
+def _trust_bundle(bundle: k8s.ClusterTrustBundleProjection, path: str) -> Errors:
     name = bundle.get("name")
     signer = bundle.get("signerName")
     errors: Errors = []
@@ -513,7 +500,7 @@ def _trust_bundle(bundle: Object, path: str) -> Errors:
     return errors + _file_path(bundle.get("path") or "", child(path, "path"))
 
 
-_Check = Callable[[Object, str], Errors]
+_Check = Callable[[Any, str], Errors]  # Each takes the source that its key names.
 _CHECKS: dict[str, _Check] = {
     "emptyDir": _empty_dir,
     "hostPath": _host_path,

@@ -1,29 +1,24 @@
 """Pure: volumes of pods and how containers mount them (upstream's `ValidateVolumes`, `ValidateVolumeMounts`)."""
 
-from kubette.apimachinery import field_errors, names
-from kubette.apimachinery.field_errors import FieldError, child
-from kubette.apimachinery.objects import Object
+from kubette.apimachinery import field_errors, k8s, names
+from kubette.apimachinery.field_errors import Errors, child
 from kubette.kube_apiserver.kinds.pod_spec import volume_sources
+from kubette.kube_apiserver.kinds.shared import field_checks
 from kubette.stdx.mappings import get_in
-
-Errors = list[FieldError]
 
 _PROPAGATIONS = ("Bidirectional", "HostToContainer", "None")
 
 
-def volumes(found: list[Object], path: str, pod_name: str = "") -> tuple[dict[str, Object], Errors]:
+def volumes(found: list[k8s.Volume], path: str, pod_name: str = "") -> tuple[dict[str, k8s.Volume], Errors]:
     """The valid volumes by name, and what is wrong with the others."""
     errors: Errors = []
-    known: dict[str, Object] = {}
+    known: dict[str, k8s.Volume] = {}
     made = {f"{pod_name}-{volume.get('name')}" for volume in found if volume.get("ephemeral") is not None and pod_name}
     for index, volume in enumerate(found):
         where = child(path, index)
         name = volume.get("name") or ""
         wrong = volume_sources.source(volume, where)
-        if not name:
-            wrong.append(field_errors.required(child(where, "name")))
-        else:
-            wrong += [field_errors.invalid(child(where, "name"), name, text) for text in names.dns1123_label(name)]
+        wrong += field_checks.required_name(name, child(where, "name"), names.dns1123_label)
         if name in known:
             wrong.append(field_errors.duplicate(child(where, "name"), name))
         if not wrong:
@@ -36,7 +31,7 @@ def volumes(found: list[Object], path: str, pod_name: str = "") -> tuple[dict[st
     return known, errors
 
 
-def mounts(container: Object, known: dict[str, Object], path: str) -> Errors:
+def mounts(container: k8s.Container, known: dict[str, k8s.Volume], path: str) -> Errors:
     """volumeMounts and volumeDevices of one container."""
     errors: Errors = []
     paths: set[str] = set()
@@ -69,7 +64,7 @@ def mounts(container: Object, known: dict[str, Object], path: str) -> Errors:
     return errors + _devices(devices, found, known, child(path, "volumeDevices"))
 
 
-def _mount_options(mount: Object, container: Object, where: str, list_path: str) -> Errors:
+def _mount_options(mount: k8s.VolumeMount, container: k8s.Container, where: str, list_path: str) -> Errors:
     """Upstream does not say of which mount it speaks in some of these."""
     errors: Errors = []
     for name in ("subPath", "subPathExpr"):
@@ -102,7 +97,9 @@ def _mount_options(mount: Object, container: Object, where: str, list_path: str)
     return errors
 
 
-def _devices(devices: list[Object], found: list[Object], known: dict[str, Object], path: str) -> Errors:
+def _devices(
+    devices: list[k8s.VolumeDevice], found: list[k8s.VolumeMount], known: dict[str, k8s.Volume], path: str
+) -> Errors:
     errors: Errors = []
     seen_names: set[str] = set()
     seen_paths: set[str] = set()

@@ -1,17 +1,13 @@
 """Pure: disruption budgets: how many of some pods may be evicted."""
 
-from typing import Any
-
-from kubette.apimachinery import names, object_meta
-from kubette.apimachinery.field_errors import FieldError
-from kubette.apimachinery.objects import Object
+from kubette.apimachinery import k8s, names, object_meta
+from kubette.apimachinery.field_errors import Errors
 from kubette.kube_apiserver.kinds import cells
 from kubette.kube_apiserver.kinds.shared import rules, workload
 from kubette.kube_apiserver.kinds.shared.conditions import CONDITIONS
 from kubette.kube_apiserver.kinds.shared.walk import Field
 from kubette.kube_apiserver.kinds.strategy import Strategy
-
-Errors = list[FieldError]
+from kubette.stdx.mappings import get_in
 
 _STATUS = rules.all_of(
     rules.struct(conditions=CONDITIONS),
@@ -19,7 +15,7 @@ _STATUS = rules.all_of(
 )
 
 
-class PodDisruptionBudgetStrategy(Strategy):
+class PodDisruptionBudgetStrategy(Strategy[k8s.PodDisruptionBudget]):
     rechecks_name = False
     name_check = staticmethod(names.path_segment)  # upstream's validation leaves the name out
     qualified_finalizers = False
@@ -27,7 +23,7 @@ class PodDisruptionBudgetStrategy(Strategy):
     initial_status = {"disruptionsAllowed": 0, "currentHealthy": 0, "desiredHealthy": 0, "expectedPods": 0}
     printer_columns = cells.columns("Name", "Min Available", "Max Unavailable", "Allowed Disruptions#", "Age")
 
-    def validate_spec(self, obj: Object) -> Errors:
+    def validate_spec(self, obj: k8s.PodDisruptionBudget) -> Errors:
         spec = Field(obj)["spec"]
         bounds = [one for one in (spec["minAvailable"], spec["maxUnavailable"]) if one.is_set]
         errors = spec.invalid("minAvailable and maxUnavailable cannot be both set") if len(bounds) == 2 else []
@@ -36,12 +32,12 @@ class PodDisruptionBudgetStrategy(Strategy):
         errors += spec["unhealthyPodEvictionPolicy"].if_set_one_of("AlwaysAllow", "IfHealthyBudget")
         return errors + spec["selector"].check(object_meta.label_selector)
 
-    def validate_status(self, obj: Object, old: Object) -> list[FieldError]:
+    def validate_status(self, obj: k8s.PodDisruptionBudget, old: k8s.PodDisruptionBudget) -> Errors:
         return Field(obj)["status"].check(_STATUS)
 
-    def cells(self, obj: Object, now: float) -> list[Any]:
-        spec = cells.spec(obj)
+    def cells(self, obj: k8s.PodDisruptionBudget, now: float) -> list[object]:
+        spec = obj.get("spec") or {}
         bounds = [
             str(spec[field]) if spec.get(field) is not None else "N/A" for field in ("minAvailable", "maxUnavailable")
         ]
-        return [cells.name(obj), *bounds, cells.status(obj).get("disruptionsAllowed") or 0, cells.age(obj, now)]
+        return [cells.name(obj), *bounds, get_in(obj, "status", "disruptionsAllowed") or 0, cells.age(obj, now)]

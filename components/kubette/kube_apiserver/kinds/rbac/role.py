@@ -1,15 +1,12 @@
 """Pure: roles: which verbs are allowed on what."""
 
-from kubette.apimachinery import field_errors, names, object_meta
-from kubette.apimachinery.field_errors import FieldError, child
-from kubette.apimachinery.objects import Object
+from kubette.apimachinery import field_errors, k8s, names, object_meta
+from kubette.apimachinery.field_errors import Errors, child
 from kubette.kube_apiserver.kinds.shared.walk import Field
 from kubette.kube_apiserver.kinds.strategy import Strategy
 
-Errors = list[FieldError]
 
-
-def _rules(rules: list[Object], path: str, *, cluster: bool) -> Errors:
+def _rules(rules: list[k8s.PolicyRule], path: str, *, cluster: bool) -> Errors:
     errors: Errors = []
     for index, rule in enumerate(rules):
         where = child(path, index)
@@ -34,15 +31,15 @@ def _rules(rules: list[Object], path: str, *, cluster: bool) -> Errors:
     return errors
 
 
-class RoleStrategy(Strategy):
+class RoleStrategy(Strategy[k8s.Role]):
     name_check = staticmethod(names.path_segment)
     allow_create_on_update = True
 
-    def default(self, obj: Object) -> None:
+    def default(self, obj: k8s.Role) -> None:
         # A Go slice without omitempty: written even when empty.
         obj.setdefault("rules", None)
 
-    def validate_spec(self, obj: Object) -> Errors:
+    def validate_spec(self, obj: k8s.Role) -> Errors:
         cluster = not self.kind.namespaced
         errors = Field(obj)["rules"].otherwise([]).check(_rules, cluster=cluster)
         aggregation = Field(obj)["aggregationRule"]

@@ -1,33 +1,29 @@
 """Pure: role bindings: who has a role."""
 
-from typing import Any
-
-from kubette.apimachinery import field_errors, names
-from kubette.apimachinery.field_errors import FieldError, child
-from kubette.apimachinery.objects import Object
+from kubette.apimachinery import field_errors, k8s, names
+from kubette.apimachinery.field_errors import Errors, child
 from kubette.kube_apiserver.kinds import cells
 from kubette.kube_apiserver.kinds.shared import field_checks
 from kubette.kube_apiserver.kinds.shared.rules import struct, word
 from kubette.kube_apiserver.kinds.shared.walk import Field
 from kubette.kube_apiserver.kinds.strategy import Strategy
 
-Errors = list[FieldError]
 _RBAC = "rbac.authorization.k8s.io"
 
 
-class RoleBindingStrategy(Strategy):
+class RoleBindingStrategy(Strategy[k8s.RoleBinding]):
     name_check = staticmethod(names.path_segment)
     allow_create_on_update = True
     printer_columns = cells.columns("Name", "Role", "Age", "Users*", "Groups*", "ServiceAccounts*")
 
-    def default(self, obj: Object) -> None:
+    def default(self, obj: k8s.RoleBinding) -> None:
         role = obj["roleRef"] = obj.get("roleRef") or {}
         role["apiGroup"] = role.get("apiGroup") or _RBAC
         for subject in obj.get("subjects") or []:
             if not subject.get("apiGroup") and subject.get("kind") in ("User", "Group"):
                 subject["apiGroup"] = _RBAC
 
-    def validate_spec(self, obj: Object) -> Errors:
+    def validate_spec(self, obj: k8s.RoleBinding) -> Errors:
         role = Field(obj)["roleRef"]
         kinds = ("Role", "ClusterRole") if self.kind.namespaced else ("ClusterRole",)
         errors = role.check(struct(apiGroup=word(_RBAC), kind=word(*kinds), name=field_checks.segment))
@@ -35,27 +31,24 @@ class RoleBindingStrategy(Strategy):
             errors += subject.check(_subject, namespaced=self.kind.namespaced)
         return errors
 
-    def validate_transition(self, obj: Object, old: Object) -> Errors:
+    def validate_transition(self, obj: k8s.RoleBinding, old: k8s.RoleBinding) -> Errors:
         if obj.get("roleRef") == old.get("roleRef"):
             return []
         return Field(obj)["roleRef"].invalid("cannot change roleRef")
 
-    def cells(self, obj: Object, now: float) -> list[Any]:
+    def cells(self, obj: k8s.RoleBinding, now: float) -> list[object]:
         role = obj.get("roleRef") or {}
         return [cells.name(obj), f"{role.get('kind')}/{role.get('name')}", cells.age(obj, now), *_subjects(obj)]
 
 
-def _subject(subject: Object, path: str, *, namespaced: bool) -> Errors:
+def _subject(subject: k8s.Subject, path: str, *, namespaced: bool) -> Errors:
     errors: Errors = []
     if not subject.get("name"):
         errors.append(field_errors.required(child(path, "name")))
     match subject.get("kind"):
         case "ServiceAccount":
             if subject.get("name"):
-                errors += [
-                    field_errors.invalid(child(path, "name"), subject["name"], text)
-                    for text in names.dns1123_subdomain(subject["name"])
-                ]
+                errors += field_errors.malformed(child(path, "name"), subject["name"], names.dns1123_subdomain)
             if subject.get("apiGroup"):
                 errors.append(field_errors.not_supported(child(path, "apiGroup"), subject["apiGroup"], [""]))
             if not subject.get("namespace") and not namespaced:
@@ -72,7 +65,7 @@ def _subject(subject: Object, path: str, *, namespaced: bool) -> Errors:
     return errors
 
 
-def _subjects(obj: Object) -> list[str]:
+def _subjects(obj: k8s.RoleBinding) -> list[str]:
     users = []
     groups = []
     accounts = []

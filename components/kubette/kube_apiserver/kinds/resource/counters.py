@@ -4,7 +4,8 @@ At first both stood in one slice, which limited their totals and held the refere
 their own, and each list has a limit.
 """
 
-from kubette.kube_apiserver.kinds.shared.rules import LABEL, Errors, at_most, each, entries, required, struct, unique
+from kubette.apimachinery.field_errors import Errors
+from kubette.kube_apiserver.kinds.shared.rules import LABEL, at_most, each, entries, required, struct, unique
 from kubette.kube_apiserver.kinds.shared.walk import Field
 
 APART_SINCE_MINOR = 35

@@ -1,13 +1,10 @@
 """Pure: device classes: which devices a request may mean."""
 
-from typing import Any
-
-from kubette.apimachinery import names
-from kubette.apimachinery.objects import Object
+from kubette.apimachinery import k8s, names
+from kubette.apimachinery.field_errors import Errors
 from kubette.kube_apiserver.kinds import cells
 from kubette.kube_apiserver.kinds.resource import devices
 from kubette.kube_apiserver.kinds.shared.rules import (
-    Errors,
     all_of,
     at_most,
     each,
@@ -34,16 +31,16 @@ _SPEC = struct(
 )
 
 
-class DeviceClassStrategy(Strategy):
+class DeviceClassStrategy(Strategy[k8s.DeviceClass]):
     has_generation = True
     gated = {"DRAExtendedResource": ("spec.extendedResourceName",)}
     printer_columns = cells.columns("Name", "Age")
 
-    def default(self, obj: Object) -> None:
+    def default(self, obj: k8s.DeviceClass) -> None:
         obj.setdefault("spec", {})
 
-    def validate_spec(self, obj: Object) -> Errors:
+    def validate_spec(self, obj: k8s.DeviceClass) -> Errors:
         return Field(obj)["spec"].check(all_of(struct(selectors=devices.selectors(self.minor)), _SPEC))
 
-    def cells(self, obj: Object, now: float) -> list[Any]:
+    def cells(self, obj: k8s.DeviceClass, now: float) -> list[object]:
         return [cells.name(obj), cells.age(obj, now)]

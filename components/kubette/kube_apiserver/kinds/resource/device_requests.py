@@ -2,16 +2,14 @@
 
 from functools import partial
 
-from kubette.apimachinery import field_errors
-from kubette.apimachinery.field_errors import child
-from kubette.apimachinery.objects import Object
+from kubette.apimachinery import field_errors, k8s
+from kubette.apimachinery.field_errors import Errors, child
 from kubette.kube_apiserver.kinds.resource import devices
 from kubette.kube_apiserver.kinds.shared.rules import (
     LABEL,
     LABEL_VALUE,
     QUALIFIED_NAME,
     SUBDOMAIN,
-    Errors,
     Rule,
     all_of,
     at_most,
@@ -43,8 +41,8 @@ def gated(spec: str) -> dict[str, tuple[str, ...]]:
     }
 
 
-def default(spec: Object) -> None:
-    for request in spec.setdefault("devices", {}).get("requests", ()):
+def default(spec: k8s.ResourceClaimSpec) -> None:
+    for request in spec.setdefault("devices", {}).get("requests") or ():
         for wish in [*([request["exactly"]] if "exactly" in request else []), *request.get("firstAvailable", ())]:
             if wish.setdefault("allocationMode", "ExactCount") == "ExactCount":
                 wish.setdefault("count", 1)
@@ -52,7 +50,7 @@ def default(spec: Object) -> None:
                 toleration.setdefault("operator", "Equal")
 
 
-def validate(spec: Object, path: str, minor: int) -> Errors:
+def validate(spec: k8s.ResourceClaimSpec, path: str, minor: int) -> Errors:
     which = of_requests(spec)
     claim = struct(
         requests=each(all_of(struct(name=LABEL), partial(_request, minor)), at_most(_ITEMS_MAX), unique("name")),
@@ -62,9 +60,9 @@ def validate(spec: Object, path: str, minor: int) -> Errors:
     return struct(devices=claim)(spec, path)
 
 
-def reference(spec: Object) -> Rule:
-    """The name of one of this spec's requests."""
-    requests = spec["devices"].get("requests", ())
+def reference(spec: k8s.ResourceClaimSpec) -> Rule:
+    """Return a rule that accepts the names of this spec's requests."""
+    requests = spec["devices"].get("requests") or ()
     known = {one.get("name", "") for one in requests}
     known |= {
         f"{one.get('name', '')}/{sub.get('name', '')}" for one in requests for sub in one.get("firstAvailable", ())
@@ -78,12 +76,12 @@ def reference(spec: Object) -> Rule:
     return check
 
 
-def of_requests(spec: Object) -> Rule:
-    """Of what holds for some of the requests only."""
+def of_requests(spec: k8s.ResourceClaimSpec) -> Rule:
+    """Return the rule for the `requests` of a constraint or a configuration."""
     return struct(requests=each(reference(spec), at_most(_ITEMS_MAX), unique()))
 
 
-def _request(minor: int, request: Object, path: str) -> Errors:
+def _request(minor: int, request: k8s.DeviceRequest, path: str) -> Errors:
     if "exactly" in request and "firstAvailable" in request:
         return [field_errors.invalid(path, None, f"{_ONE_WAY}, but multiple fields are set")]
     if "exactly" not in request and "firstAvailable" not in request:
@@ -98,7 +96,7 @@ def _request(minor: int, request: Object, path: str) -> Errors:
     )(request, path)
 
 
-def _amount(wish: Object, path: str) -> Errors:
+def _amount(wish: k8s.ExactDeviceRequest | k8s.DeviceSubRequest, path: str) -> Errors:
     match wish["allocationMode"]:
         case "All":
             return struct(count=holds(lambda count: not count, "must not be specified when allocationMode is 'All'"))(
@@ -109,7 +107,7 @@ def _amount(wish: Object, path: str) -> Errors:
     return struct(allocationMode=word("All", "ExactCount"))(wish, path)
 
 
-def _toleration(minor: int, toleration: Object, path: str) -> Errors:
+def _toleration(minor: int, toleration: k8s.DeviceToleration, path: str) -> Errors:
     by_operator = {
         "Equal": LABEL_VALUE,
         "Exists": holds(lambda value: not value, "must be empty for operator `Exists`"),
@@ -120,7 +118,7 @@ def _toleration(minor: int, toleration: Object, path: str) -> Errors:
     )(toleration, path)
 
 
-def _constraint(constraint: Object, path: str) -> Errors:
+def _constraint(constraint: k8s.DeviceConstraint, path: str) -> Errors:
     field = next((name for name in ("matchAttribute", "distinctAttribute") if name in constraint), None)
     if field is None:
         return [field_errors.required(child(path, "matchAttribute"))]

@@ -1,14 +1,12 @@
 """Pure: taints that an administrator puts on devices, beside those of their drivers."""
 
-from typing import Any
-
-from kubette.apimachinery.objects import Object
+from kubette.apimachinery import k8s
+from kubette.apimachinery.field_errors import Errors
 from kubette.kube_apiserver.kinds import cells
 from kubette.kube_apiserver.kinds.resource import devices
 from kubette.kube_apiserver.kinds.shared.conditions import CONDITIONS
 from kubette.kube_apiserver.kinds.shared.rules import (
     LABEL,
-    Errors,
     all_of,
     at_most,
     optional,
@@ -16,24 +14,25 @@ from kubette.kube_apiserver.kinds.shared.rules import (
 )
 from kubette.kube_apiserver.kinds.shared.walk import Field
 from kubette.kube_apiserver.kinds.strategy import Context, Strategy
+from kubette.stdx.mappings import get_in
 
 _SELECTOR = struct(driver=optional(devices.driver), pool=optional(devices.POOL), device=optional(LABEL))
 
 
-class DeviceTaintRuleStrategy(Strategy):
+class DeviceTaintRuleStrategy(Strategy[k8s.DeviceTaintRule]):
     has_generation = True
     initial_status = {}
     printer_columns = cells.columns("Name", "Key", "Value", "Effect", "TimeAdded", "Age")
 
-    def default(self, obj: Object) -> None:
+    def default(self, obj: k8s.DeviceTaintRule) -> None:
         obj.setdefault("spec", {}).setdefault("taint", {})
 
-    def prepare_for_create(self, obj: Object, context: Context) -> None:
+    def prepare_for_create(self, obj: k8s.DeviceTaintRule, context: Context) -> None:
         devices.stamp(obj["spec"]["taint"], context.now)
         super().prepare_for_create(obj, context)
 
     def prepare_for_update(
-        self, obj: Object, old: Object, subresource: str = "", context: Context | None = None
+        self, obj: k8s.DeviceTaintRule, old: k8s.DeviceTaintRule, subresource: str = "", context: Context | None = None
     ) -> None:
         """With another effect it is a new taint."""
         taint = obj["spec"]["taint"]
@@ -44,14 +43,14 @@ class DeviceTaintRuleStrategy(Strategy):
             devices.stamp(taint, context.now)
         super().prepare_for_update(obj, old, subresource, context)
 
-    def validate_spec(self, obj: Object) -> Errors:
+    def validate_spec(self, obj: k8s.DeviceTaintRule) -> Errors:
         return Field(obj)["spec"].check(struct(deviceSelector=_SELECTOR, taint=devices.taint(self.minor)))
 
-    def validate_status(self, obj: Object, old: Object) -> Errors:
+    def validate_status(self, obj: k8s.DeviceTaintRule, old: k8s.DeviceTaintRule) -> Errors:
         return Field(obj)["status"]["conditions"].check(all_of(at_most(8), CONDITIONS))
 
-    def cells(self, obj: Object, now: float) -> list[Any]:
-        taint = cells.spec(obj).get("taint", {})
+    def cells(self, obj: k8s.DeviceTaintRule, now: float) -> list[object]:
+        taint = get_in(obj, "spec", "taint", default={})
         return [
             cells.name(obj),
             *(taint.get(name, "") for name in ("key", "value", "effect")),

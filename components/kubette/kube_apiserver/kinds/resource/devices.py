@@ -3,16 +3,14 @@ configuration.
 """
 
 import re
-from typing import Any
 
-from kubette.apimachinery import codec, field_errors, names
-from kubette.apimachinery.objects import Object
+from kubette.apimachinery import codec, field_errors, k8s, names
+from kubette.apimachinery.field_errors import Errors
 from kubette.kube_apiserver.kinds.pod_spec import volume_sources
 from kubette.kube_apiserver.kinds.shared.rules import (
     LABEL_VALUE,
     QUALIFIED_NAME,
     SUBDOMAIN,
-    Errors,
     Rule,
     all_of,
     at_least,
@@ -78,14 +76,14 @@ def attribute_name(name: str, path: str) -> Errors:
     return []
 
 
-def raw_object(value: Any, path: str) -> Errors:
+def raw_object(value: object, path: str) -> Errors:
     if len(codec.encode(value)) > _PARAMETERS_BYTES_MAX:
         return [field_errors.too_long(path, _PARAMETERS_BYTES_MAX)]
     return []
 
 
-def binding_conditions(holder: Object, path: str) -> Errors:
-    """Of a device, or of the result that allocates it."""
+def binding_conditions(holder: k8s.Device | k8s.DeviceRequestAllocationResult, path: str) -> Errors:
+    """Check the binding conditions of a device, or of the result that allocates it."""
     good = Field(holder, path)["bindingConditions"]
     bad = Field(holder, path)["bindingFailureConditions"]
     errors = good.check(_CONDITION_TYPES) + bad.check(_CONDITION_TYPES) + good.check(unique())
@@ -104,7 +102,7 @@ def binding_conditions(holder: Object, path: str) -> Errors:
     return errors
 
 
-def stamp(taint: Object, now: str) -> None:
+def stamp(taint: k8s.DeviceTaint, now: str) -> None:
     """Tolerations that end count from this time."""
     taint.setdefault("timeAdded", now)
 

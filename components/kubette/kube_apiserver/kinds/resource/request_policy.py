@@ -3,8 +3,9 @@
 from itertools import pairwise
 
 from kubette.apimachinery import quantity
+from kubette.apimachinery.field_errors import Errors
 from kubette.apimachinery.quantity import Quantity
-from kubette.kube_apiserver.kinds.shared.rules import Errors, at_most, unique
+from kubette.kube_apiserver.kinds.shared.rules import at_most, unique
 from kubette.kube_apiserver.kinds.shared.walk import Field
 
 _VALUES_MAX = 10

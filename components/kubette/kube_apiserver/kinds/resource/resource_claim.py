@@ -1,17 +1,15 @@
 """Pure: claims for devices: what is asked for, what was allocated, who uses it."""
 
 import re
-from typing import Any
 
-from kubette.apimachinery import field_errors, meta
-from kubette.apimachinery.objects import Object
+from kubette.apimachinery import field_errors, k8s, meta
+from kubette.apimachinery.field_errors import Errors
 from kubette.kube_apiserver.kinds import cells
 from kubette.kube_apiserver.kinds.pod_spec import scheduling_validation
 from kubette.kube_apiserver.kinds.resource import device_requests, devices
 from kubette.kube_apiserver.kinds.shared.conditions import CONDITIONS
 from kubette.kube_apiserver.kinds.shared.rules import (
     LABEL,
-    Errors,
     Rule,
     all_of,
     at_most,
@@ -53,34 +51,34 @@ _GATED["DRADeviceBindingConditions"] = (
 )
 
 
-class ResourceClaimStrategy(Strategy):
+class ResourceClaimStrategy(Strategy[k8s.ResourceClaim]):
     initial_status = {}
     status_keeps_labels = True
     gated = _GATED | {"DRAResourceClaimDeviceStatus": ("status.devices",)}
     printer_columns = cells.columns("Name", "State", "Age")
 
-    def default(self, obj: Object) -> None:
+    def default(self, obj: k8s.ResourceClaim) -> None:
         device_requests.default(obj.setdefault("spec", {}))
 
-    def prepare_for_status_update(self, obj: Object, old: Object) -> None:
+    def prepare_for_status_update(self, obj: k8s.ResourceClaim, old: k8s.ResourceClaim) -> None:
         """What a driver said of a device goes when the device is given back."""
         super().prepare_for_status_update(obj, old)
         status = obj.setdefault("status", {})
-        returned = _allocated(cells.status(old)) - _allocated(status)
+        returned = _allocated(old.get("status") or {}) - _allocated(status)
         if kept := [one for one in status.pop("devices", ()) if _identity(one) not in returned]:
             status["devices"] = kept
 
-    def validate_spec(self, obj: Object) -> Errors:
+    def validate_spec(self, obj: k8s.ResourceClaim) -> Errors:
         return Field(obj)["spec"].check(device_requests.validate, self.minor)
 
-    def validate_transition(self, obj: Object, old: Object) -> Errors:
+    def validate_transition(self, obj: k8s.ResourceClaim, old: k8s.ResourceClaim) -> Errors:
         return Field(obj)["spec"].same_as(Field(old)["spec"])
 
-    def validate_status(self, obj: Object, old: Object) -> Errors:
+    def validate_status(self, obj: k8s.ResourceClaim, old: k8s.ResourceClaim) -> Errors:
         status = Field(obj)["status"]
         before = Field(old)["status"]
         errors = status.check(_STATUS)
-        allocated = _allocated(cells.status(obj))
+        allocated = _allocated(obj.get("status") or {})
         for device in status["devices"]:
             if _identity(device.value) not in allocated:
                 errors += device.showing(_UNPRINTED_DEVICE).invalid("must be an allocated device in the claim")
@@ -98,8 +96,8 @@ class ResourceClaimStrategy(Strategy):
             return errors + allocation.same_as(before["allocation"])
         return errors + allocation.check(_allocation(obj["spec"]))
 
-    def cells(self, obj: Object, now: float) -> list[Any]:
-        status = cells.status(obj)
+    def cells(self, obj: k8s.ResourceClaim, now: float) -> list[object]:
+        status = obj.get("status") or {}
         states = {
             "deleted": meta.is_being_deleted(obj),
             "allocated": "allocation" in status,
@@ -112,7 +110,7 @@ class ResourceClaimStrategy(Strategy):
         ]
 
 
-def _allocation(spec: Object) -> Rule:
+def _allocation(spec: k8s.ResourceClaimSpec) -> Rule:
     result = all_of(
         struct(request=device_requests.reference(spec)),
         _DEVICE,
@@ -146,9 +144,9 @@ def _share_id(given: str, path: str) -> Errors:
     )
 
 
-def _identity(device: Object) -> str:
+def _identity(device: k8s.AllocatedDeviceStatus | k8s.DeviceRequestAllocationResult) -> str:
     return "/".join(device[name] for name in ("driver", "pool", "device", "shareID") if name in device)
 
 
-def _allocated(status: Object) -> set[str]:
+def _allocated(status: k8s.ResourceClaimStatus) -> set[str]:
     return {_identity(one) for one in status.get("allocation", {}).get("devices", {}).get("results", ())}

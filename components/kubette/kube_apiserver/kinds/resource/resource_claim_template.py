@@ -1,33 +1,30 @@
 """Pure: templates from which each pod gets a claim for devices of its own."""
 
-from typing import Any
-
-from kubette.apimachinery import object_meta
-from kubette.apimachinery.objects import Object
+from kubette.apimachinery import k8s, object_meta
+from kubette.apimachinery.field_errors import Errors
 from kubette.kube_apiserver.kinds import cells
 from kubette.kube_apiserver.kinds.resource import device_requests
-from kubette.kube_apiserver.kinds.shared.rules import Errors
 from kubette.kube_apiserver.kinds.shared.walk import Field
 from kubette.kube_apiserver.kinds.strategy import Strategy
 
 
-class ResourceClaimTemplateStrategy(Strategy):
+class ResourceClaimTemplateStrategy(Strategy[k8s.ResourceClaimTemplate]):
     gated = device_requests.gated("spec.spec")
     printer_columns = cells.columns("Name", "Age")
 
-    def default(self, obj: Object) -> None:
+    def default(self, obj: k8s.ResourceClaimTemplate) -> None:
         spec = obj.setdefault("spec", {})
         spec.setdefault("metadata", {})
         device_requests.default(spec.setdefault("spec", {}))
 
-    def validate_spec(self, obj: Object) -> Errors:
+    def validate_spec(self, obj: k8s.ResourceClaimTemplate) -> Errors:
         spec = Field(obj)["spec"]
         return spec["metadata"].check(object_meta.of_template) + spec["spec"].check(
             device_requests.validate, self.minor
         )
 
-    def validate_transition(self, obj: Object, old: Object) -> Errors:
+    def validate_transition(self, obj: k8s.ResourceClaimTemplate, old: k8s.ResourceClaimTemplate) -> Errors:
         return Field(obj)["spec"].same_as(Field(old)["spec"])
 
-    def cells(self, obj: Object, now: float) -> list[Any]:
+    def cells(self, obj: k8s.ResourceClaimTemplate, now: float) -> list[object]:
         return [cells.name(obj), cells.age(obj, now)]

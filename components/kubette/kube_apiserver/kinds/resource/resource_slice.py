@@ -1,17 +1,15 @@
 """Pure: resource slices: the devices that a driver offers, and on which nodes."""
 
 import re
-from typing import Any
 
-from kubette.apimachinery import field_errors, names
-from kubette.apimachinery.objects import Object
+from kubette.apimachinery import field_errors, k8s, names
+from kubette.apimachinery.field_errors import Errors
 from kubette.kube_apiserver.kinds import cells
 from kubette.kube_apiserver.kinds.pod_spec import scheduling_validation
 from kubette.kube_apiserver.kinds.resource import counters, devices, request_policy
 from kubette.kube_apiserver.kinds.shared import gated_fields
 from kubette.kube_apiserver.kinds.shared.rules import (
     LABEL,
-    Errors,
     all_of,
     at_least,
     at_most,
@@ -38,7 +36,7 @@ _SEMVER = re.compile(
 )
 
 
-class ResourceSliceStrategy(Strategy):
+class ResourceSliceStrategy(Strategy[k8s.ResourceSlice]):
     rechecks_name = False
     has_generation = True
     selectable = ("spec.nodeName", "spec.driver")
@@ -65,19 +63,19 @@ class ResourceSliceStrategy(Strategy):
     }
     printer_columns = cells.columns("Name", "Node", "Driver", "Pool", "Age")
 
-    def default(self, obj: Object) -> None:
+    def default(self, obj: k8s.ResourceSlice) -> None:
         spec = obj.setdefault("spec", {})
         spec.setdefault("pool", {}).setdefault("generation", 0)
-        for device in spec.get("devices", ()):
+        for device in spec.get("devices") or ():
             for capacity in device.get("capacity", {}).values():
                 capacity.setdefault("value", "0")
 
-    def prepare_for_create(self, obj: Object, context: Context) -> None:
+    def prepare_for_create(self, obj: k8s.ResourceSlice, context: Context) -> None:
         _stamp_taints(obj, context.now)
         super().prepare_for_create(obj, context)
 
     def prepare_for_update(
-        self, obj: Object, old: Object, subresource: str = "", context: Context | None = None
+        self, obj: k8s.ResourceSlice, old: k8s.ResourceSlice, subresource: str = "", context: Context | None = None
     ) -> None:
         """As upstream, the generation counts also a change that is dropped."""
         assert context is not None
@@ -85,10 +83,10 @@ class ResourceSliceStrategy(Strategy):
         super().prepare_for_update(obj, old, subresource)
         gated_fields.drop_disabled(self.gated, obj, old, context.features)
 
-    def validate_spec(self, obj: Object) -> Errors:
+    def validate_spec(self, obj: k8s.ResourceSlice) -> Errors:
         return Field(obj)["spec"].check(_ORIGIN) + _offer(Field(obj)["spec"], self.minor)
 
-    def validate_transition(self, obj: Object, old: Object) -> Errors:
+    def validate_transition(self, obj: k8s.ResourceSlice, old: k8s.ResourceSlice) -> Errors:
         spec = Field(obj)["spec"]
         before = Field(old)["spec"]
         errors = spec["pool"]["name"].otherwise("").same_as(before["pool"]["name"]) + spec["driver"].otherwise(
@@ -96,12 +94,12 @@ class ResourceSliceStrategy(Strategy):
         ).same_as(before["driver"])
         return errors + spec["nodeName"].same_as(before["nodeName"])
 
-    def validate_change(self, obj: Object, old: Object) -> Errors:
+    def validate_change(self, obj: k8s.ResourceSlice, old: k8s.ResourceSlice) -> Errors:
         spec = Field(obj)["spec"]
         return spec.check(_ORIGIN) + self.validate_transition(obj, old) + _offer(spec, self.minor)
 
-    def cells(self, obj: Object, now: float) -> list[Any]:
-        spec = cells.spec(obj)
+    def cells(self, obj: k8s.ResourceSlice, now: float) -> list[object]:
+        spec = obj.get("spec") or {}
         return [
             cells.name(obj),
             spec.get("nodeName", ""),
@@ -111,17 +109,17 @@ class ResourceSliceStrategy(Strategy):
         ]
 
 
-def _stamp_taints(obj: Object, now: str) -> None:
-    for device in obj["spec"].get("devices", ()):
+def _stamp_taints(obj: k8s.ResourceSlice, now: str) -> None:
+    for device in obj["spec"].get("devices") or ():
         for taint in device.get("taints", ()):
             devices.stamp(taint, now)
 
 
-def _places(holder: Object) -> list[str]:
+def _places(holder: k8s.ResourceSliceSpec | k8s.Device) -> list[str]:
     return [f"`{name}`" for name in _PLACES if holder.get(name) not in (None, "", False)]
 
 
-def _one_place(spec: Object, path: str) -> Errors:
+def _one_place(spec: k8s.ResourceSliceSpec, path: str) -> Errors:
     given = _places(spec)
     why = f"exactly one of `{'`, `'.join(_PLACES)}` is required"
     if len(given) > 1:
@@ -169,7 +167,7 @@ def _place_of_device(device: Field, spec: Field) -> Errors:
     return errors if given else errors + device.required(why)
 
 
-def _one_value(attribute: Object, path: str) -> Errors:
+def _one_value(attribute: k8s.DeviceAttribute, path: str) -> Errors:
     why = "exactly one value must be specified"
     if len(attribute) > 1:
         return [field_errors.invalid(path, attribute, why)]

@@ -1,32 +1,28 @@
 """Pure: priority classes: which pods come first."""
 
-from typing import Any
-
 from kubette.api.priorities import HIGHEST_USER_DEFINABLE_PRIORITY, SYSTEM_PRIORITY_CLASSES
-from kubette.apimachinery import meta
-from kubette.apimachinery.field_errors import FieldError
-from kubette.apimachinery.objects import Object
+from kubette.apimachinery import k8s, meta
+from kubette.apimachinery.field_errors import Errors
 from kubette.kube_apiserver.kinds import cells
+from kubette.kube_apiserver.kinds.cells import ColumnDefinition
 from kubette.kube_apiserver.kinds.shared import field_checks
 from kubette.kube_apiserver.kinds.shared.walk import Field
 from kubette.kube_apiserver.kinds.strategy import Context, Strategy
 
-Errors = list[FieldError]
-
 _POLICY_SHOWN_SINCE_MINOR = 32
 
 
-class PriorityClassStrategy(Strategy):
+class PriorityClassStrategy(Strategy[k8s.PriorityClass]):
     rechecks_name = False
     printer_columns = cells.columns("Name", "Value#", "Global-Default?", "Age", "PreemptionPolicy")
 
-    def default(self, obj: Object) -> None:
+    def default(self, obj: k8s.PriorityClass) -> None:
         obj.setdefault("preemptionPolicy", "PreemptLowerPriority")
 
-    def prepare_for_create(self, obj: Object, context: Context) -> None:
+    def prepare_for_create(self, obj: k8s.PriorityClass, context: Context) -> None:
         meta.metadata(obj)["generation"] = 1
 
-    def validate_spec(self, obj: Object) -> Errors:
+    def validate_spec(self, obj: k8s.PriorityClass) -> Errors:
         name = meta.name(obj)
         value = obj.get("value") or 0
         if name.startswith("system-"):
@@ -42,17 +38,17 @@ class PriorityClassStrategy(Strategy):
             return Field(obj)["value"].forbidden(text)
         return Field(obj)["preemptionPolicy"].check(field_checks.one_of, ("PreemptLowerPriority", "Never"))
 
-    def validate_change(self, obj: Object, old: Object) -> Errors:
+    def validate_change(self, obj: k8s.PriorityClass, old: k8s.PriorityClass) -> Errors:
         errors: Errors = []
         if obj.get("value") != old.get("value"):
             errors += Field(obj)["value"].forbidden("may not be changed in an update.")
         return errors + Field(obj)["preemptionPolicy"].same_as(Field(old)["preemptionPolicy"])
 
-    def columns(self) -> list[dict[str, Any]]:
+    def columns(self) -> list[ColumnDefinition]:
         columns = super().columns()
         return columns if self.minor >= _POLICY_SHOWN_SINCE_MINOR else columns[:-1]
 
-    def cells(self, obj: Object, now: float) -> list[Any]:
+    def cells(self, obj: k8s.PriorityClass, now: float) -> list[object]:
         default = bool(obj.get("globalDefault"))
         row = [cells.name(obj), obj.get("value") or 0, default, cells.age(obj, now)]
         if self.minor >= _POLICY_SHOWN_SINCE_MINOR:

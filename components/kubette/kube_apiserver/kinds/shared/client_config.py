@@ -2,12 +2,9 @@
 
 import re
 
-from kubette.apimachinery import field_errors, names
-from kubette.apimachinery.field_errors import FieldError, child
-from kubette.apimachinery.objects import Object
+from kubette.apimachinery import field_errors, k8s, names
+from kubette.apimachinery.field_errors import Errors, child
 from kubette.kube_apiserver.kinds.shared.walk import Field
-
-Errors = list[FieldError]
 
 _FORM = "; desired format: https://host[/path]"
 # RFC 3986, appendix B.
@@ -19,12 +16,12 @@ _URL = (
 REVIEW_VERSIONS = ("v1", "v1beta1")  # of AdmissionReview and of ConversionReview
 
 
-def default(config: Object) -> None:
+def default(config: k8s.AdmissionregistrationWebhookClientConfig) -> None:
     if config.get("service") is not None:
         config["service"].setdefault("port", 443)
 
 
-def validate(config: Object, path: str) -> Errors:
+def validate(config: k8s.AdmissionregistrationWebhookClientConfig, path: str) -> Errors:
     url = config.get("url")
     service = config.get("service")
     if (url is None) == (service is None):
@@ -33,7 +30,7 @@ def validate(config: Object, path: str) -> Errors:
 
 
 def review_versions(understood: Field) -> Errors:
-    """Of a list that is not empty."""
+    """Check the review versions that a webhook understands. The list must not be empty."""
     errors: Errors = []
     seen = set()
     for version in understood:
@@ -65,7 +62,7 @@ def _url(url: str, path: str) -> Errors:
 
 
 def _unparsable(parts: re.Match[str]) -> str:
-    """Why Go's url.Parse refuses it, if it does."""
+    """Return why Go's url.Parse refuses the URL, or "" if it does not."""
     host = parts["host"] or ""
     if re.search(r"[\x00-\x1f\x7f]", parts.string):
         return "net/url: invalid control character in URL"
@@ -85,7 +82,7 @@ def _unparsable(parts: re.Match[str]) -> str:
     return ""
 
 
-def _service(service: Object, path: str) -> Errors:
+def _service(service: k8s.AdmissionregistrationServiceReference, path: str) -> Errors:
     # Upstream mistakes the two for each other.
     errors = [
         field_errors.required(child(path, blamed))

@@ -1,13 +1,11 @@
 """Pure: the conditions of newer kinds (`metav1.Condition`)."""
 
 import re
-from typing import Any
 
-from kubette.apimachinery import field_errors, names
-from kubette.apimachinery.field_errors import child
+from kubette.apimachinery import field_errors, k8s, names
+from kubette.apimachinery.field_errors import Errors, child
 from kubette.kube_apiserver.kinds.shared.rules import (
     QUALIFIED_NAME,
-    Errors,
     Rule,
     at_least,
     bytes_at_most,
@@ -34,7 +32,7 @@ _CONDITION = struct(
 )
 
 
-def _conditions(found: list[dict[str, Any]] | None, path: str) -> Errors:
+def _conditions(found: list[k8s.Condition] | None, path: str) -> Errors:
     errors: Errors = []
     seen = set()
     for index, one in enumerate(found or ()):

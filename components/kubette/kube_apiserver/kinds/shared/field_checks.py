@@ -2,15 +2,12 @@
 
 import ipaddress
 import re
-from collections.abc import Iterable
-from typing import Any
+from collections.abc import Callable, Iterable
 
-from kubette.apimachinery import field_errors, names, quantity
-from kubette.apimachinery.field_errors import FieldError
+from kubette.apimachinery import field_errors, k8s, names, quantity
+from kubette.apimachinery.field_errors import Errors
 from kubette.apimachinery.prefixed_paths import domain_prefixed_path as domain_prefixed_path
 from kubette.kube_apiserver.kinds.shared.walk import Field
-
-Errors = list[FieldError]
 
 NOT_NEGATIVE = "must be greater than or equal to 0"
 PROTOCOLS = ("SCTP", "TCP", "UDP")
@@ -19,25 +16,25 @@ NOT_A_CIDR = "must be a valid CIDR value, (e.g. 10.9.8.0/24 or 2001:db8::/64)"
 NOT_AN_IP = "must be a valid IP address, (e.g. 10.9.8.7 or 2001:db8::ffff)"
 
 
-def one_of(value: Any, path: str, supported: Iterable[str]) -> Errors:
-    """Required, and one of the supported words."""
+def one_of(value: str | None, path: str, supported: Iterable[str]) -> Errors:
+    """Check that the value is present and is one of the supported words."""
     if not value:
         return [field_errors.required(path)]
     return [] if value in supported else [field_errors.not_supported(path, value, supported)]
 
 
-def not_negative(value: Any, path: str) -> Errors:
+def not_negative(value: object, path: str) -> Errors:
     return [field_errors.invalid(path, value, NOT_NEGATIVE)] if isinstance(value, int) and value < 0 else []
 
 
-def port_or_name(port: Any, path: str) -> Errors:
-    """A number or the name of a port."""
+def port_or_name(port: int | str | None, path: str) -> Errors:
+    """Check the number or the name of a port."""
     if isinstance(port, str):
-        return [field_errors.invalid(path, port, text) for text in names.port_name(port)]
-    return [field_errors.invalid(path, port or 0, text) for text in names.port_number(port or 0)]
+        return field_errors.malformed(path, port, names.port_name)
+    return field_errors.malformed(path, port or 0, names.port_number)
 
 
-def is_ip(value: Any) -> bool:
+def is_ip(value: object) -> bool:
     try:
         ipaddress.ip_address(str(value or ""))
     except ValueError:
@@ -45,7 +42,7 @@ def is_ip(value: Any) -> bool:
     return True
 
 
-def ip(value: Any, path: str) -> Errors:
+def ip(value: str | None, path: str) -> Errors:
     return [] if is_ip(value) else [field_errors.invalid(path, value or "", NOT_AN_IP)]
 
 
@@ -69,7 +66,7 @@ def cidr_warnings(cidr: str, path: str) -> list[str]:
     ]
 
 
-def resource_amount(name: str, amount: Any, path: str) -> Errors:
+def resource_amount(name: str, amount: str, path: str) -> Errors:
     parsed = quantity.parse(amount)
     if parsed.nanos < 0:
         return [field_errors.invalid(path, amount, NOT_NEGATIVE)]
@@ -85,10 +82,17 @@ def fractional_bytes(amount: Field) -> list[str]:
     return []
 
 
-def segment(value: str | None, path: str) -> Errors:
-    """A name of anything, which has to fit into a URL."""
-    return (
-        [field_errors.invalid(path, value, text) for text in names.path_segment(value)]
-        if value
-        else [field_errors.required(path)]
-    )
+def segment(value: str | None, path: str, missing: str = "") -> Errors:
+    """Check a required name that has to fit into a URL. `missing` is the detail of the error for an absent one."""
+    return field_errors.malformed(path, value, names.path_segment) if value else [field_errors.required(path, missing)]
+
+
+def required_name(value: str | None, path: str, check: Callable[[str], list[str]]) -> Errors:
+    """Check that a name is present and has a format of `apimachinery.names`."""
+    return field_errors.malformed(path, value, check) if value else [field_errors.required(path)]
+
+
+def local_reference(reference: k8s.TypedLocalObjectReference, path: str) -> Errors:
+    fields = Field(reference, path)
+    errors = fields["apiGroup"].text(names.dns1123_subdomain) if fields["apiGroup"].is_set else []
+    return errors + fields["kind"].check(segment) + fields["name"].check(segment)

@@ -18,37 +18,41 @@ Gated = Mapping[str, tuple[str, ...]]
 Introduced = Mapping[int, tuple[str, ...]]
 
 
-def drop_disabled(gated: Gated, obj: Object, old: Object | None, features: FeatureGates) -> None:
+def drop_disabled(
+    gated: Gated, obj: Mapping[str, object], old: Mapping[str, object] | None, features: FeatureGates
+) -> None:
     for gate, paths in gated.items():
         if not features[gate]:
             _drop_unless_in_use(paths, obj, old)
 
 
-def drop_newer(introduced: Introduced, obj: Object, old: Object | None, minor: int) -> None:
+def drop_newer(introduced: Introduced, obj: Mapping[str, object], old: Mapping[str, object] | None, minor: int) -> None:
     for since, paths in introduced.items():
         if minor < since:
             _drop_each_unless_in_use(paths, obj, old)
 
 
-def drop_alpha(paths: tuple[str, ...], obj: Object, old: Object | None) -> None:
+def drop_alpha(paths: tuple[str, ...], obj: Mapping[str, object], old: Mapping[str, object] | None) -> None:
     """Drop fields whose feature is off by default upstream, and cannot be switched on here."""
     _drop_each_unless_in_use(paths, obj, old)
 
 
-def _drop_each_unless_in_use(paths: tuple[str, ...], obj: Object, old: Object | None) -> None:
+def _drop_each_unless_in_use(
+    paths: tuple[str, ...], obj: Mapping[str, object], old: Mapping[str, object] | None
+) -> None:
     if _places(obj, paths):  # Most objects have none of the fields.
         for path in paths:
             _drop_unless_in_use((path,), obj, old)
 
 
-def _drop_unless_in_use(paths: tuple[str, ...], obj: Object, old: Object | None) -> None:
+def _drop_unless_in_use(paths: tuple[str, ...], obj: Mapping[str, object], old: Mapping[str, object] | None) -> None:
     places = _places(obj, paths)
     if places and not _places(old, paths):
         for holder, name in places:
             del holder[name]
 
 
-def _places(obj: Object | None, paths: tuple[str, ...]) -> list[tuple[Object, str]]:
+def _places(obj: Mapping[str, object] | None, paths: tuple[str, ...]) -> list[tuple[Object, str]]:
     """Return each field that is at one of the paths, as the mapping that holds it and its name."""
     places: list[tuple[Object, str]] = []
     _collect(obj, _tree(paths), places)

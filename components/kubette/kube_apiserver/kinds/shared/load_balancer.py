@@ -1,11 +1,8 @@
 """Pure: where a load balancer says that a Service or an Ingress is reached."""
 
-from kubette.apimachinery import field_errors
-from kubette.apimachinery.field_errors import FieldError, child
-from kubette.apimachinery.objects import Object
+from kubette.apimachinery import field_errors, k8s
+from kubette.apimachinery.field_errors import Errors, child
 from kubette.kube_apiserver.kinds.shared import field_checks, rules
-
-Errors = list[FieldError]
 
 _HOSTNAME = rules.struct(
     hostname=rules.optional(
@@ -15,7 +12,7 @@ _HOSTNAME = rules.struct(
 _ADDRESS = rules.struct(ip=rules.optional(field_checks.ip))
 
 
-def _mode(point: Object, path: str) -> Errors:
+def _mode(point: k8s.LoadBalancerIngress, path: str) -> Errors:
     mode = point.get("ipMode")
     where = child(path, "ipMode")
     if mode is None:
@@ -25,7 +22,7 @@ def _mode(point: Object, path: str) -> Errors:
     return rules.word("Proxy", "VIP")(mode, where)
 
 
-def _only_of_load_balancers(points: list[Object] | None, path: str) -> Errors:
+def _only_of_load_balancers(points: list[k8s.LoadBalancerIngress] | None, path: str) -> Errors:
     return [field_errors.forbidden(path, "may only be used when `spec.type` is 'LoadBalancer'")] if points else []
 
 

@@ -11,9 +11,8 @@ from collections.abc import Callable
 from typing import Any
 
 from kubette.apimachinery import field_errors, names
-from kubette.apimachinery.field_errors import FieldError, child
+from kubette.apimachinery.field_errors import Errors, child
 
-Errors = list[FieldError]
 Rule = Callable[[Any, str], Errors]
 
 
@@ -38,8 +37,8 @@ def optional(*rules: Rule) -> Rule:
 
 
 def text(problems: Callable[[str], list[str]]) -> Rule:
-    """A format of `apimachinery.names`."""
-    return lambda value, path: [field_errors.invalid(path, value or "", problem) for problem in problems(value or "")]
+    """Return a rule for a format of `apimachinery.names`."""
+    return lambda value, path: field_errors.malformed(path, value or "", problems)
 
 
 def holds(test: Callable[[Any], object], otherwise: str) -> Rule:
@@ -59,7 +58,7 @@ def bytes_at_most(limit: int) -> Rule:
 
 
 def at_most(limit: int) -> Rule:
-    """Of a list or a map."""
+    """Return a rule that limits the length of a list or a map."""
     return lambda value, path: [field_errors.too_many(path, len(value), limit)] if len(value or ()) > limit else []
 
 
@@ -73,7 +72,7 @@ def each(rule: Rule, *of_the_list: Rule) -> Rule:
 
 
 def unique(key: str = "") -> Rule:
-    """Of a list: no two items have the same value in this field, or, without one, are the same."""
+    """Return a rule that no two items of a list are equal, or have the same value in the field `key`."""
 
     def check(items: list[Any] | None, path: str) -> Errors:
         errors = []
@@ -89,7 +88,7 @@ def unique(key: str = "") -> Rule:
 
 
 def entries(of_key: Rule, *of_value: Rule) -> Rule:
-    """Of a map."""
+    """Return a rule that checks each key and each value of a map."""
 
     def check(found: dict[str, Any] | None, path: str) -> Errors:
         errors = []
@@ -102,15 +101,12 @@ def entries(of_key: Rule, *of_value: Rule) -> Rule:
 
 
 def counts(*fields: str) -> Rule:
-    """Of a struct: none of these is negative."""
+    """Return a rule that none of these fields is negative."""
     return struct(**dict.fromkeys(fields, NOT_NEGATIVE))
 
 
 def not_above(whole: str, *parts: str, called: str = "") -> Rule:
-    """Of a struct: each of `parts` counts some of what `whole` counts.
-
-    `called` is its name in the error, where that is not its path.
-    """
+    """Return a rule that no field of `parts` exceeds `whole`. Errors name `whole` by its path, or as `called`."""
 
     def check(found: dict[str, Any] | None, path: str) -> Errors:
         numbers = found or {}

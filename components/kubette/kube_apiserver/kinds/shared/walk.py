@@ -13,9 +13,7 @@ from dataclasses import dataclass
 from typing import Any
 
 from kubette.apimachinery import field_errors
-from kubette.apimachinery.field_errors import FieldError, child
-
-Errors = list[FieldError]
+from kubette.apimachinery.field_errors import Errors, child
 
 
 @dataclass(slots=True)
@@ -34,7 +32,7 @@ class Field:
         return (Field(item, child(self.path, index)) for index, item in enumerate(self.value))
 
     def __bool__(self) -> bool:
-        """Neither absent nor empty."""
+        """Return whether the field is neither absent nor empty."""
         return bool(self.value)
 
     @property
@@ -42,19 +40,19 @@ class Field:
         return self.value is not None
 
     def entry(self, key: str) -> "Field":
-        """Of a map."""
+        """Return the entry of this map that has the key."""
         return Field((self.value or {}).get(key), field_errors.key(self.path, key))
 
-    def otherwise(self, zero: Any) -> "Field":
-        """With Go's zero value in the place of nothing."""
+    def otherwise(self, zero: object) -> "Field":
+        """Return this field, with Go's zero value if it is absent."""
         return self if self.is_set else Field(zero, self.path)
 
-    def showing(self, value: Any) -> "Field":
-        """For an error that prints another value than the field's."""
+    def showing(self, value: object) -> "Field":
+        """Return this field with another value, for an error that prints that value."""
         return Field(value, self.path)
 
     def named_as(self, other: "Field") -> "Field":
-        """For an error that upstream tells under another name than the field's."""
+        """Return this field with another's path, for an error that upstream reports under that path."""
         return Field(self.value, other.path)
 
     def invalid(self, why: str) -> Errors:
@@ -81,11 +79,11 @@ class Field:
     def warning(self, text: str) -> list[str]:
         return [f"{self.path}: {text}"]
 
-    def check(self, rule: Callable[..., Errors], *more: Any, **named: Any) -> Errors:
+    def check(self, rule: Callable[..., Errors], *more: object, **named: object) -> Errors:
         return rule(self.value, self.path, *more, **named)
 
-    def check_struct(self, rule: Callable[..., Errors], *more: Any, **named: Any) -> Errors:
-        """One that is absent is empty."""
+    def check_struct(self, rule: Callable[..., Errors], *more: object, **named: object) -> Errors:
+        """Apply the rule, and treat an absent struct as an empty one."""
         return self.otherwise({}).check(rule, *more, **named)
 
     def one_of(self, *supported: str) -> Errors:
@@ -95,8 +93,8 @@ class Field:
         return self.one_of(*supported) if self.is_set else []
 
     def text(self, problems: Callable[[str], list[str]]) -> Errors:
-        """A format of `apimachinery.names`."""
-        return [field_errors.invalid(self.path, self.value or "", problem) for problem in problems(self.value or "")]
+        """Check the value against a format of `apimachinery.names`."""
+        return field_errors.malformed(self.path, self.value or "", problems)
 
     def not_negative(self) -> Errors:
         return self.invalid("must be greater than or equal to 0") if (self.value or 0) < 0 else []

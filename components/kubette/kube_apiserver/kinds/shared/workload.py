@@ -1,10 +1,11 @@
 """Pure: what the controllers that make pods from a template have in common."""
 
 import re
-from typing import Any
+from collections.abc import Mapping
+from typing import Any, TypedDict
 
-from kubette.apimachinery import field_errors, meta, names, object_meta, selectors
-from kubette.apimachinery.field_errors import FieldError
+from kubette.apimachinery import field_errors, k8s, meta, names, object_meta, selectors
+from kubette.apimachinery.field_errors import Errors
 from kubette.apimachinery.objects import Object
 from kubette.kube_apiserver.kinds.pod_spec import (
     feature_fields,
@@ -17,11 +18,14 @@ from kubette.kube_apiserver.kinds.shared import rules
 from kubette.kube_apiserver.kinds.shared.field_checks import not_negative
 from kubette.kube_apiserver.kinds.shared.walk import Field
 from kubette.kube_apiserver.kinds.strategy import Context, Strategy
+from kubette.kube_apiserver.object_type import Stored
 from kubette.stdx.mappings import get_in
 
-Errors = list[FieldError]
+_NAMED_LIKE_THEIR_PODS = ("Deployment", "ReplicaSet", "ReplicationController", "Job", "CronJob")
 
-_NAMED_LIKE_THEIR_PODS = ("Deployment", "ReplicaSet", "ReplicationController")
+
+class _WithTemplate(TypedDict, total=False):
+    template: k8s.PodTemplateSpec
 
 
 def spec_of(obj: Object) -> Object:
@@ -29,13 +33,12 @@ def spec_of(obj: Object) -> Object:
     return found
 
 
-def pod_of(obj: Object) -> Object:
-    """The spec of the pods that it makes."""
-    found: Object = get_in(obj, "spec", "template", "spec") or {}
-    return found
+def pod_of(obj: Mapping[str, Any]) -> k8s.PodSpec:
+    """Return the spec of the pods that the workload makes."""
+    return get_in(obj, "spec", "template", "spec") or {}
 
 
-def default_template(spec: Object) -> None:
+def default_template(spec: _WithTemplate) -> None:
     """A template is there even when nobody sent one."""
     pod_defaults.default_pod_spec(spec.setdefault("template", {}).setdefault("spec", {}))
 
@@ -43,24 +46,24 @@ def default_template(spec: Object) -> None:
 # --- numbers and percentages ------------------------------------------------------------------------------------------
 
 
-def int_or_percent(value: Any, path: str) -> Errors:
+def int_or_percent(value: int | str | None, path: str) -> Errors:
     if isinstance(value, int):
         return not_negative(value, path)
     return [field_errors.invalid(path, value, text) for text in names.percent(str(value))]
 
 
-def at_most_all(value: Any, path: str) -> Errors:
+def at_most_all(value: int | str | None, path: str) -> Errors:
     return (
         [field_errors.invalid(path, value, "must not be greater than 100%")] if (_percent_of(value) or 0) > 100 else []
     )
 
 
-def _percent_of(value: Any) -> int | None:
+def _percent_of(value: int | str | None) -> int | None:
     return int(value[:-1]) if isinstance(value, str) and re.fullmatch("[0-9]+%", value) else None
 
 
-def is_zero(value: Any) -> bool:
-    """Also for what is neither a number nor a percentage: that is reported by itself."""
+def is_zero(value: int | str | None) -> bool:
+    """Return whether the value is zero or malformed. A malformed value is reported separately."""
     if isinstance(value, str):
         return not (_percent_of(value) if value.endswith("%") else re.fullmatch("[+-]?0*[1-9][0-9]*", value))
     return not value
@@ -70,7 +73,7 @@ def is_zero(value: Any) -> bool:
 
 
 def selected_template(
-    spec: Field, kind: str, *, template: Object | None = None, no_selector: str = "invalid label selector"
+    spec: Field, kind: str, *, template: k8s.PodTemplateSpec | None = None, no_selector: str = "invalid label selector"
 ) -> Errors:
     """What is wrong with the selector (required, not empty) and with the template of the pods that it has to match.
 
@@ -91,7 +94,7 @@ def selected_template(
     return errors + unmatched(pods, selector.value) + pods.check_struct(pod_validation.pod_template)
 
 
-def unmatched(template: Field, selector: Object | None) -> Errors:
+def unmatched(template: Field, selector: k8s.LabelSelector | None) -> Errors:
     """A valid selector has to match the labels of the template."""
     labels = template["metadata"]["labels"]
     return (
@@ -108,43 +111,52 @@ def runs_for_ever(template: Field, kind: str) -> Errors:
     return errors + (deadline.forbidden(f"activeDeadlineSeconds in {kind} is not Supported") if deadline.is_set else [])
 
 
-class WorkloadStrategy(Strategy):
-    """What Deployment, ReplicaSet, DaemonSet and StatefulSet share."""
+class TemplateStrategy(Strategy[Stored]):
+    """The behaviour of every kind that holds a pod template."""
+
+    has_generation = True
+
+    def template(self, obj: Stored) -> Field:
+        return Field(obj)["spec"]["template"]
+
+    def _pod_spec(self, obj: Stored) -> k8s.PodSpec:
+        return self.template(obj)["spec"].value or k8s.PodSpec()
+
+    def prepare_for_create(self, obj: Stored, context: Context) -> None:
+        super().prepare_for_create(obj, context)
+        feature_fields.drop_unsupported(obj, self._pod_spec(obj), None, self.minor, context.features)
+
+    def prepare_for_update(
+        self, obj: Stored, old: Stored, subresource: str = "", context: Context | None = None
+    ) -> None:
+        if context is not None and not subresource:
+            feature_fields.drop_unsupported(obj, self._pod_spec(obj), self._pod_spec(old), self.minor, context.features)
+        super().prepare_for_update(obj, old, subresource, context)
+
+    def warnings(self, obj: Stored, old: Stored | None = None) -> list[str]:
+        if old is not None and meta.generation(old) == meta.generation(obj):
+            return []
+        texts = pod_warnings.of_name(obj) if old is None and self.kind.kind in _NAMED_LIKE_THEIR_PODS else []
+        return texts + pod_warnings.of_template(self.template(obj), self.minor)
+
+    def validate_ratcheted(self, obj: Stored) -> Errors:
+        return release_rules.validate(obj, self.template(obj)["spec"], self.minor)
+
+
+class WorkloadStrategy(TemplateStrategy[Stored]):
+    """The behaviour that Deployment, ReplicaSet, DaemonSet and StatefulSet share."""
 
     rechecks_name = False
-    has_generation = True
     status_keeps_labels = True
     # What must hold of the numbers of pods in the status.
     status_rule: rules.Rule
 
-    def prepare_for_create(self, obj: Object, context: Context) -> None:
-        super().prepare_for_create(obj, context)
-        feature_fields.drop_disabled(pod_of(obj), None, context.features)
-        feature_fields.drop_newer(obj, pod_of(obj), None, self.minor, context.features)
-
-    def prepare_for_update(
-        self, obj: Object, old: Object, subresource: str = "", context: Context | None = None
-    ) -> None:
-        if context is not None and not subresource:
-            feature_fields.drop_disabled(pod_of(obj), pod_of(old), context.features)
-            feature_fields.drop_newer(obj, pod_of(obj), pod_of(old), self.minor, context.features)
-        super().prepare_for_update(obj, old, subresource, context)
-
-    def warnings(self, obj: Object, old: Object | None = None) -> list[str]:
-        if old is not None and meta.generation(old) == meta.generation(obj):
-            return []
-        texts = pod_warnings.of_name(obj) if old is None and self.kind.kind in _NAMED_LIKE_THEIR_PODS else []
-        return texts + pod_warnings.of_template(Field(obj)["spec"]["template"], self.minor)
-
-    def validate_ratcheted(self, obj: Object) -> list[FieldError]:
-        return release_rules.validate(obj, Field(obj)["spec"]["template"]["spec"], self.minor)
-
-    def validate_transition(self, obj: Object, old: Object) -> Errors:
+    def validate_transition(self, obj: Stored, old: Stored) -> Errors:
         spec = Field(obj)["spec"]
         before = Field(old)["spec"]
         return spec["selector"].same_as(before["selector"])
 
-    def validate_status(self, obj: Object, old: Object) -> Errors:
+    def validate_status(self, obj: Stored, old: Stored) -> Errors:
         status = Field(obj)["status"]
         before = Field(old)["status"]["collisionCount"]
         errors = status.check(self.status_rule)

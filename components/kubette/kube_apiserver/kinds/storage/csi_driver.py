@@ -1,14 +1,11 @@
 """Pure: what a CSI driver says of itself."""
 
-from typing import Any
-
-from kubette.apimachinery.field_errors import FieldError
-from kubette.apimachinery.objects import Object
+from kubette.apimachinery import k8s
+from kubette.apimachinery.field_errors import Errors
 from kubette.kube_apiserver.kinds import cells
 from kubette.kube_apiserver.kinds.shared.walk import Field
 from kubette.kube_apiserver.kinds.strategy import Context, Strategy
 
-Errors = list[FieldError]
 _TOKEN_LIFE_S_MIN = 600
 _TOKENS_IN_SECRETS_SINCE_MINOR = 35
 _TOKENS_IN_ATTRIBUTES = (
@@ -17,7 +14,7 @@ _TOKENS_IN_ATTRIBUTES = (
 )
 
 
-class CSIDriverStrategy(Strategy):
+class CSIDriverStrategy(Strategy[k8s.CSIDriver]):
     has_generation = True
     gated = {"MutableCSINodeAllocatableCount": ("spec.nodeAllocatableUpdatePeriodSeconds",)}
     rechecks_name = False
@@ -32,20 +29,22 @@ class CSIDriverStrategy(Strategy):
         "Age",
     )
 
-    def prepare_for_create(self, obj: Object, context: Context) -> None:
+    def prepare_for_create(self, obj: k8s.CSIDriver, context: Context) -> None:
         super().prepare_for_create(obj, context)
         del obj["metadata"]["generation"]  # upstream begins to count at the first change
 
-    def default(self, obj: Object) -> None:
+    def default(self, obj: k8s.CSIDriver) -> None:
         spec = obj.setdefault("spec", {})
         spec.setdefault("attachRequired", True)
-        for name in ("podInfoOnMount", "storageCapacity", "requiresRepublish", "seLinuxMount"):
-            spec.setdefault(name, False)
+        spec.setdefault("podInfoOnMount", False)
+        spec.setdefault("storageCapacity", False)
+        spec.setdefault("requiresRepublish", False)
+        spec.setdefault("seLinuxMount", False)
         spec.setdefault("fsGroupPolicy", "ReadWriteOnceWithFSType")
         if not spec.get("volumeLifecycleModes"):
             spec["volumeLifecycleModes"] = ["Persistent"]
 
-    def validate_spec(self, obj: Object) -> Errors:
+    def validate_spec(self, obj: k8s.CSIDriver) -> Errors:
         spec = Field(obj)["spec"]
         errors = spec["fsGroupPolicy"].one_of("File", "None", "ReadWriteOnceWithFSType")
         audiences = set()
@@ -60,35 +59,35 @@ class CSIDriverStrategy(Strategy):
         modes = spec["volumeLifecycleModes"]
         return errors + [error for mode in modes for error in mode.named_as(modes).one_of("Persistent", "Ephemeral")]
 
-    def validate_ratcheted(self, obj: Object) -> Errors:
+    def validate_ratcheted(self, obj: k8s.CSIDriver) -> Errors:
         spec = Field(obj)["spec"]
         in_secrets = spec["serviceAccountTokenInSecrets"]
         if in_secrets.is_set and not spec["tokenRequests"]:
             return in_secrets.invalid("serviceAccountTokenInSecrets is set but no tokenRequests are specified")
         return []
 
-    def warnings(self, obj: Object, old: Object | None = None) -> list[str]:
+    def warnings(self, obj: k8s.CSIDriver, old: k8s.CSIDriver | None = None) -> list[str]:
         spec = Field(obj)["spec"]
         if self.minor < _TOKENS_IN_SECRETS_SINCE_MINOR or spec["serviceAccountTokenInSecrets"].is_set:
             return []
         has_new_requests = spec["tokenRequests"] and spec["tokenRequests"] != Field(old)["spec"]["tokenRequests"]
         return [_TOKENS_IN_ATTRIBUTES] if has_new_requests else []
 
-    def validate_transition(self, obj: Object, old: Object) -> Errors:
+    def validate_transition(self, obj: k8s.CSIDriver, old: k8s.CSIDriver) -> Errors:
         spec = Field(obj)["spec"]
         before = Field(old)["spec"]
         errors = spec["attachRequired"].named_as(spec["attachedRequired"]).same_as(before["attachRequired"])
         return errors + spec["volumeLifecycleModes"].same_as(before["volumeLifecycleModes"])
 
-    def cells(self, obj: Object, now: float) -> list[Any]:
-        spec = cells.spec(obj)
+    def cells(self, obj: k8s.CSIDriver, now: float) -> list[object]:
+        spec = obj.get("spec") or {}
         requests = spec.get("tokenRequests")
         return [
             cells.name(obj),
             spec.get("attachRequired", True),
             bool(spec.get("podInfoOnMount")),
             bool(spec.get("storageCapacity")),
-            "<unset>" if requests is None else ",".join(str(one.get("audience") or "") for one in requests),
+            "<unset>" if requests is None else ",".join((one.get("audience") or "") for one in requests),
             bool(spec.get("requiresRepublish")),
             ",".join(spec.get("volumeLifecycleModes") or []) or "<none>",
             cells.age(obj, now),

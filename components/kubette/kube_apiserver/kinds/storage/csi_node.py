@@ -1,25 +1,21 @@
 """Pure: the CSI drivers of one node."""
 
-from typing import Any
-
-from kubette.apimachinery import field_errors, names
-from kubette.apimachinery.field_errors import FieldError
-from kubette.apimachinery.objects import Object
+from kubette.apimachinery import field_errors, k8s, names
+from kubette.apimachinery.field_errors import Errors
 from kubette.kube_apiserver.kinds import cells
 from kubette.kube_apiserver.kinds.pod_spec import volume_sources
 from kubette.kube_apiserver.kinds.shared.walk import Field
 from kubette.kube_apiserver.kinds.strategy import Strategy
-
-Errors = list[FieldError]
+from kubette.stdx.mappings import get_in
 
 _MUTABLE_COUNT_SINCE_MINOR = 35
 _NODE_ID_LENGTH_MAX = 256
 
 
-class CSINodeStrategy(Strategy):
+class CSINodeStrategy(Strategy[k8s.CSINode]):
     printer_columns = cells.columns("Name", "Drivers#", "Age")
 
-    def validate_spec(self, obj: Object) -> Errors:
+    def validate_spec(self, obj: k8s.CSINode) -> Errors:
         errors: Errors = []
         seen: set[str] = set()
         for driver in Field(obj)["spec"]["drivers"]:
@@ -44,12 +40,12 @@ class CSINodeStrategy(Strategy):
             seen.add(name.value)
         return errors
 
-    def validate_transition(self, obj: Object, old: Object) -> Errors:
+    def validate_transition(self, obj: k8s.CSINode, old: k8s.CSINode) -> Errors:
         """Drivers come and go, but do not change; from some release on the number of their volumes may."""
-        before = {driver.get("name"): driver for driver in cells.spec(old).get("drivers") or ()}
+        before = {driver.get("name"): driver for driver in get_in(old, "spec", "drivers") or ()}
         free = {"allocatable": None} if self.minor >= _MUTABLE_COUNT_SINCE_MINOR else {}
         changed = [
-            one for one in cells.spec(obj).get("drivers") or () if one | free != before.get(one.get("name"), one) | free
+            one for one in get_in(obj, "spec", "drivers") or () if one | free != before.get(one.get("name"), one) | free
         ]
         return [
             error
@@ -57,5 +53,5 @@ class CSINodeStrategy(Strategy):
             for error in Field(obj)["spec"]["drivers"].showing(driver).invalid(field_errors.IMMUTABLE)
         ]
 
-    def cells(self, obj: Object, now: float) -> list[Any]:
-        return [cells.name(obj), len(cells.spec(obj).get("drivers") or []), cells.age(obj, now)]
+    def cells(self, obj: k8s.CSINode, now: float) -> list[object]:
+        return [cells.name(obj), len(get_in(obj, "spec", "drivers") or []), cells.age(obj, now)]

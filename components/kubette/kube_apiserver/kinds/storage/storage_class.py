@@ -1,28 +1,23 @@
 """Pure: storage classes: who makes volumes, and how."""
 
-from typing import Any
-
-from kubette.apimachinery import field_errors, meta, names
-from kubette.apimachinery.field_errors import FieldError
-from kubette.apimachinery.objects import Object
+from kubette.apimachinery import field_errors, k8s, meta, names
+from kubette.apimachinery.field_errors import Errors
 from kubette.kube_apiserver.kinds import cells
 from kubette.kube_apiserver.kinds.shared.rules import unique
 from kubette.kube_apiserver.kinds.shared.walk import Field
 from kubette.kube_apiserver.kinds.strategy import Strategy
 
-Errors = list[FieldError]
 
-
-class StorageClassStrategy(Strategy):
+class StorageClassStrategy(Strategy[k8s.StorageClass]):
     printer_columns = cells.columns(
         "Name", "Provisioner", "ReclaimPolicy", "VolumeBindingMode", "AllowVolumeExpansion", "Age"
     )
 
-    def default(self, obj: Object) -> None:
+    def default(self, obj: k8s.StorageClass) -> None:
         obj.setdefault("reclaimPolicy", "Delete")
         obj.setdefault("volumeBindingMode", "Immediate")
 
-    def validate_spec(self, obj: Object) -> Errors:
+    def validate_spec(self, obj: k8s.StorageClass) -> Errors:
         new = Field(obj)
         errors = new["provisioner"].check(driver_name)
         if (unnamed := new["parameters"].entry("")).is_set:
@@ -35,11 +30,11 @@ class StorageClassStrategy(Strategy):
             + _topologies(new["allowedTopologies"])
         )
 
-    def validate_transition(self, obj: Object, old: Object) -> Errors:
+    def validate_transition(self, obj: k8s.StorageClass, old: k8s.StorageClass) -> Errors:
         errors = fixed(obj, old, "parameters", "provisioner", "reclaimPolicy")
         return errors + Field(obj)["volumeBindingMode"].same_as(Field(old)["volumeBindingMode"])
 
-    def cells(self, obj: Object, now: float) -> list[Any]:
+    def cells(self, obj: k8s.StorageClass, now: float) -> list[object]:
         annotations = meta.annotations(obj)
         keys = ("storageclass.kubernetes.io/is-default-class", "storageclass.beta.kubernetes.io/is-default-class")
         default = any(annotations.get(key) == "true" for key in keys)
@@ -54,14 +49,10 @@ class StorageClassStrategy(Strategy):
 
 
 def driver_name(name: str | None, path: str) -> Errors:
-    return (
-        [field_errors.invalid(path, name.lower(), text) for text in names.qualified_name(name.lower())]
-        if name
-        else [field_errors.required(path)]
-    )
+    return field_errors.malformed(path, name.lower(), names.qualified_name) if name else [field_errors.required(path)]
 
 
-def fixed(obj: Object, old: Object, *fields: str) -> Errors:
+def fixed(obj: k8s.KubeObject, old: k8s.KubeObject, *fields: str) -> Errors:
     changed = [name for name in fields if (obj.get(name) or {}) != (old.get(name) or {})]
     return [error for name in changed for error in Field(obj)[name].forbidden(f"updates to {name} are forbidden.")]
 

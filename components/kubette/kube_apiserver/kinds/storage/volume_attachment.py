@@ -1,10 +1,7 @@
 """Pure: volume attachments: which volume is to be at which node."""
 
-from typing import Any
-
-from kubette.apimachinery import field_errors, names
-from kubette.apimachinery.field_errors import FieldError
-from kubette.apimachinery.objects import Object
+from kubette.apimachinery import field_errors, k8s, names
+from kubette.apimachinery.field_errors import Errors
 from kubette.kube_apiserver.kinds import cells
 from kubette.kube_apiserver.kinds.pod_spec import volume_sources
 from kubette.kube_apiserver.kinds.shared import rules
@@ -12,8 +9,6 @@ from kubette.kube_apiserver.kinds.shared.field_checks import INT32_MAX
 from kubette.kube_apiserver.kinds.shared.walk import Field
 from kubette.kube_apiserver.kinds.strategy import Strategy
 from kubette.stdx.mappings import get_in
-
-Errors = list[FieldError]
 
 _METADATA_BYTES_MAX = 256 * 1024
 _MESSAGE_BYTES_MAX = 1024
@@ -33,18 +28,18 @@ _ERROR = rules.struct(message=_message, errorCode=rules.at_least(0, names.betwee
 _STATUS = rules.struct(attachmentMetadata=_metadata, attachError=_ERROR, detachError=_ERROR)
 
 
-class VolumeAttachmentStrategy(Strategy):
+class VolumeAttachmentStrategy(Strategy[k8s.VolumeAttachment]):
     initial_status = {"attached": False}
     gated = {"MutableCSINodeAllocatableCount": ("status.attachError.errorCode", "status.detachError.errorCode")}
     printer_columns = cells.columns("Name", "Attacher", "PV", "Node", "Attached?", "Age")
 
-    def validate(self, obj: Object) -> Errors:
+    def validate(self, obj: k8s.VolumeAttachment) -> Errors:
         """Names are looked at more closely in what is new."""
         spec = Field(obj)["spec"]
         errors = super().validate(obj) + spec["attacher"].otherwise("").check(volume_sources.csi_driver)
         return errors + spec["source"]["persistentVolumeName"].check(rules.optional(rules.SUBDOMAIN))
 
-    def validate_spec(self, obj: Object) -> Errors:
+    def validate_spec(self, obj: k8s.VolumeAttachment) -> Errors:
         spec = Field(obj)["spec"]
         source = spec["source"]
         volume = spec["source"]["persistentVolumeName"]
@@ -55,20 +50,20 @@ class VolumeAttachmentStrategy(Strategy):
             errors += volume.required("must specify non empty persistentVolumeName")
         return errors + spec["nodeName"].text(names.dns1123_subdomain)
 
-    def validate_transition(self, obj: Object, old: Object) -> Errors:
+    def validate_transition(self, obj: k8s.VolumeAttachment, old: k8s.VolumeAttachment) -> Errors:
         return Field(obj)["spec"].same_as(Field(old)["spec"])
 
-    def validate_status(self, obj: Object, old: Object) -> list[FieldError]:
+    def validate_status(self, obj: k8s.VolumeAttachment, old: k8s.VolumeAttachment) -> Errors:
         return Field(obj)["status"].check(_STATUS)
 
-    def cells(self, obj: Object, now: float) -> list[Any]:
-        spec = cells.spec(obj)
+    def cells(self, obj: k8s.VolumeAttachment, now: float) -> list[object]:
+        spec = obj.get("spec") or {}
         volume = get_in(spec, "source", "persistentVolumeName") or ""
         return [
             cells.name(obj),
             spec.get("attacher") or "",
             volume,
             spec.get("nodeName") or "",
-            bool(cells.status(obj).get("attached")),
+            bool(get_in(obj, "status", "attached")),
             cells.age(obj, now),
         ]

@@ -1,13 +1,10 @@
 """Pure: the wish that all objects of a resource be written again, in the version and with the key of today."""
 
-from typing import Any
-
-from kubette.apimachinery import meta, names
-from kubette.apimachinery.objects import Object
+from kubette.apimachinery import k8s, meta, names
+from kubette.apimachinery.field_errors import Errors
 from kubette.kube_apiserver.kinds import cells
 from kubette.kube_apiserver.kinds.shared.conditions import CONDITIONS
 from kubette.kube_apiserver.kinds.shared.rules import (
-    Errors,
     holds,
     optional,
     required,
@@ -16,6 +13,7 @@ from kubette.kube_apiserver.kinds.shared.rules import (
 )
 from kubette.kube_apiserver.kinds.shared.walk import Field
 from kubette.kube_apiserver.kinds.strategy import Strategy
+from kubette.stdx.mappings import get_in
 
 _STATUS = struct(
     resourceVersion=optional(holds(str.isdecimal, "must be a non-negative integer")), conditions=CONDITIONS
@@ -23,22 +21,22 @@ _STATUS = struct(
 _ENDS = {"Succeeded": "success", "Failed": "failed"}
 
 
-class StorageVersionMigrationStrategy(Strategy):
+class StorageVersionMigrationStrategy(Strategy[k8s.StorageVersionMigration]):
     initial_status = {}
     status_keeps_labels = True
     allow_unconditional_update = False
     printer_columns = cells.columns("Name", "Resource", "Status")
 
-    def default(self, obj: Object) -> None:
+    def default(self, obj: k8s.StorageVersionMigration) -> None:
         obj.setdefault("spec", {}).setdefault("resource", {}).setdefault("group", "")
 
-    def validate_spec(self, obj: Object) -> Errors:
+    def validate_spec(self, obj: k8s.StorageVersionMigration) -> Errors:
         return Field(obj)["spec"].check(struct(resource=struct(resource=required(text(names.dns1035_label)))))
 
-    def validate_transition(self, obj: Object, old: Object) -> Errors:
+    def validate_transition(self, obj: k8s.StorageVersionMigration, old: k8s.StorageVersionMigration) -> Errors:
         return Field(obj)["spec"].same_as(Field(old)["spec"])
 
-    def validate_status(self, obj: Object, old: Object) -> Errors:
+    def validate_status(self, obj: k8s.StorageVersionMigration, old: k8s.StorageVersionMigration) -> Errors:
         status = Field(obj)["status"]
         before = Field(old)["status"]
         errors = status.check(_STATUS)
@@ -57,10 +55,10 @@ class StorageVersionMigrationStrategy(Strategy):
         ]
         return errors + [error for why in problems for error in status["conditions"].invalid(why)]
 
-    def cells(self, obj: Object, now: float) -> list[Any]:
-        resource = cells.spec(obj).get("resource", {})
+    def cells(self, obj: k8s.StorageVersionMigration, now: float) -> list[object]:
+        resource = get_in(obj, "spec", "resource", default={})
         state = "Unknown"
-        for condition in cells.status(obj).get("conditions", ()):
+        for condition in get_in(obj, "status", "conditions", default=()):
             if condition.get("status") == "True" and condition.get("type") in ("Running", *_ENDS):
                 state = condition["type"]
         return [cells.name(obj), f"{resource.get('resource', '')}.{resource.get('group', '')}".removesuffix("."), state]
