@@ -1,9 +1,10 @@
 """Pure: the Services, endpoints and pods of the cluster, indexed by name and by address (CoreDNS's dnsControl)."""
 
 from collections import defaultdict
+from collections.abc import Sequence
 from dataclasses import dataclass
 
-from kubette.apimachinery.objects import Object
+from kubette.apimachinery import k8s
 from kubette.stdx.mappings import get_in
 
 SERVICE_NAME = "kubernetes.io/service-name"
@@ -47,11 +48,11 @@ class Endpoint:
     ports: tuple[Port, ...]
 
 
-def _key(of: Object) -> Key:
+def _key(of: k8s.KubeObject) -> Key:
     return Key(of["metadata"]["namespace"], of["metadata"]["name"])
 
 
-def _ports(listed: list[Object] | None) -> tuple[Port, ...]:
+def _ports(listed: Sequence[k8s.ServicePort | k8s.EndpointPort] | None) -> tuple[Port, ...]:
     ports = []
     for port in listed or ():
         protocol = port.get("protocol") or "TCP"
@@ -60,7 +61,7 @@ def _ports(listed: list[Object] | None) -> tuple[Port, ...]:
     return tuple(ports) or (Port(),)
 
 
-def _ready_endpoints(endpoint_slice: Object, service: Key) -> list[Endpoint]:
+def _ready_endpoints(endpoint_slice: k8s.EndpointSlice, service: Key) -> list[Endpoint]:
     ports = _ports(endpoint_slice.get("ports"))
     found = []
     for endpoint in endpoint_slice.get("endpoints") or ():
@@ -106,22 +107,22 @@ class Directory:
         self._by_address = _Index()
         self._pod_addresses: dict[str, dict[str, str]] = {}  # by namespace and name
 
-    def set_service(self, service: Object) -> None:
+    def set_service(self, service: k8s.Service) -> None:
         self.remove_service(service)
         spec = service["spec"]
-        addresses = spec.get("clusterIPs") or [spec.get("clusterIP")]
+        addresses = spec.get("clusterIPs") or [spec.get("clusterIP", "")]
         cluster_ips = tuple(address for address in addresses if address and address != "None")
         external_name = spec.get("externalName", "") if spec.get("type") == "ExternalName" else ""
         self.services[_key(service)] = Service(cluster_ips, _ports(spec.get("ports")), external_name)
         self.service_by_address.update(dict.fromkeys(cluster_ips, _key(service)))
 
-    def remove_service(self, service: Object) -> None:
+    def remove_service(self, service: k8s.Service) -> None:
         old = self.services.pop(_key(service), None)
         for address in old.cluster_ips if old else ():
             if self.service_by_address.get(address) == _key(service):
                 del self.service_by_address[address]
 
-    def set_slice(self, endpoint_slice: Object) -> None:
+    def set_slice(self, endpoint_slice: k8s.EndpointSlice) -> None:
         self.remove_slice(endpoint_slice)
         key = _key(endpoint_slice)
         service_name = get_in(endpoint_slice["metadata"], "labels", SERVICE_NAME)
@@ -132,20 +133,20 @@ class Directory:
             self._by_service.add(endpoint.service, key, endpoint)
             self._by_address.add(endpoint.address, key, endpoint)
 
-    def remove_slice(self, endpoint_slice: Object) -> None:
+    def remove_slice(self, endpoint_slice: k8s.EndpointSlice) -> None:
         key = _key(endpoint_slice)
         for endpoint in self._slices.pop(key, ()):
             self._by_service.remove(endpoint.service, key)
             self._by_address.remove(endpoint.address, key)
 
-    def set_pod(self, pod: Object) -> None:
+    def set_pod(self, pod: k8s.Pod) -> None:
         self.remove_pod(pod)
         key = _key(pod)
         address = get_in(pod, "status", "podIP")
         if address and not pod["metadata"].get("deletionTimestamp"):
             self._pod_addresses.setdefault(key.namespace, {})[key.name] = address
 
-    def remove_pod(self, pod: Object) -> None:
+    def remove_pod(self, pod: k8s.Pod) -> None:
         key = _key(pod)
         addresses = self._pod_addresses.get(key.namespace, {})
         addresses.pop(key.name, None)

@@ -26,12 +26,12 @@ class _Udp(asyncio.DatagramProtocol):
     def connection_made(self, transport: asyncio.BaseTransport) -> None:
         self._transport = transport
 
-    def datagram_received(self, data: bytes, addr: Any) -> None:
+    def datagram_received(self, data: bytes, addr: tuple[str, int]) -> None:
         if self._in_flight < _IN_FLIGHT_MAX:
             self._in_flight += 1
             self._scope.start(self._answer(data, addr), "dns query")
 
-    async def _answer(self, data: bytes, addr: Any) -> None:
+    async def _answer(self, data: bytes, addr: tuple[str, int]) -> None:
         try:
             reply = await self._resolver.resolve(data, tcp=False, client=f"{addr[0]}:{addr[1]}")
             if reply is not None:

@@ -8,6 +8,7 @@ that was asked for. A name without targets can still exist, such as `default.svc
 from collections.abc import Iterable
 from dataclasses import dataclass, field, replace
 
+from kubette.apimachinery import k8s
 from kubette.apimachinery.objects import Object
 from kubette.cluster_dns import names
 from kubette.cluster_dns.directory import SERVICE_NAME, Directory, Endpoint, Key, Port, Service
@@ -89,22 +90,22 @@ class Zone:
         self.own_addresses: list[str] = []
         self.serial = 1  # of the SOA record
 
-    def set_service(self, service: Object) -> None:
+    def set_service(self, service: k8s.Service) -> None:
         self.directory.set_service(service)
 
-    def remove_service(self, service: Object) -> None:
+    def remove_service(self, service: k8s.Service) -> None:
         self.directory.remove_service(service)
 
-    def set_slice(self, each: Object) -> None:
+    def set_slice(self, each: k8s.EndpointSlice) -> None:
         self.directory.set_slice(each)
 
-    def remove_slice(self, each: Object) -> None:
+    def remove_slice(self, each: k8s.EndpointSlice) -> None:
         self.directory.remove_slice(each)
 
-    def set_namespace(self, namespace: Object) -> None:
+    def set_namespace(self, namespace: k8s.Namespace) -> None:
         self.namespaces.add(namespace["metadata"]["name"])
 
-    def remove_namespace(self, namespace: Object) -> None:
+    def remove_namespace(self, namespace: k8s.Namespace) -> None:
         self.namespaces.discard(namespace["metadata"]["name"])
 
     def origin(self, name: str) -> str | None:

@@ -5,6 +5,7 @@ from collections.abc import Callable, Iterable
 from dataclasses import dataclass, field
 from typing import Any
 
+from kubette.apimachinery.objects import Kind
 from kubette.client.controller import Controller, Reconcile
 from kubette.client.events import Recorder
 from kubette.client.informer import Informer, InformerFactory
@@ -48,8 +49,8 @@ class Context:
         return self._served_kinds
 
     def informer(
-        self, resource: Resource, indexers: dict[str, IndexFunction] | None = None, **selection: Any
-    ) -> Informer:
+        self, resource: Resource[Kind], indexers: dict[str, IndexFunction[Kind]] | None = None, **selection: Any
+    ) -> Informer[Kind]:
         return self.informers.informer(resource, indexers=indexers, **selection)
 
     def recorder(self, component: str, client: Client) -> Recorder:
@@ -60,9 +61,20 @@ class Context:
             self.scope.start(found.run(), f"events of {component}")
         return found
 
-    def controller(self, name: str, reconcile: Reconcile, caches: Iterable[Informer], workers: int = 5) -> Controller:
+    def controller(
+        self, name: str, reconcile: Reconcile, caches: Iterable[Informer[Any]], workers: int = 5
+    ) -> Controller:
         if self._queues is None:
             self._queues = QueueMetrics(self.registry, self.clock.monotonic)
         return Controller(
             name, reconcile, caches, workers, clock=self.clock, metrics=self._queues, on_cluster_time=True
         )
+
+
+class QueueController:
+    """The base of a controller whose only task is to work through one queue."""
+
+    _controller: Controller
+
+    async def run(self) -> None:
+        await self._controller.run()

@@ -7,8 +7,7 @@ from dataclasses import dataclass, field
 
 import orjson
 
-from kubette.apimachinery import meta
-from kubette.apimachinery.objects import Object
+from kubette.apimachinery import k8s, meta
 
 SERVICE_NAME = "kubernetes.io/service-name"
 MANAGED_BY = "endpointslice.kubernetes.io/managed-by"
@@ -18,12 +17,12 @@ MANAGED_BY = "endpointslice.kubernetes.io/managed-by"
 class Changes:
     """Whole objects, each to be written once."""
 
-    create: list[Object] = field(default_factory=list)
-    update: list[Object] = field(default_factory=list)
-    delete: list[Object] = field(default_factory=list)
+    create: list[k8s.EndpointSlice] = field(default_factory=list)
+    update: list[k8s.EndpointSlice] = field(default_factory=list)
+    delete: list[k8s.EndpointSlice] = field(default_factory=list)
 
 
-def ports_key(ports: Sequence[Object] | None) -> bytes:
+def ports_key(ports: Sequence[k8s.EndpointPort] | None) -> bytes:
     """The same for slices that serve the same ports: they form a group."""
     found = sorted(
         (p.get("name") or "", p.get("port") or 0, p.get("protocol") or "TCP", p.get("appProtocol") or "")
@@ -33,8 +32,13 @@ def ports_key(ports: Sequence[Object] | None) -> bytes:
 
 
 def new_slice(
-    owner: Object, owner_kind: str, address_type: str, endpoints: list[Object], ports: list[Object], metadata: Object
-) -> Object:
+    owner: k8s.KubeObject,
+    owner_kind: str,
+    address_type: str,
+    endpoints: list[k8s.Endpoint],
+    ports: list[k8s.EndpointPort],
+    metadata: k8s.ObjectMeta,
+) -> k8s.EndpointSlice:
     """A slice for the service of the owner's name; `metadata` has its labels and annotations."""
     metadata = {
         "generateName": meta.name(owner)[:57] + "-",

@@ -4,11 +4,11 @@ plan says.
 
 from collections.abc import Callable
 
-from kubette.apimachinery import meta, status
-from kubette.apimachinery.objects import Object
+from kubette.apimachinery import k8s, meta
 from kubette.client import resources
-from kubette.client.informer import Handler, Informer
+from kubette.client.informer import Handler
 from kubette.client.rest import Client
+from kubette.kube_controller_manager.absence import delete_if_present
 from kubette.kube_controller_manager.context import Context
 from kubette.kube_controller_manager.endpoint_slices import MANAGED_BY, SERVICE_NAME, Changes
 
@@ -17,7 +17,7 @@ UNSEEN_RETRY_S = 1.0
 
 class ManagedSlices:
     def __init__(self, context: Context, client: Client, manager: str) -> None:
-        def services(one: Object) -> tuple[str, ...]:
+        def services(one: k8s.EndpointSlice) -> tuple[str, ...]:
             labels = meta.labels(one)
             name = labels.get(SERVICE_NAME)
             return (f"{meta.namespace(one)}/{name}",) if name and labels.get(MANAGED_BY) == manager else ()
@@ -25,26 +25,26 @@ class ManagedSlices:
         self._client = client
         self._manager = manager
         self._services = services
-        self.cache: Informer = context.informer(resources.ENDPOINTSLICES, {manager: services})
+        self.cache = context.informer(resources.ENDPOINTSLICES, {manager: services})
         # Slices we made that the cache does not show yet: counting without them would make them twice.
         self._unseen: dict[str, set[str]] = {}
 
     def on_change(self, enqueue_key: Callable[[str], None]) -> None:
         """Have the service of each slice that changes looked at."""
 
-        def changed(one: Object) -> None:
+        def changed(one: k8s.EndpointSlice) -> None:
             for key in self._services(one):
                 self._unseen.get(key, set()).discard(meta.name(one))
                 enqueue_key(key)
 
-        def updated(old: Object, new: Object) -> None:
+        def updated(old: k8s.EndpointSlice, new: k8s.EndpointSlice) -> None:
             # A slice whose labels were changed is missing from its old service.
             changed(old)
             changed(new)
 
         self.cache.add_handler(Handler(changed, updated, changed))
 
-    def of(self, key: str) -> list[Object]:
+    def of(self, key: str) -> list[k8s.EndpointSlice]:
         return self.cache.store.by_index(self._manager, key)
 
     def are_behind(self, key: str) -> bool:
@@ -67,10 +67,4 @@ class ManagedSlices:
         for one in changes.update:
             await self._client.update(resources.ENDPOINTSLICES, one)
         for one in changes.delete:
-            try:
-                await self._client.delete(
-                    resources.ENDPOINTSLICES, meta.namespace(one), meta.name(one), uid=meta.uid(one)
-                )
-            except status.ApiError as error:
-                if not status.is_not_found(error):
-                    raise
+            await delete_if_present(self._client, resources.ENDPOINTSLICES, one)

@@ -1,35 +1,85 @@
 """Pure: changing objects whose original is shared: copies, and paths into them."""
 
-from typing import Any
+from collections.abc import Mapping
+from typing import Generic, TypedDict, TypeVar, cast
 
-from kubette.apimachinery.objects import Object
+from kubette.apimachinery import k8s, meta
+from kubette.apimachinery.objects import Kind
+
+T = TypeVar("T")
 
 
-def copy(value: Any) -> Any:
+class _WithSpec(TypedDict, Generic[T], total=False):
+    spec: T
+
+
+class _WithStatus(TypedDict, Generic[T], total=False):
+    status: T
+
+
+def copy(value: T) -> T:
     """A deep copy of JSON values. Cached objects are read-only; whoever changes one changes a copy."""
+    return cast(T, _copy(value))
+
+
+def _copy(value: object) -> object:
     if isinstance(value, dict):
-        return {k: copy(v) for k, v in value.items()}
+        return {k: _copy(v) for k, v in value.items()}
     if isinstance(value, list):
-        return [copy(v) for v in value]
+        return [_copy(v) for v in value]
     return value
 
 
-def spec(obj: Object) -> Object:
+def spec(obj: _WithSpec[T]) -> T:
     """`spec`, never None; not to be written to."""
-    return obj.get("spec") or {}
+    return obj.get("spec") or cast(T, {})
 
 
-def status(obj: Object) -> Object:
+def status(obj: _WithStatus[T]) -> T:
     """`status`, never None; not to be written to."""
-    return obj.get("status") or {}
+    return obj.get("status") or cast(T, {})
 
 
-def with_status(obj: Object, new_status: Object) -> Object:
+def with_status(obj: Kind, new_status: Mapping[str, object]) -> Kind:
     """The object with another status, for an update of its status subresource."""
-    return {**obj, "status": new_status}
+    return cast(Kind, {**obj, "status": new_status})
 
 
-def set_condition(conditions: list[Object], new: Object) -> list[Object]:
+def with_metadata(obj: Kind, changes: k8s.ObjectMeta) -> Kind:
+    return cast(Kind, {**obj, "metadata": {**obj["metadata"], **changes}})
+
+
+def annotated(obj: Kind, annotations: Mapping[str, str]) -> Kind:
+    return with_metadata(obj, {"annotations": {**meta.annotations(obj), **annotations}})
+
+
+def only(obj: Kind, *keys: str) -> Kind:
+    return cast(Kind, {key: value for key, value in obj.items() if key in keys})
+
+
+def without(obj: Kind, *keys: str) -> Kind:
+    return cast(Kind, {key: value for key, value in obj.items() if key not in keys})
+
+
+def scaled(value: int | str, total: int, round_up: bool = True) -> int:
+    """Resolve a number, or a percentage of `total` (upstream's GetScaledValueFromIntOrPercent)."""
+    if isinstance(value, int):
+        return value
+    percent = int(value.rstrip("%"))
+    return -(-percent * total // 100) if round_up else percent * total // 100
+
+
+def replace_condition(conditions: list[Kind], new: Kind) -> list[Kind]:
+    """Return the list with `new` in the place of its type. The transition time moves only with the status."""
+    old = find_condition(conditions, new["type"])
+    if old is None:
+        return [*conditions, new]
+    if old.get("status") == new["status"] and "lastTransitionTime" in old:
+        new = cast(Kind, {**new, "lastTransitionTime": old["lastTransitionTime"]})
+    return [new if one is old else one for one in conditions]
+
+
+def set_condition(conditions: list[Kind], new: Kind) -> list[Kind]:
     """The list with `new` in it: an equal (type, status, reason) keeps the old entry, an equal status its transition
     time.
     """
@@ -40,19 +90,19 @@ def set_condition(conditions: list[Object], new: Object) -> list[Object]:
         elif old.get("status") == new.get("status") and old.get("reason") == new.get("reason"):
             return conditions
         elif old.get("status") == new.get("status") and "lastTransitionTime" in old:
-            new = {**new, "lastTransitionTime": old["lastTransitionTime"]}
+            new = cast(Kind, {**new, "lastTransitionTime": old["lastTransitionTime"]})
     return [*kept, new]
 
 
-def without_condition(conditions: list[Object], type: str) -> list[Object]:
+def without_condition(conditions: list[Kind], type: str) -> list[Kind]:
     return [c for c in conditions if c["type"] != type]
 
 
-def find_condition(conditions: list[Object], type: str) -> Object | None:
+def find_condition(conditions: list[Kind], type: str) -> Kind | None:
     return next((c for c in conditions if c["type"] == type), None)
 
 
-def is_same_status(one: Any, other: Any) -> bool:
+def is_same_status(one: object, other: object) -> bool:
     """Compare two statuses.
 
     The API server adds and drops fields that are null, empty or zero, so such a field equals an absent one.
@@ -61,9 +111,24 @@ def is_same_status(one: Any, other: Any) -> bool:
         return all(is_same_status(one.get(key), other.get(key)) for key in one.keys() | other.keys())
     if isinstance(one, list) and isinstance(other, list):
         return len(one) == len(other) and all(map(is_same_status, one, other))
-    return bool(one == other) or not (one or other)
+    return (one == other) or not (one or other)
 
 
-def without_zeros(new_status: Object, *keys: str) -> Object:
+def without_zeros(new_status: Kind, *keys: str) -> Kind:
     """Without those of `keys` that are zero: upstream's types leave them out (omitempty)."""
-    return {k: v for k, v in new_status.items() if v or k not in keys}
+    return cast(Kind, {k: v for k, v in new_status.items() if v or k not in keys})
+
+
+def go_selector(selector: k8s.LabelSelector | None) -> str:
+    """Return a label selector as Go prints it, which is how upstream's events show it."""
+    if selector is None:
+        return "nil"
+    labels = "".join(f"{key}: {value}," for key, value in sorted((selector.get("matchLabels") or {}).items()))
+    expressions = ""
+    for one in selector.get("matchExpressions") or []:
+        values = " ".join(one.get("values") or [])
+        expressions += f"LabelSelectorRequirement{{Key:{one['key']},Operator:{one['operator']},Values:[{values}],}},"
+    return (
+        f"&LabelSelector{{MatchLabels:map[string]string{{{labels}}},"
+        f"MatchExpressions:[]LabelSelectorRequirement{{{expressions}}},}}"
+    )

@@ -1,7 +1,6 @@
 """Pure: whether a cache shows a controller's own last write of an object yet (upstream's consistency store)."""
 
-from kubette.apimachinery import meta
-from kubette.apimachinery.objects import Object
+from kubette.apimachinery import k8s, meta
 
 
 class OwnWrites:
@@ -10,11 +9,11 @@ class OwnWrites:
     def __init__(self) -> None:
         self._versions: dict[str, int] = {}
 
-    def note(self, written: Object) -> None:
+    def note(self, written: k8s.KubeObject) -> None:
         """Take the API server's response to a write."""
         self._versions[meta.key(written)] = int(meta.resource_version(written))
 
-    def is_stale(self, cached: Object) -> bool:
+    def is_stale(self, cached: k8s.KubeObject) -> bool:
         key = meta.key(cached)
         if int(meta.resource_version(cached)) < self._versions.get(key, 0):
             return True

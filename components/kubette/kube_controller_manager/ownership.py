@@ -5,26 +5,27 @@ an owned child that no longer matches is released. Ownership is by uid: an owner
 nothing by name.
 """
 
-from collections.abc import Iterable
+from collections.abc import Iterable, Mapping
 from dataclasses import dataclass, field
+from typing import Generic
 
-from kubette.apimachinery import meta
-from kubette.apimachinery.objects import Object
+from kubette.apimachinery import k8s, meta
+from kubette.apimachinery.objects import Kind
 from kubette.apimachinery.selectors import Selector
 
 
 @dataclass(slots=True)
-class Claims:
+class Claims(Generic[Kind]):
     """The outcome: `owned` already, `adopt` these, `release` those."""
 
-    owned: list[Object] = field(default_factory=list)
-    adopt: list[Object] = field(default_factory=list)
-    release: list[Object] = field(default_factory=list)
+    owned: list[Kind] = field(default_factory=list)
+    adopt: list[Kind] = field(default_factory=list)
+    release: list[Kind] = field(default_factory=list)
 
 
-def claim(owner: Object, selector: Selector, candidates: Iterable[Object]) -> Claims:
+def claim(owner: k8s.KubeObject, selector: Selector, candidates: Iterable[Kind]) -> Claims[Kind]:
     """Sort candidates (children of the owner's namespace) into claims."""
-    claims = Claims()
+    claims: Claims[Kind] = Claims()
     owner_uid = meta.uid(owner)
     going = meta.is_being_deleted(owner)
     for child in candidates:
@@ -43,10 +44,10 @@ def claim(owner: Object, selector: Selector, candidates: Iterable[Object]) -> Cl
 
 
 def adoption_patch(
-    owner: Object, api_version: str, kind: str, child: Object, finalizers: tuple[str, ...] = ()
-) -> Object:
+    owner: k8s.KubeObject, api_version: str, kind: str, child: Mapping[str, object], finalizers: tuple[str, ...] = ()
+) -> dict[str, object]:
     """A strategic merge patch that makes `owner` the controller, valid only for this very child."""
-    metadata: Object = {
+    metadata: dict[str, object] = {
         "ownerReferences": [meta.controller_reference(owner, api_version, kind)],
         "uid": meta.uid(child),
     }
@@ -55,9 +56,14 @@ def adoption_patch(
     return {"metadata": metadata}
 
 
-def release_patch(owner: Object, child: Object, finalizers: tuple[str, ...] = ()) -> Object:
+def release_patch(
+    owner: k8s.KubeObject, child: Mapping[str, object], finalizers: tuple[str, ...] = ()
+) -> dict[str, object]:
     """A strategic merge patch that takes the owner's reference and its finalizers away."""
-    metadata: Object = {"ownerReferences": [{"$patch": "delete", "uid": meta.uid(owner)}], "uid": meta.uid(child)}
+    metadata: dict[str, object] = {
+        "ownerReferences": [{"$patch": "delete", "uid": meta.uid(owner)}],
+        "uid": meta.uid(child),
+    }
     if finalizers:
         metadata["$deleteFromPrimitiveList/finalizers"] = list(finalizers)
     return {"metadata": metadata}

@@ -3,8 +3,7 @@
 from collections.abc import Sequence
 from dataclasses import dataclass
 
-from kubette.apimachinery import meta
-from kubette.apimachinery.objects import Object
+from kubette.apimachinery import k8s, meta
 from kubette.kube_controller_manager import pod_control
 from kubette.kube_controller_manager.expectations import Expectations, slow_start_batches
 from kubette.stdx.clock import Clock
@@ -25,7 +24,9 @@ class PodBatches:
         self._expectations = expectations
         self._clock = clock
 
-    async def write(self, owner: Object, create: Sequence[Object] = (), delete: Sequence[Object] = ()) -> Outcome:
+    async def write(
+        self, owner: k8s.KubeObject, create: Sequence[k8s.Pod] = (), delete: Sequence[k8s.Pod] = ()
+    ) -> Outcome:
         """Create pods in growing batches until one fails, then delete the others. Errors are returned, not raised."""
         outcome = Outcome()
         if create or delete:
@@ -35,7 +36,7 @@ class PodBatches:
             await self._delete(owner, delete, outcome)
         return outcome
 
-    async def _create(self, owner: Object, pods: Sequence[Object], outcome: Outcome) -> None:
+    async def _create(self, owner: k8s.KubeObject, pods: Sequence[k8s.Pod], outcome: Outcome) -> None:
         namespace = meta.namespace(owner)
         created = 0
         for size in slow_start_batches(len(pods)):
@@ -50,7 +51,7 @@ class PodBatches:
         for _ in range(outcome.not_created):
             self._expectations.creation_observed(meta.key(owner))
 
-    async def _delete(self, owner: Object, pods: Sequence[Object], outcome: Outcome) -> None:
+    async def _delete(self, owner: k8s.KubeObject, pods: Sequence[k8s.Pod], outcome: Outcome) -> None:
         results = await pod_control.gather(self._control.delete(owner, pod) for pod in pods)
         for pod, result in zip(pods, results, strict=True):
             if result is not True:

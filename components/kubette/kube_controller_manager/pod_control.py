@@ -1,21 +1,23 @@
 """Creating, deleting, adopting pods in the name of a controller, with upstream's events (RealPodControl)."""
 
 import asyncio
-from collections.abc import Iterable
-from typing import Any
+from collections.abc import Awaitable, Iterable
+from typing import TypeVar
 
-from kubette.apimachinery import meta, status
-from kubette.apimachinery.objects import Object
+from kubette.apimachinery import k8s, meta, status
+from kubette.apimachinery.objects import Kind
 from kubette.apimachinery.selectors import Selector
 from kubette.client import events, resources
 from kubette.client.controller import NotYetError
 from kubette.client.resources import Resource
 from kubette.client.rest import FAILURES, Client, PatchType
 from kubette.kube_controller_manager import ownership
+from kubette.kube_controller_manager.absence import ignoring_not_found
 
 # Of one controller. Each holds a connection; a burst of 500 would only stand in the API server's way, and in that of
 # the other controllers.
 WRITES_MAX = 32
+T = TypeVar("T")
 
 
 def settling_s(pods: int) -> float:
@@ -34,7 +36,7 @@ class PodControl:
         self._recorder = recorder
         self._writing = asyncio.Semaphore(WRITES_MAX)
 
-    async def create(self, owner: Object, namespace: str, pod: Object) -> Object:
+    async def create(self, owner: k8s.KubeObject, namespace: str, pod: k8s.Pod) -> k8s.Pod:
         """Raises what the API server answers, after telling it as an event."""
         try:
             async with self._writing:
@@ -47,7 +49,7 @@ class PodControl:
         self._recorder.event(owner, events.NORMAL, "SuccessfulCreate", f"Created pod: {meta.name(created)}")
         return created
 
-    async def delete(self, owner: Object, pod: Object) -> bool:
+    async def delete(self, owner: k8s.KubeObject, pod: k8s.Pod) -> bool:
         """Return False if the pod was already gone."""
         try:
             async with self._writing:
@@ -69,13 +71,13 @@ def is_namespace_terminating(error: BaseException) -> bool:
 
 async def claim(
     client: Client,
-    resource: Resource,
+    resource: Resource[Kind],
     owner_resource: Resource,
-    owner: Object,
+    owner: k8s.KubeObject,
     selector: Selector,
-    candidates: Iterable[Object],
+    candidates: Iterable[Kind],
     finalizers: tuple[str, ...] = (),
-) -> list[Object]:
+) -> list[Kind]:
     """The owner's children among the candidates, after adopting orphans and releasing what no longer matches.
 
     Before the first adoption the owner is read from the server: a cached owner may have been deleted (and recreated)
@@ -97,16 +99,13 @@ async def claim(
             raise NotYetError(f"cannot adopt for {owner_resource.kind} {meta.key(owner)}: it has just been deleted")
         for child in claims.adopt:
             patch = ownership.adoption_patch(owner, owner_resource.api_version, owner_resource.kind, child, finalizers)
-            try:
+            with ignoring_not_found():
                 owned.append(
                     await client.patch(resource, meta.namespace(child), meta.name(child), patch, PatchType.STRATEGIC)
                 )
-            except status.ApiError as error:
-                if not status.is_not_found(error):
-                    raise
     return owned
 
 
-async def gather(work: Iterable[Any]) -> list[BaseException | Any]:
+async def gather(work: Iterable[Awaitable[T]]) -> list[BaseException | T]:
     """Run all; the outcomes, exceptions among them, in order."""
     return await asyncio.gather(*work, return_exceptions=True)

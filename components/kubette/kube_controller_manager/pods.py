@@ -3,35 +3,33 @@
 """
 
 from collections.abc import Iterable
-from typing import Any
 
-from kubette.apimachinery import meta, timestamps
-from kubette.apimachinery.objects import Object
+from kubette.apimachinery import k8s, meta, timestamps
 from kubette.kube_controller_manager.objects import spec, status
 
 
-def phase(pod: Object) -> str:
-    return str(status(pod).get("phase") or "Pending")
+def phase(pod: k8s.Pod) -> str:
+    return status(pod).get("phase") or "Pending"
 
 
-def is_terminal(pod: Object) -> bool:
+def is_terminal(pod: k8s.Pod) -> bool:
     return phase(pod) in ("Succeeded", "Failed")
 
 
-def is_active(pod: Object) -> bool:
+def is_active(pod: k8s.Pod) -> bool:
     """Neither finished nor being deleted."""
     return not is_terminal(pod) and not meta.is_being_deleted(pod)
 
 
-def ready_condition(pod: Object) -> Object | None:
+def ready_condition(pod: k8s.Pod) -> k8s.AnyCondition | None:
     return meta.condition(pod, "Ready")
 
 
-def is_ready(pod: Object) -> bool:
+def is_ready(pod: k8s.Pod) -> bool:
     return meta.is_condition_true(pod, "Ready")
 
 
-def ready_since(pod: Object) -> float | None:
+def ready_since(pod: k8s.Pod) -> float | None:
     """When it became ready; None if it is not, or nobody noted when."""
     condition = ready_condition(pod)
     if condition is None or condition.get("status") != "True" or not condition.get("lastTransitionTime"):
@@ -39,7 +37,7 @@ def ready_since(pod: Object) -> float | None:
     return timestamps.parse_time(condition["lastTransitionTime"])
 
 
-def is_available(pod: Object, min_ready_s: int, now: float) -> bool:
+def is_available(pod: k8s.Pod, min_ready_s: int, now: float) -> bool:
     """Ready for at least `min_ready_s`."""
     if not is_ready(pod):
         return False
@@ -49,7 +47,7 @@ def is_available(pod: Object, min_ready_s: int, now: float) -> bool:
     return since is not None and since + min_ready_s <= now
 
 
-def next_available_in_s(all_pods: Iterable[Object], min_ready_s: int, now: float) -> float | None:
+def next_available_in_s(all_pods: Iterable[k8s.Pod], min_ready_s: int, now: float) -> float | None:
     """Return how soon the next ready pod will have been ready long enough, or None if no pod is waiting for that."""
     if min_ready_s == 0:
         return None
@@ -57,28 +55,31 @@ def next_available_in_s(all_pods: Iterable[Object], min_ready_s: int, now: float
     return min((moment - now for moment in moments if moment > now), default=None)
 
 
-def sidecar_statuses(pod: Object) -> list[Object]:
-    init_containers = spec(pod).get("initContainers") or ()
-    names = {container["name"] for container in init_containers if container.get("restartPolicy") == "Always"}
+def sidecars(pod: k8s.Pod) -> list[k8s.Container]:
+    return [one for one in spec(pod).get("initContainers") or () if one.get("restartPolicy") == "Always"]
+
+
+def sidecar_statuses(pod: k8s.Pod) -> list[k8s.ContainerStatus]:
+    names = {container["name"] for container in sidecars(pod)}
     return [container for container in status(pod).get("initContainerStatuses") or () if container["name"] in names]
 
 
-def _sidecar_restarts(pod: Object) -> int:
-    return max((int(container.get("restartCount") or 0) for container in sidecar_statuses(pod)), default=0)
+def _sidecar_restarts(pod: k8s.Pod) -> int:
+    return max((container.get("restartCount") or 0 for container in sidecar_statuses(pod)), default=0)
 
 
-def restarts(pod: Object) -> int:
-    return max((int(c.get("restartCount") or 0) for c in status(pod).get("containerStatuses") or ()), default=0)
+def restarts(pod: k8s.Pod) -> int:
+    return max((c.get("restartCount") or 0 for c in status(pod).get("containerStatuses") or ()), default=0)
 
 
-def deletion_cost(pod: Object) -> int:
+def deletion_cost(pod: k8s.Pod) -> int:
     try:
         return int(meta.annotations(pod).get("controller.kubernetes.io/pod-deletion-cost", "0"))
     except ValueError:
         return 0
 
 
-def deletion_rank(pod: Object, pods_on_node: int, now: float) -> tuple[Any, ...]:
+def deletion_rank(pod: k8s.Pod, pods_on_node: int, now: float) -> tuple[float | str, ...]:
     """Sort key, the first goes first: unassigned, pending, not ready, cheap, on a crowded node, ready for a short time,
     restarting, young.
     """
@@ -98,7 +99,7 @@ def deletion_rank(pod: Object, pods_on_node: int, now: float) -> tuple[Any, ...]
     )
 
 
-def progress_rank(pod: Object) -> tuple[Any, ...]:
+def progress_rank(pod: k8s.Pod) -> tuple[float, ...]:
     """The sort key by which a Job deletes pods.
 
     Unlike `deletion_rank`, it knows no cost and no crowding, and compares exact times.
@@ -127,11 +128,11 @@ def _age_rank(moment: float | None, now: float) -> float:
     return -float(nanoseconds.bit_length())
 
 
-def from_template(template: Object, owner_reference: Object, name_prefix: str) -> Object:
+def from_template(template: k8s.PodTemplateSpec, owner_reference: k8s.OwnerReference, name_prefix: str) -> k8s.Pod:
     """The pod a template makes for its controller; the API server completes the name."""
     metadata = template.get("metadata") or {}
-    pod_metadata: Object = {
-        "generateName": name_prefix if len(name_prefix) <= 253 else name_prefix[:253],
+    pod_metadata: k8s.ObjectMeta = {
+        "generateName": name_prefix[:253],
         "ownerReferences": [owner_reference],
     }
     for field in ("labels", "annotations"):

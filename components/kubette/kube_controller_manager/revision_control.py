@@ -1,18 +1,23 @@
 """Carrying out `revisions.py`: finding or making the revision of a template, and deleting old ones."""
 
-from collections.abc import Sequence
+from collections.abc import Mapping, Sequence
 
-from kubette.apimachinery import meta, status
-from kubette.apimachinery.objects import Object
+from kubette.apimachinery import k8s, meta, status
 from kubette.client import resources
 from kubette.client.resources import Resource
 from kubette.client.rest import Client
 from kubette.kube_controller_manager import objects, revisions
+from kubette.kube_controller_manager.absence import delete_if_present
+from kubette.stdx.mappings import get_in
 
 
 async def current_revision(
-    client: Client, resource: Resource, owner: Object, data: Object, known: Sequence[Object]
-) -> Object:
+    client: Client,
+    resource: Resource,
+    owner: k8s.DaemonSet | k8s.StatefulSet,
+    data: Mapping[str, object],
+    known: Sequence[k8s.ControllerRevision],
+) -> k8s.ControllerRevision:
     """Return the revision of `data`: an equal one, which is renumbered if it is not the newest, or a new one."""
     number = revisions.next_number(known)
     equal = revisions.find_equal(known, data)
@@ -21,8 +26,8 @@ async def current_revision(
         if newest is revisions.oldest_first(known)[-1]:
             return newest
         return await client.update(resources.CONTROLLERREVISIONS, {**newest, "revision": number})
-    labels = meta.labels(objects.spec(owner)["template"])
-    collision_count = objects.status(owner).get("collisionCount")
+    labels = meta.labels(owner["spec"]["template"])
+    collision_count = get_in(owner, "status", "collisionCount")
     if resource is resources.STATEFULSETS:
         # Its first status says 0. That must not change the name of a revision that the cache does not show yet.
         collision_count = collision_count or 0
@@ -35,17 +40,11 @@ async def current_revision(
         existing = await client.get(resources.CONTROLLERREVISIONS, meta.namespace(owner), meta.name(made))
         if revisions.find_equal([existing], data):
             return existing
-        collided = {**objects.status(owner), "collisionCount": int(collision_count or 0) + 1}
+        collided = {**(owner.get("status") or {}), "collisionCount": int(collision_count or 0) + 1}
         await client.update(resource, objects.with_status(owner, collided), "status")
         raise
 
 
-async def forget(client: Client, doomed: Sequence[Object]) -> None:
+async def forget(client: Client, doomed: Sequence[k8s.ControllerRevision]) -> None:
     for revision in doomed:
-        try:
-            await client.delete(
-                resources.CONTROLLERREVISIONS, meta.namespace(revision), meta.name(revision), uid=meta.uid(revision)
-            )
-        except status.ApiError as error:
-            if not status.is_not_found(error):
-                raise
+        await delete_if_present(client, resources.CONTROLLERREVISIONS, revision)

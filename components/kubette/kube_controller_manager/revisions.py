@@ -1,11 +1,11 @@
 """Pure: ControllerRevisions: the remembered templates of DaemonSets and StatefulSets (pkg/controller/history)."""
 
-from collections.abc import Sequence
+from collections.abc import Mapping, Sequence
 from typing import Any
 
 import orjson
 
-from kubette.apimachinery import meta, names
+from kubette.apimachinery import k8s, meta, names
 from kubette.apimachinery.objects import Object
 from kubette.stdx.mappings import get_in
 
@@ -18,7 +18,7 @@ _STRING_MAPS = frozenset({"labels", "annotations", "nodeSelector", "matchLabels"
 _ZEROS: Object = {"metadata": {}, "resources": {}, "preference": {}, "divisor": "0", "seconds": 0}
 
 
-def canonical(data: Any) -> Any:
+def canonical(data: object) -> Any:
     """As upstream's controllers write it.
 
     They compare bytes: a revision that is spelt otherwise is another one to them, and they replace its pods.
@@ -33,7 +33,7 @@ def canonical(data: Any) -> Any:
     return {key: canonical(data[key]) for key in sorted(data) if data[key] is not None or key != "creationTimestamp"}
 
 
-def without_unset(data: Any) -> Any:
+def without_unset(data: object) -> object:
     """Drop the fields that say nothing.
 
     Earlier versions of kubette stored revisions without them, and those must still match their templates.
@@ -50,13 +50,13 @@ def without_unset(data: Any) -> Any:
     return kept
 
 
-def _is_unset(name: str, value: Any) -> bool:
+def _is_unset(name: str, value: object) -> bool:
     if value == "":
         return name != "storageClassName"  # where "" means no class, and not the default one
     return value is None or value == [] or value == _ZEROS.get(name)
 
 
-def hash_data(data: Object, collision_count: int | None) -> str:
+def hash_data(data: Mapping[str, object], collision_count: int | None) -> str:
     encoded = orjson.dumps(data, option=orjson.OPT_SORT_KEYS)
     if collision_count is not None:
         encoded += collision_count.to_bytes(8, "little")
@@ -67,18 +67,18 @@ def hash_data(data: Object, collision_count: int | None) -> str:
 
 
 def new_revision(
-    owner: Object,
+    owner: k8s.KubeObject,
     api_version: str,
     kind: str,
-    data: Object,
+    data: Mapping[str, object],
     number: int,
     labels: dict[str, str],
     collision_count: int | None,
-) -> Object:
+) -> k8s.ControllerRevision:
     """A revision named after its content."""
     hash_value = hash_data(data, collision_count)
     hash_label = STATEFUL_HASH_LABEL if kind == "StatefulSet" else HASH_LABEL
-    metadata: Object = {
+    metadata: k8s.ObjectMeta = {
         "name": f"{meta.name(owner)[:223]}-{hash_value}",
         "namespace": meta.namespace(owner),
         "labels": {**labels, hash_label: hash_value},
@@ -95,30 +95,32 @@ def new_revision(
     }
 
 
-def hash_of(revision: Object) -> str:
+def hash_of(revision: k8s.ControllerRevision) -> str:
     """Return what the pods of a DaemonSet's revision are labelled with."""
     return meta.labels(revision).get(HASH_LABEL) or meta.name(revision)
 
 
-def history_limit(owner: Object) -> int:
-    return int(get_in(owner, "spec", "revisionHistoryLimit", default=10))
+def history_limit(owner: k8s.DaemonSet | k8s.StatefulSet) -> int:
+    return get_in(owner, "spec", "revisionHistoryLimit", default=10)
 
 
-def next_number(revisions: Sequence[Object]) -> int:
-    return max((int(r.get("revision") or 0) for r in revisions), default=0) + 1
+def next_number(revisions: Sequence[k8s.ControllerRevision]) -> int:
+    return max((r.get("revision") or 0 for r in revisions), default=0) + 1
 
 
-def oldest_first(revisions: Sequence[Object]) -> list[Object]:
-    return sorted(revisions, key=lambda r: (int(r.get("revision") or 0), meta.creation_timestamp(r), meta.name(r)))
+def oldest_first(revisions: Sequence[k8s.ControllerRevision]) -> list[k8s.ControllerRevision]:
+    return sorted(revisions, key=lambda r: (r.get("revision") or 0, meta.creation_timestamp(r), meta.name(r)))
 
 
-def find_equal(revisions: Sequence[Object], data: Object) -> list[Object]:
+def find_equal(revisions: Sequence[k8s.ControllerRevision], data: Mapping[str, object]) -> list[k8s.ControllerRevision]:
     """Those that remember the same data, oldest first."""
     wanted = without_unset(data)
     return [r for r in oldest_first(revisions) if without_unset(r.get("data")) == wanted]
 
 
-def surplus(revisions: Sequence[Object], live_names: set[str], limit: int) -> list[Object]:
+def surplus(
+    revisions: Sequence[k8s.ControllerRevision], live_names: set[str], limit: int
+) -> list[k8s.ControllerRevision]:
     """What to forget: the oldest beyond the limit, never one that is in use. A negative limit keeps all."""
     if limit < 0:
         return []

@@ -8,6 +8,7 @@ import asyncio
 import contextlib
 from collections.abc import Callable
 
+from kubette.apimachinery import k8s
 from kubette.client import resources
 from kubette.client.discovery import Discovery, discover
 from kubette.client.informer import Informer
@@ -39,7 +40,7 @@ class ServedKinds:
     async def run(self) -> None:
         async with Scope() as scope:
             for resource in (resources.CUSTOMRESOURCEDEFINITIONS, resources.APISERVICES):
-                source = Informer(self._client, resource, metadata_only=True)
+                source = Informer(self._client, resource.carrying(k8s.KubeObject), metadata_only=True)
                 source.on_change(lambda _: self._outdated.set())
                 scope.start(source.run(), f"kinds of {resource.resource}")
             while True:

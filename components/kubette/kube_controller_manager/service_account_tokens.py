@@ -5,9 +5,8 @@ This is upstream's dynamic client builder, what --use-service-account-credential
 """
 
 import asyncio
-from typing import Any
 
-from kubette.apimachinery import status
+from kubette.apimachinery import k8s, status
 from kubette.client import resources
 from kubette.client.rest import Client
 from kubette.stdx.clock import Clock
@@ -41,7 +40,7 @@ class ServiceAccountTokens:
         return self._token
 
     async def _renew(self) -> None:
-        body: dict[str, Any] = {
+        body: k8s.TokenRequest = {
             "apiVersion": "authentication.k8s.io/v1",
             "kind": "TokenRequest",
             "spec": {"expirationSeconds": EXPIRATION_S},
@@ -57,9 +56,13 @@ class ServiceAccountTokens:
         life_s = float(get_in(answer, "spec", "expirationSeconds") or EXPIRATION_S)
         self._renew_at = self._clock.monotonic() + life_s * RENEW_AFTER
 
-    async def _request(self, body: dict[str, Any]) -> dict[str, Any]:
+    async def _request(self, body: k8s.TokenRequest) -> k8s.TokenRequest:
         return await self._root.create(
-            resources.SERVICEACCOUNTS, NAMESPACE, body, name=self._account, subresource="token"
+            resources.SERVICEACCOUNTS.carrying(k8s.TokenRequest),
+            NAMESPACE,
+            body,
+            name=self._account,
+            subresource="token",
         )
 
     async def _ensure_account(self) -> None:

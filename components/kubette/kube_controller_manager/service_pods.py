@@ -2,8 +2,7 @@
 
 from collections.abc import Iterable
 
-from kubette.apimachinery import meta, timestamps
-from kubette.apimachinery.objects import Object
+from kubette.apimachinery import k8s, meta, timestamps
 from kubette.kube_controller_manager import pods
 from kubette.kube_controller_manager.objects import spec, status
 
@@ -11,61 +10,57 @@ HEADLESS = "service.kubernetes.io/headless"
 TRIGGER_TIME = "endpoints.kubernetes.io/last-change-trigger-time"
 
 
-def has_endpoints(service: Object) -> bool:
+def has_endpoints(service: k8s.Service) -> bool:
     """Services without a selector are someone else's, ExternalName ones have none."""
     return bool(spec(service).get("selector")) and spec(service).get("type") != "ExternalName"
 
 
-def selects(service: Object, pod: Object) -> bool:
+def selects(service: k8s.Service, pod: k8s.Pod) -> bool:
     labels = meta.labels(pod)
     selector = spec(service).get("selector") or {}
     return bool(selector) and all(labels.get(k) == v for k, v in selector.items())
 
 
-def is_headless(service: Object) -> bool:
+def is_headless(service: k8s.Service) -> bool:
     return spec(service).get("clusterIP") == "None"
 
 
-def pod_ips(pod: Object) -> list[str]:
+def pod_ips(pod: k8s.Pod) -> list[str]:
     several = [ip["ip"] for ip in status(pod).get("podIPs") or () if ip.get("ip")]
     single = status(pod).get("podIP")
     return several or ([single] if single else [])
 
 
-def belongs(pod: Object, include_terminating: bool) -> bool:
+def belongs(pod: k8s.Pod, include_terminating: bool) -> bool:
     """A pod with an address that has not ended."""
     if pods.is_terminal(pod) or not pod_ips(pod):
         return False
     return include_terminating or not meta.is_being_deleted(pod)
 
 
-def target_port(service_port: Object, pod: Object) -> int | None:
+def target_port(service_port: k8s.ServicePort, pod: k8s.Pod) -> int | None:
     """The number behind a service's port on this pod; None when the pod has no port of that name."""
     target = service_port.get("targetPort")
     if target in (None, 0, ""):
-        return int(service_port["port"])
+        return service_port["port"]
     if isinstance(target, int):
         return target
     protocol = service_port.get("protocol", "TCP")
-    containers = [
-        *(spec(pod).get("containers") or ()),
-        *(c for c in spec(pod).get("initContainers") or () if c.get("restartPolicy") == "Always"),
-    ]
-    for container in containers:
+    for container in [*(spec(pod).get("containers") or ()), *pods.sidecars(pod)]:
         for port in container.get("ports") or ():
             if port.get("name") == target and port.get("protocol", "TCP") == protocol:
-                return int(port["containerPort"])
+                return port["containerPort"]
     return None
 
 
-def ports(service: Object, pod: Object) -> list[Object]:
+def ports(service: k8s.Service, pod: k8s.Pod) -> list[k8s.EndpointPort]:
     """The service's ports as this pod serves them; those it does not serve are left out."""
     found = []
     for service_port in spec(service).get("ports") or ():
         number = target_port(service_port, pod)
         if number is None:
             continue
-        port: Object = {
+        port: k8s.EndpointPort = {
             "name": service_port.get("name") or "",
             "port": number,
             "protocol": service_port.get("protocol", "TCP"),
@@ -76,22 +71,22 @@ def ports(service: Object, pod: Object) -> list[Object]:
     return found
 
 
-def hostname(service: Object, pod: Object) -> str:
+def hostname(service: k8s.Service, pod: k8s.Pod) -> str:
     """The name a pod of a headless service has in DNS."""
     if (
         spec(pod).get("hostname")
         and spec(pod).get("subdomain") == meta.name(service)
         and meta.namespace(pod) == meta.namespace(service)
     ):
-        return str(spec(pod)["hostname"])
+        return spec(pod)["hostname"]
     return ""
 
 
-def target_reference(pod: Object) -> Object:
+def target_reference(pod: k8s.Pod) -> k8s.ObjectReference:
     return {"kind": "Pod", "namespace": meta.namespace(pod), "name": meta.name(pod), "uid": meta.uid(pod)}
 
 
-def trigger_time(service: Object, members: Iterable[Object]) -> str:
+def trigger_time(service: k8s.Service, members: Iterable[k8s.Pod]) -> str:
     """The last moment something changed that matters here: the service's creation or a pod's readiness."""
     moments = [meta.creation_timestamp(service)]
     for pod in members:
@@ -101,7 +96,7 @@ def trigger_time(service: Object, members: Iterable[Object]) -> str:
     return max((m for m in moments if m), key=timestamps.parse_time, default="")
 
 
-def significant(pod: Object) -> Object:
+def significant(pod: k8s.Pod) -> dict[str, object]:
     """What of a pod matters to its services; an update that changes nothing here need not be looked at."""
     return {
         "labels": meta.labels(pod),

@@ -1,10 +1,9 @@
 """Which services a change of a pod concerns: the informer part that both endpoint controllers share."""
 
-from kubette.apimachinery import meta
-from kubette.apimachinery.objects import Object
+from kubette.apimachinery import k8s, meta
 from kubette.client import resources
 from kubette.client.controller import Controller
-from kubette.client.informer import Handler, Informer
+from kubette.client.informer import Handler
 from kubette.client.store import by_namespace
 from kubette.kube_controller_manager import pod_control, service_pods
 from kubette.kube_controller_manager.context import Context
@@ -16,18 +15,18 @@ class ServiceWatch:
     """Enqueues services into one controller when they or their pods change."""
 
     def __init__(self, context: Context) -> None:
-        self.services: Informer = context.informer(resources.SERVICES, {NAMESPACE: by_namespace})
-        self.pods: Informer = context.informer(resources.PODS, {NAMESPACE: by_namespace})
+        self.services = context.informer(resources.SERVICES, {NAMESPACE: by_namespace})
+        self.pods = context.informer(resources.PODS, {NAMESPACE: by_namespace})
 
     def connect(self, controller: Controller) -> None:
-        def services_of(pod: Object) -> None:
+        def services_of(pod: k8s.Pod) -> None:
             if not meta.labels(pod):
                 return
             for service in self.services.store.by_index(NAMESPACE, meta.namespace(pod)):
                 if service_pods.selects(service, pod):
                     controller.enqueue_after(meta.key(service), pod_control.settling_s(len(self.pods.store)))
 
-        def pod_updated(old: Object, new: Object) -> None:
+        def pod_updated(old: k8s.Pod, new: k8s.Pod) -> None:
             if service_pods.significant(old) != service_pods.significant(new):
                 services_of(new)
                 if meta.labels(old) != meta.labels(new):
@@ -36,7 +35,7 @@ class ServiceWatch:
         self.services.on_change(controller.enqueue)
         self.pods.add_handler(Handler(services_of, pod_updated, services_of))
 
-    def members(self, service: Object, include_terminating: bool) -> list[Object]:
+    def members(self, service: k8s.Service, include_terminating: bool) -> list[k8s.Pod]:
         """The service's pods that have an address, in a stable order."""
         candidates = self.pods.store.by_index(NAMESPACE, meta.namespace(service))
         found = [

@@ -24,7 +24,7 @@ from kubette.kube_proxy.policy_agent import PolicyAgent
 from kubette.kube_proxy.policy_filter import PolicyFilter
 from kubette.kube_proxy.proxier import Backend, Proxier
 from kubette.kube_proxy.userspace import Userspace
-from kubette.stdx import nftables
+from kubette.stdx import nftables, polling
 from kubette.stdx.clock import SYSTEM_CLOCK
 from kubette.stdx.tasks import Scope
 
@@ -75,7 +75,7 @@ async def _serve(app: web.Application, host: str, port: int, failure: str, hard_
     A port that somebody has is waited for, as upstream does: without rules services do not answer, without this port
     nobody looks after them.
     """
-    while True:
+    async for _ in polling.Attempts(pause=PORT_RETRY_S):
         try:
             async with http_server.serving(app, host, port):
                 await asyncio.Event().wait()
@@ -83,7 +83,6 @@ async def _serve(app: web.Application, host: str, port: int, failure: str, hard_
             log.error(failure, err=error)
             if hard_fail:
                 raise
-        await asyncio.sleep(PORT_RETRY_S)
 
 
 async def _backend(settings: Config, scope: Scope, registry: metrics.Registry) -> Backend:

@@ -6,7 +6,7 @@ import ipaddress
 from collections.abc import Iterable, Sequence
 from dataclasses import dataclass
 
-from kubette.apimachinery.objects import Object
+from kubette.apimachinery import k8s
 from kubette.stdx.mappings import get_in
 
 SERVICE_NAME = "kubernetes.io/service-name"
@@ -65,7 +65,7 @@ class ServicePort:
         return self.local_endpoints if self.external_local else self.cluster_endpoints
 
 
-def _source_ranges(service: Object) -> tuple[str, ...]:
+def _source_ranges(service: k8s.Service) -> tuple[str, ...]:
     """Of a load balancer; an annotation is the older way to write them."""
     if service["spec"].get("type") != "LoadBalancer":
         return ()
@@ -92,7 +92,7 @@ def near(endpoints: Sequence[Endpoint], here: tuple[str, str]) -> Sequence[Endpo
     return endpoints
 
 
-def is_proxied(service: Object) -> bool:
+def is_proxied(service: k8s.Service) -> bool:
     spec = service["spec"]
     if _PROXY_NAME in (service["metadata"].get("labels") or {}):
         return False
@@ -100,13 +100,13 @@ def is_proxied(service: Object) -> bool:
 
 
 def service_ports(
-    services: Iterable[Object], slices: Sequence[Object], node: str, here: tuple[str, str] = ("", "")
+    services: Iterable[k8s.Service], slices: Sequence[k8s.EndpointSlice], node: str, here: tuple[str, str] = ("", "")
 ) -> list[ServicePort]:
     """Every port to be proxied on `node`, sorted by name so that equal clusters give equal rules.
 
     `here` is the node and the zone whose hints count.
     """
-    by_service: dict[tuple[str, str], list[Object]] = {}
+    by_service: dict[tuple[str, str], list[k8s.EndpointSlice]] = {}
     for each in slices:
         name = get_in(each["metadata"], "labels", SERVICE_NAME)
         if name and each.get("addressType", "IPv4") == "IPv4":
@@ -121,7 +121,7 @@ def service_ports(
 
 
 def _service_port(
-    service: Object, port: Object, slices: Sequence[Object], node: str, here: tuple[str, str]
+    service: k8s.Service, port: k8s.ServicePort, slices: Sequence[k8s.EndpointSlice], node: str, here: tuple[str, str]
 ) -> ServicePort:
     spec = service["spec"]
     metadata = service["metadata"]
@@ -152,7 +152,7 @@ def _service_port(
     )
 
 
-def _endpoints(each: Object, port: Object, node: str) -> Iterable[Endpoint]:
+def _endpoints(each: k8s.EndpointSlice, port: k8s.ServicePort, node: str) -> Iterable[Endpoint]:
     numbers = [
         p["port"]
         for p in each.get("ports") or ()
@@ -178,8 +178,8 @@ def _endpoints(each: Object, port: Object, node: str) -> Iterable[Endpoint]:
                 )
 
 
-def _protocol(port: Object) -> str:
-    return str(port.get("protocol") or "TCP")
+def _protocol(port: k8s.ServicePort | k8s.EndpointPort) -> str:
+    return port.get("protocol") or "TCP"
 
 
 def _is_ipv4(text: str) -> bool:

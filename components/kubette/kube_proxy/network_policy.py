@@ -8,9 +8,9 @@ one that is selected, what its policies allow adds up. Names of ports are those 
 import ipaddress
 from collections.abc import Iterable, Sequence
 from dataclasses import dataclass, field
-from typing import Any
+from typing import cast
 
-from kubette.apimachinery.objects import Object
+from kubette.apimachinery import k8s
 from kubette.apimachinery.selectors import Selector, from_label_selector
 from kubette.stdx.mappings import get_in
 
@@ -18,6 +18,7 @@ Range = tuple[int, int]  # of addresses as numbers, both ends included
 
 ANYONE: tuple[Range, ...] = ((0, 0xFFFFFFFF),)
 PORT_MAX = 65535
+_KEPT_METADATA = frozenset({"name", "namespace", "uid", "resourceVersion", "labels"})
 PROTOCOLS = ("TCP", "UDP", "SCTP")
 _UNREADABLE = (ValueError, LookupError, TypeError, AttributeError)  # what validation should have refused
 
@@ -56,7 +57,7 @@ class _Pod:
         return int(ipaddress.IPv4Address(self.address))
 
 
-def slim_pod(pod: Object) -> Object:
+def slim_pod(pod: k8s.Pod) -> k8s.Pod:
     """What policies look at, so that a cache of all pods stays small,
     and equal where nothing of interest has changed.
     """
@@ -68,10 +69,9 @@ def slim_pod(pod: Object) -> Object:
         *(c for c in spec.get("initContainers") or () if c.get("restartPolicy") == "Always"),
     ]
     ports = [port for container in containers for port in container.get("ports") or () if port.get("name")]
+    kept = {key: value for key, value in metadata.items() if key in _KEPT_METADATA}
     return {
-        "metadata": {
-            key: metadata[key] for key in ("name", "namespace", "uid", "resourceVersion", "labels") if key in metadata
-        },
+        "metadata": cast(k8s.ObjectMeta, kept),
         "spec": {
             "nodeName": spec.get("nodeName", ""),
             "hostNetwork": bool(spec.get("hostNetwork")),
@@ -81,7 +81,7 @@ def slim_pod(pod: Object) -> Object:
     }
 
 
-def _pods(pods: Iterable[Object]) -> list[_Pod]:
+def _pods(pods: Iterable[k8s.Pod]) -> list[_Pod]:
     """Pods with a place in the network of pods: those of the host's network are the node's traffic, those that have
     ended gave their address back.
     """
@@ -100,7 +100,9 @@ def _pods(pods: Iterable[Object]) -> list[_Pod]:
     return found
 
 
-def compile_rules(policies: Iterable[Object], pods: Iterable[Object], namespaces: Iterable[Object], node: str) -> Rules:
+def compile_rules(
+    policies: Iterable[k8s.NetworkPolicy], pods: Iterable[k8s.Pod], namespaces: Iterable[k8s.Namespace], node: str
+) -> Rules:
     """The rules of the pods of `node`."""
     world = _World(
         list(policies), _pods(pods), {n["metadata"]["name"]: n["metadata"].get("labels") or {} for n in namespaces}
@@ -117,16 +119,16 @@ def compile_rules(policies: Iterable[Object], pods: Iterable[Object], namespaces
 
 
 def compile_readable(
-    policies: Sequence[Object], pods: Sequence[Object], namespaces: Sequence[Object], node: str
-) -> tuple[Rules, list[tuple[Object, Exception]]]:
+    policies: Sequence[k8s.NetworkPolicy], pods: Sequence[k8s.Pod], namespaces: Sequence[k8s.Namespace], node: str
+) -> tuple[Rules, list[tuple[k8s.NetworkPolicy, Exception]]]:
     """The rules of all policies that mean something, and the others with what is wrong: one must not be in the way of
     the rest.
     """
     try:
         return compile_rules(policies, pods, namespaces, node), []
     except _UNREADABLE:
-        readable: list[Object] = []
-        unreadable: list[tuple[Object, Exception]] = []
+        readable: list[k8s.NetworkPolicy] = []
+        unreadable: list[tuple[k8s.NetworkPolicy, Exception]] = []
         for policy in policies:
             try:
                 compile_rules([policy], pods, namespaces, node)
@@ -136,7 +138,7 @@ def compile_readable(
         return compile_rules(readable, pods, namespaces, node), unreadable
 
 
-def is_isolated(pod: Object, policies: Iterable[Object]) -> bool:
+def is_isolated(pod: k8s.Pod, policies: Iterable[k8s.NetworkPolicy]) -> bool:
     """Whether any policy selects it."""
     labels = pod["metadata"].get("labels") or {}
     namespace = pod["metadata"]["namespace"]
@@ -154,12 +156,14 @@ def is_isolated(pod: Object, policies: Iterable[Object]) -> bool:
 class _World:
     """Who is there to be a peer, and what the policies say."""
 
-    def __init__(self, policies: Sequence[Object], pods: Sequence[_Pod], namespaces: dict[str, dict[str, str]]) -> None:
+    def __init__(
+        self, policies: Sequence[k8s.NetworkPolicy], pods: Sequence[_Pod], namespaces: dict[str, dict[str, str]]
+    ) -> None:
         self.pods = pods
         self._namespaces = namespaces
         self._policies = [(p["metadata"]["namespace"], p.get("spec") or {}) for p in policies]
         self._selectors = [from_label_selector(spec.get("podSelector") or {}) for _, spec in self._policies]
-        self._known: dict[tuple[Any, ...], Allowances] = {}
+        self._known: dict[tuple[object, ...], Allowances] = {}
 
     def policies_of(self, pod: _Pod, direction: str) -> tuple[int, ...]:
         """The policies that isolate a pod in a direction."""
@@ -177,16 +181,20 @@ class _World:
         if key not in self._known:
             ranges: dict[tuple[str, int, int], list[Range]] = {}
             for namespace, spec in (self._policies[index] for index in policies):
-                for rule in spec.get(direction.lower()) or ():
-                    peers = self._peers(rule.get("from" if direction == "Ingress" else "to"), namespace)
-                    for ports, these in self._ports(rule.get("ports"), peers, direction, pod):
+                if direction == "Ingress":
+                    rules = [(rule.get("from"), rule.get("ports")) for rule in spec.get("ingress") or ()]
+                else:
+                    rules = [(rule.get("to"), rule.get("ports")) for rule in spec.get("egress") or ()]
+                for rule_peers, rule_ports in rules:
+                    peers = self._peers(rule_peers, namespace)
+                    for ports, these in self._ports(rule_ports, peers, direction, pod):
                         ranges.setdefault(ports, []).extend(these)
             self._known[key] = tuple(
                 sorted(Allowance(*ports, merge(these)) for ports, these in ranges.items() if these)
             )
         return self._known[key]
 
-    def _peers(self, peers: Sequence[Object] | None, namespace: str) -> tuple[Range, ...]:
+    def _peers(self, peers: Sequence[k8s.NetworkPolicyPeer] | None, namespace: str) -> tuple[Range, ...]:
         if not peers:
             return ANYONE
         found: list[Range] = []
@@ -213,7 +221,7 @@ class _World:
         )
 
     def _ports(
-        self, ports: Sequence[Object] | None, peers: tuple[Range, ...], direction: str, pod: _Pod
+        self, ports: Sequence[k8s.NetworkPolicyPort] | None, peers: tuple[Range, ...], direction: str, pod: _Pod
     ) -> Iterable[tuple[tuple[str, int, int], tuple[Range, ...]]]:
         if not ports:
             yield ("", 0, PORT_MAX), peers
@@ -243,7 +251,7 @@ def _has(ranges: Iterable[Range], number: int) -> bool:
     return any(first <= number <= last for first, last in ranges)
 
 
-def _block(block: Object) -> tuple[Range, ...]:
+def _block(block: k8s.IPBlock) -> tuple[Range, ...]:
     """An ipBlock without its exceptions; nothing for IPv6, which pods here do not have."""
     return subtract(_network(block["cidr"]), merge([r for each in block.get("except") or () for r in _network(each)]))
 

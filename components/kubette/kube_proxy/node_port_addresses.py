@@ -3,7 +3,7 @@
 import ipaddress
 from collections.abc import Iterable, Sequence
 
-from kubette.apimachinery.objects import Object
+from kubette.apimachinery import k8s
 from kubette.stdx.mappings import get_in
 
 EVERY = ("0.0.0.0",)
@@ -29,7 +29,7 @@ def _is_cidr(text: str) -> bool:
     return "/" in text
 
 
-def choose(wanted: Sequence[str], node: Object, of_machine: Iterable[str]) -> tuple[str, ...]:
+def choose(wanted: Sequence[str], node: k8s.Node, of_machine: Iterable[str]) -> tuple[str, ...]:
     """`EVERY`, or some addresses, perhaps none."""
     if PRIMARY in wanted:
         known = get_in(node, "status", "addresses") or ()

@@ -8,8 +8,7 @@ was allowed last stays allowed. A node that cannot enforce says so in an event o
 import asyncio
 import contextlib
 
-from kubette.apimachinery import meta
-from kubette.apimachinery.objects import Object
+from kubette.apimachinery import k8s, meta
 from kubette.client import resources
 from kubette.client.informer import Handler, Informer
 from kubette.client.resources import Resource
@@ -22,7 +21,7 @@ from kubette.stdx.tasks import Scope
 
 log = logs.logger(__name__)
 
-NETWORK_POLICIES = Resource("networking.k8s.io", "v1", "networkpolicies", "NetworkPolicy")
+NETWORK_POLICIES: Resource[k8s.NetworkPolicy] = Resource("networking.k8s.io", "v1", "networkpolicies", "NetworkPolicy")
 _PAUSE_S = 0.05  # changes that come together are one pass
 _RETRY_S = 30.0  # The kernel may have refused the rules, or a firewall manager may have deleted them.
 
@@ -93,7 +92,7 @@ class PolicyAgent:
                     async with asyncio.timeout(_RETRY_S):
                         await self._dirty.wait()
 
-    async def _pod_starts(self, pods: Informer, pod: str, address: str) -> None:
+    async def _pod_starts(self, pods: Informer[k8s.Pod], pod: str, address: str) -> None:
         """The runtime made its network. If it will be isolated it starts when the rules know it."""
         self._starting[pod] = address
         self._dirty.set()
@@ -106,7 +105,7 @@ class PolicyAgent:
         finally:
             self._waiting.pop(pod, None)
 
-    def _with_addresses(self, pods: list[Object]) -> list[Object]:
+    def _with_addresses(self, pods: list[k8s.Pod]) -> list[k8s.Pod]:
         """Pods with the addresses that only the runtime knows so far."""
         starting = {key: address for key, address in self._starting.items() if key in self._waiting}
         found = []
@@ -120,21 +119,19 @@ class PolicyAgent:
         self._starting = starting
         return found
 
-    def _changed(self, _: Object) -> None:
+    def _changed(self, _: k8s.KubeObject) -> None:
         self._dirty.set()
 
-    def _pod_updated(self, old: Object, new: Object) -> None:
+    def _pod_updated(self, old: k8s.Pod, new: k8s.Pod) -> None:
         """Most updates of a pod change nothing that a policy asks for."""
-        if any(old[part] != new[part] for part in ("spec", "status")) or old["metadata"].get("labels") != new[
-            "metadata"
-        ].get("labels"):
+        if old["spec"] != new["spec"] or old["status"] != new["status"] or meta.labels(old) != meta.labels(new):
             self._dirty.set()
 
     async def _remove(self) -> None:
         with contextlib.suppress(OSError):  # a kernel that takes no rules has none
             await asyncio.to_thread(self._filter.remove)
 
-    async def _report(self, refused: list[tuple[Object, str]]) -> None:
+    async def _report(self, refused: list[tuple[k8s.NetworkPolicy, str]]) -> None:
         """A policy that is stored and has no effect is worse than none: say so on each, once for a reason."""
         before = self._refused
         self._refused = {meta.key(policy): reason for policy, reason in refused}

@@ -7,7 +7,7 @@ import socket
 from collections.abc import Iterator, Sequence
 from typing import Protocol
 
-from kubette.apimachinery.objects import Object
+from kubette.apimachinery import k8s
 from kubette.client import resources
 from kubette.client.informer import Informer
 from kubette.client.rest import Client
@@ -71,7 +71,7 @@ class Proxier:
         self.last_queued = 0.0
         self.last_updated = 0.0
 
-    def _node_changed(self, node: Object) -> None:
+    def _node_changed(self, node: k8s.Node) -> None:
         here = (self._here[0], get_in(node["metadata"], "labels", "topology.kubernetes.io/zone", default=""))
         network = (self.pod_network(), self._node_port_ips())
         if (here, network) != (self._here, self._known_network):
@@ -97,7 +97,7 @@ class Proxier:
     def pod_network(self) -> str:
         """The addresses of this node's pods, nothing while they are not known."""
         node = self._nodes.get(self._node) or {}
-        return str(get_in(node, "spec", "podCIDR") or "")
+        return get_in(node, "spec", "podCIDR") or ""
 
     def _node_port_ips(self) -> tuple[str, ...]:
         return node_port_addresses.choose(

@@ -4,8 +4,7 @@ leads nowhere (pkg/proxy/metrics).
 
 from collections.abc import Sequence
 
-from kubette.apimachinery import meta, timestamps
-from kubette.apimachinery.objects import Object
+from kubette.apimachinery import k8s, meta, timestamps
 from kubette.component_base.monitoring.metrics import Registry
 from kubette.kube_proxy.change_tracker import ServicePort
 from kubette.stdx.clock import Clock
@@ -54,10 +53,10 @@ class SyncMetrics:
         self._triggered: list[float] = []
         self._seen: dict[str, str] = {}  # by slice, its last trigger: not every update of a slice is a change
 
-    def service_changed(self, _: Object) -> None:
+    def service_changed(self, _: k8s.Service) -> None:
         self._count("service")
 
-    def endpoints_changed(self, each: Object) -> None:
+    def endpoints_changed(self, each: k8s.EndpointSlice) -> None:
         self._count("endpoint")
         moment = get_in(each["metadata"], "annotations", _TRIGGER_TIME, default="")
         key = meta.key(each)

@@ -12,7 +12,7 @@ import itertools
 import socket
 from collections.abc import Sequence
 from dataclasses import dataclass, replace
-from typing import Any, cast
+from typing import cast
 
 from kubette.component_base import logs
 from kubette.kube_proxy import in_name_of
@@ -178,7 +178,7 @@ class _UdpListener(asyncio.DatagramProtocol):
 
     def __init__(self, target: _Target) -> None:
         self._target = target
-        self._flows: dict[Any, _Flow] = {}
+        self._flows: dict[tuple[str, int], _Flow] = {}
         self.transport: asyncio.DatagramTransport | None = None
 
     async def start(self, address: str, port: int) -> None:
@@ -188,7 +188,7 @@ class _UdpListener(asyncio.DatagramProtocol):
     def connection_made(self, transport: asyncio.BaseTransport) -> None:
         self.transport = cast(asyncio.DatagramTransport, transport)  # uvloop's is no subclass
 
-    def datagram_received(self, data: bytes, addr: Any) -> None:
+    def datagram_received(self, data: bytes, addr: tuple[str, int]) -> None:
         if addr in self._flows and self._flows[addr].endpoint not in self._target.wanted.endpoints:
             self._forget(addr)
         try:
@@ -198,7 +198,7 @@ class _UdpListener(asyncio.DatagramProtocol):
         except OSError as error:
             log.v(2, "Could not reach an endpoint", err=error, client=addr[0])  # The client asks again.
 
-    def _open(self, addr: Any) -> _Flow | None:
+    def _open(self, addr: tuple[str, int]) -> _Flow | None:
         """Open a flow without waiting, or the client's next datagram would open a second one. Raises OSError."""
         self._expire()
         candidates = self._target.candidates(addr[0])
@@ -215,7 +215,7 @@ class _UdpListener(asyncio.DatagramProtocol):
         self._flows[addr] = _Flow(sock, endpoint)
         return self._flows[addr]
 
-    def _pass_back(self, sock: socket.socket, addr: Any) -> None:
+    def _pass_back(self, sock: socket.socket, addr: tuple[str, int]) -> None:
         assert self.transport is not None, "a flow begins with a datagram of the transport"
         try:
             self.transport.sendto(sock.recv(_CHUNK), addr)
@@ -230,7 +230,7 @@ class _UdpListener(asyncio.DatagramProtocol):
             if now - flow.used_at > _UDP_IDLE_S or len(self._flows) > _UDP_FLOWS_MAX:
                 self._forget(addr)
 
-    def _forget(self, addr: Any) -> None:
+    def _forget(self, addr: tuple[str, int]) -> None:
         with self._flows.pop(addr).sock as sock:
             asyncio.get_running_loop().remove_reader(sock)
 

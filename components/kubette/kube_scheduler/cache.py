@@ -6,8 +6,8 @@ it.
 
 from dataclasses import dataclass, field
 
+from kubette.apimachinery import k8s
 from kubette.apimachinery.meta import key as key_of
-from kubette.apimachinery.objects import Object
 from kubette.kube_scheduler.node_info import NodeInfo, Observer, is_terminal
 
 
@@ -19,7 +19,7 @@ class Cache:
     """
 
     _nodes: dict[str, NodeInfo] = field(default_factory=dict)
-    _homeless: dict[str, dict[str, Object]] = field(default_factory=dict)  # pods of nodes not (or no longer) known
+    _homeless: dict[str, dict[str, k8s.Pod]] = field(default_factory=dict)  # pods of nodes not (or no longer) known
     _places: dict[str, str] = field(default_factory=dict)  # pod key -> node
     _assumed: set[str] = field(default_factory=set)
     _ordered: list[NodeInfo] | None = None
@@ -42,7 +42,7 @@ class Cache:
             for pod in info.pods.values():
                 observer.pod_counted(info, pod, 1)
 
-    def set_node(self, node: Object) -> None:
+    def set_node(self, node: k8s.Node) -> None:
         name = node["metadata"]["name"]
         info = self._nodes.get(name)
         if info is not None:
@@ -63,7 +63,7 @@ class Cache:
         if info.pods:
             self._homeless[name] = dict(info.pods)
 
-    def set_pod(self, pod: Object) -> None:
+    def set_pod(self, pod: k8s.Pod) -> None:
         """A pod that is bound, as the API server has it."""
         key = key_of(pod)
         node = pod["spec"]["nodeName"]
@@ -73,7 +73,7 @@ class Cache:
         if not is_terminal(pod):
             self._place(pod, key, node)
 
-    def _place(self, pod: Object, key: str, node: str) -> None:
+    def _place(self, pod: k8s.Pod, key: str, node: str) -> None:
         self._places[key] = node
         info = self._nodes.get(node)
         if info is not None:
@@ -92,7 +92,7 @@ class Cache:
         if self._homeless.get(node, {}).pop(key, None) and not self._homeless[node]:
             del self._homeless[node]
 
-    def assume_pod(self, pod: Object, node: str) -> None:
+    def assume_pod(self, pod: k8s.Pod, node: str) -> None:
         key = key_of(pod)
         self._place({**pod, "spec": {**pod["spec"], "nodeName": node}}, key, node)
         self._assumed.add(key)

@@ -3,7 +3,7 @@
 Each watch is a connection, which costs memory in the scheduler and in the API server.
 """
 
-from kubette.apimachinery.objects import Object
+from kubette.apimachinery import k8s
 from kubette.client import resources
 from kubette.client.informer import InformerFactory
 from kubette.client.rest import Client
@@ -18,7 +18,7 @@ class CsiWatch:
         self.factory = InformerFactory(client)
         self._scope = scope
 
-    async def start_for(self, pod: Object) -> None:
+    async def start_for(self, pod: k8s.Pod) -> None:
         """If the pod may use a CSI volume, return only when the first lists have arrived."""
         if any(_VOLUME_SOURCES.intersection(volume) for volume in pod["spec"].get("volumes") or ()):
             self.factory.start(self._scope)

@@ -8,8 +8,8 @@ import random
 from collections.abc import Awaitable, Callable, Sequence
 from typing import TypeVar
 
-from kubette.apimachinery import meta, selectors
-from kubette.apimachinery.objects import Object
+from kubette.apimachinery import k8s, meta, selectors
+from kubette.apimachinery.objects import Kind
 from kubette.client import resources
 from kubette.client.informer import Handler, Informer, InformerFactory
 from kubette.client.store import by_namespace
@@ -47,7 +47,11 @@ STORAGE = (
     resources.CSISTORAGECAPACITIES,
 )
 ARRAYS_FROM_NODES = 20  # with fewer, one node after another is as fast, and numpy's 15 MB are saved
-_CONTROLLERS = (resources.REPLICASETS, resources.STATEFULSETS, resources.REPLICATIONCONTROLLERS)
+_CONTROLLERS: tuple[resources.Resource, ...] = (
+    resources.REPLICASETS,
+    resources.STATEFULSETS,
+    resources.REPLICATIONCONTROLLERS,
+)
 _SCORED_NODES_MIN = 100  # whatever percentageOfNodesToScore says
 
 
@@ -89,7 +93,7 @@ class Decider:
             Handler(lambda pod: self._pod(None, pod), self._pod, self._pod_deleted)
         )
 
-    def _pod(self, old: Object | None, pod: Object) -> None:
+    def _pod(self, old: k8s.Pod | None, pod: k8s.Pod) -> None:
         key = meta.key(pod)
         node = pod["spec"].get("nodeName")
         if node:
@@ -99,7 +103,7 @@ class Decider:
         else:
             self.nominations.follow(old, pod)
 
-    def _pod_deleted(self, pod: Object) -> None:
+    def _pod_deleted(self, pod: k8s.Pod) -> None:
         self.nominations.remove(meta.key(pod))
         self.cache.remove_pod(meta.key(pod))
 
@@ -114,7 +118,7 @@ class Decider:
             now=SYSTEM_CLOCK.wall(),
         )
 
-    def _default_selector(self, pod: Object) -> selectors.Selector:
+    def _default_selector(self, pod: k8s.Pod) -> selectors.Selector:
         """Matches the pods that belong together with this one: by its services and its controller."""
         namespace = meta.namespace(pod)
         labels = meta.labels(pod).items()
@@ -147,10 +151,10 @@ class Decider:
             self._on_arrays = lambda plain: ArrayProfile(plain.filters, plain.scorers, table)
         return self._on_arrays(policy.profile)
 
-    def extenders_of(self, pod: Object, verb: str) -> list[Extender]:
+    def extenders_of(self, pod: k8s.Pod, verb: str) -> list[Extender]:
         return [one for one in self._extenders if one.is_asked(pod, verb)]
 
-    def _refused_by_plugins(self, policy: Policy, pod: Object) -> dict[str, Rejection]:
+    def _refused_by_plugins(self, policy: Policy, pod: k8s.Pod) -> dict[str, Rejection]:
         profile = self.profile(policy)
         snapshot = self.snapshot()
         with self.nominations.seen_by(pod, self.cache.node) as has_guests:
@@ -161,7 +165,7 @@ class Decider:
             refused = profile.rejections(pod, snapshot, snapshot.nodes) | refused
         return refused
 
-    async def filter(self, policy: Policy, pod: Object) -> tuple[list[NodeInfo], dict[str, Rejection]]:
+    async def filter(self, policy: Policy, pod: k8s.Pod) -> tuple[list[NodeInfo], dict[str, Rejection]]:
         """The nodes that fit, and why the others do not. Raises FitError when none does, and SchedulingError."""
         refused = self._refused_by_plugins(policy, pod)
         snapshot = self.snapshot()
@@ -170,14 +174,14 @@ class Decider:
             snapshot = Snapshot([node for node in snapshot.nodes if self.cache.node(node.name) is node])
         return remaining(snapshot, refused), refused
 
-    async def extenders_scores(self, pod: Object, nodes: Sequence[NodeInfo]) -> dict[str, list[int]]:
+    async def extenders_scores(self, pod: k8s.Pod, nodes: Sequence[NodeInfo]) -> dict[str, list[int]]:
         """One that fails has no opinion."""
         return {
             one.name: await _answer(one.prioritize(pod, nodes), True, [0] * len(nodes))
             for one in self.extenders_of(pod, "prioritizeVerb")
         }
 
-    async def choose(self, policy: Policy, pod: Object) -> str:
+    async def choose(self, policy: Policy, pod: k8s.Pod) -> str:
         """Raises FitError and SchedulingError."""
         promised = self.cache.node(self.nominations.node_of(meta.key(pod)))
         if promised is None and policy.percentage_to_score >= 100 and not self._extenders:
@@ -199,7 +203,7 @@ class Decider:
             totals = [total + score for total, score in zip(totals, scores, strict=True)]
         return drawn(fitting, totals, self._rng.random()).name
 
-    async def make_room(self, policy: Policy, pod: Object, failure: FitError) -> preemption.Candidate | None:
+    async def make_room(self, policy: Policy, pod: k8s.Pod, failure: FitError) -> preemption.Candidate | None:
         """Who would have to go; if nobody can, `failure` is told why. Raises SchedulingError."""
         profile = self.profile(policy)
         snapshot = self.snapshot()
@@ -230,11 +234,11 @@ async def _answer(asking: Awaitable[T], is_ignorable: bool, otherwise: T) -> T:
         return otherwise
 
 
-def _mirror(informer: Informer, part: Callable[[Object], T]) -> dict[str, T]:
+def _mirror(informer: Informer[Kind], part: Callable[[Kind], T]) -> dict[str, T]:
     """A part of each of its objects, by key, kept up to date."""
     found: dict[str, T] = {}
 
-    def changed(obj: Object) -> None:
+    def changed(obj: Kind) -> None:
         key = meta.key(obj)
         if (now := informer.get(key)) is None:
             found.pop(key, None)

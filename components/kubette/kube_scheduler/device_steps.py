@@ -3,7 +3,7 @@
 from typing import TYPE_CHECKING
 
 from kubette.api import device_claims
-from kubette.apimachinery.objects import Object
+from kubette.apimachinery import k8s
 from kubette.kube_scheduler.decider import Decider
 from kubette.kube_scheduler.framework import SKIP, FitError, Rejection, SchedulingError
 from kubette.kube_scheduler.plugins.dynamic_resources import DynamicResources
@@ -30,11 +30,11 @@ class DeviceSteps:
             return None
         return DynamicResources.of(policy.profile)
 
-    async def start_for(self, pod: Object) -> None:
+    async def start_for(self, pod: k8s.Pod) -> None:
         if self._watch is not None:
             await self._watch.start_for(pod)
 
-    def lacks_claims(self, pod: Object) -> bool:
+    def lacks_claims(self, pod: k8s.Pod) -> bool:
         """Such a pod is not tried, and gets no event, until its claims exist."""
         if self._watch is None or self._watch.inventory is None:
             return False
@@ -46,7 +46,7 @@ class DeviceSteps:
             return True
         return False
 
-    def reserve(self, policy: Policy, pod: Object, node_name: str) -> "Reservation | None":
+    def reserve(self, policy: Policy, pod: k8s.Pod, node_name: str) -> "Reservation | None":
         """Raises SchedulingError if the devices have changed while an extender was asked."""
         plugin = self._plugin(policy, "reserve")
         node = self._decider.cache.node(node_name)
@@ -58,6 +58,7 @@ class DeviceSteps:
         offer = demand if isinstance(demand, Rejection) else demand.offer(node)
         if isinstance(offer, Rejection):
             raise SchedulingError(f'running Reserve plugin "DynamicResources": {", ".join(offer.reasons)}')
+        assert not isinstance(demand, Rejection), demand
         return self._binder.reserve(pod, demand, offer, node_name)
 
     async def bind(self, policy: Policy, reservation: "Reservation") -> None:
@@ -69,7 +70,7 @@ class DeviceSteps:
     async def unreserve(self, reservation: "Reservation") -> None:
         await self._binder.unreserve(reservation)
 
-    def start_remedy(self, policy: Policy, pod: Object, failure: FitError, scope: Scope) -> None:
+    def start_remedy(self, policy: Policy, pod: k8s.Pod, failure: FitError, scope: Scope) -> None:
         """Give back an allocation that keeps the pod from being scheduled."""
         plugin = self._plugin(policy, "postFilter")
         if plugin is None:

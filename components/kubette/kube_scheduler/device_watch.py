@@ -3,10 +3,11 @@
 import asyncio
 import contextlib
 from collections.abc import Callable
-from typing import TYPE_CHECKING
+from typing import TYPE_CHECKING, Any
 
 from kubette.api import device_claims
-from kubette.apimachinery.objects import Object
+from kubette.apimachinery import k8s
+from kubette.apimachinery.objects import Kind
 from kubette.client import resources
 from kubette.client.informer import Handler, Informer, wait_synced
 from kubette.client.rest import Client
@@ -36,14 +37,14 @@ class DeviceWatch:
         self.binder: ClaimBinder | None = None
         self.listeners: list[Callable[[], None]] = []
 
-    async def start_for(self, pod: Object) -> None:
+    async def start_for(self, pod: k8s.Pod) -> None:
         if self._following is not None or not self._is_needed(pod):
             return
         self._following = self._scope.start(self._follow(), "devices")
         with contextlib.suppress(TimeoutError):
             await asyncio.wait_for(asyncio.shield(self._following), SYNC_TIMEOUT_S)
 
-    def _is_needed(self, pod: Object) -> bool:
+    def _is_needed(self, pod: k8s.Pod) -> bool:
         if device_claims.entries(pod):
             return self._features["DynamicResourceAllocation"]
         return self._features["DRAExtendedResource"] and any("/" in name for name in requests(pod))
@@ -53,14 +54,14 @@ class DeviceWatch:
         from kubette.kube_scheduler.devices.inventory import Inventory
 
         inventory = Inventory(self._features["DRAExtendedResource"])
-        updates = {
-            resources.DEVICECLASSES: inventory.update_class,
-            resources.RESOURCESLICES: inventory.update_slice,
-            resources.RESOURCECLAIMS: inventory.update_claim,
-        }
+        informers: list[Informer[Any]] = [
+            self._start_informer(resources.DEVICECLASSES, inventory.update_class),
+            self._start_informer(resources.RESOURCESLICES, inventory.update_slice),
+            self._start_informer(resources.RESOURCECLAIMS, inventory.update_claim),
+        ]
         if self._features["DRADeviceTaintRules"]:
-            updates[resources.DEVICETAINTRULES] = inventory.update_taint_rule
-        await wait_synced([self._start_informer(resource, update) for resource, update in updates.items()])
+            informers.append(self._start_informer(resources.DEVICETAINTRULES, inventory.update_taint_rule))
+        await wait_synced(informers)
         self.inventory = inventory
         self.binder = ClaimBinder(
             self._client, inventory, SYSTEM_CLOCK.wall, self._features["DRADeviceBindingConditions"], self._registry
@@ -68,7 +69,9 @@ class DeviceWatch:
         self.listeners.append(self.binder.changed)
         self._notify()
 
-    def _start_informer(self, resource: resources.Resource, update: Callable[[Object, bool], None]) -> Informer:
+    def _start_informer(
+        self, resource: resources.Resource[Kind], update: Callable[[Kind, bool], None]
+    ) -> Informer[Kind]:
         informer = Informer(self._client, resource)
         informer.add_handler(
             Handler(lambda new: update(new, False), lambda _, new: update(new, False), lambda old: update(old, True))

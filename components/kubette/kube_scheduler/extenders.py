@@ -3,12 +3,13 @@
 """
 
 import contextlib
-from collections.abc import AsyncIterator, Sequence
+from collections.abc import AsyncIterator, Mapping, Sequence
 from typing import Any
 
 import orjson
 
-from kubette.apimachinery import meta
+from kubette.api import pod_containers
+from kubette.apimachinery import k8s, meta
 from kubette.apimachinery.objects import Object
 from kubette.apimachinery.status import ApiError
 from kubette.client.kubeconfig import ClientConfig
@@ -39,8 +40,8 @@ class Extender:
         self._managed = {one["name"] for one in config.get("managedResources", ())}
         self._knows_nodes = config.get("nodeCacheCapable")
 
-    def is_asked(self, pod: Object, verb: str) -> bool:
-        containers = (one for group in ("containers", "initContainers") for one in pod["spec"].get(group) or ())
+    def is_asked(self, pod: k8s.Pod, verb: str) -> bool:
+        containers = pod_containers.without_ephemeral(pod["spec"])
         named = (
             name
             for one in containers
@@ -49,7 +50,7 @@ class Extender:
         )
         return bool(self._config.get(verb)) and (not self._managed or not self._managed.isdisjoint(named))
 
-    async def filter(self, pod: Object, nodes: Sequence[NodeInfo]) -> dict[str, Rejection]:
+    async def filter(self, pod: k8s.Pod, nodes: Sequence[NodeInfo]) -> dict[str, Rejection]:
         async with self._asking("filterVerb", self._about(pod, nodes)) as answer:
             result = _struct(answer)
             if self._knows_nodes and "nodenames" in result:
@@ -65,13 +66,15 @@ class Extender:
                 }
             return refused
 
-    async def prioritize(self, pod: Object, nodes: Sequence[NodeInfo]) -> list[int]:
+    async def prioritize(self, pod: k8s.Pod, nodes: Sequence[NodeInfo]) -> list[int]:
         """Weighted, on the plugins' scale, in the order of `nodes`."""
         async with self._asking("prioritizeVerb", self._about(pod, nodes)) as answer:
             scores = {one["host"]: int(one.get("score", 0)) for one in map(_struct, answer or ())}
             return [scores.get(node.name, 0) * self._config["weight"] * MAX_SCORE // _SCORE_MAX for node in nodes]
 
-    async def preempt(self, pod: Object, candidates: Sequence[Candidate], nodes: Sequence[NodeInfo]) -> list[Candidate]:
+    async def preempt(
+        self, pod: k8s.Pod, candidates: Sequence[Candidate], nodes: Sequence[NodeInfo]
+    ) -> list[Candidate]:
         """The candidates that it agrees to, with the victims that it wants."""
         offered = {}
         for one in candidates:
@@ -91,20 +94,20 @@ class Extender:
                     kept.append(Candidate(node, evicted, int(victims.get("numpdbviolations", 0))))
             return kept
 
-    async def bind(self, pod: Object, node: str) -> None:
+    async def bind(self, pod: k8s.Pod, node: str) -> None:
         async with self._asking(
             "bindVerb",
             {"PodName": meta.name(pod), "PodNamespace": meta.namespace(pod), "PodUID": meta.uid(pod), "Node": node},
         ) as answer:
             _struct(answer or {})
 
-    def _about(self, pod: Object, nodes: Sequence[NodeInfo]) -> Object:
+    def _about(self, pod: k8s.Pod, nodes: Sequence[NodeInfo]) -> dict[str, object]:
         if self._knows_nodes:
             return {"Pod": pod, "Nodes": None, "NodeNames": [node.name for node in nodes]}
         return {"Pod": pod, "Nodes": {"metadata": {}, "items": [node.node for node in nodes]}, "NodeNames": None}
 
     @contextlib.asynccontextmanager
-    async def _asking(self, verb: str, arguments: Object) -> AsyncIterator[Any]:
+    async def _asking(self, verb: str, arguments: Mapping[str, object]) -> AsyncIterator[Any]:
         """Yields the answer; what the block stumbles over in it is the extender's error."""
         action = self._config[verb]
         failed = f"failed {action} with extender at URL {self._client.config.server}/{action}"

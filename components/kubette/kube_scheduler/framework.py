@@ -5,10 +5,13 @@ node needs. `Profile` asks them node by node, as upstream defines it; `arrays/` 
 once.
 """
 
+import enum
+from collections import Counter
 from collections.abc import Callable, Sequence
 from dataclasses import dataclass, field
-from typing import TYPE_CHECKING, Any
+from typing import TYPE_CHECKING, Any, Final
 
+from kubette.apimachinery import k8s
 from kubette.apimachinery.objects import Object
 from kubette.apimachinery.selectors import Selector
 from kubette.kube_scheduler.node_info import NodeInfo
@@ -17,7 +20,15 @@ if TYPE_CHECKING:
     from kubette.kube_scheduler.devices.inventory import Inventory
 
 MAX_SCORE = 100
-SKIP: Any = object()  # from `pre_filter` or `pre_score`: the plugin has nothing to say about this pod
+
+
+class Skip(enum.Enum):
+    """A plugin returns SKIP from `pre_filter` or `pre_score` if it has nothing to say about the pod."""
+
+    SKIP = enum.auto()
+
+
+SKIP: Final = Skip.SKIP
 
 
 @dataclass(frozen=True, slots=True)
@@ -44,13 +55,13 @@ def unresolvable(*reasons: str) -> Rejection:
 class Storage:
     """Claims and capacities by namespace/name, everything else by name."""
 
-    claims: dict[str, Object] = field(default_factory=dict)
-    volumes: dict[str, Object] = field(default_factory=dict)
-    classes: dict[str, Object] = field(default_factory=dict)
-    drivers: dict[str, Object] = field(default_factory=dict)
-    csi_nodes: dict[str, Object] = field(default_factory=dict)
-    capacities: dict[str, Object] = field(default_factory=dict)
-    attachments: dict[str, Object] = field(default_factory=dict)
+    claims: dict[str, k8s.PersistentVolumeClaim] = field(default_factory=dict)
+    volumes: dict[str, k8s.PersistentVolume] = field(default_factory=dict)
+    classes: dict[str, k8s.StorageClass] = field(default_factory=dict)
+    drivers: dict[str, k8s.CSIDriver] = field(default_factory=dict)
+    csi_nodes: dict[str, k8s.CSINode] = field(default_factory=dict)
+    capacities: dict[str, k8s.CSIStorageCapacity] = field(default_factory=dict)
+    attachments: dict[str, k8s.VolumeAttachment] = field(default_factory=dict)
 
 
 @dataclass(frozen=True, slots=True)
@@ -61,7 +72,7 @@ class Snapshot:
     namespace_labels: dict[str, dict[str, str]] = field(default_factory=dict)
     # Selectors of the services and controllers that own a pod: what "replicas of the same thing" means for default
     # spreading.
-    default_selector: Callable[[Object], Selector] = lambda _pod: Selector()
+    default_selector: Callable[[k8s.Pod], Selector] = lambda _pod: Selector()
     storage: Storage = field(default_factory=Storage)
     devices: "Inventory | None" = None  # None until a pod has asked for a device.
     now: float = 0.0
@@ -80,16 +91,16 @@ class Plugin:
         self.is_filter = (kind.pre_filter, kind.filter) != (Plugin.pre_filter, Plugin.filter)
         self.is_scorer = kind.score is not Plugin.score
 
-    def pre_filter(self, pod: Object, snapshot: Snapshot) -> Any:
+    def pre_filter(self, pod: k8s.Pod, snapshot: Snapshot) -> Any:
         """The `state` of `filter`, or SKIP; a Rejection refuses the pod on every node."""
 
-    def filter(self, state: Any, pod: Object, node: NodeInfo) -> Rejection | None:
+    def filter(self, state: Any, pod: k8s.Pod, node: NodeInfo) -> Rejection | None:
         return None
 
-    def pre_score(self, pod: Object, snapshot: Snapshot, nodes: Sequence[NodeInfo]) -> Any:
+    def pre_score(self, pod: k8s.Pod, snapshot: Snapshot, nodes: Sequence[NodeInfo]) -> Any:
         """The `state` of `score`, or SKIP. `nodes` are those that fit."""
 
-    def score(self, state: Any, pod: Object, node: NodeInfo) -> int:
+    def score(self, state: Any, pod: k8s.Pod, node: NodeInfo) -> int:
         return 0
 
     def normalize(self, state: Any, scores: dict[str, int]) -> dict[str, int]:
@@ -125,10 +136,7 @@ class FitError(Exception):
 
 def explain(rejections: dict[str, Rejection]) -> str:
     """`1 node(s) were unschedulable, 2 Insufficient cpu`: each reason with its number of nodes, sorted as text."""
-    counts: dict[str, int] = {}
-    for rejection in rejections.values():
-        for reason in rejection.reasons:
-            counts[reason] = counts.get(reason, 0) + 1
+    counts = Counter(reason for rejection in rejections.values() for reason in rejection.reasons)
     return ", ".join(sorted(f"{count} {reason}" for reason, count in counts.items()))
 
 
@@ -140,7 +148,7 @@ def refused_everywhere(rejection: Rejection, snapshot: Snapshot) -> FitError:
     )
 
 
-def scores_of(plugin: Plugin, pod: Object, snapshot: Snapshot, nodes: Sequence[NodeInfo]) -> dict[str, int] | None:
+def scores_of(plugin: Plugin, pod: k8s.Pod, snapshot: Snapshot, nodes: Sequence[NodeInfo]) -> dict[str, int] | None:
     state = plugin.pre_score(pod, snapshot, nodes)
     return (
         None
@@ -156,7 +164,7 @@ class Profile:
     filters: Sequence[Plugin]
     scorers: Sequence[tuple[Plugin, int]]
 
-    def rejections(self, pod: Object, snapshot: Snapshot, nodes: Sequence[NodeInfo]) -> dict[str, Rejection]:
+    def rejections(self, pod: k8s.Pod, snapshot: Snapshot, nodes: Sequence[NodeInfo]) -> dict[str, Rejection]:
         """What the first filter that refuses says, for each of `nodes` that has one.
 
         Raises FitError when the pod is refused as such.
@@ -176,17 +184,17 @@ class Profile:
                     break
         return found
 
-    def feasible(self, pod: Object, snapshot: Snapshot) -> list[NodeInfo]:
+    def feasible(self, pod: k8s.Pod, snapshot: Snapshot) -> list[NodeInfo]:
         """The nodes that every filter accepts. Raises FitError when there is none."""
         return remaining(snapshot, self.rejections(pod, snapshot, snapshot.nodes))
 
-    def rejection(self, pod: Object, node: NodeInfo, snapshot: Snapshot) -> Rejection | None:
+    def rejection(self, pod: k8s.Pod, node: NodeInfo, snapshot: Snapshot) -> Rejection | None:
         try:
             return self.rejections(pod, snapshot, [node]).get(node.name)
         except FitError as failure:
             return failure.rejections[node.name]
 
-    def scores(self, pod: Object, snapshot: Snapshot, nodes: Sequence[NodeInfo]) -> dict[str, list[int]]:
+    def scores(self, pod: k8s.Pod, snapshot: Snapshot, nodes: Sequence[NodeInfo]) -> dict[str, list[int]]:
         """By plugin, weighted, in the order of `nodes`."""
         weighted = {}
         for plugin, weight in self.scorers:
@@ -195,11 +203,11 @@ class Profile:
                 weighted[plugin.name] = [scores[node.name] * weight for node in nodes]
         return weighted
 
-    def totals(self, pod: Object, snapshot: Snapshot, nodes: Sequence[NodeInfo]) -> list[int]:
+    def totals(self, pod: k8s.Pod, snapshot: Snapshot, nodes: Sequence[NodeInfo]) -> list[int]:
         scores = self.scores(pod, snapshot, nodes).values()
         return [sum(each[index] for each in scores) for index in range(len(nodes))]
 
-    def winner(self, pod: Object, snapshot: Snapshot, refused: dict[str, Rejection], lot: float) -> NodeInfo:
+    def winner(self, pod: k8s.Pod, snapshot: Snapshot, refused: dict[str, Rejection], lot: float) -> NodeInfo:
         """The best of the nodes that were not refused; a single one is not scored.
 
         Raises FitError when there is none.

@@ -5,15 +5,15 @@ Amounts are integers: thousandths of a CPU, and whole units of everything else.
 
 from collections.abc import Iterator, Mapping
 from dataclasses import dataclass, field
-from typing import Any, Protocol
+from typing import Protocol, TypeVar
 
 from kubette.api import pod_resources
-from kubette.apimachinery import meta
-from kubette.apimachinery.objects import Object
+from kubette.apimachinery import k8s, meta
 from kubette.apimachinery.quantity import Quantity
 from kubette.stdx.mappings import get_in
 
 Amounts = dict[str, int]
+Key = TypeVar("Key")
 
 # What a container that asks for nothing is counted as when nodes are ranked (never when they are filtered).
 _RANKED_AT_LEAST = {"cpu": "100m", "memory": "200Mi"}
@@ -26,31 +26,33 @@ def _amounts(parsed: Mapping[str, Quantity]) -> Amounts:
     }
 
 
-def requests(pod: Object) -> Amounts:
+def requests(pod: k8s.Pod) -> Amounts:
     return _amounts(pod_resources.held(pod, "requests"))
 
 
-def ranked_requests(pod: Object) -> Amounts:
+def ranked_requests(pod: k8s.Pod) -> Amounts:
     """Like `requests`, with a default for each container that asks for no CPU or memory."""
-    spec = dict(pod["spec"])
-    for group in ("containers", "initContainers"):
-        spec[group] = [
-            {**one, "resources": {"requests": _RANKED_AT_LEAST | (get_in(one, "resources", "requests") or {})}}
-            for one in spec.get(group) or ()
-        ]
+    spec = pod["spec"].copy()
+    spec["containers"] = [_with_default_requests(one) for one in spec.get("containers") or ()]
+    spec["initContainers"] = [_with_default_requests(one) for one in spec.get("initContainers") or ()]
     return requests({**pod, "spec": spec})
 
 
-def priority(pod: Object) -> int:
-    return int(pod["spec"].get("priority") or 0)
+def _with_default_requests(container: k8s.Container) -> k8s.Container:
+    asked = get_in(container, "resources", "requests") or {}
+    return {**container, "resources": {"requests": _RANKED_AT_LEAST | asked}}
 
 
-def has_pod_affinity(pod: Object) -> bool:
+def priority(pod: k8s.Pod) -> int:
+    return pod["spec"].get("priority") or 0
+
+
+def has_pod_affinity(pod: k8s.Pod) -> bool:
     affinity = pod["spec"].get("affinity")
     return bool(affinity and (affinity.get("podAffinity") or affinity.get("podAntiAffinity")))
 
 
-def host_ports(pod: Object) -> Iterator[tuple[str, str, int]]:
+def host_ports(pod: k8s.Pod) -> Iterator[tuple[str, str, int]]:
     """(host IP, protocol, port) of every port the pod takes on its node."""
     spec = pod["spec"]
     for container in [
@@ -62,7 +64,7 @@ def host_ports(pod: Object) -> Iterator[tuple[str, str, int]]:
                 yield port.get("hostIP") or "0.0.0.0", port.get("protocol") or "TCP", port["hostPort"]
 
 
-def is_terminal(pod: Object) -> bool:
+def is_terminal(pod: k8s.Pod) -> bool:
     return get_in(pod, "status", "phase") in ("Succeeded", "Failed")
 
 
@@ -73,7 +75,7 @@ class Observer(Protocol):
 
     def node_removed(self, node: "NodeInfo") -> None: ...
 
-    def pod_counted(self, node: "NodeInfo", pod: Object, sign: int) -> None:
+    def pod_counted(self, node: "NodeInfo", pod: k8s.Pod, sign: int) -> None:
         """It came (1) or went (-1)."""
 
 
@@ -81,14 +83,14 @@ class Observer(Protocol):
 class NodeInfo:
     """One node and the pods that are on it or assumed to be."""
 
-    node: Object
+    node: k8s.Node
     name: str = ""
     labels: dict[str, str] = field(default_factory=dict)
-    taints: list[Object] = field(default_factory=list)
+    taints: list[k8s.Taint] = field(default_factory=list)
     images: dict[str, int] = field(default_factory=dict)  # name -> bytes
     allocatable: Amounts = field(default_factory=dict)
-    pods: dict[str, Object] = field(default_factory=dict)
-    pods_with_affinity: dict[str, Object] = field(default_factory=dict)
+    pods: dict[str, k8s.Pod] = field(default_factory=dict)
+    pods_with_affinity: dict[str, k8s.Pod] = field(default_factory=dict)
     requested: Amounts = field(default_factory=dict)
     ranked: Amounts = field(default_factory=dict)
     ports: dict[tuple[str, str, int], int] = field(default_factory=dict)
@@ -98,7 +100,7 @@ class NodeInfo:
     def __post_init__(self) -> None:
         self.set_node(self.node)
 
-    def set_node(self, node: Object) -> None:
+    def set_node(self, node: k8s.Node) -> None:
         status = node.get("status") or {}
         self.node, self.name, self.labels = node, meta.name(node), meta.labels(node)
         self.taints = get_in(node, "spec", "taints") or []
@@ -109,7 +111,7 @@ class NodeInfo:
         if self.observer is not None:
             self.observer.node_set(self)
 
-    def add_pod(self, pod: Object) -> None:
+    def add_pod(self, pod: k8s.Pod) -> None:
         """A new one, or a newer state of one that is here."""
         key = meta.key(pod)
         known = self.pods.get(key)
@@ -123,13 +125,13 @@ class NodeInfo:
             self._count(known, -1)
         self._count(pod, 1)
 
-    def remove_pod(self, pod: Object) -> None:
+    def remove_pod(self, pod: k8s.Pod) -> None:
         key = meta.key(pod)
         self.pods_with_affinity.pop(key, None)
         if (known := self.pods.pop(key, None)) is not None:
             self._count(known, -1)
 
-    def _count(self, pod: Object, sign: int) -> None:
+    def _count(self, pod: k8s.Pod, sign: int) -> None:
         for total, counted in ((self.requested, requests(pod)), (self.ranked, ranked_requests(pod))):
             for name, amount in counted.items():
                 tally(total, name, sign * amount)
@@ -140,11 +142,11 @@ class NodeInfo:
             self.observer.pod_counted(self, pod, sign)
 
 
-def tally(counts: dict[Any, int], key: Any, change: int) -> None:
+def tally(counts: dict[Key, int], key: Key, change: int) -> None:
     """Count so that what is at zero is not there."""
     if count := counts.pop(key, 0) + change:
         counts[key] = count
 
 
-def _counted_part(pod: Object) -> tuple[Any, ...]:
+def _counted_part(pod: k8s.Pod) -> tuple[object, ...]:
     return pod["spec"], meta.labels(pod), meta.is_being_deleted(pod), pod_resources.reported(pod)

@@ -8,8 +8,8 @@ import contextlib
 from collections.abc import Callable, Iterator
 from dataclasses import dataclass, field
 
+from kubette.apimachinery import k8s
 from kubette.apimachinery.meta import key as key_of
-from kubette.apimachinery.objects import Object
 from kubette.kube_scheduler.node_info import NodeInfo, priority
 from kubette.stdx.mappings import get_in
 
@@ -18,10 +18,10 @@ from kubette.stdx.mappings import get_in
 class Nominations:
     """Pods by the node that was promised to them."""
 
-    _pods: dict[str, Object] = field(default_factory=dict)
+    _pods: dict[str, k8s.Pod] = field(default_factory=dict)
     _nodes: dict[str, str] = field(default_factory=dict)
 
-    def add(self, pod: Object, node: str) -> None:
+    def add(self, pod: k8s.Pod, node: str) -> None:
         key = key_of(pod)
         self._pods[key], self._nodes[key] = pod, node
 
@@ -29,7 +29,7 @@ class Nominations:
         self._pods.pop(key, None)
         self._nodes.pop(key, None)
 
-    def follow(self, old: Object | None, pod: Object) -> None:
+    def follow(self, old: k8s.Pod | None, pod: k8s.Pod) -> None:
         """What the API server says of a pod without a node.
 
         Its silence counts only once it had spoken: our own word may be on its way there.
@@ -44,14 +44,14 @@ class Nominations:
     def node_of(self, key: str) -> str:
         return self._nodes.get(key, "")
 
-    def less_important(self, pod: Object, node: str) -> list[Object]:
+    def less_important(self, pod: k8s.Pod, node: str) -> list[k8s.Pod]:
         """Those who lose their promise on this node to a more important pod."""
         return [
             other for key, other in self._pods.items() if self._nodes[key] == node and priority(other) < priority(pod)
         ]
 
     @contextlib.contextmanager
-    def seen_by(self, pod: Object, node_named: Callable[[str], NodeInfo | None]) -> Iterator[bool]:
+    def seen_by(self, pod: k8s.Pod, node_named: Callable[[str], NodeInfo | None]) -> Iterator[bool]:
         """While the block lasts, which must not wait, everyone as important as this pod is in the promised place.
 
         Yields whether there is anyone.
@@ -73,5 +73,5 @@ class Nominations:
                 node.remove_pod(other)
 
 
-def _nominated_node(pod: Object) -> str:
+def _nominated_node(pod: k8s.Pod) -> str:
     return get_in(pod, "status", "nominatedNodeName") or ""

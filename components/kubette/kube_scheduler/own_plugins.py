@@ -6,8 +6,9 @@ What such a plugin raises, or answers against the rules, is an error of that one
 
 import operator
 from collections.abc import Callable, Sequence
-from typing import Any, TypeVar
+from typing import TypeVar
 
+from kubette.apimachinery import k8s
 from kubette.apimachinery.objects import Object
 from kubette.kube_scheduler.framework import MAX_SCORE, Plugin, Rejection, SchedulingError, Snapshot
 from kubette.kube_scheduler.node_info import NodeInfo
@@ -41,16 +42,16 @@ class _Guarded(Plugin):
         self.is_scorer = plugin.is_scorer
         self._plugin = plugin
 
-    def _run(self, point: str, method: Callable[..., T], *arguments: Any) -> T:
+    def _run(self, point: str, method: Callable[..., T], *arguments: object) -> T:
         try:
             return method(*arguments)
         except Exception as error:
             raise SchedulingError(f'running {point} plugin "{self.name}": {type(error).__name__}: {error}') from error
 
-    def pre_filter(self, pod: Object, snapshot: Snapshot) -> Any:
+    def pre_filter(self, pod: k8s.Pod, snapshot: Snapshot) -> object:
         return self._run("PreFilter", self._plugin.pre_filter, pod, snapshot)
 
-    def filter(self, state: Any, pod: Object, node: NodeInfo) -> Rejection | None:
+    def filter(self, state: object, pod: k8s.Pod, node: NodeInfo) -> Rejection | None:
         answer = self._run("Filter", self._plugin.filter, state, pod, node)
         if answer is None or isinstance(answer, Rejection):
             return answer
@@ -58,13 +59,13 @@ class _Guarded(Plugin):
             f'plugin "{self.name}" returns {answer!r}, it should return None, unschedulable(...) or unresolvable(...)'
         )
 
-    def pre_score(self, pod: Object, snapshot: Snapshot, nodes: Sequence[NodeInfo]) -> Any:
+    def pre_score(self, pod: k8s.Pod, snapshot: Snapshot, nodes: Sequence[NodeInfo]) -> object:
         return self._run("PreScore", self._plugin.pre_score, pod, snapshot, nodes)
 
-    def score(self, state: Any, pod: Object, node: NodeInfo) -> int:
+    def score(self, state: object, pod: k8s.Pod, node: NodeInfo) -> int:
         return self._run("Score", self._plugin.score, state, pod, node)
 
-    def normalize(self, state: Any, scores: dict[str, int]) -> dict[str, int]:
+    def normalize(self, state: object, scores: dict[str, int]) -> dict[str, int]:
         answer = self._run("NormalizeScore", self._plugin.normalize, state, dict(scores))
         normalized = self._run("Score", lambda: {name: operator.index(answer[name]) for name in scores})
         for score in normalized.values():

@@ -6,7 +6,7 @@ import math
 from collections.abc import Sequence
 from dataclasses import dataclass, replace
 
-from kubette.apimachinery import meta, selectors, timestamps
+from kubette.apimachinery import k8s, meta, selectors, timestamps
 from kubette.apimachinery.objects import Object
 from kubette.kube_scheduler.framework import FitError, Profile, Rejection, Snapshot, explain, unresolvable
 from kubette.kube_scheduler.node_info import NodeInfo, priority
@@ -22,7 +22,7 @@ class Candidate:
     """A node, and the pods whose eviction makes room on it."""
 
     node: str
-    victims: tuple[Object, ...]
+    victims: tuple[k8s.Pod, ...]
     violations: int  # victims whose eviction breaks a disruption budget
 
 
@@ -37,10 +37,10 @@ class Verdict:
 
 def preempt(
     profile: Profile,
-    pod: Object,
+    pod: k8s.Pod,
     snapshot: Snapshot,
     failure: FitError,
-    budgets: Sequence[Object],
+    budgets: Sequence[k8s.PodDisruptionBudget],
     promised: str = "",
     args: Object | None = None,
 ) -> Verdict:
@@ -70,10 +70,10 @@ def preempt(
 
 def _verdict(
     profile: Profile,
-    pod: Object,
+    pod: k8s.Pod,
     snapshot: Snapshot,
     failure: FitError,
-    budgets: Sequence[Object],
+    budgets: Sequence[k8s.PodDisruptionBudget],
     promised: str,
     enough: int,
 ) -> Verdict:
@@ -106,7 +106,7 @@ def _verdict(
 
 
 def _victims_on(
-    profile: Profile, pod: Object, node: NodeInfo, snapshot: Snapshot, budgets: Sequence[Object]
+    profile: Profile, pod: k8s.Pod, node: NodeInfo, snapshot: Snapshot, budgets: Sequence[k8s.PodDisruptionBudget]
 ) -> Candidate | Rejection:
     """Take away every less important pod, then put back as many as possible, the most important first.
 
@@ -135,11 +135,13 @@ def _victims_on(
     return Candidate(node.name, tuple(victims), violations) if victims else _NO_VICTIMS
 
 
-def _split_by_budget(pods: Sequence[Object], budgets: Sequence[Object]) -> tuple[list[Object], list[Object]]:
+def _split_by_budget(
+    pods: Sequence[k8s.Pod], budgets: Sequence[k8s.PodDisruptionBudget]
+) -> tuple[list[k8s.Pod], list[k8s.Pod]]:
     """(pods whose eviction would break a budget, the others); each budget is spent as pods are counted."""
     left = {id(b): int(get_in(b, "status", "disruptionsAllowed") or 0) for b in budgets}
-    broken: list[Object] = []
-    fine: list[Object] = []
+    broken: list[k8s.Pod] = []
+    fine: list[k8s.Pod] = []
     for pod in sorted(pods, key=_importance):
         covering = [budget for budget in budgets if _spends(pod, budget)]
         for budget in covering:
@@ -148,7 +150,7 @@ def _split_by_budget(pods: Sequence[Object], budgets: Sequence[Object]) -> tuple
     return broken, fine
 
 
-def _spends(pod: Object, budget: Object) -> bool:
+def _spends(pod: k8s.Pod, budget: k8s.PodDisruptionBudget) -> bool:
     """Whether evicting the pod takes from the budget.
 
     A pod that the budget lists as disrupted has been taken from it already.
@@ -161,7 +163,7 @@ def _spends(pod: Object, budget: Object) -> bool:
     return selectors.from_label_selector(selector).matches(meta.labels(pod))
 
 
-def _is_being_preempted(pod: Object) -> bool:
+def _is_being_preempted(pod: k8s.Pod) -> bool:
     condition = meta.condition(pod, "DisruptionTarget") or {}
     return (
         meta.is_being_deleted(pod)
@@ -170,13 +172,13 @@ def _is_being_preempted(pod: Object) -> bool:
     )
 
 
-def _started_at(pod: Object) -> float:
+def _started_at(pod: k8s.Pod) -> float:
     """A pod that has not started is the youngest."""
     start_time = get_in(pod, "status", "startTime")
     return timestamps.parse_time(start_time) if start_time else math.inf
 
 
-def _importance(pod: Object) -> tuple[int, float, str]:
+def _importance(pod: k8s.Pod) -> tuple[int, float, str]:
     """The sort key that puts the highest priority first, and among equals the pod that has run longest."""
     return -priority(pod), _started_at(pod), meta.name(pod)
 

@@ -10,8 +10,8 @@ import math
 from collections.abc import Iterable
 from dataclasses import dataclass, field
 
+from kubette.apimachinery import k8s
 from kubette.apimachinery.meta import key as key_of
-from kubette.apimachinery.objects import Object
 from kubette.kube_scheduler.node_info import has_pod_affinity, priority
 
 INITIAL_BACKOFF_S = 1.0
@@ -23,7 +23,7 @@ UNSCHEDULABLE_MAX_S = 300.0  # a pod is tried again after this time even if noth
 class Waiting:
     """One pod and its history of attempts."""
 
-    pod: Object
+    pod: k8s.Pod
     since: float
     attempts: int = 0
     failed_at: float = 0.0
@@ -46,14 +46,14 @@ class SchedulingQueue:
     _gated: set[str] = field(default_factory=set)
     _sequence: int = 0
 
-    def add(self, pod: Object, now: float) -> None:
+    def add(self, pod: k8s.Pod, now: float) -> None:
         """A pod without a node appeared."""
         key = key_of(pod)
         self._gated.discard(key)
         self._known[key] = Waiting(pod, now)
         self._activate(key)
 
-    def update(self, pod: Object, now: float) -> None:
+    def update(self, pod: k8s.Pod, now: float) -> None:
         """A waiting pod changed: if its spec or labels did, it may fit now."""
         key = key_of(pod)
         waiting = self._known.get(key)

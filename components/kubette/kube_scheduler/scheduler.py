@@ -6,13 +6,12 @@ and to informer handlers, which run between its awaits; a decision waits for not
 
 import asyncio
 import contextlib
-from collections.abc import AsyncIterator
-from typing import TYPE_CHECKING, Any
+from collections.abc import AsyncIterator, Mapping
+from typing import TYPE_CHECKING
 
 from kubette.api import pod_conditions, pod_resources
-from kubette.apimachinery import meta
+from kubette.apimachinery import k8s, meta
 from kubette.apimachinery.meta import key as key_of
-from kubette.apimachinery.objects import Object
 from kubette.apimachinery.status import ApiError, is_not_found
 from kubette.client import resources
 from kubette.client.events import NORMAL, WARNING, NewRecorder
@@ -32,6 +31,7 @@ from kubette.kube_scheduler.plugins.volume_binding import Choice
 from kubette.kube_scheduler.profiles import DEFAULT_SCHEDULER, Policy
 from kubette.kube_scheduler.queue import SchedulingQueue, Waiting
 from kubette.kube_scheduler.volume_binder import BIND_TIMEOUT_S, VolumeBinder
+from kubette.stdx import polling
 from kubette.stdx.clock import Clock
 from kubette.stdx.tasks import Scope
 from kubette.stdx.token_bucket import TokenBucket
@@ -76,7 +76,7 @@ class Scheduler:
         self._write_rate = TokenBucket(config.writes_per_s, config.writes_burst, clock.monotonic())
         self._volumes = VolumeBinder(client, factory)
         self._devices = DeviceSteps(decider)
-        self._awaiting_claims: dict[str, Object] = {}
+        self._awaiting_claims: dict[str, k8s.Pod] = {}
         if decider.devices is not None:
             decider.devices.listeners.append(self._devices_changed)
         # The decider's handlers were added before these: the cache has each change when the queue hears of it.
@@ -91,12 +91,12 @@ class Scheduler:
 
     # Events
 
-    def _node_updated(self, old: Object, new: Object) -> None:
+    def _node_updated(self, old: k8s.Node, new: k8s.Node) -> None:
         # A heartbeat changes no decision; a hundred waiting pods need not be tried again for it.
         if _deciding(old) != _deciding(new):
             self._move_all()
 
-    def _pod(self, old: Object | None, pod: Object) -> None:
+    def _pod(self, old: k8s.Pod | None, pod: k8s.Pod) -> None:
         key = key_of(pod)
         now = self._clock.monotonic()
         self._awaiting_claims.pop(key, None)
@@ -118,7 +118,7 @@ class Scheduler:
             self._queue.update(pod, now)
         self._wake.set()
 
-    def _pod_deleted(self, pod: Object) -> None:
+    def _pod_deleted(self, pod: k8s.Pod) -> None:
         self._queue.delete(key_of(pod))
         self._awaiting_claims.pop(key_of(pod), None)
         self._move_all()
@@ -196,11 +196,14 @@ class Scheduler:
         )
         scope.start(self._bind(policy, waiting, node, volumes, devices, started), "bind pod")
 
+    def _may_write(self) -> bool:
+        return self._write_rate.accepts(self._clock.monotonic())
+
     @contextlib.asynccontextmanager
     async def _writing(self) -> AsyncIterator[None]:
         async with self._write_slots:
-            while not self._write_rate.accepts(self._clock.monotonic()):  # noqa: ASYNC110  time alone fills the bucket
-                await asyncio.sleep(1 / self._write_rate.per_s)
+            if not self._may_write():
+                await polling.until(self._may_write, pause=1 / self._write_rate.per_s)
             yield
 
     async def _bind(
@@ -253,20 +256,24 @@ class Scheduler:
             _with_kind(pod), NORMAL, "Scheduled", "Binding", f"Successfully assigned {key} to {node}"
         )
 
-    async def _write_binding(self, pod: Object, node: str) -> None:
+    async def _write_binding(self, pod: k8s.Pod, node: str) -> None:
         for extender in self._decider.extenders_of(pod, "bindVerb"):
             return await extender.bind(pod, node)
-        binding = {
+        binding: k8s.Binding = {
             "metadata": {"name": meta.name(pod), "namespace": meta.namespace(pod), "uid": meta.uid(pod)},
             "target": {"apiVersion": "v1", "kind": "Node", "name": node},
         }
         await self._client.create(
-            resources.PODS, meta.namespace(pod), binding, name=meta.name(pod), subresource="binding"
+            resources.PODS.carrying(k8s.Binding),
+            meta.namespace(pod),
+            binding,
+            name=meta.name(pod),
+            subresource="binding",
         )
 
     # When nothing fits
 
-    def _nominate(self, pod: Object, candidate: preemption.Candidate | None, failure: FitError) -> list[Object]:
+    def _nominate(self, pod: k8s.Pod, candidate: preemption.Candidate | None, failure: FitError) -> list[k8s.Pod]:
         """Keep the room before the first victim is gone, since its replacement is decided at once.
 
         Return the pods that lose a nomination.
@@ -299,7 +306,7 @@ class Scheduler:
             self._queue.failed(key_of(waiting.pod), self._clock.monotonic(), error=error)
             self._wake.set()
 
-    async def _evict(self, pod: Object, candidate: preemption.Candidate) -> bool:
+    async def _evict(self, pod: k8s.Pod, candidate: preemption.Candidate) -> bool:
         """Return whether all victims are deleted."""
         are_all_deleted = True
         self._metrics.preemption_victims.observe(len(candidate.victims))
@@ -327,13 +334,13 @@ class Scheduler:
             )
         return are_all_deleted
 
-    async def _report(self, pod: Object, message: str, reason: str, nominated: str = "") -> None:
+    async def _report(self, pod: k8s.Pod, message: str, reason: str, nominated: str = "") -> None:
         """The event, and the pod's PodScheduled condition."""
         self._recorders[_scheduler_name(pod)].event(_with_kind(pod), WARNING, "FailedScheduling", "Scheduling", message)
         condition = self._stamped(
             pod, {"type": "PodScheduled", "status": "False", "reason": reason, "message": message}
         )
-        status: dict[str, Any] = {}
+        status: k8s.PodStatus = {}
         if not pod_conditions.is_written(pod, condition):
             status["conditions"] = [condition]
         if nominated:
@@ -341,38 +348,33 @@ class Scheduler:
         if status:
             await self._patch_status(pod, status)
 
-    def _stamped(self, pod: Object, condition: Object) -> Object:
+    def _stamped(self, pod: k8s.Pod, condition: k8s.PodCondition) -> k8s.PodCondition:
         return pod_conditions.stamped(pod, condition, self._clock.wall(), self._tracks_generation)
 
-    async def _patch_status(self, pod: Object, status: Object) -> None:
-        metadata = pod["metadata"]
+    async def _patch_status(self, pod: k8s.Pod, status: Mapping[str, object]) -> None:
+        patch = {"status": status}
         try:
             async with self._writing():
                 await self._client.patch(
-                    resources.PODS,
-                    metadata["namespace"],
-                    metadata["name"],
-                    {"status": status},
-                    PatchType.STRATEGIC,
-                    "status",
+                    resources.PODS, meta.namespace(pod), meta.name(pod), patch, PatchType.STRATEGIC, "status"
                 )
         except FAILURES as error:
             log.error("Error updating pod", err=error, pod=key_of(pod))
 
 
-def _with_kind(pod: Object) -> Object:
+def _with_kind(pod: k8s.Pod) -> k8s.Pod:
     return {"apiVersion": "v1", "kind": "Pod", **pod}
 
 
-def _scheduler_name(pod: Object) -> str:
+def _scheduler_name(pod: k8s.Pod) -> str:
     return pod["spec"].get("schedulerName") or DEFAULT_SCHEDULER
 
 
-def _occupying(pod: Object) -> Any:
+def _occupying(pod: k8s.Pod) -> tuple[object, ...]:
     return meta.labels(pod), pod["spec"], pod_resources.reported(pod)
 
 
-def _deciding(node: Object) -> Any:
+def _deciding(node: k8s.Node) -> tuple[object, ...]:
     status = node.get("status") or {}
     return (
         meta.labels(node),

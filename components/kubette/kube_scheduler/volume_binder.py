@@ -5,8 +5,7 @@ volumebinding/binder.go, PreBind).
 import asyncio
 
 from kubette.api import volumes
-from kubette.apimachinery import meta
-from kubette.apimachinery.objects import Object
+from kubette.apimachinery import k8s, meta
 from kubette.client import resources
 from kubette.client.informer import Handler, InformerFactory
 from kubette.client.rest import Client
@@ -34,11 +33,11 @@ class VolumeBinder:
         self._claims.on_change(self._changed)
         self._pods.add_handler(Handler(on_delete=self._changed))
 
-    def _changed(self, _: Object) -> None:
+    def _changed(self, _: k8s.KubeObject) -> None:
         self._change.set()
         self._change = asyncio.Event()
 
-    async def bind(self, pod: Object, chosen: Choice, node: str, timeout_s: float) -> None:
+    async def bind(self, pod: k8s.Pod, chosen: Choice, node: str, timeout_s: float) -> None:
         """Reserve the volumes, tell the provisioners which node it is, wait for the binder.
 
         Raises BindError, and what the client raises.
@@ -64,21 +63,21 @@ class VolumeBinder:
         except TimeoutError:
             raise BindError("context deadline exceeded") from None
 
-    def _is_wanted(self, pod: Object) -> bool:
+    def _is_wanted(self, pod: k8s.Pod) -> bool:
         """Raises BindError for a pod that is gone."""
         now = self._pods.get(meta.key(pod))
         if now is None or meta.uid(now) != meta.uid(pod):
             raise BindError(f'pod does not exist any more: pod "{meta.name(pod)}" not found')
         return True
 
-    def _is_bound(self, claim: Object) -> bool:
+    def _is_bound(self, claim: k8s.PersistentVolumeClaim) -> bool:
         """Raises BindError for a claim that is gone."""
         now = self._claims.get(meta.key(claim))
         if now is None or meta.uid(now) != meta.uid(claim):
             raise BindError(f'persistentvolumeclaim "{meta.name(claim)}" not found')
         return volumes.BIND_COMPLETED in meta.annotations(now)
 
-    def _is_provided(self, told: Object, node: str) -> bool:
+    def _is_provided(self, told: k8s.PersistentVolumeClaim, node: str) -> bool:
         """A provisioner that cannot make the volume there takes the node's name away: raises BindError, and the pod is
         scheduled anew.
         """

@@ -14,7 +14,7 @@ from typing import Any
 
 import psutil
 
-from kubette.apimachinery import meta
+from kubette.apimachinery import k8s, meta
 from kubette.apimachinery.objects import Object
 from kubette.client import kubeconfig, resources
 from kubette.client.informer import InformerFactory
@@ -68,7 +68,7 @@ def _schedulers() -> Iterator[tuple[str, list[str]]]:
             yield f"/proc/{process.pid}/root/", words[1:]
 
 
-async def _ask(connection: kubeconfig.ClientConfig, settings: config.Config, pod: Object) -> Object:
+async def _ask(connection: kubeconfig.ClientConfig, settings: config.Config, pod: k8s.Pod) -> Object:
     async with (
         Client(connection, "kubette") as client,
         extenders.connected(settings.extenders) as asked,
@@ -85,7 +85,7 @@ async def _ask(connection: kubeconfig.ClientConfig, settings: config.Config, pod
         return await explain(decider, settings.policies[pod["spec"]["schedulerName"]], pod)
 
 
-async def explain(decider: Decider, policy: Policy, pod: Object) -> Object:
+async def explain(decider: Decider, policy: Policy, pod: k8s.Pod) -> Object:
     """Of the cluster as it is, but without the pod.
 
     The best node comes first, those that refuse last. Raises SchedulingError.

@@ -2,11 +2,12 @@
 
 import asyncio
 from collections.abc import Callable
+from typing import Any
 
 import dnslib
 from dnslib import QTYPE, RCODE
 
-from kubette.apimachinery.objects import Object
+from kubette.apimachinery.objects import Kind
 from kubette.client import informer, kubeconfig, resources
 from kubette.client.rest import Client
 from kubette.cluster_dns import chain
@@ -77,7 +78,7 @@ class Plugin:
         """Keep the zone current until this is cancelled."""
         zone = self.zone
         async with Client(settings, "coredns") as client, Scope() as scope:
-            informers = [
+            informers: list[informer.Informer[Any]] = [
                 self._informer(client, resources.SERVICES, zone.set_service, zone.remove_service),
                 self._informer(client, resources.NAMESPACES, zone.set_namespace, zone.remove_namespace),
             ]
@@ -88,24 +89,23 @@ class Plugin:
                 informers.append(self._informer(client, resources.PODS, pods.set_pod, pods.remove_pod))
             for each in informers:
                 scope.start(each.run(), f"informer {each.resource.resource}")
-            for each in informers:
-                await each.wait_synced()
+            await informer.wait_synced(informers)
             self.synced.set()
             await scope.wait()
 
     def _informer(
         self,
         client: Client,
-        resource: resources.Resource,
-        put: Callable[[Object], None],
-        remove: Callable[[Object], None],
-    ) -> informer.Informer:
-        def apply(change: Callable[[Object], None], changed: Object) -> None:
+        resource: resources.Resource[Kind],
+        put: Callable[[Kind], None],
+        remove: Callable[[Kind], None],
+    ) -> informer.Informer[Kind]:
+        def apply(change: Callable[[Kind], None], changed: Kind) -> None:
             change(changed)
             self.zone.serial = int(SYSTEM_CLOCK.wall())
 
         made = informer.Informer(client, resource)
-        handler = informer.Handler(
+        handler: informer.Handler[Kind] = informer.Handler(
             lambda new: apply(put, new), lambda _old, new: apply(put, new), lambda old: apply(remove, old)
         )
         made.add_handler(handler)

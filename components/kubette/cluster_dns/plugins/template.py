@@ -105,7 +105,7 @@ def _is_for(template: Template, query: Query) -> bool:
     return has_class and has_kind and names.closest_zone(query.name, template.zones) is not None
 
 
-def _values(template: Template, query: Query) -> dict[str, Any] | None:
+def _values(template: Template, query: Query) -> dict[str, object] | None:
     """Return what the template's text can refer to, or None if no pattern matches."""
     name = f"{query.name}."
     pattern = next((pattern for pattern in template.patterns if pattern.search(name)), None)
@@ -130,7 +130,7 @@ def _values(template: Template, query: Query) -> dict[str, Any] | None:
     }
 
 
-async def _respond(template: Template, values: dict[str, Any], query: Query) -> Outcome:
+async def _respond(template: Template, values: dict[str, object], query: Query) -> Outcome:
     if template.rcode == RCODE.SERVFAIL:
         return chain.failure(RCODE.SERVFAIL, "template")
     response = Response(template.rcode, is_authoritative=True)

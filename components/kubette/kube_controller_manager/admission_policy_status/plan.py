@@ -5,16 +5,20 @@ When a policy is written `object` may be anything; here it is each kind that the
 
 from collections.abc import Mapping
 from itertools import product
+from typing import Literal
 
 from kubette.api.cel import schemas
 from kubette.api.cel.admission import Compiler
 from kubette.api.cel.types import Type
+from kubette.apimachinery import k8s
 from kubette.apimachinery.gvk import GroupVersionKind, GroupVersionResource
 from kubette.apimachinery.objects import Object
 from kubette.stdx.mappings import get_in
 
+_EXPRESSIONS: tuple[Literal["expression", "messageExpression"], ...] = ("expression", "messageExpression")
 
-def named_resources(spec: Object) -> list[GroupVersionResource]:
+
+def named_resources(spec: k8s.ValidatingAdmissionPolicySpec) -> list[GroupVersionResource]:
     """Wildcards and subresources are not checked."""
     rules = spec["matchConstraints"]["resourceRules"]
     named = {parts for rule in rules for parts in product(rule["apiGroups"], rule["apiVersions"], rule["resources"])}
@@ -49,17 +53,17 @@ def _without_references(schema: Object, definitions: Object, within: tuple[str, 
     return {**schema, **below, "properties": fields}
 
 
-def compute_warnings(spec: Object, kinds: Mapping[GroupVersionKind, Type], params: Type | None) -> list[Object]:
+def compute_warnings(
+    spec: k8s.ValidatingAdmissionPolicySpec, kinds: Mapping[GroupVersionKind, Type], params: Type | None
+) -> list[k8s.ExpressionWarning]:
     compilers = {kind: Compiler(params, has_variables=True, object=kinds[kind]) for kind in sorted(kinds)}
     for compiler, variable in product(compilers.values(), spec.get("variables", ())):
         compiler.define(variable["name"], variable["expression"])
-    warnings = []
-    for (at, validation), name in product(enumerate(spec.get("validations", ())), ("expression", "messageExpression")):
-        problems = {
-            kind: compiler.compile(validation[name]).problem
-            for kind, compiler in compilers.items()
-            if name in validation
-        }
+    warnings: list[k8s.ExpressionWarning] = []
+    for (at, validation), name in product(enumerate(spec.get("validations", ())), _EXPRESSIONS):
+        if name not in validation:
+            continue
+        problems = {kind: compiler.compile(validation[name]).problem for kind, compiler in compilers.items()}
         texts = [
             "{}/{}, Kind={}: {}\n".format(*kind, problem.removeprefix("compilation failed: "))
             for kind, problem in problems.items()

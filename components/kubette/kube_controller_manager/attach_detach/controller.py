@@ -1,12 +1,12 @@
 """Keeps the VolumeAttachments of every node as its pods need them, and tells its kubelet what is attached."""
 
-from kubette.apimachinery import meta, status
-from kubette.apimachinery.objects import Object
+from kubette.apimachinery import k8s, meta, status
 from kubette.client import events, resources
 from kubette.client.controller import DONE, Result
 from kubette.client.informer import Handler, wait_synced
 from kubette.client.store import by_node
 from kubette.kube_controller_manager import objects
+from kubette.kube_controller_manager.absence import get_if_present
 from kubette.kube_controller_manager.attach_detach import plan
 from kubette.kube_controller_manager.context import Context
 from kubette.kube_controller_manager.persistent_volumes.controller import by_claim
@@ -46,7 +46,7 @@ class AttachDetachController:
         self._claims.on_change(lambda claim: self._used(meta.key(claim)))
         self._attachments.on_change(lambda one: self._controller.enqueue_key(one["spec"]["nodeName"]))
 
-    def _attachment_updated(self, old: Object, new: Object) -> None:
+    def _attachment_updated(self, old: k8s.VolumeAttachment, new: k8s.VolumeAttachment) -> None:
         error = get_in(new, "status", "attachError")
         if not error or error == get_in(old, "status", "attachError"):
             return
@@ -54,7 +54,7 @@ class AttachDetachController:
             text = f'AttachVolume.Attach failed for volume "{meta.name(one.volume)}" : {error.get("message", "")}'
             self._tell(one, events.WARNING, "FailedAttachVolume", f"{text} (CSI driver {new['spec']['attacher']})")
 
-    def _attachment_deleted(self, attachment: Object) -> None:
+    def _attachment_deleted(self, attachment: k8s.VolumeAttachment) -> None:
         self._managed.discard(meta.name(attachment))
         self._unwanted_since.pop(meta.name(attachment), None)
         self._silent_since.pop(meta.name(attachment), None)
@@ -62,22 +62,22 @@ class AttachDetachController:
         if volume := self._volumes.get(attachment["spec"]["source"].get("persistentVolumeName") or ""):
             self._volume_changed(volume)
 
-    def _node_changed(self, node: Object) -> None:
+    def _node_changed(self, node: k8s.Node) -> None:
         shown = objects.status(node)
         if shown.get("volumesAttached") or shown.get("volumesInUse") or self._unwanted_since:
             self._controller.enqueue_key(meta.name(node))
 
-    def _volume_changed(self, volume: Object) -> None:
+    def _volume_changed(self, volume: k8s.PersistentVolume) -> None:
         claim = volume["spec"].get("claimRef")
         if claim and "csi" in volume["spec"]:
             self._used(f"{claim.get('namespace')}/{claim.get('name')}")
 
-    def _driver_changed(self, driver: Object) -> None:
+    def _driver_changed(self, driver: k8s.CSIDriver) -> None:
         for volume in self._volumes.list():
             if get_in(volume, "spec", "csi", "driver") == meta.name(driver):
                 self._volume_changed(volume)
 
-    def _pod_changed(self, pod: Object) -> None:
+    def _pod_changed(self, pod: k8s.Pod) -> None:
         if by_claim(pod):
             for node in by_node(pod):
                 self._controller.enqueue_key(node)
@@ -135,7 +135,7 @@ class AttachDetachController:
         )
         self._tell(one, events.WARNING, "FailedAttachVolume", text)
 
-    async def _detach(self, node: str, held: dict[str, Object], wanted: dict[str, plan.Wanted]) -> bool:
+    async def _detach(self, node: str, held: dict[str, k8s.VolumeAttachment], wanted: dict[str, plan.Wanted]) -> bool:
         """Report what is attached, and detach what is not needed. Return whether a volume is still mounted."""
         live = {name for name, one in held.items() if name in self._managed and not meta.is_being_deleted(one)}
         unwanted = live - wanted.keys()
@@ -148,7 +148,7 @@ class AttachDetachController:
         # decision is made again on the node as it is after that.
         await self._report(node, [held[name] for name in live - leaving], wanted)
         if leaving:
-            leaving = self._detachable(leaving, await self._read_node(node))
+            leaving = self._detachable(leaving, await get_if_present(self._client, resources.NODES, "", node))
         for name in leaving:
             await self._client.delete(resources.VOLUMEATTACHMENTS, "", name)
         return leaving != unwanted
@@ -162,7 +162,7 @@ class AttachDetachController:
         on_node = self._pods.store.by_index("node", node)
         return recent & plan.wanted(node, on_node, self._claims.get, self._volumes.get, lambda _: None).keys()
 
-    def _detachable(self, names: set[str], node: Object | None) -> set[str]:
+    def _detachable(self, names: set[str], node: k8s.Node | None) -> set[str]:
         if node is None:
             return names
         detachable = names - plan.mounted(node)
@@ -173,14 +173,6 @@ class AttachDetachController:
                 detachable.add(name)
         return detachable
 
-    async def _read_node(self, name: str) -> Object | None:
-        try:
-            return await self._client.get(resources.NODES, "", name)
-        except status.ApiError as error:
-            if not status.is_not_found(error):
-                raise
-            return None
-
     async def _attach(self, one: plan.Wanted, node: str) -> None:
         self._managed.add(plan.attachment_name(one.volume, node))
         try:
@@ -189,7 +181,7 @@ class AttachDetachController:
             if not status.is_already_exists(error):
                 raise
 
-    async def _report(self, name: str, attachments: list[Object], wanted: dict[str, plan.Wanted]) -> None:
+    async def _report(self, name: str, attachments: list[k8s.VolumeAttachment], wanted: dict[str, plan.Wanted]) -> None:
         node = self._nodes.get(name)
         if node is None:
             return
@@ -197,7 +189,7 @@ class AttachDetachController:
         now = plan.reported(attachments, self._volumes.get)
         if {entry["name"] for entry in old} == {entry["name"] for entry in now.values()}:
             return
-        entries = sorted(now.values(), key=lambda entry: str(entry["name"]))
+        entries = sorted(now.values(), key=lambda entry: entry["name"])
         await self._client.patch(
             resources.NODES, "", name, {"status": {"volumesAttached": entries or None}}, subresource="status"
         )

@@ -6,13 +6,13 @@ from collections.abc import Callable, Iterable, Sequence
 from dataclasses import dataclass, field
 
 from kubette.api import csi, volumes
-from kubette.apimachinery import meta
-from kubette.apimachinery.objects import Object
+from kubette.apimachinery import k8s, meta
+from kubette.apimachinery.objects import Kind
 from kubette.kube_controller_manager import pods
 from kubette.kube_controller_manager.objects import spec, status
 from kubette.stdx.mappings import get_in
 
-Get = Callable[[str], Object | None]
+Get = Callable[[str], Kind | None]
 
 UNMOUNT_WAIT_S_MAX = 360.0
 _SHARED = {"ReadOnlyMany", "ReadWriteMany"}
@@ -22,17 +22,17 @@ _SHARED = {"ReadOnlyMany", "ReadWriteMany"}
 class Wanted:
     """A volume, and the pods of the node that mount it."""
 
-    volume: Object
-    pods: list[Object] = field(default_factory=list)
+    volume: k8s.PersistentVolume
+    pods: list[k8s.Pod] = field(default_factory=list)
 
 
-def attachment_name(volume: Object, node: str) -> str:
+def attachment_name(volume: k8s.PersistentVolume, node: str) -> str:
     """The driver's attacher and its kubelet part compute the same."""
     source = volume["spec"]["csi"]
     return csi.attachment_name(source["driver"], source["volumeHandle"], node)
 
 
-def attachment(volume: Object, node: str) -> Object:
+def attachment(volume: k8s.PersistentVolume, node: str) -> k8s.VolumeAttachment:
     return {
         "apiVersion": "storage.k8s.io/v1",
         "kind": "VolumeAttachment",
@@ -45,7 +45,13 @@ def attachment(volume: Object, node: str) -> Object:
     }
 
 
-def wanted(node: str, on_node: Iterable[Object], claim_of: Get, volume_of: Get, driver_of: Get) -> dict[str, Wanted]:
+def wanted(
+    node: str,
+    on_node: Iterable[k8s.Pod],
+    claim_of: Get[k8s.PersistentVolumeClaim],
+    volume_of: Get[k8s.PersistentVolume],
+    driver_of: Get[k8s.CSIDriver],
+) -> dict[str, Wanted]:
     """By the attachment's name. A pod keeps its volumes until its containers have ended."""
     found: dict[str, Wanted] = {}
     for pod in on_node:
@@ -60,7 +66,9 @@ def wanted(node: str, on_node: Iterable[Object], claim_of: Get, volume_of: Get, 
     return found
 
 
-def _bound_volume(claim: Object | None, volume_of: Get) -> Object | None:
+def _bound_volume(
+    claim: k8s.PersistentVolumeClaim | None, volume_of: Get[k8s.PersistentVolume]
+) -> k8s.PersistentVolume | None:
     """A claim may name any volume, so the volume must name the claim too."""
     if claim is None or status(claim).get("phase") != "Bound":
         return None
@@ -69,7 +77,7 @@ def _bound_volume(claim: Object | None, volume_of: Get) -> Object | None:
     return volume if is_mutual else None
 
 
-def is_of_a_volume(one: Object, volume_of: Get) -> bool:
+def is_of_a_volume(one: k8s.VolumeAttachment, volume_of: Get[k8s.PersistentVolume]) -> bool:
     """Whether an attachment is what this controller makes for an existing CSI volume."""
     volume = volume_of(one["spec"]["source"].get("persistentVolumeName") or "")
     if volume is None or "csi" not in volume["spec"]:
@@ -77,12 +85,12 @@ def is_of_a_volume(one: Object, volume_of: Get) -> bool:
     return meta.name(one) == attachment_name(volume, one["spec"]["nodeName"])
 
 
-def is_unanswered(one: Object) -> bool:
+def is_unanswered(one: k8s.VolumeAttachment) -> bool:
     """Whether the driver's attacher has reported neither success nor an error for an attachment."""
     return not status(one).get("attached") and not status(one).get("attachError")
 
 
-def mounted(node: Object) -> set[str]:
+def mounted(node: k8s.Node) -> set[str]:
     """The names of the attachments whose volumes the node's kubelet reports as in use."""
     names = set()
     for unique_name in status(node).get("volumesInUse") or ():
@@ -91,22 +99,22 @@ def mounted(node: Object) -> set[str]:
     return names
 
 
-def is_out_of_service(node: Object) -> bool:
+def is_out_of_service(node: k8s.Node) -> bool:
     return any(taint["key"] == "node.kubernetes.io/out-of-service" for taint in spec(node).get("taints") or ())
 
 
-def is_healthy(node: Object) -> bool:
+def is_healthy(node: k8s.Node) -> bool:
     return any(one["type"] == "Ready" and one["status"] == "True" for one in status(node).get("conditions") or ())
 
 
-def may_force_detach(node: Object, waited_s: float, *, forces_on_timeout: bool) -> bool:
+def may_force_detach(node: k8s.Node, waited_s: float, *, forces_on_timeout: bool) -> bool:
     """Whether a volume that no pod needs is detached although the kubelet has not unmounted it."""
     if is_out_of_service(node):
         return True
     return forces_on_timeout and waited_s > UNMOUNT_WAIT_S_MAX and not is_healthy(node)
 
 
-def conflict(one: Wanted, node: str, attachments: Sequence[Object], users: Sequence[Object]) -> str:
+def conflict(one: Wanted, node: str, attachments: Sequence[k8s.VolumeAttachment], users: Sequence[k8s.Pod]) -> str:
     """Why a volume for one node alone cannot come to this one; empty when it can.
 
     `users` are all pods that mount it.
@@ -122,11 +130,13 @@ def conflict(one: Wanted, node: str, attachments: Sequence[Object], users: Seque
     return used if others else "Volume is already exclusively attached to one node and can't be attached to another"
 
 
-def reported(attachments: Iterable[Object], volume_of: Get) -> dict[str, Object]:
+def reported(
+    attachments: Iterable[k8s.VolumeAttachment], volume_of: Get[k8s.PersistentVolume]
+) -> dict[str, k8s.AttachedVolume]:
     """What of the attachments is carried out, as entries of the node's `status.volumesAttached`: what its kubelet may
     mount.
     """
-    found = {}
+    found: dict[str, k8s.AttachedVolume] = {}
     for one in attachments:
         volume = volume_of(one["spec"]["source"].get("persistentVolumeName") or "")
         if status(one).get("attached") and volume is not None and "csi" in volume["spec"]:

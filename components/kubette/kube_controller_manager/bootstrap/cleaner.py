@@ -1,17 +1,18 @@
 """Deletes bootstrap tokens when they expire (upstream's tokencleaner)."""
 
-from kubette.apimachinery import meta, status
+from kubette.apimachinery import meta
 from kubette.client import resources
 from kubette.client.controller import DONE, Result
 from kubette.client.informer import Handler
 from kubette.component_base import logs
+from kubette.kube_controller_manager.absence import ignoring_not_found
 from kubette.kube_controller_manager.bootstrap import tokens
-from kubette.kube_controller_manager.context import Context
+from kubette.kube_controller_manager.context import Context, QueueController
 
 log = logs.logger(__name__)
 
 
-class TokenCleaner:
+class TokenCleaner(QueueController):
     def __init__(self, context: Context) -> None:
         self._client = context.client_of("token-cleaner")
         self._clock = context.clock
@@ -22,9 +23,6 @@ class TokenCleaner:
         enqueue = self._controller.enqueue
         self._secrets.add_handler(Handler(enqueue, lambda _, new: enqueue(new)))
 
-    async def run(self) -> None:
-        await self._controller.run()
-
     async def reconcile(self, key: str) -> Result:
         secret = self._secrets.get(key)
         expires = tokens.expires_at(secret) if secret is not None else None
@@ -33,7 +31,7 @@ class TokenCleaner:
         left_s = expires - self._clock.wall()
         if left_s > 0:
             return Result(left_s)
-        try:
+        with ignoring_not_found():
             # The version too: a token that was prolonged meanwhile must live.
             await self._client.delete(
                 resources.SECRETS,
@@ -43,7 +41,4 @@ class TokenCleaner:
                 resource_version=meta.resource_version(secret),
             )
             log.info("Deleted expired bootstrap token", secret=key)
-        except status.ApiError as error:
-            if not status.is_not_found(error):
-                raise
         return DONE

@@ -3,12 +3,12 @@
 from kubette.client import resources
 from kubette.client.controller import DONE, Result
 from kubette.kube_controller_manager.bootstrap import tokens
-from kubette.kube_controller_manager.context import Context
+from kubette.kube_controller_manager.context import Context, QueueController
 
 CLUSTER_INFO = "kube-public/cluster-info"
 
 
-class BootstrapSigner:
+class BootstrapSigner(QueueController):
     """One key: the ConfigMap. Tokens that end take their signature with them."""
 
     def __init__(self, context: Context) -> None:
@@ -25,9 +25,6 @@ class BootstrapSigner:
         )
         for informer in (self._config_maps, self._secrets):
             informer.on_change(lambda _: self._controller.enqueue_key(CLUSTER_INFO))
-
-    async def run(self) -> None:
-        await self._controller.run()
 
     async def reconcile(self, key: str) -> Result:
         config_map = self._config_maps.get(key)

@@ -11,8 +11,7 @@ import re
 
 import orjson
 
-from kubette.apimachinery import meta, timestamps
-from kubette.apimachinery.objects import Object
+from kubette.apimachinery import k8s, meta, timestamps
 from kubette.stdx.mappings import get_in
 
 SECRET_TYPE = "bootstrap.kubernetes.io/token"
@@ -23,12 +22,12 @@ _ID = re.compile(r"[a-z0-9]{6}")
 _SECRET = re.compile(r"[a-z0-9]{16}")
 
 
-def field(secret: Object, name: str) -> str:
+def field(secret: k8s.Secret, name: str) -> str:
     value = get_in(secret, "data", name)
     return base64.b64decode(value).decode(errors="replace") if value else ""
 
 
-def expires_at(secret: Object) -> float | None:
+def expires_at(secret: k8s.Secret) -> float | None:
     """When the token ends; None for never. A broken time counts as ended long ago."""
     text = field(secret, "expiration")
     if not text:
@@ -39,7 +38,7 @@ def expires_at(secret: Object) -> float | None:
         return 0.0
 
 
-def signing_token(secret: Object, now: float) -> tuple[str, str] | None:
+def signing_token(secret: k8s.Secret, now: float) -> tuple[str, str] | None:
     """(id, secret) of a token that may sign cluster-info."""
     token_id = field(secret, "token-id")
     token_secret = field(secret, "token-secret")

@@ -2,15 +2,14 @@
 csrapproving).
 """
 
-from kubette.apimachinery import meta, timestamps
-from kubette.apimachinery.objects import Object
+from kubette.apimachinery import k8s, meta, timestamps
 from kubette.client import resources
 from kubette.client.controller import DONE, NotYetError, Result
 from kubette.client.informer import Handler
 from kubette.component_base import logs
 from kubette.kube_controller_manager import objects
 from kubette.kube_controller_manager.certificates import requests
-from kubette.kube_controller_manager.context import Context
+from kubette.kube_controller_manager.context import Context, QueueController
 from kubette.stdx.mappings import get_in
 
 log = logs.logger(__name__)
@@ -25,7 +24,7 @@ _RECOGNIZERS = (
 )
 
 
-class CSRApprover:
+class CSRApprover(QueueController):
     def __init__(self, context: Context) -> None:
         self._client = context.client_of("certificate-controller")
         self._clock = context.clock
@@ -33,9 +32,6 @@ class CSRApprover:
         self._controller = context.controller("certificate_approving", self.reconcile, (self._requests,), workers=1)
         enqueue = self._controller.enqueue
         self._requests.add_handler(Handler(enqueue, lambda _, new: enqueue(new)))
-
-    async def run(self) -> None:
-        await self._controller.run()
 
     async def reconcile(self, name: str) -> Result:
         csr = self._requests.get(name)
@@ -61,15 +57,15 @@ class CSRApprover:
             raise NotYetError(f"recognized csr {name!r} as {tried} but subject access review was not approved")
         return DONE
 
-    async def _may(self, csr: Object, subresource: str) -> bool:
+    async def _may(self, csr: k8s.CertificateSigningRequest, subresource: str) -> bool:
         spec = csr["spec"]
-        attributes = {
+        attributes: k8s.ResourceAttributes = {
             "group": "certificates.k8s.io",
             "resource": "certificatesigningrequests",
             "verb": "create",
             "subresource": subresource,
         }
-        review: Object = {
+        review: k8s.SubjectAccessReviewSpec = {
             "user": spec.get("username", ""),
             "uid": spec.get("uid", ""),
             "groups": spec.get("groups") or [],
@@ -80,7 +76,7 @@ class CSRApprover:
         answer = await self._client.create(resources.SUBJECTACCESSREVIEWS, "", {"spec": review})
         return bool(get_in(answer, "status", "allowed"))
 
-    async def _approve(self, csr: Object, message: str) -> None:
+    async def _approve(self, csr: k8s.CertificateSigningRequest, message: str) -> None:
         changed = requests.with_condition(
             csr, "Approved", "AutoApproved", message, timestamps.format_time(self._clock.wall())
         )

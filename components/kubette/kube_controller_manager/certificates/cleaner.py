@@ -2,8 +2,7 @@
 
 import base64
 
-from kubette.apimachinery import meta, timestamps
-from kubette.apimachinery.objects import Object
+from kubette.apimachinery import k8s, meta, timestamps
 from kubette.client import resources
 from kubette.client.rest import FAILURES
 from kubette.component_base import logs
@@ -18,7 +17,7 @@ DECIDED_S = 3600.0  # approved, denied or failed
 PENDING_S = 24 * 3600.0
 
 
-def why_delete(csr: Object, certificate_expired: bool, now: float) -> str | None:
+def why_delete(csr: k8s.CertificateSigningRequest, certificate_expired: bool, now: float) -> str | None:
     """Pure: the reason to delete a request, None to keep it."""
     if certificate_expired:
         return "its certificate has expired"
@@ -34,7 +33,7 @@ def why_delete(csr: Object, certificate_expired: bool, now: float) -> str | None
     return None
 
 
-def _is_expired(csr: Object, now: float) -> bool:
+def _is_expired(csr: k8s.CertificateSigningRequest, now: float) -> bool:
     encoded = objects.status(csr).get("certificate")
     if not encoded:
         return False
@@ -63,7 +62,7 @@ class CSRCleaner:
                     await self._delete(csr, reason)
             await cluster_time.sleep(PERIOD_S)
 
-    async def _delete(self, csr: Object, reason: str) -> None:
+    async def _delete(self, csr: k8s.CertificateSigningRequest, reason: str) -> None:
         try:
             await self._client.delete(resources.CERTIFICATESIGNINGREQUESTS, "", meta.name(csr), uid=meta.uid(csr))
             log.info("Deleted certificate request", csr=meta.name(csr), reason=reason)

@@ -9,8 +9,7 @@ import binascii
 from dataclasses import dataclass
 from typing import Any
 
-from kubette.apimachinery import meta
-from kubette.apimachinery.objects import Object
+from kubette.apimachinery import k8s, meta
 from kubette.kube_controller_manager import objects
 from kubette.stdx.mappings import get_in
 
@@ -40,7 +39,9 @@ class Request:
     uris: tuple[str, ...] = ()
 
 
-def with_condition(csr: Object, type: str, reason: str, message: str, stamp: str) -> Object:
+def with_condition(
+    csr: k8s.CertificateSigningRequest, type: str, reason: str, message: str, stamp: str
+) -> k8s.CertificateSigningRequest:
     """The request with one more condition, true from `stamp` on."""
     condition = {
         "type": type,
@@ -54,15 +55,15 @@ def with_condition(csr: Object, type: str, reason: str, message: str, stamp: str
     return objects.with_status(csr, {**objects.status(csr), "conditions": conditions})
 
 
-def has_condition(csr: Object, type: str) -> bool:
+def has_condition(csr: k8s.CertificateSigningRequest, type: str) -> bool:
     return meta.condition(csr, type) is not None
 
 
-def is_decided(csr: Object) -> bool:
+def is_decided(csr: k8s.CertificateSigningRequest) -> bool:
     return has_condition(csr, "Approved") or has_condition(csr, "Denied")
 
 
-def waits_for_signature(csr: Object) -> bool:
+def waits_for_signature(csr: k8s.CertificateSigningRequest) -> bool:
     signed = get_in(csr, "status", "certificate")
     return (
         has_condition(csr, "Approved")
@@ -72,7 +73,7 @@ def waits_for_signature(csr: Object) -> bool:
     )
 
 
-def pem_of(csr: Object) -> bytes:
+def pem_of(csr: k8s.CertificateSigningRequest) -> bytes:
     """Raises RequestError."""
     try:
         return base64.b64decode(csr["spec"]["request"], validate=True)
@@ -80,7 +81,7 @@ def pem_of(csr: Object) -> bytes:
         raise RequestError(f"unable to parse csr {meta.name(csr)!r}: {error}") from error
 
 
-def parse(csr: Object) -> Request:
+def parse(csr: k8s.CertificateSigningRequest) -> Request:
     """The request inside, its self-signature checked. Raises RequestError."""
     from cryptography import x509
     from cryptography.x509.oid import NameOID
@@ -98,7 +99,7 @@ def parse(csr: Object) -> Request:
     except x509.ExtensionNotFound:
         pass
 
-    def of(kind: Any) -> tuple[str, ...]:
+    def of(kind: type[x509.GeneralName]) -> tuple[str, ...]:
         return tuple(str(v) for v in names.get_values_for_type(kind)) if names else ()
 
     subject = request.subject
@@ -157,7 +158,7 @@ def validate_for_signer(signer: str, request: Request, usages: set[str]) -> None
         validate_client(usages)
 
 
-def is_node_client(csr: Object, request: Request) -> bool:
+def is_node_client(csr: k8s.CertificateSigningRequest, request: Request) -> bool:
     """Whether this is a kubelet asking for its client certificate."""
     if csr["spec"].get("signerName") != KUBE_APISERVER_CLIENT_KUBELET:
         return False
@@ -168,6 +169,6 @@ def is_node_client(csr: Object, request: Request) -> bool:
     return True
 
 
-def is_self_node_client(csr: Object, request: Request) -> bool:
+def is_self_node_client(csr: k8s.CertificateSigningRequest, request: Request) -> bool:
     """A kubelet renewing the identity it asks with."""
     return is_node_client(csr, request) and csr["spec"].get("username") == request.common_name

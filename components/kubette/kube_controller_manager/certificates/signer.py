@@ -2,20 +2,19 @@
 
 import base64
 
-from kubette.apimachinery import meta, timestamps
-from kubette.apimachinery.objects import Object
+from kubette.apimachinery import k8s, meta, timestamps
 from kubette.client import resources
 from kubette.client.controller import DONE, Result
 from kubette.client.informer import Handler
 from kubette.component_base import logs
 from kubette.kube_controller_manager import objects
 from kubette.kube_controller_manager.certificates import requests, signing_files
-from kubette.kube_controller_manager.context import Context
+from kubette.kube_controller_manager.context import Context, QueueController
 
 log = logs.logger(__name__)
 
 
-class CSRSigner:
+class CSRSigner(QueueController):
     def __init__(self, context: Context) -> None:
         self._client = context.client_of("certificate-controller")
         self._options = context.options
@@ -25,9 +24,6 @@ class CSRSigner:
         self._controller = context.controller("certificate_signing", self.reconcile, (self._requests,), workers=1)
         enqueue = self._controller.enqueue
         self._requests.add_handler(Handler(enqueue, lambda _, new: enqueue(new)))
-
-    async def run(self) -> None:
-        await self._controller.run()
 
     async def reconcile(self, name: str) -> Result:
         csr = self._requests.get(name)
@@ -43,7 +39,7 @@ class CSRSigner:
         log.info("Signed certificate request", csr=name)
         return DONE
 
-    def _sign(self, csr: Object) -> bytes:
+    def _sign(self, csr: k8s.CertificateSigningRequest) -> bytes:
         from kubette.kube_controller_manager.certificates.authority import Authority
 
         spec = csr["spec"]
@@ -57,7 +53,7 @@ class CSRSigner:
         authority = Authority(files.cert_file, files.key_file)
         return authority.sign(requests.pem_of(csr), usages, duration_s, self._clock.wall())
 
-    async def _fail(self, csr: Object, message: str) -> None:
+    async def _fail(self, csr: k8s.CertificateSigningRequest, message: str) -> None:
         if csr["spec"]["signerName"] == requests.LEGACY_UNKNOWN:
             log.info("Ignored a request that cannot be signed", csr=meta.name(csr), err=message)
             return  # the legacy signer never says no

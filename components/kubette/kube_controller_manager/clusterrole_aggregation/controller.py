@@ -1,16 +1,15 @@
 """Fills the rules of ClusterRoles that have an aggregationRule."""
 
-from kubette.apimachinery import meta, selectors
-from kubette.apimachinery.objects import Object
+from kubette.apimachinery import k8s, meta, selectors
 from kubette.client import resources
 from kubette.client.controller import DONE, Result
-from kubette.kube_controller_manager.context import Context
+from kubette.kube_controller_manager.context import Context, QueueController
 from kubette.stdx.mappings import get_in
 
 
-def aggregate(role: Object, all_roles: list[Object]) -> list[Object]:
+def aggregate(role: k8s.ClusterRole, all_roles: list[k8s.ClusterRole]) -> list[k8s.PolicyRule]:
     """Pure: the rules of every role that one of its selectors matches, each once, by the roles' names."""
-    rules: list[Object] = []
+    rules: list[k8s.PolicyRule] = []
     ordered = sorted(all_roles, key=meta.name)
     for selector in get_in(role, "aggregationRule", "clusterRoleSelectors") or []:
         matching = selectors.from_label_selector(selector)
@@ -21,7 +20,7 @@ def aggregate(role: Object, all_roles: list[Object]) -> list[Object]:
     return rules
 
 
-class ClusterRoleAggregationController:
+class ClusterRoleAggregationController(QueueController):
     def __init__(self, context: Context) -> None:
         self._client = context.client_of("clusterrole-aggregation-controller")
         self._roles = context.informer(resources.CLUSTERROLES)
@@ -34,9 +33,6 @@ class ClusterRoleAggregationController:
             if role.get("aggregationRule"):
                 self._controller.enqueue(role)
 
-    async def run(self) -> None:
-        await self._controller.run()
-
     async def reconcile(self, name: str) -> Result:
         role = self._roles.get(name)
         if role is None or not role.get("aggregationRule"):
@@ -45,12 +41,7 @@ class ClusterRoleAggregationController:
         current = role.get("rules") or []
         if len(rules) == len(current) and all(r in current for r in rules):
             return DONE
-        body = {
-            "apiVersion": "rbac.authorization.k8s.io/v1",
-            "kind": "ClusterRole",
-            "metadata": {"name": name},
-            "rules": rules,
-        }
+        body: k8s.ClusterRole = {"metadata": {"name": name}, "rules": rules}
         await self._client.apply(
             resources.CLUSTERROLES, body, field_manager="clusterrole-aggregation-controller", force=True
         )

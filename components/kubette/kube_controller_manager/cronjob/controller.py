@@ -4,14 +4,14 @@ import contextlib
 import datetime
 import email.utils
 
-from kubette.apimachinery import meta, status, timestamps
-from kubette.apimachinery.objects import Object
+from kubette.apimachinery import k8s, meta, status, timestamps
 from kubette.client import events, resources
 from kubette.client.controller import DONE, Result
 from kubette.client.informer import Handler
 from kubette.client.store import by_controller_uid
 from kubette.kube_controller_manager import objects, owners, pod_control
-from kubette.kube_controller_manager.context import Context
+from kubette.kube_controller_manager.absence import get_if_present
+from kubette.kube_controller_manager.context import Context, QueueController
 from kubette.kube_controller_manager.cronjob import plan
 from kubette.kube_controller_manager.own_writes import OwnWrites
 
@@ -20,7 +20,7 @@ CRON_JOB_DOCS = "https://kubernetes.io/docs/concepts/workloads/controllers/cron-
 LATE_S = 0.1  # wake a moment after the full minute, not a moment before
 
 
-class CronJobController:
+class CronJobController(QueueController):
     def __init__(self, context: Context) -> None:
         self._client = context.client_of("cronjob-controller")
         self._recorder = context.recorder("cronjob-controller", self._client)
@@ -33,9 +33,9 @@ class CronJobController:
             "cronjob", self.reconcile, caches, context.options.concurrent_cron_job_syncs
         )
         self._cron_jobs.add_handler(Handler(self._controller.enqueue, self._updated, self._controller.enqueue))
-        self._jobs.add_handler(Handler(self._job_changed, self._job_updated, self._job_changed))
+        self._jobs.add_handler(owners.child_handler(self._job_changed))
 
-    def _updated(self, old: Object, new: Object) -> None:
+    def _updated(self, old: k8s.CronJob, new: k8s.CronJob) -> None:
         """A new schedule takes effect at its next time.
 
         Editing it does not start a run that the new schedule would have had earlier.
@@ -51,18 +51,10 @@ class CronJobController:
         if next_at is not None:
             self._controller.enqueue_after(meta.key(new), next_at - now + LATE_S)
 
-    def _job_changed(self, job: Object) -> None:
+    def _job_changed(self, job: k8s.Job) -> None:
         cron_job = owners.controller_of(self._cron_jobs, job)
         if cron_job is not None:
             self._controller.enqueue(cron_job)
-
-    def _job_updated(self, old: Object, new: Object) -> None:
-        if meta.controller_of(old) != meta.controller_of(new):
-            self._job_changed(old)
-        self._job_changed(new)
-
-    async def run(self) -> None:
-        await self._controller.run()
 
     async def reconcile(self, key: str) -> Result:
         cron_job = self._cron_jobs.get(key)
@@ -90,7 +82,7 @@ class CronJobController:
                 )
         return result
 
-    async def _settle(self, cron_job: Object, jobs: list[Object]) -> Object:
+    async def _settle(self, cron_job: k8s.CronJob, jobs: list[k8s.Job]) -> k8s.CronJobStatus:
         """Return the status without the active jobs that have finished or are gone."""
         listed = objects.status(cron_job).get("active") or []
         unlisted = {meta.uid(job): job for job in jobs}
@@ -113,18 +105,14 @@ class CronJobController:
                 # It is not made active: `kubectl create job --from` does not count against the concurrency policy.
                 message = f"Saw a job that the controller did not create or forgot: {meta.name(job)}"
                 self._recorder.event(cron_job, events.WARNING, "UnexpectedJob", message)
-        return {**objects.status(cron_job), "active": active, "lastSuccessfulTime": plan.last_success(cron_job, jobs)}
+        succeeded_at = plan.last_success(cron_job, jobs) or ""
+        return {**objects.status(cron_job), "active": active, "lastSuccessfulTime": succeeded_at}
 
-    async def _get_job(self, cron_job: Object, ref: Object) -> Object | None:
+    async def _get_job(self, cron_job: k8s.CronJob, ref: k8s.ObjectReference) -> k8s.Job | None:
         """Ask the API server, because a new job may not be in the cache yet."""
-        try:
-            return await self._client.get(resources.JOBS, meta.namespace(cron_job), ref["name"])
-        except status.ApiError as error:
-            if not status.is_not_found(error):
-                raise
-        return None
+        return await get_if_present(self._client, resources.JOBS, meta.namespace(cron_job), ref["name"])
 
-    async def _start_if_due(self, cron_job: Object, new_status: Object) -> Result:
+    async def _start_if_due(self, cron_job: k8s.CronJob, new_status: k8s.CronJobStatus) -> Result:
         now = self._clock.wall()
         schedule = objects.spec(cron_job)["schedule"]
         if "TZ" in schedule:
@@ -171,7 +159,7 @@ class CronJobController:
         await self._start(cron_job, due.at, new_status)
         return again
 
-    async def _start(self, cron_job: Object, at: float, new_status: Object) -> None:
+    async def _start(self, cron_job: k8s.CronJob, at: float, new_status: k8s.CronJobStatus) -> None:
         wanted = plan.new_job(cron_job, at)
         try:
             job = await self._client.create(resources.JOBS, meta.namespace(cron_job), wanted)
@@ -187,10 +175,10 @@ class CronJobController:
                 return  # The name is another's. This run is skipped.
         else:
             self._recorder.event(cron_job, events.NORMAL, "SuccessfulCreate", f"Created job {meta.name(job)}")
-        new_status["active"].append(_reference(job))
+        new_status["active"].append(events.reference({**job, "apiVersion": "batch/v1", "kind": "Job"}))
         new_status["lastScheduleTime"] = timestamps.format_time(at)
 
-    async def _delete(self, cron_job: Object, job: Object) -> None:
+    async def _delete(self, cron_job: k8s.CronJob, job: k8s.Job) -> None:
         try:
             await self._client.delete(
                 resources.JOBS, meta.namespace(job), meta.name(job), uid=meta.uid(job), propagation_policy="Background"
@@ -201,14 +189,3 @@ class CronJobController:
             self._recorder.event(cron_job, events.WARNING, "FailedDelete", f"Deleted job: {error}")
             raise
         self._recorder.event(cron_job, events.NORMAL, "SuccessfulDelete", f"Deleted job {meta.name(job)}")
-
-
-def _reference(job: Object) -> Object:
-    return {
-        "kind": "Job",
-        "namespace": meta.namespace(job),
-        "name": meta.name(job),
-        "uid": meta.uid(job),
-        "apiVersion": "batch/v1",
-        "resourceVersion": meta.resource_version(job),
-    }

@@ -11,8 +11,7 @@ from dataclasses import dataclass
 
 import cronsim
 
-from kubette.apimachinery import meta, timestamps
-from kubette.apimachinery.objects import Object
+from kubette.apimachinery import k8s, meta, timestamps
 from kubette.component_base.cli import flags
 from kubette.kube_controller_manager import objects
 from kubette.kube_controller_manager.objects import spec, status
@@ -48,7 +47,7 @@ class Due:
     next_at: float | None
 
 
-def zone_of(cron_job: Object) -> datetime.tzinfo:
+def zone_of(cron_job: k8s.CronJob) -> datetime.tzinfo:
     name = spec(cron_job).get("timeZone") or ""
     try:
         return zoneinfo.ZoneInfo(name) if name else datetime.UTC
@@ -56,7 +55,7 @@ def zone_of(cron_job: Object) -> datetime.tzinfo:
         raise ScheduleError(f'invalid timeZone: "{name}": unknown time zone {name}', "UnknownTimeZone") from error
 
 
-def _without_zone_prefix(cron_job: Object) -> Object:
+def _without_zone_prefix(cron_job: k8s.CronJob) -> k8s.CronJob:
     """Older CronJobs begin their schedule with `TZ=` or `CRON_TZ=`. That zone wins over `timeZone`."""
     prefixed = re.fullmatch(r"(?:CRON_)?TZ=(\S+)\s+(.*)", spec(cron_job)["schedule"])
     if prefixed is None:
@@ -103,7 +102,7 @@ def _is_readable_in_any_month(expression: str, after: datetime.datetime) -> bool
     return True
 
 
-def due(cron_job: Object, now: float) -> Due:
+def due(cron_job: k8s.CronJob, now: float) -> Due:
     """Raises ScheduleError."""
     cron_job = _without_zone_prefix(cron_job)
     zone = zone_of(cron_job)
@@ -133,7 +132,7 @@ def _due_every(period_s: int, earliest: float, now: float) -> Due:
     return Due(at, max(0, missed), earliest + (max(0, missed) + 1) * period_s)
 
 
-def _latest(cron_job: Object, zone: datetime.tzinfo, now: float) -> float | None:
+def _latest(cron_job: k8s.CronJob, zone: datetime.tzinfo, now: float) -> float | None:
     """The last start before now, when walking there from the beginning takes too long."""
     for back_s in (3600, 86400, 31 * 86400, 366 * 86400):
         latest = None
@@ -148,17 +147,17 @@ def _latest(cron_job: Object, zone: datetime.tzinfo, now: float) -> float | None
     return None
 
 
-def _next(cron_job: Object, zone: datetime.tzinfo, now: float) -> float | None:
+def _next(cron_job: k8s.CronJob, zone: datetime.tzinfo, now: float) -> float | None:
     found = next(_times(spec(cron_job)["schedule"], datetime.datetime.fromtimestamp(now, zone)), None)
     return found.timestamp() if found is not None else None
 
 
-def is_too_late(cron_job: Object, at: float, now: float) -> bool:
+def is_too_late(cron_job: k8s.CronJob, at: float, now: float) -> bool:
     deadline = spec(cron_job).get("startingDeadlineSeconds")
     return deadline is not None and at + float(deadline) < now
 
 
-def new_job(cron_job: Object, at: float) -> Object:
+def new_job(cron_job: k8s.CronJob, at: float) -> k8s.Job:
     """Named by its minute: two controllers starting the same one collide instead of starting two."""
     template = objects.copy(spec(cron_job)["jobTemplate"])
     metadata = template.get("metadata") or {}
@@ -171,7 +170,6 @@ def new_job(cron_job: Object, at: float) -> Object:
             "namespace": meta.namespace(cron_job),
             "labels": metadata.get("labels") or {},
             "annotations": annotations,
-            "creationTimestamp": None,
             "ownerReferences": [meta.controller_reference(cron_job, "batch/v1", "CronJob")],
         },
         "spec": template.get("spec") or {},
@@ -183,40 +181,33 @@ def _rfc3339(at: float, zone: datetime.tzinfo) -> str:
     return text.replace("+00:00", "Z")
 
 
-def finished_kind(job: Object) -> str:
+def finished_kind(job: k8s.Job) -> str:
     """Complete, Failed, or empty."""
-    return next(
-        (
-            c["type"]
-            for c in status(job).get("conditions") or ()
-            if c["type"] in ("Complete", "Failed") and c["status"] == "True"
-        ),
-        "",
-    )
+    true = [one["type"] for one in status(job).get("conditions") or () if one["status"] == "True"]
+    return next((kind for kind in true if kind in ("Complete", "Failed")), "")
 
 
-def _start_order(job: Object) -> tuple[bool, str, str]:
+def _start_order(job: k8s.Job) -> tuple[bool, str, str]:
     """A job that never started comes last."""
     started = status(job).get("startTime") or ""
     return not started, started, meta.name(job)
 
 
-def last_success(cron_job: Object, jobs: Sequence[Object]) -> str | None:
+def last_success(cron_job: k8s.CronJob, jobs: Sequence[k8s.Job]) -> str | None:
     """Jobs that were started by hand count too."""
     stamps = [status(job).get("completionTime") for job in jobs if finished_kind(job) == "Complete"]
     stamps.append(status(cron_job).get("lastSuccessfulTime"))
     return max(filter(None, stamps), key=timestamps.parse_time, default=None)
 
 
-def surplus(cron_job: Object, jobs: Sequence[Object]) -> list[Object]:
+def surplus(cron_job: k8s.CronJob, jobs: Sequence[k8s.Job]) -> list[k8s.Job]:
     """Finished jobs beyond the history limits, the oldest."""
-    found: list[Object] = []
-    for kind, field, default in (
-        ("Complete", "successfulJobsHistoryLimit", 3),
-        ("Failed", "failedJobsHistoryLimit", 1),
+    found: list[k8s.Job] = []
+    for kind, limit, default in (
+        ("Complete", spec(cron_job).get("successfulJobsHistoryLimit"), 3),
+        ("Failed", spec(cron_job).get("failedJobsHistoryLimit"), 1),
     ):
-        limit = spec(cron_job).get(field)
         finished = [j for j in jobs if finished_kind(j) == kind]
         finished.sort(key=_start_order)
-        found += finished[: max(0, len(finished) - (default if limit is None else int(limit)))]
+        found += finished[: max(0, len(finished) - (default if limit is None else limit))]
     return found

@@ -2,8 +2,8 @@
 
 from dataclasses import dataclass
 
-from kubette.apimachinery import meta, selectors
-from kubette.apimachinery.objects import Object
+from kubette.apimachinery import k8s, meta, selectors
+from kubette.apimachinery.objects import Kind
 from kubette.client import events, resources
 from kubette.client.controller import DONE, Result
 from kubette.client.informer import Handler, Informer
@@ -17,7 +17,7 @@ from kubette.kube_controller_manager import (
     revision_control,
     revisions,
 )
-from kubette.kube_controller_manager.context import Context
+from kubette.kube_controller_manager.context import Context, QueueController
 from kubette.kube_controller_manager.daemonset import nodes, plan
 from kubette.kube_controller_manager.owners import NAMESPACE, OWNER
 from kubette.kube_controller_manager.pod_batches import PodBatches
@@ -34,7 +34,7 @@ class _Failures:
     allowed_at: float = 0.0
 
 
-class DaemonSetController:
+class DaemonSetController(QueueController):
     def __init__(self, context: Context) -> None:
         self._client = context.client_of("daemon-set-controller")
         self._recorder = context.recorder("daemonset-controller", self._client)
@@ -54,50 +54,27 @@ class DaemonSetController:
         )
         self._sets.on_change(self._enqueue_soon)
         self._sets.add_handler(Handler(on_delete=lambda daemon_set: self._expectations.forget(key_of(daemon_set))))
-        self._pods.add_handler(Handler(self._pod_added, self._pod_updated, self._pod_deleted))
+        self._pods.add_handler(owners.expecting_handler(self._sets, self._expectations, self._child_changed))
         self._revisions.on_change(self._child_changed)
         self._nodes.add_handler(Handler(self._node_added, self._node_updated, lambda _: self._enqueue_all()))
 
-    async def run(self) -> None:
-        await self._controller.run()
-
-    def _child_changed(self, child: Object) -> None:
+    def _child_changed(self, child: k8s.KubeObject) -> None:
         for daemon_set in owners.concerned(self._sets, child):
             self._enqueue_soon(daemon_set)
 
-    def _pod_added(self, pod: Object) -> None:
-        daemon_set = owners.controller_of(self._sets, pod)
-        if daemon_set is not None:
-            self._expectations.creation_observed(key_of(daemon_set))
-        self._child_changed(pod)
-
-    def _pod_updated(self, old: Object, new: Object) -> None:
-        if meta.controller_of(old) != meta.controller_of(new):
-            self._child_changed(old)
-        if meta.is_being_deleted(new):
-            self._pod_deleted(new)  # A pod on a lost node may never be gone.
-        else:
-            self._child_changed(new)
-
-    def _pod_deleted(self, pod: Object) -> None:
-        daemon_set = owners.controller_of(self._sets, pod)
-        if daemon_set is not None:
-            self._expectations.deletion_observed(key_of(daemon_set), key_of(pod))
-            self._enqueue_soon(daemon_set)
-
-    def _enqueue_soon(self, daemon_set: Object) -> None:
+    def _enqueue_soon(self, daemon_set: k8s.DaemonSet) -> None:
         self._controller.enqueue_after(key_of(daemon_set), pod_control.settling_s(len(self._nodes.store)))
 
     def _enqueue_all(self) -> None:
         for daemon_set in self._sets.list():
             self._enqueue_soon(daemon_set)
 
-    def _node_added(self, node: Object) -> None:
+    def _node_added(self, node: k8s.Node) -> None:
         for daemon_set in self._sets.list():
             if nodes.should_run(daemon_set, node)[0]:
                 self._enqueue_soon(daemon_set)
 
-    def _node_updated(self, old: Object, new: Object) -> None:
+    def _node_updated(self, old: k8s.Node, new: k8s.Node) -> None:
         # Heartbeats change neither labels nor taints, and come all the time.
         if meta.labels(old) == meta.labels(new) and objects.spec(old).get("taints") == objects.spec(new).get("taints"):
             return
@@ -137,15 +114,19 @@ class DaemonSetController:
         await self._write_status(daemon_set, owned, revision_hash, is_trusted)
         if error is not None:
             raise error
-        min_ready_s = int(objects.spec(daemon_set).get("minReadySeconds") or 0)
+        min_ready_s = objects.spec(daemon_set).get("minReadySeconds") or 0
         return Result(pods.next_available_in_s(owned, min_ready_s, self._clock.wall()))
 
-    async def _claim(self, daemon_set: Object, selector: selectors.Selector, children: Informer) -> list[Object]:
-        resource = resources.PODS if children is self._pods else resources.CONTROLLERREVISIONS
+    async def _claim(
+        self, daemon_set: k8s.DaemonSet, selector: selectors.Selector, children: Informer[Kind]
+    ) -> list[Kind]:
+        resource = children.resource
         candidates = owners.candidates(children, daemon_set)
         return await pod_control.claim(self._client, resource, resources.DAEMONSETS, daemon_set, selector, candidates)
 
-    async def _merge_revisions(self, duplicates: list[Object], revision_hash: str, owned: list[Object]) -> None:
+    async def _merge_revisions(
+        self, duplicates: list[k8s.ControllerRevision], revision_hash: str, owned: list[k8s.Pod]
+    ) -> None:
         """Several revisions hold the current template. Their pods are relabelled, so that none of them restarts."""
         hashes = {revisions.hash_of(revision) for revision in duplicates}
         patch = {"metadata": {"labels": {revisions.HASH_LABEL: revision_hash}}}
@@ -154,7 +135,9 @@ class DaemonSetController:
                 await self._client.patch(resources.PODS, meta.namespace(pod), meta.name(pod), patch)
         await revision_control.forget(self._client, duplicates)
 
-    async def _sync_pods(self, daemon_set: Object, owned: list[Object], revision_hash: str) -> BaseException | None:
+    async def _sync_pods(
+        self, daemon_set: k8s.DaemonSet, owned: list[k8s.Pod], revision_hash: str
+    ) -> BaseException | None:
         """The update only goes on once every node has the pods that it should have."""
         all_nodes = self._nodes.list()
         now = self._clock.wall()
@@ -169,7 +152,7 @@ class DaemonSetController:
         outcome = await self._batches.write(daemon_set, new_pods, decided.delete[: plan.BURST_REPLICAS])
         return outcome.error
 
-    def _hold_back_failing(self, daemon_set: Object, decided: plan.Plan) -> None:
+    def _hold_back_failing(self, daemon_set: k8s.DaemonSet, decided: plan.Plan) -> None:
         """A daemon that fails at once is not deleted and created again in a tight loop.
 
         A new generation starts afresh.
@@ -194,7 +177,9 @@ class DaemonSetController:
             message = f"Found failed daemon pod {key_of(pod)} on node {node}, will try to kill it"
             self._recorder.event(daemon_set, events.WARNING, "FailedDaemonPod", message)
 
-    async def _write_status(self, daemon_set: Object, owned: list[Object], revision_hash: str, has_acted: bool) -> None:
+    async def _write_status(
+        self, daemon_set: k8s.DaemonSet, owned: list[k8s.Pod], revision_hash: str, has_acted: bool
+    ) -> None:
         found = plan.new_status(daemon_set, self._nodes.list(), owned, revision_hash, self._clock.wall())
         if not has_acted:
             found["observedGeneration"] = objects.status(daemon_set).get("observedGeneration", 0)

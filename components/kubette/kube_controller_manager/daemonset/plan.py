@@ -3,8 +3,7 @@
 from collections.abc import Sequence
 from dataclasses import dataclass, field
 
-from kubette.apimachinery import meta
-from kubette.apimachinery.objects import Object
+from kubette.apimachinery import k8s, meta
 from kubette.kube_controller_manager import objects, pods, revisions
 from kubette.kube_controller_manager.daemonset.nodes import is_updated, node_of, should_run
 from kubette.kube_controller_manager.objects import spec, status
@@ -16,10 +15,10 @@ BURST_REPLICAS = 250
 @dataclass(slots=True)
 class Plan:
     create: list[str] = field(default_factory=list)  # node names
-    delete: list[Object] = field(default_factory=list)
+    delete: list[k8s.Pod] = field(default_factory=list)
     # Those of `delete` that have ended by themselves.
-    failed: list[Object] = field(default_factory=list)
-    succeeded: list[Object] = field(default_factory=list)
+    failed: list[k8s.Pod] = field(default_factory=list)
+    succeeded: list[k8s.Pod] = field(default_factory=list)
 
 
 @dataclass(frozen=True, slots=True)
@@ -28,16 +27,16 @@ class _NodeInUpdate:
 
     name: str
     is_desired: bool
-    new: list[Object]
-    old: list[Object]
+    new: list[k8s.Pod]
+    old: list[k8s.Pod]
 
 
-def by_node(owned: Sequence[Object]) -> dict[str, list[Object]]:
+def by_node(owned: Sequence[k8s.Pod]) -> dict[str, list[k8s.Pod]]:
     """Group pods by node, the oldest bound pod first.
 
     A pod that has ended and is being deleted no longer occupies its node.
     """
-    found: dict[str, list[Object]] = {}
+    found: dict[str, list[k8s.Pod]] = {}
     for pod in sorted(owned, key=_seniority):
         is_gone = pods.is_terminal(pod) and meta.is_being_deleted(pod)
         if node_of(pod) and not is_gone:
@@ -45,25 +44,29 @@ def by_node(owned: Sequence[Object]) -> dict[str, list[Object]]:
     return found
 
 
-def _seniority(pod: Object) -> tuple[bool, str, str]:
+def _seniority(pod: k8s.Pod) -> tuple[bool, str, str]:
     return not spec(pod).get("nodeName"), meta.creation_timestamp(pod), meta.name(pod)
 
 
-def _staying(here: Sequence[Object]) -> list[Object]:
+def _staying(here: Sequence[k8s.Pod]) -> list[k8s.Pod]:
     return [pod for pod in here if not meta.is_being_deleted(pod)]
 
 
-def _is_available(daemon_set: Object, pod: Object, now: float) -> bool:
-    return pods.is_available(pod, int(spec(daemon_set).get("minReadySeconds") or 0), now)
+def _is_available(daemon_set: k8s.DaemonSet, pod: k8s.Pod, now: float) -> bool:
+    return pods.is_available(pod, spec(daemon_set).get("minReadySeconds") or 0, now)
 
 
-def template_data(daemon_set: Object) -> Object:
+def template_data(daemon_set: k8s.DaemonSet) -> dict[str, object]:
     """What a ControllerRevision remembers: a patch that replaces the template."""
     return {"spec": {"template": {**objects.copy(spec(daemon_set)["template"]), "$patch": "replace"}}}
 
 
 def plan_manage(
-    daemon_set: Object, nodes: Sequence[Object], owned: Sequence[Object], revision_hash: str = "", now: float = 0.0
+    daemon_set: k8s.DaemonSet,
+    nodes: Sequence[k8s.Node],
+    owned: Sequence[k8s.Pod],
+    revision_hash: str = "",
+    now: float = 0.0,
 ) -> Plan:
     """Plan one pod on each node that should have one, and none elsewhere.
 
@@ -91,13 +94,15 @@ def plan_manage(
     return plan
 
 
-def _delete_ended(plan: Plan, here: Sequence[Object]) -> None:
+def _delete_ended(plan: Plan, here: Sequence[k8s.Pod]) -> None:
     plan.failed += [pod for pod in here if pods.phase(pod) == "Failed"]
     plan.succeeded += [pod for pod in here if pods.phase(pod) == "Succeeded"]
     plan.delete += [pod for pod in here if pods.is_terminal(pod)]
 
 
-def _beyond_surge(daemon_set: Object, running: Sequence[Object], revision_hash: str, now: float) -> list[Object]:
+def _beyond_surge(
+    daemon_set: k8s.DaemonSet, running: Sequence[k8s.Pod], revision_hash: str, now: float
+) -> list[k8s.Pod]:
     """A node keeps one new pod, and one old pod for as long as that is ready and the new one is not available."""
     new = [pod for pod in running if meta.labels(pod).get(revisions.HASH_LABEL) == revision_hash]
     old = [pod for pod in running if meta.labels(pod).get(revisions.HASH_LABEL) != revision_hash]
@@ -107,33 +112,29 @@ def _beyond_surge(daemon_set: Object, running: Sequence[Object], revision_hash: 
     return doomed
 
 
-def _is_rolling(daemon_set: Object) -> bool:
-    return bool(get_in(spec(daemon_set), "updateStrategy", "type", default="RollingUpdate") == "RollingUpdate")
+def _is_rolling(daemon_set: k8s.DaemonSet) -> bool:
+    return get_in(spec(daemon_set), "updateStrategy", "type", default="RollingUpdate") == "RollingUpdate"
 
 
-def _rolling(daemon_set: Object) -> Object:
+def _rolling(daemon_set: k8s.DaemonSet) -> k8s.RollingUpdateDaemonSet:
     if not _is_rolling(daemon_set):
         return {}
     return get_in(spec(daemon_set), "updateStrategy", "rollingUpdate") or {}
 
 
-def _scaled(value: int | str, total: int) -> int:
-    return value if isinstance(value, int) else -(-int(value.rstrip("%")) * total // 100)
+def max_surge(daemon_set: k8s.DaemonSet, nodes: Sequence[k8s.Node]) -> int:
+    return objects.scaled(_rolling(daemon_set).get("maxSurge", 0), len(nodes))
 
 
-def max_surge(daemon_set: Object, nodes: Sequence[Object]) -> int:
-    return _scaled(_rolling(daemon_set).get("maxSurge", 0), len(nodes))
-
-
-def max_unavailable(daemon_set: Object, desired: int) -> int:
+def max_unavailable(daemon_set: k8s.DaemonSet, desired: int) -> int:
     """At least one unless the set surges, or nothing would ever be replaced."""
-    value = _scaled(_rolling(daemon_set).get("maxUnavailable", 1), desired)
-    surge = _scaled(_rolling(daemon_set).get("maxSurge", 0), desired)
+    value = objects.scaled(_rolling(daemon_set).get("maxUnavailable", 1), desired)
+    surge = objects.scaled(_rolling(daemon_set).get("maxSurge", 0), desired)
     return 1 if desired > 0 and value == 0 and surge == 0 else value
 
 
 def plan_update(
-    daemon_set: Object, nodes: Sequence[Object], owned: Sequence[Object], revision_hash: str, now: float
+    daemon_set: k8s.DaemonSet, nodes: Sequence[k8s.Node], owned: Sequence[k8s.Pod], revision_hash: str, now: float
 ) -> Plan:
     """Plan the next step of a rolling update."""
     if not _is_rolling(daemon_set):
@@ -153,7 +154,7 @@ def plan_update(
     return _plan_replacement(daemon_set, states, max_unavailable(daemon_set, len(desired)), now)
 
 
-def _plan_replacement(daemon_set: Object, states: Sequence[_NodeInUpdate], room: int, now: float) -> Plan:
+def _plan_replacement(daemon_set: k8s.DaemonSet, states: Sequence[_NodeInUpdate], room: int, now: float) -> Plan:
     """Delete every old pod that is not available, and as many of the others as there is room for."""
     plan = Plan()
     candidates = []
@@ -170,7 +171,7 @@ def _plan_replacement(daemon_set: Object, states: Sequence[_NodeInUpdate], room:
     return plan
 
 
-def _plan_surge(daemon_set: Object, states: Sequence[_NodeInUpdate], room: int, now: float) -> Plan:
+def _plan_surge(daemon_set: k8s.DaemonSet, states: Sequence[_NodeInUpdate], room: int, now: float) -> Plan:
     """Start a new pod beside an old one, and delete the old one when the new one is available."""
     plan = Plan()
     candidates = []
@@ -200,7 +201,9 @@ def _plan_surge(daemon_set: Object, states: Sequence[_NodeInUpdate], room: int, 
     return plan
 
 
-def surplus_history(daemon_set: Object, old: Sequence[Object], owned: Sequence[Object]) -> list[Object]:
+def surplus_history(
+    daemon_set: k8s.DaemonSet, old: Sequence[k8s.ControllerRevision], owned: Sequence[k8s.Pod]
+) -> list[k8s.ControllerRevision]:
     """Return the old revisions to delete. Those that pods still use count against the limit, but they stay."""
     live = {meta.labels(pod).get(revisions.HASH_LABEL) for pod in owned}
     unused = [revision for revision in revisions.oldest_first(old) if revisions.hash_of(revision) not in live]
@@ -208,8 +211,8 @@ def surplus_history(daemon_set: Object, old: Sequence[Object], owned: Sequence[O
 
 
 def new_status(
-    daemon_set: Object, nodes: Sequence[Object], owned: Sequence[Object], revision_hash: str, now: float
-) -> Object:
+    daemon_set: k8s.DaemonSet, nodes: Sequence[k8s.Node], owned: Sequence[k8s.Pod], revision_hash: str, now: float
+) -> k8s.DaemonSetStatus:
     on_nodes = by_node(owned)
     desired = 0
     misscheduled = 0
@@ -222,7 +225,7 @@ def new_status(
         elif here:
             misscheduled += 1
     available = sum(_is_available(daemon_set, pod, now) for pod in scheduled)
-    found: Object = {
+    found: k8s.DaemonSetStatus = {
         "desiredNumberScheduled": desired,
         "currentNumberScheduled": len(scheduled),
         "numberMisscheduled": misscheduled,
@@ -238,6 +241,6 @@ def new_status(
     return found
 
 
-def same_status(daemon_set: Object, found: Object) -> bool:
+def same_status(daemon_set: k8s.DaemonSet, found: k8s.DaemonSetStatus) -> bool:
     old = status(daemon_set)
     return all((old.get(k) or 0) == v for k, v in found.items() if isinstance(v, int))

@@ -1,9 +1,9 @@
 """Pure: a Deployment's status: counts, availability, progress and its deadline (progress.go)."""
 
 from collections.abc import Sequence
+from typing import Literal
 
-from kubette.apimachinery import meta, timestamps
-from kubette.apimachinery.objects import Object
+from kubette.apimachinery import k8s, meta, timestamps
 from kubette.kube_controller_manager import objects
 from kubette.kube_controller_manager.deployment.replica_sets import max_unavailable, replicas, total_replicas
 from kubette.kube_controller_manager.objects import spec, status
@@ -24,7 +24,7 @@ RESUMED = "DeploymentResumed"
 NO_DEADLINE = 2**31 - 1
 
 
-def make(type: str, value: str, reason: str, message: str, now: float) -> Object:
+def make(type: str, value: str, reason: str, message: str, now: float) -> k8s.DeploymentCondition:
     stamp = timestamps.format_time(now)
     return {
         "type": type,
@@ -36,23 +36,25 @@ def make(type: str, value: str, reason: str, message: str, now: float) -> Object
     }
 
 
-def has_deadline(deployment: Object) -> bool:
+def has_deadline(deployment: k8s.Deployment) -> bool:
     deadline = spec(deployment).get("progressDeadlineSeconds")
     return deadline is not None and deadline != NO_DEADLINE
 
 
-def counts(deployment: Object, new: Object | None, all_sets: Sequence[Object], now: float) -> Object:
+def counts(
+    deployment: k8s.Deployment, new: k8s.ReplicaSet | None, all_sets: Sequence[k8s.ReplicaSet], now: float
+) -> k8s.DeploymentStatus:
     """The status without the progress condition."""
     old = status(deployment)
 
-    def total(field: str) -> int:
+    def total(field: Literal["replicas", "readyReplicas", "availableReplicas"]) -> int:
         return sum(int(status(rs).get(field) or 0) for rs in all_sets)
 
     available = total("availableReplicas")
-    found: Object = {
+    found: k8s.DeploymentStatus = {
         "observedGeneration": meta.generation(deployment),
         "replicas": total("replicas"),
-        "updatedReplicas": int(status(new).get("replicas") or 0) if new is not None else 0,
+        "updatedReplicas": (status(new).get("replicas") or 0) if new is not None else 0,
         "readyReplicas": total("readyReplicas"),
         "availableReplicas": available,
         "unavailableReplicas": max(0, total_replicas(all_sets) - available),
@@ -73,10 +75,10 @@ def counts(deployment: Object, new: Object | None, all_sets: Sequence[Object], n
     return found
 
 
-def is_complete(deployment: Object, new_status: Object) -> bool:
+def is_complete(deployment: k8s.Deployment, new_status: k8s.DeploymentStatus) -> bool:
     """All of the desired replicas are new and available, and there are no others."""
     wanted = replicas(deployment)
-    return bool(
+    return (
         new_status["updatedReplicas"] == wanted
         and new_status["replicas"] == wanted
         and new_status["availableReplicas"] == wanted
@@ -84,21 +86,19 @@ def is_complete(deployment: Object, new_status: Object) -> bool:
     )
 
 
-def is_progressing(deployment: Object, new_status: Object) -> bool:
+def is_progressing(deployment: k8s.Deployment, new_status: k8s.DeploymentStatus) -> bool:
     """Something moved forward since the last status."""
-    old = {
-        f: int(status(deployment).get(f) or 0)
-        for f in ("replicas", "updatedReplicas", "readyReplicas", "availableReplicas")
-    }
-    return bool(
-        new_status["updatedReplicas"] > old["updatedReplicas"]
-        or new_status["replicas"] - new_status["updatedReplicas"] < old["replicas"] - old["updatedReplicas"]
-        or new_status["readyReplicas"] > old["readyReplicas"]
-        or new_status["availableReplicas"] > old["availableReplicas"]
+    old = status(deployment)
+    was_updated = old.get("updatedReplicas") or 0
+    return (
+        new_status["updatedReplicas"] > was_updated
+        or new_status["replicas"] - new_status["updatedReplicas"] < (old.get("replicas") or 0) - was_updated
+        or new_status["readyReplicas"] > (old.get("readyReplicas") or 0)
+        or new_status["availableReplicas"] > (old.get("availableReplicas") or 0)
     )
 
 
-def deadline_at(deployment: Object, conditions: list[Object]) -> float | None:
+def deadline_at(deployment: k8s.Deployment, conditions: list[k8s.DeploymentCondition]) -> float | None:
     """When the current rollout times out; None if it cannot."""
     condition = objects.find_condition(conditions, PROGRESSING)
     if (
@@ -107,10 +107,10 @@ def deadline_at(deployment: Object, conditions: list[Object]) -> float | None:
         or condition.get("reason") in (NEW_REPLICA_SET_AVAILABLE, TIMED_OUT)
     ):
         return None
-    return timestamps.parse_time(condition["lastUpdateTime"]) + int(spec(deployment)["progressDeadlineSeconds"])
+    return timestamps.parse_time(condition["lastUpdateTime"]) + spec(deployment)["progressDeadlineSeconds"]
 
 
-def is_timed_out(deployment: Object, conditions: list[Object], now: float) -> bool:
+def is_timed_out(deployment: k8s.Deployment, conditions: list[k8s.DeploymentCondition], now: float) -> bool:
     condition = objects.find_condition(conditions, PROGRESSING)
     if condition is None or condition.get("reason") == NEW_REPLICA_SET_AVAILABLE:
         return False
@@ -120,7 +120,9 @@ def is_timed_out(deployment: Object, conditions: list[Object], now: float) -> bo
     return at is not None and at < now
 
 
-def rollout_status(deployment: Object, new: Object | None, all_sets: Sequence[Object], now: float) -> Object:
+def rollout_status(
+    deployment: k8s.Deployment, new: k8s.ReplicaSet | None, all_sets: Sequence[k8s.ReplicaSet], now: float
+) -> k8s.DeploymentStatus:
     """The whole status during a rollout."""
     found = counts(deployment, new, all_sets, now)
     current = objects.find_condition(found["conditions"], PROGRESSING)
@@ -147,10 +149,14 @@ def rollout_status(deployment: Object, new: Object | None, all_sets: Sequence[Ob
 
 
 def _progress(
-    deployment: Object, new: Object | None, found: Object, current: Object | None, now: float
-) -> list[Object]:
+    deployment: k8s.Deployment,
+    new: k8s.ReplicaSet | None,
+    found: k8s.DeploymentStatus,
+    current: k8s.DeploymentCondition | None,
+    now: float,
+) -> list[k8s.DeploymentCondition]:
     subject = f'ReplicaSet "{meta.name(new)}"' if new is not None else f'Deployment "{meta.name(deployment)}"'
-    conditions: list[Object] = found["conditions"]
+    conditions: list[k8s.DeploymentCondition] = found["conditions"]
     if is_complete(deployment, found):
         return objects.set_condition(
             conditions,
@@ -159,7 +165,8 @@ def _progress(
     if is_progressing(deployment, found):
         condition = make(PROGRESSING, "True", REPLICA_SET_UPDATED, f"{subject} is progressing.", now)
         if current is not None and current.get("status") == "True":
-            condition["lastTransitionTime"] = current.get("lastTransitionTime")
+            del condition["lastTransitionTime"]
+            condition.update(objects.only(current, "lastTransitionTime"))
         # Removed first: its update time must move, the deadline counts from it.
         return [*objects.without_condition(conditions, PROGRESSING), condition]
     if is_timed_out(deployment, conditions, now):

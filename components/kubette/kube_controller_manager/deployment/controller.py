@@ -1,13 +1,12 @@
 """Carries out the plans for Deployments."""
 
-from kubette.apimachinery import meta, selectors, status
-from kubette.apimachinery.objects import Object
+from kubette.apimachinery import k8s, meta, selectors, status
 from kubette.client import events, resources
 from kubette.client.controller import DONE, Result
-from kubette.client.informer import Handler
 from kubette.client.store import by_controller_uid, by_namespace
 from kubette.kube_controller_manager import objects, owners, pod_control
-from kubette.kube_controller_manager.context import Context
+from kubette.kube_controller_manager.absence import delete_if_present
+from kubette.kube_controller_manager.context import Context, QueueController
 from kubette.kube_controller_manager.deployment import conditions, plan, replica_sets, rollback
 from kubette.stdx.mappings import get_in
 
@@ -16,7 +15,7 @@ NAMESPACE = "namespace"
 _COUNTS = ("replicas", "updatedReplicas", "readyReplicas", "availableReplicas", "unavailableReplicas")
 
 
-class DeploymentController:
+class DeploymentController(QueueController):
     def __init__(self, context: Context) -> None:
         self._client = context.client_of("deployment-controller")
         self._recorder = context.recorder("deployment-controller", self._client)
@@ -30,24 +29,14 @@ class DeploymentController:
             "deployment", self.reconcile, caches, context.options.concurrent_deployment_syncs
         )
         self._deployments.on_change(self._controller.enqueue)
-        self._replica_sets.add_handler(
-            Handler(self._replica_set_changed, self._replica_set_updated, self._replica_set_changed)
-        )
+        self._replica_sets.add_handler(owners.child_handler(self._replica_set_changed))
         self._pods.on_change(self._pod_changed)
 
-    async def run(self) -> None:
-        await self._controller.run()
-
-    def _replica_set_changed(self, rs: Object) -> None:
+    def _replica_set_changed(self, rs: k8s.ReplicaSet) -> None:
         for deployment in owners.concerned(self._deployments, rs):
             self._controller.enqueue(deployment)
 
-    def _replica_set_updated(self, old: Object, new: Object) -> None:
-        if meta.controller_of(old) != meta.controller_of(new):
-            self._replica_set_changed(old)
-        self._replica_set_changed(new)
-
-    def _pod_changed(self, pod: Object) -> None:
+    def _pod_changed(self, pod: k8s.Pod) -> None:
         """Only a Recreate rollout waits for pods themselves: for the old ones to end."""
         ref = meta.controller_of(pod)
         if ref is None or ref.get("kind") != "ReplicaSet":
@@ -91,20 +80,15 @@ class DeploymentController:
         await self._carry_out(deployment, decided)
         return Result(decided.check_after_s)
 
-    async def _carry_out(self, deployment: Object, decided: plan.Plan) -> None:
+    async def _carry_out(self, deployment: k8s.Deployment, decided: plan.Plan) -> None:
         if decided.create is not None:
             await self._create(deployment, decided)
         for change in decided.resize:
             await self._resize(deployment, change)
         for rs in decided.delete:
-            try:
-                await self._client.delete(resources.REPLICASETS, meta.namespace(rs), meta.name(rs), uid=meta.uid(rs))
-            except status.ApiError as error:
-                if not status.is_not_found(error):
-                    raise
+            await delete_if_present(self._client, resources.REPLICASETS, rs)
         if decided.revision:
-            annotations = {**meta.annotations(deployment), replica_sets.REVISION: decided.revision}
-            body = {**deployment, "metadata": {**deployment["metadata"], "annotations": annotations}}
+            body = objects.annotated(deployment, {replica_sets.REVISION: decided.revision})
             # By way of the status, as upstream: an annotation that is written otherwise counts as a new generation.
             deployment = {
                 "apiVersion": "apps/v1",
@@ -114,11 +98,11 @@ class DeploymentController:
         if decided.status is not None and objects.without_zeros(decided.status, *_COUNTS) != objects.status(deployment):
             await self._update_status(deployment, decided.status)
 
-    async def _update_status(self, deployment: Object, new_status: Object) -> None:
+    async def _update_status(self, deployment: k8s.Deployment, new_status: k8s.DeploymentStatus) -> None:
         new_status = objects.without_zeros(new_status, *_COUNTS)
         await self._client.update(resources.DEPLOYMENTS, objects.with_status(deployment, new_status), "status")
 
-    async def _create(self, deployment: Object, decided: plan.Plan) -> None:
+    async def _create(self, deployment: k8s.Deployment, decided: plan.Plan) -> None:
         rs = decided.create
         assert rs is not None
         assert decided.status is not None
@@ -155,7 +139,7 @@ class DeploymentController:
             )
             decided.status["conditions"] = objects.set_condition(decided.status["conditions"], created)
 
-    async def _resolve_collision(self, deployment: Object, rs: Object) -> None:
+    async def _resolve_collision(self, deployment: k8s.Deployment, rs: k8s.ReplicaSet) -> None:
         """The name is taken: by our own earlier attempt that the cache does not show yet, or by a stranger (then
         another hash).
         """
@@ -163,18 +147,15 @@ class DeploymentController:
         same = replica_sets.same_template(existing["spec"]["template"], deployment["spec"]["template"])
         if meta.is_controlled_by(existing, deployment) and same:
             return
-        count = int(objects.status(deployment).get("collisionCount") or 0) + 1
+        count = (objects.status(deployment).get("collisionCount") or 0) + 1
         await self._update_status(deployment, {**objects.status(deployment), "collisionCount": count})
         raise status.already_exists("replicasets.apps", meta.name(rs))
 
-    async def _resize(self, deployment: Object, change: plan.Resize) -> None:
+    async def _resize(self, deployment: k8s.Deployment, change: plan.Resize) -> None:
         rs = change.replica_set
         before = replica_sets.replicas(rs)
-        body = {
-            **rs,
-            "metadata": {**rs["metadata"], "annotations": change.annotations},
-            "spec": {**rs["spec"], "replicas": change.replicas},
-        }
+        body = objects.with_metadata(rs, {"annotations": change.annotations})
+        body["spec"] = {**rs["spec"], "replicas": change.replicas}
         if change.min_ready_s is not None:
             body["spec"]["minReadySeconds"] = change.min_ready_s
         await self._client.update(resources.REPLICASETS, body)

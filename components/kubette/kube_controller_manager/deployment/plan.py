@@ -7,8 +7,7 @@ step's effects come back as events of the ReplicaSets and lead to the next plan.
 from collections.abc import Sequence
 from dataclasses import dataclass, field
 
-from kubette.apimachinery import meta
-from kubette.apimachinery.objects import Object
+from kubette.apimachinery import k8s, meta
 from kubette.kube_controller_manager import objects, pods
 from kubette.kube_controller_manager.deployment import conditions, replica_sets, rollback, scaling
 from kubette.kube_controller_manager.deployment.replica_sets import active, find_new, find_old, replicas
@@ -19,7 +18,7 @@ from kubette.kube_controller_manager.objects import spec, status
 class Resize:
     """An update of a ReplicaSet: its size, its annotations, or both."""
 
-    replica_set: Object
+    replica_set: k8s.ReplicaSet
     replicas: int
     annotations: dict[str, str]
     min_ready_s: int | None = None
@@ -29,21 +28,23 @@ class Resize:
 class Plan:
     """What to write, in this order."""
 
-    create: Object | None = None
+    create: k8s.ReplicaSet | None = None
     resize: list[Resize] = field(default_factory=list)
-    delete: list[Object] = field(default_factory=list)
+    delete: list[k8s.ReplicaSet] = field(default_factory=list)
     revision: str = ""  # the Deployment's own revision annotation, if it must change
-    status: Object | None = None
+    status: k8s.DeploymentStatus | None = None
     check_after_s: float | None = None
 
 
-def plan_deployment(deployment: Object, sets: Sequence[Object], owned_pods: Sequence[Object], now: float) -> Plan:
+def plan_deployment(
+    deployment: k8s.Deployment, sets: Sequence[k8s.ReplicaSet], owned_pods: Sequence[k8s.Pod], now: float
+) -> Plan:
     """`sets` are the ReplicaSets the Deployment owns, `owned_pods` their pods."""
     new = find_new(deployment, sets)
     plan = Plan()
     old = find_old(new, sets)
     if meta.is_being_deleted(deployment):
-        plan.status = _counts_only(deployment, new, sets, now)
+        plan.status = conditions.counts(deployment, new, sets, now)
         return plan
     deployment = _with_pause_condition(deployment, now)
     deployment = _note_found(deployment, new, now)
@@ -52,7 +53,7 @@ def plan_deployment(deployment: Object, sets: Sequence[Object], owned_pods: Sequ
         _resize(plan, deployment, sets, scaling.scale(deployment, new, old))
         if spec(deployment).get("paused") and rollback.wanted_revision(deployment) is None:
             _clean_up(plan, deployment, old, complete=True)
-        plan.status = _counts_only(deployment, new, sets, now)
+        plan.status = conditions.counts(deployment, new, sets, now)
         return plan
     if scaling.is_rolling(deployment):
         _roll(plan, deployment, new, old, sets)
@@ -66,7 +67,13 @@ def plan_deployment(deployment: Object, sets: Sequence[Object], owned_pods: Sequ
     return plan
 
 
-def _roll(plan: Plan, deployment: Object, new: Object | None, old: list[Object], sets: Sequence[Object]) -> None:
+def _roll(
+    plan: Plan,
+    deployment: k8s.Deployment,
+    new: k8s.ReplicaSet | None,
+    old: list[k8s.ReplicaSet],
+    sets: Sequence[k8s.ReplicaSet],
+) -> None:
     if new is None:
         _create_new(plan, deployment, old, scaling.new_replicas(deployment, sets, 0))
         return
@@ -75,7 +82,11 @@ def _roll(plan: Plan, deployment: Object, new: Object | None, old: list[Object],
 
 
 def _recreate(
-    plan: Plan, deployment: Object, new: Object | None, old: list[Object], owned_pods: Sequence[Object]
+    plan: Plan,
+    deployment: k8s.Deployment,
+    new: k8s.ReplicaSet | None,
+    old: list[k8s.ReplicaSet],
+    owned_pods: Sequence[k8s.Pod],
 ) -> None:
     if active(old):
         _resize(plan, deployment, old, {meta.uid(rs): 0 for rs in active(old)})
@@ -92,7 +103,7 @@ def _recreate(
         _resize(plan, deployment, [new], {meta.uid(new): replicas(deployment)})
 
 
-def _create_new(plan: Plan, deployment: Object, old: list[Object], count: int) -> None:
+def _create_new(plan: Plan, deployment: k8s.Deployment, old: list[k8s.ReplicaSet], count: int) -> None:
     revision = replica_sets.max_revision(old) + 1
     annotations = replica_sets.annotations_of_new(deployment, {}, revision, exists=False)
     plan.create = replica_sets.new_replica_set(deployment, count, annotations)
@@ -100,7 +111,7 @@ def _create_new(plan: Plan, deployment: Object, old: list[Object], count: int) -
         plan.revision = str(revision)
 
 
-def _refresh_new(plan: Plan, deployment: Object, new: Object | None, old: list[Object]) -> None:
+def _refresh_new(plan: Plan, deployment: k8s.Deployment, new: k8s.ReplicaSet | None, old: list[k8s.ReplicaSet]) -> None:
     """Revision, annotations and minReadySeconds of the new ReplicaSet follow the Deployment; a rolled-back one gets a
     new revision.
     """
@@ -109,14 +120,14 @@ def _refresh_new(plan: Plan, deployment: Object, new: Object | None, old: list[O
     annotations = replica_sets.annotations_of_new(
         deployment, meta.annotations(new), replica_sets.max_revision(old) + 1, exists=True
     )
-    min_ready = int(spec(deployment).get("minReadySeconds") or 0)
-    if annotations != meta.annotations(new) or min_ready != int(spec(new).get("minReadySeconds") or 0):
+    min_ready = spec(deployment).get("minReadySeconds") or 0
+    if annotations != meta.annotations(new) or min_ready != (spec(new).get("minReadySeconds") or 0):
         plan.resize.append(Resize(new, replicas(new), annotations, min_ready))
     if annotations.get(replica_sets.REVISION, "") != meta.annotations(deployment).get(replica_sets.REVISION, ""):
         plan.revision = annotations.get(replica_sets.REVISION, "")
 
 
-def _resize(plan: Plan, deployment: Object, sets: Sequence[Object], sizes: scaling.Sizes) -> None:
+def _resize(plan: Plan, deployment: k8s.Deployment, sets: Sequence[k8s.ReplicaSet], sizes: scaling.Sizes) -> None:
     pending = {meta.uid(r.replica_set): r for r in plan.resize}
     for rs in sets:
         uid = meta.uid(rs)
@@ -133,32 +144,28 @@ def _resize(plan: Plan, deployment: Object, sets: Sequence[Object], sizes: scali
     plan.resize = list(pending.values())
 
 
-def _clean_up(plan: Plan, deployment: Object, old: list[Object], complete: bool) -> None:
+def _clean_up(plan: Plan, deployment: k8s.Deployment, old: list[k8s.ReplicaSet], complete: bool) -> None:
     limit = spec(deployment).get("revisionHistoryLimit")
     if not complete or limit is None or limit == conditions.NO_DEADLINE:
         return
     finished = [rs for rs in old if not meta.is_being_deleted(rs)]
-    surplus = len(finished) - int(limit)
+    surplus = len(finished) - limit
     if surplus <= 0:
         return
     for rs in sorted(finished, key=lambda rs: (replica_sets.revision(rs), meta.creation_timestamp(rs)))[:surplus]:
         if (
             replicas(rs) == 0
             and not status(rs).get("replicas")
-            and meta.generation(rs) <= int(status(rs).get("observedGeneration") or 0)
+            and meta.generation(rs) <= (status(rs).get("observedGeneration") or 0)
         ):
             plan.delete.append(rs)
 
 
-def _counts_only(deployment: Object, new: Object | None, sets: Sequence[Object], now: float) -> Object:
-    return conditions.counts(deployment, new, sets, now)
-
-
-def _with_conditions(deployment: Object, found: list[Object]) -> Object:
+def _with_conditions(deployment: k8s.Deployment, found: list[k8s.DeploymentCondition]) -> k8s.Deployment:
     return objects.with_status(deployment, {**status(deployment), "conditions": found})
 
 
-def _with_pause_condition(deployment: Object, now: float) -> Object:
+def _with_pause_condition(deployment: k8s.Deployment, now: float) -> k8s.Deployment:
     """Pausing and resuming touch the progress condition,
     so that time spent paused does not count against the deadline.
     """
@@ -179,7 +186,7 @@ def _with_pause_condition(deployment: Object, now: float) -> Object:
     return _with_conditions(deployment, objects.set_condition(known, new))
 
 
-def _note_found(deployment: Object, new: Object | None, now: float) -> Object:
+def _note_found(deployment: k8s.Deployment, new: k8s.ReplicaSet | None, now: float) -> k8s.Deployment:
     """A Deployment that meets its ReplicaSet without any progress noted begins to count from here."""
     known = list(status(deployment).get("conditions") or [])
     if (

@@ -4,11 +4,8 @@
 
 from collections.abc import Sequence
 
-import orjson
-
-from kubette.apimachinery import meta, names
-from kubette.apimachinery.objects import Object
-from kubette.kube_controller_manager import objects
+from kubette.apimachinery import k8s, meta
+from kubette.kube_controller_manager import objects, revisions
 from kubette.kube_controller_manager.objects import spec, status
 from kubette.stdx.mappings import get_in
 
@@ -34,82 +31,67 @@ _REVISION_HISTORY_BYTES_MAX = 2000
 _NAME_LENGTH_MAX = 253
 
 
-def replicas(obj: Object) -> int:
+def replicas(obj: k8s.Deployment | k8s.ReplicaSet) -> int:
     """`spec.replicas`, 1 when unset."""
-    value = spec(obj).get("replicas")
+    value = (obj.get("spec") or {}).get("replicas")
     return 1 if value is None else int(value)
 
 
-def total_replicas(replica_sets: Sequence[Object]) -> int:
+def total_replicas(replica_sets: Sequence[k8s.ReplicaSet]) -> int:
     return sum(replicas(rs) for rs in replica_sets)
 
 
-def available(rs: Object) -> int:
-    return int(status(rs).get("availableReplicas") or 0)
+def available(rs: k8s.ReplicaSet) -> int:
+    return status(rs).get("availableReplicas") or 0
 
 
-def resolve_fenceposts(deployment: Object) -> tuple[int, int]:
+def resolve_fenceposts(deployment: k8s.Deployment) -> tuple[int, int]:
     """`(max_surge, max_unavailable)` as numbers of pods; never both zero, or nothing could ever move."""
     strategy = spec(deployment).get("strategy") or {}
     if strategy.get("type") == "Recreate":
         return 0, 0
     rolling = strategy.get("rollingUpdate") or {}
     desired = replicas(deployment)
-    surge = _scaled(rolling.get("maxSurge", "25%"), desired, round_up=True)
-    unavailable = _scaled(rolling.get("maxUnavailable", "25%"), desired, round_up=False)
+    surge = objects.scaled(rolling.get("maxSurge", "25%"), desired, round_up=True)
+    unavailable = objects.scaled(rolling.get("maxUnavailable", "25%"), desired, round_up=False)
     return (surge, 1) if surge == 0 and unavailable == 0 else (surge, unavailable)
 
 
-def max_surge(deployment: Object) -> int:
+def max_surge(deployment: k8s.Deployment) -> int:
     return resolve_fenceposts(deployment)[0]
 
 
-def max_unavailable(deployment: Object) -> int:
+def max_unavailable(deployment: k8s.Deployment) -> int:
     """At most all of them."""
     if get_in(spec(deployment), "strategy", "type") == "Recreate" or replicas(deployment) == 0:
         return 0
     return min(resolve_fenceposts(deployment)[1], replicas(deployment))
 
 
-def _scaled(value: int | str, total: int, round_up: bool) -> int:
-    if isinstance(value, int):
-        return value
-    percent = int(value.rstrip("%"))
-    return -(-percent * total // 100) if round_up else percent * total // 100
-
-
-def template_hash(template: Object, collision_count: int | None) -> str:
+def template_hash(template: k8s.PodTemplateSpec, collision_count: int | None) -> str:
     """The `pod-template-hash`: FNV-1a over the template, salted when a name was taken by a stranger.
 
     Opaque, as upstream's.
     """
-    data = orjson.dumps(template, option=orjson.OPT_SORT_KEYS)
-    if collision_count is not None:
-        data += collision_count.to_bytes(8, "little")
-    value = 0x811C9DC5
-    for byte in data:
-        value = ((value ^ byte) * 0x01000193) & 0xFFFFFFFF
-    return names.safe_suffix(str(value))
+    return revisions.hash_data(template, collision_count)
 
 
-def _without_hash(template: Object) -> Object:
-    metadata = dict(template.get("metadata") or {})
-    labels = {k: v for k, v in (metadata.get("labels") or {}).items() if k != POD_TEMPLATE_HASH}
-    metadata["labels"] = labels
-    metadata.pop("creationTimestamp", None)
+def _without_hash(template: k8s.PodTemplateSpec) -> k8s.PodTemplateSpec:
+    metadata = objects.without(template.get("metadata") or k8s.ObjectMeta(), "creationTimestamp")
+    metadata["labels"] = objects.without(meta.labels(template), POD_TEMPLATE_HASH)
     return {**template, "metadata": metadata}
 
 
-def same_template(one: Object, other: Object) -> bool:
+def same_template(one: k8s.PodTemplateSpec, other: k8s.PodTemplateSpec) -> bool:
     """Equal but for the hash label."""
     return _without_hash(one) == _without_hash(other)
 
 
-def sort_oldest_first(replica_sets: Sequence[Object]) -> list[Object]:
+def sort_oldest_first(replica_sets: Sequence[k8s.ReplicaSet]) -> list[k8s.ReplicaSet]:
     return sorted(replica_sets, key=lambda rs: (meta.creation_timestamp(rs), meta.name(rs)))
 
 
-def find_new(deployment: Object, replica_sets: Sequence[Object]) -> Object | None:
+def find_new(deployment: k8s.Deployment, replica_sets: Sequence[k8s.ReplicaSet]) -> k8s.ReplicaSet | None:
     """The ReplicaSet of the current template; the oldest if there were ever several."""
     template = spec(deployment).get("template") or {}
     return next(
@@ -117,15 +99,15 @@ def find_new(deployment: Object, replica_sets: Sequence[Object]) -> Object | Non
     )
 
 
-def find_old(new: Object | None, replica_sets: Sequence[Object]) -> list[Object]:
+def find_old(new: k8s.ReplicaSet | None, replica_sets: Sequence[k8s.ReplicaSet]) -> list[k8s.ReplicaSet]:
     return [rs for rs in replica_sets if new is None or meta.uid(rs) != meta.uid(new)]
 
 
-def active(replica_sets: Sequence[Object]) -> list[Object]:
+def active(replica_sets: Sequence[k8s.ReplicaSet]) -> list[k8s.ReplicaSet]:
     return [rs for rs in replica_sets if replicas(rs) > 0]
 
 
-def revision(obj: Object) -> int:
+def revision(obj: k8s.KubeObject) -> int:
     """0 when it has none (or a broken one)."""
     try:
         return int(meta.annotations(obj).get(REVISION, "0"))
@@ -133,11 +115,13 @@ def revision(obj: Object) -> int:
         return 0
 
 
-def max_revision(replica_sets: Sequence[Object]) -> int:
+def max_revision(replica_sets: Sequence[k8s.ReplicaSet]) -> int:
     return max((revision(rs) for rs in replica_sets), default=0)
 
 
-def annotations_of_new(deployment: Object, existing: dict[str, str], new_revision: int, exists: bool) -> dict[str, str]:
+def annotations_of_new(
+    deployment: k8s.Deployment, existing: dict[str, str], new_revision: int, exists: bool
+) -> dict[str, str]:
     """The annotations the new ReplicaSet should have:
     the Deployment's, its revision, and the revisions it had before.
     """
@@ -160,13 +144,13 @@ def annotations_of_new(deployment: Object, existing: dict[str, str], new_revisio
     return found
 
 
-def size_annotations(deployment: Object) -> dict[str, str]:
+def size_annotations(deployment: k8s.Deployment) -> dict[str, str]:
     """What size the Deployment had when this ReplicaSet was last sized: the base of proportional scaling."""
     desired = replicas(deployment)
     return {DESIRED_REPLICAS: str(desired), MAX_REPLICAS: str(desired + max_surge(deployment))}
 
 
-def new_replica_set(deployment: Object, count: int, annotations: dict[str, str]) -> Object:
+def new_replica_set(deployment: k8s.Deployment, count: int, annotations: dict[str, str]) -> k8s.ReplicaSet:
     """The ReplicaSet of the current template."""
     found = spec(deployment)
     collision_count = status(deployment).get("collisionCount")
@@ -177,7 +161,7 @@ def new_replica_set(deployment: Object, count: int, annotations: dict[str, str])
     selector = objects.copy(found["selector"])
     selector["matchLabels"] = {**(selector.get("matchLabels") or {}), POD_TEMPLATE_HASH: hash_value}
     prefix = meta.name(deployment)[: _NAME_LENGTH_MAX - len(hash_value) - 1]
-    new_spec: Object = {"replicas": count, "selector": selector, "template": template}
+    new_spec: k8s.ReplicaSetSpec = {"replicas": count, "selector": selector, "template": template}
     if found.get("minReadySeconds"):
         new_spec["minReadySeconds"] = found["minReadySeconds"]
     return {

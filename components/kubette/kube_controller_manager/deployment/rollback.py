@@ -6,8 +6,7 @@
 from collections.abc import Sequence
 from dataclasses import dataclass
 
-from kubette.apimachinery import meta
-from kubette.apimachinery.objects import Object
+from kubette.apimachinery import k8s, meta
 from kubette.kube_controller_manager import objects
 from kubette.kube_controller_manager.deployment import replica_sets
 from kubette.kube_controller_manager.objects import spec
@@ -21,12 +20,12 @@ UNCHANGED = "DeploymentRollbackTemplateUnchanged"
 class Rollback:
     """The Deployment to write, which no longer has the annotation, and the event about it."""
 
-    deployment: Object
+    deployment: k8s.Deployment
     reason: str
     message: str
 
 
-def wanted_revision(deployment: Object) -> int | None:
+def wanted_revision(deployment: k8s.Deployment) -> int | None:
     """Zero stands for the revision before the newest."""
     try:
         return int(meta.annotations(deployment)[replica_sets.ROLLBACK_TO])
@@ -34,7 +33,7 @@ def wanted_revision(deployment: Object) -> int | None:
         return None
 
 
-def plan_rollback(deployment: Object, sets: Sequence[Object]) -> Rollback | None:
+def plan_rollback(deployment: k8s.Deployment, sets: Sequence[k8s.ReplicaSet]) -> Rollback | None:
     """Return None if no rollback is due.
 
     It waits while the Deployment is paused or its template has no ReplicaSet yet.
@@ -63,9 +62,7 @@ def plan_rollback(deployment: Object, sets: Sequence[Object]) -> Rollback | None
     template = objects.copy(spec(target)["template"])
     meta.labels(template).pop(replica_sets.POD_TEMPLATE_HASH, None)
     changed["spec"]["template"] = template
-    own = {key: value for key, value in annotations.items() if key in replica_sets.OWN_ANNOTATIONS}
-    restored = {
-        key: value for key, value in meta.annotations(target).items() if key not in replica_sets.OWN_ANNOTATIONS
-    }
+    own = objects.only(annotations, *replica_sets.OWN_ANNOTATIONS)
+    restored = objects.without(meta.annotations(target), *replica_sets.OWN_ANNOTATIONS)
     changed["metadata"]["annotations"] = own | restored
     return Rollback(changed, DONE, f'Rolled back deployment "{name}" to revision {revision}')

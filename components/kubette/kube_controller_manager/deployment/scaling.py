@@ -6,8 +6,7 @@ do.
 
 from collections.abc import Sequence
 
-from kubette.apimachinery import meta
-from kubette.apimachinery.objects import Object
+from kubette.apimachinery import k8s, meta
 from kubette.kube_controller_manager.deployment.replica_sets import (
     DESIRED_REPLICAS,
     MAX_REPLICAS,
@@ -25,11 +24,11 @@ from kubette.stdx.mappings import get_in
 Sizes = dict[str, int]
 
 
-def is_rolling(deployment: Object) -> bool:
-    return bool(get_in(spec(deployment), "strategy", "type", default="RollingUpdate") == "RollingUpdate")
+def is_rolling(deployment: k8s.Deployment) -> bool:
+    return get_in(spec(deployment), "strategy", "type", default="RollingUpdate") == "RollingUpdate"
 
 
-def new_replicas(deployment: Object, all_sets: Sequence[Object], current: int) -> int:
+def new_replicas(deployment: k8s.Deployment, all_sets: Sequence[k8s.ReplicaSet], current: int) -> int:
     """How large the new ReplicaSet may be now, without exceeding the surge."""
     if not is_rolling(deployment):
         return replicas(deployment)
@@ -40,7 +39,7 @@ def new_replicas(deployment: Object, all_sets: Sequence[Object], current: int) -
     return current + min(allowed - total, replicas(deployment) - current)
 
 
-def grow_new(deployment: Object, new: Object, all_sets: Sequence[Object]) -> Sizes:
+def grow_new(deployment: k8s.Deployment, new: k8s.ReplicaSet, all_sets: Sequence[k8s.ReplicaSet]) -> Sizes:
     """The first step of a rolling update."""
     current = replicas(new)
     if current == replicas(deployment):
@@ -51,7 +50,9 @@ def grow_new(deployment: Object, new: Object, all_sets: Sequence[Object]) -> Siz
     return {meta.uid(new): wanted} if wanted != current else {}
 
 
-def shrink_old(deployment: Object, new: Object, old: Sequence[Object], all_sets: Sequence[Object]) -> Sizes:
+def shrink_old(
+    deployment: k8s.Deployment, new: k8s.ReplicaSet, old: Sequence[k8s.ReplicaSet], all_sets: Sequence[k8s.ReplicaSet]
+) -> Sizes:
     """The second step: first old pods that are not available anyway, then as many as availability allows."""
     if total_replicas(old) == 0:
         return {}
@@ -68,7 +69,7 @@ def shrink_old(deployment: Object, new: Object, old: Sequence[Object], all_sets:
     return {meta.uid(rs): sizes[meta.uid(rs)] for rs in old if sizes[meta.uid(rs)] != replicas(rs)}
 
 
-def _shrink_unhealthy(old: Sequence[Object], sizes: Sizes, budget: int) -> None:
+def _shrink_unhealthy(old: Sequence[k8s.ReplicaSet], sizes: Sizes, budget: int) -> None:
     for rs in sort_oldest_first(old):
         if budget <= 0:
             return
@@ -77,7 +78,7 @@ def _shrink_unhealthy(old: Sequence[Object], sizes: Sizes, budget: int) -> None:
         budget -= count
 
 
-def _shrink_available(old: Sequence[Object], sizes: Sizes, budget: int) -> None:
+def _shrink_available(old: Sequence[k8s.ReplicaSet], sizes: Sizes, budget: int) -> None:
     for rs in sort_oldest_first(old):
         if budget <= 0:
             return
@@ -86,7 +87,7 @@ def _shrink_available(old: Sequence[Object], sizes: Sizes, budget: int) -> None:
         budget -= count
 
 
-def is_scaling_event(deployment: Object, all_sets: Sequence[Object]) -> bool:
+def is_scaling_event(deployment: k8s.Deployment, all_sets: Sequence[k8s.ReplicaSet]) -> bool:
     """The Deployment's size changed since its ReplicaSets were last sized."""
     for rs in active(all_sets):
         desired = _annotation(rs, DESIRED_REPLICAS)
@@ -95,14 +96,14 @@ def is_scaling_event(deployment: Object, all_sets: Sequence[Object]) -> bool:
     return False
 
 
-def _annotation(rs: Object, name: str) -> int | None:
+def _annotation(rs: k8s.ReplicaSet, name: str) -> int | None:
     try:
         return int(meta.annotations(rs)[name])
     except (KeyError, ValueError):
         return None
 
 
-def is_saturated(deployment: Object, new: Object | None) -> bool:
+def is_saturated(deployment: k8s.Deployment, new: k8s.ReplicaSet | None) -> bool:
     """The new ReplicaSet alone carries the whole Deployment."""
     if new is None:
         return False
@@ -110,7 +111,7 @@ def is_saturated(deployment: Object, new: Object | None) -> bool:
     return replicas(new) == wanted and _annotation(new, DESIRED_REPLICAS) == wanted and available(new) == wanted
 
 
-def scale(deployment: Object, new: Object | None, old: Sequence[Object]) -> Sizes:
+def scale(deployment: k8s.Deployment, new: k8s.ReplicaSet | None, old: Sequence[k8s.ReplicaSet]) -> Sizes:
     """Sizes after the Deployment itself was scaled (or paused): one ReplicaSet takes it all, several share in
     proportion.
     """
@@ -127,7 +128,7 @@ def scale(deployment: Object, new: Object | None, old: Sequence[Object]) -> Size
     return _proportional(deployment, active(all_sets), wanted + max_surge(deployment) if wanted > 0 else 0)
 
 
-def _active_or_latest(new: Object | None, old: Sequence[Object]) -> Object | None:
+def _active_or_latest(new: k8s.ReplicaSet | None, old: Sequence[k8s.ReplicaSet]) -> k8s.ReplicaSet | None:
     candidates = active([*old, *([new] if new is not None else [])])
     if len(candidates) == 1:
         return candidates[0]
@@ -136,7 +137,7 @@ def _active_or_latest(new: Object | None, old: Sequence[Object]) -> Object | Non
     return None
 
 
-def _proportional(deployment: Object, sets: Sequence[Object], allowed: int) -> Sizes:
+def _proportional(deployment: k8s.Deployment, sets: Sequence[k8s.ReplicaSet], allowed: int) -> Sizes:
     to_add = allowed - total_replicas(sets)
     # Growing starts with the largest and newest, shrinking with the largest and oldest.
     by_age = sort_oldest_first(sets)
@@ -153,7 +154,7 @@ def _proportional(deployment: Object, sets: Sequence[Object], allowed: int) -> S
     return sizes
 
 
-def _proportion(deployment: Object, rs: Object, to_add: int, added: int) -> int:
+def _proportion(deployment: k8s.Deployment, rs: k8s.ReplicaSet, to_add: int, added: int) -> int:
     if replicas(rs) == 0 or to_add == added:
         return 0
     fraction = _fraction(deployment, rs)
@@ -161,13 +162,13 @@ def _proportion(deployment: Object, rs: Object, to_add: int, added: int) -> int:
     return min(fraction, allowed) if to_add > 0 else max(fraction, allowed)
 
 
-def _fraction(deployment: Object, rs: Object) -> int:
+def _fraction(deployment: k8s.Deployment, rs: k8s.ReplicaSet) -> int:
     """The replicas by which this ReplicaSet would change if all grew alike."""
     if replicas(deployment) == 0:
         return -replicas(rs)
     base = _annotation(rs, MAX_REPLICAS)
     if base is None or base == 0:
-        base = int(status(deployment).get("replicas") or 0)
+        base = status(deployment).get("replicas") or 0
     if base == 0:
         return 0
     new_size = replicas(rs) * (replicas(deployment) + max_surge(deployment)) / base

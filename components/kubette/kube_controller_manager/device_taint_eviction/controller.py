@@ -2,33 +2,34 @@
 
 import math
 from collections.abc import Iterable
+from typing import Any
 
 from kubette.api import device_claims, pod_conditions
-from kubette.apimachinery import meta
-from kubette.apimachinery.objects import Object
+from kubette.apimachinery import k8s, meta
 from kubette.client import events, resources
 from kubette.client.controller import DONE, Result
+from kubette.client.informer import Informer
 from kubette.client.rest import PatchType
-from kubette.kube_controller_manager.context import Context
+from kubette.kube_controller_manager.context import Context, QueueController
 from kubette.kube_controller_manager.device_taint_eviction import plan
 
 _NAME = "device-taint-eviction-controller"
 _LATENCY_BUCKETS = (0.005, 0.025, 0.1, 0.5, 1, 2.5, 10, 30, 60, 120, 180, 240)
 
 
-def _pool_of_result(result: Object) -> str:
+def _pool_of_result(result: k8s.DeviceRequestAllocationResult) -> str:
     return f"{result['driver']}/{result['pool']}"
 
 
-def _by_allocated_pool(claim: Object) -> Iterable[str]:
+def _by_allocated_pool(claim: k8s.ResourceClaim) -> Iterable[str]:
     return {_pool_of_result(result) for result in device_claims.results(claim)}
 
 
-def _by_pool(resource_slice: Object) -> Iterable[str]:
+def _by_pool(resource_slice: k8s.ResourceSlice) -> Iterable[str]:
     return [f"{resource_slice['spec']['driver']}/{resource_slice['spec']['pool']['name']}"]
 
 
-class DeviceTaintEvictionController:
+class DeviceTaintEvictionController(QueueController):
     def __init__(self, context: Context) -> None:
         self._client = context.client_of(_NAME)
         self._recorder = context.recorder(_NAME, self._client)
@@ -37,7 +38,7 @@ class DeviceTaintEvictionController:
         self._pods = context.informer(resources.PODS)
         self._claims = context.informer(resources.RESOURCECLAIMS, {"pool": _by_allocated_pool})
         self._slices = context.informer(resources.RESOURCESLICES, {"pool": _by_pool})
-        caches = [self._pods, self._claims, self._slices]
+        caches: list[Informer[Any]] = [self._pods, self._claims, self._slices]
         self._rules = None
         if context.features["DRADeviceTaintRules"]:
             self._rules = context.informer(resources.DEVICETAINTRULES)
@@ -59,21 +60,18 @@ class DeviceTaintEvictionController:
             _LATENCY_BUCKETS,
         )
 
-    def _slice_changed(self, resource_slice: Object) -> None:
+    def _slice_changed(self, resource_slice: k8s.ResourceSlice) -> None:
         for pool in _by_pool(resource_slice):
             for claim in self._claims.store.by_index("pool", pool):
                 self._controller.enqueue(claim)
 
-    def _pod_changed(self, pod: Object) -> None:
+    def _pod_changed(self, pod: k8s.Pod) -> None:
         for name in device_claims.known_names(pod):
             self._controller.enqueue_key(f"{meta.namespace(pod)}/{name}")
 
-    def _rule_changed(self, _: Object) -> None:
+    def _rule_changed(self, _: k8s.DeviceTaintRule) -> None:
         for claim in self._claims.list():
             self._controller.enqueue(claim)
-
-    async def run(self) -> None:
-        await self._controller.run()
 
     async def reconcile(self, key: str) -> Result:
         claim = self._claims.get(key)
@@ -91,7 +89,7 @@ class DeviceTaintEvictionController:
                 self._latencies.observe(self._clock.wall() - due)
         return DONE
 
-    def _eviction_time(self, claim: Object) -> float:
+    def _eviction_time(self, claim: k8s.ResourceClaim) -> float:
         rules = self._rules.list() if self._rules is not None else []
         due = math.inf
         for result in device_claims.results(claim):
@@ -100,7 +98,7 @@ class DeviceTaintEvictionController:
                 due = min(due, plan.eviction_time(taint, result.get("tolerations") or []))
         return due
 
-    async def _evict(self, pod: Object) -> None:
+    async def _evict(self, pod: k8s.Pod) -> None:
         subject = {**pod, "apiVersion": "v1", "kind": "Pod"}
         self._recorder.event(subject, events.NORMAL, "DeviceTaintManagerEviction", "Marking for deletion")
         condition = pod_conditions.disruption_target(

@@ -4,11 +4,14 @@ import math
 from collections.abc import Collection
 
 from kubette.api import device_claims
-from kubette.apimachinery import timestamps
-from kubette.apimachinery.objects import Object
+from kubette.apimachinery import k8s, timestamps
 
 
-def taints_of(result: Object, slices: Collection[Object], rules: Collection[Object]) -> list[Object]:
+def taints_of(
+    result: k8s.DeviceRequestAllocationResult,
+    slices: Collection[k8s.ResourceSlice],
+    rules: Collection[k8s.DeviceTaintRule],
+) -> list[k8s.DeviceTaint]:
     """`result` is an allocated device, and `slices` are those of its pool."""
     taints = device_claims.rule_taints(rules, result["driver"], result["pool"], result["device"])
     newest = max((one["spec"]["pool"].get("generation", 0) for one in slices), default=0)
@@ -21,7 +24,7 @@ def taints_of(result: Object, slices: Collection[Object], rules: Collection[Obje
     return taints
 
 
-def eviction_time(taint: Object, tolerations: list[Object]) -> float:
+def eviction_time(taint: k8s.DeviceTaint, tolerations: list[k8s.DeviceToleration]) -> float:
     """Infinite if the taint never evicts."""
     if taint.get("effect") != "NoExecute":
         return math.inf

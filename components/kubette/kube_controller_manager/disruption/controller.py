@@ -1,7 +1,6 @@
 """Keeps the status of PodDisruptionBudgets: what the eviction API grants by."""
 
-from kubette.apimachinery import meta, selectors
-from kubette.apimachinery.objects import Object
+from kubette.apimachinery import k8s, meta, selectors
 from kubette.client import events, resources
 from kubette.client.controller import DONE, Result
 from kubette.client.store import by_namespace
@@ -29,7 +28,7 @@ class DisruptionController:
         self._budgets.on_change(self._controller.enqueue)
         self._pods.on_change(self._pod_changed)
 
-    def _pod_changed(self, pod: Object) -> None:
+    def _pod_changed(self, pod: k8s.Pod) -> None:
         budgets = self._budgets.store.by_index(NAMESPACE, meta.namespace(pod))
         matching = [budget for budget in budgets if _selector(budget).matches(meta.labels(pod))]
         if len(matching) > 1:
@@ -39,7 +38,7 @@ class DisruptionController:
         for budget in matching:
             self._controller.enqueue(budget)
 
-    def _warn_of(self, pod: Object, reason: str, message: str) -> None:
+    def _warn_of(self, pod: k8s.Pod, reason: str, message: str) -> None:
         self._recorder.event({"apiVersion": "v1", "kind": "Pod", **pod}, events.WARNING, reason, message)
 
     async def run(self) -> None:
@@ -77,11 +76,11 @@ class DisruptionController:
         await self._write_status(budget, found)
         return Result(max(0.0, recheck - now)) if recheck is not None else DONE
 
-    async def _write_status(self, budget: Object, found: Object) -> None:
+    async def _write_status(self, budget: k8s.PodDisruptionBudget, found: k8s.PodDisruptionBudgetStatus) -> None:
         if not plan.same(objects.status(budget), found):
             await self._client.update(resources.PODDISRUPTIONBUDGETS, objects.with_status(budget, found), "status")
 
-    async def _expected_scale(self, budget: Object, members: list[Object]) -> int:
+    async def _expected_scale(self, budget: k8s.PodDisruptionBudget, members: list[k8s.Pod]) -> int:
         """A pod without a controller counts for nothing."""
         managed = [pod for pod in members if meta.controller_of(pod) is not None]
         scale = await self._scales.total(managed)
@@ -97,5 +96,5 @@ class DisruptionController:
         return scale
 
 
-def _selector(budget: Object) -> selectors.Selector:
+def _selector(budget: k8s.PodDisruptionBudget) -> selectors.Selector:
     return selectors.from_label_selector(objects.spec(budget).get("selector"))

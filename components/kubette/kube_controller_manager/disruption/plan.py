@@ -2,37 +2,33 @@
 
 from collections.abc import Mapping, Sequence
 
-from kubette.apimachinery import meta, timestamps
-from kubette.apimachinery.objects import Object
+from kubette.apimachinery import k8s, meta, timestamps
 from kubette.kube_controller_manager import objects, pods
 from kubette.kube_controller_manager.objects import spec, status
 
 DELETION_TIMEOUT_S = 120.0  # an eviction that was granted and did not happen is forgotten after this
 
 
-def _scaled(value: int | str, total: int) -> int:
-    """Percentages round up: they protect."""
-    return value if isinstance(value, int) else -(-int(value.rstrip("%")) * total // 100)
-
-
-def expected_and_desired(budget: Object, members: Sequence[Object], scale: int) -> tuple[int, int]:
+def expected_and_desired(budget: k8s.PodDisruptionBudget, members: Sequence[k8s.Pod], scale: int) -> tuple[int, int]:
     """(pods there should be, pods that must stay healthy). `scale` is what their controllers ask for together."""
     if spec(budget).get("maxUnavailable") is not None:
-        return scale, max(0, scale - _scaled(spec(budget)["maxUnavailable"], scale))
+        return scale, max(0, scale - objects.scaled(spec(budget)["maxUnavailable"], scale))
     minimum = spec(budget).get("minAvailable")
     if minimum is None:
         return 0, 0
     if isinstance(minimum, int):
         return len(members), minimum
-    return scale, _scaled(minimum, scale)
+    return scale, objects.scaled(minimum, scale)
 
 
-def needs_scale(budget: Object) -> bool:
+def needs_scale(budget: k8s.PodDisruptionBudget) -> bool:
     """Whether the number of desired pods must be asked of their controllers."""
     return spec(budget).get("maxUnavailable") is not None or isinstance(spec(budget).get("minAvailable"), str)
 
 
-def still_disrupted(budget: Object, members: Sequence[Object], now: float) -> tuple[dict[str, str], float | None]:
+def still_disrupted(
+    budget: k8s.PodDisruptionBudget, members: Sequence[k8s.Pod], now: float
+) -> tuple[dict[str, str], float | None]:
     """Evictions granted whose pods are not yet going, and when the first of them is forgotten."""
     known: Mapping[str, str] = status(budget).get("disruptedPods") or {}
     by_name = {meta.name(p): p for p in members}
@@ -50,7 +46,7 @@ def still_disrupted(budget: Object, members: Sequence[Object], now: float) -> tu
     return found, recheck
 
 
-def not_deleted(budget: Object, members: Sequence[Object], now: float) -> list[Object]:
+def not_deleted(budget: k8s.PodDisruptionBudget, members: Sequence[k8s.Pod], now: float) -> list[k8s.Pod]:
     """Return the pods whose eviction was granted too long ago and did not happen."""
     granted = status(budget).get("disruptedPods") or {}
     waiting, _ = still_disrupted(budget, members, now)
@@ -58,9 +54,11 @@ def not_deleted(budget: Object, members: Sequence[Object], now: float) -> list[O
     return [pod for pod in members if meta.name(pod) in overdue and not meta.is_being_deleted(pod)]
 
 
-def _conditions(budget: Object, reason: str, message: str, generation: int, now: float) -> list[Object]:
+def _conditions(
+    budget: k8s.PodDisruptionBudget, reason: str, message: str, generation: int, now: float
+) -> list[k8s.Condition]:
     """Return the budget's conditions with this DisruptionAllowed. Its transition time moves only with its status."""
-    new: Object = {
+    new: k8s.Condition = {
         "type": "DisruptionAllowed",
         "status": "True" if reason == "SufficientPods" else "False",
         "reason": reason,
@@ -69,23 +67,19 @@ def _conditions(budget: Object, reason: str, message: str, generation: int, now:
     }
     if generation:
         new["observedGeneration"] = generation
-    known = status(budget).get("conditions") or []
-    old = objects.find_condition(known, new["type"])
-    if old is None:
-        return [*known, new]
-    if old["status"] == new["status"]:
-        new["lastTransitionTime"] = old["lastTransitionTime"]
-    return [new if condition is old else condition for condition in known]
+    return objects.replace_condition(status(budget).get("conditions") or [], new)
 
 
-def failed_status(budget: Object, message: str, now: float) -> Object:
+def failed_status(budget: k8s.PodDisruptionBudget, message: str, now: float) -> k8s.PodDisruptionBudgetStatus:
     """Return the status of a budget that cannot be computed. It allows no disruption."""
-    generation = int(status(budget).get("observedGeneration") or 0)
+    generation = status(budget).get("observedGeneration") or 0
     conditions = _conditions(budget, "SyncFailed", message, generation, now)
     return {**status(budget), "disruptionsAllowed": 0, "conditions": conditions}
 
 
-def new_status(budget: Object, members: Sequence[Object], scale: int, now: float) -> tuple[Object, float | None]:
+def new_status(
+    budget: k8s.PodDisruptionBudget, members: Sequence[k8s.Pod], scale: int, now: float
+) -> tuple[k8s.PodDisruptionBudgetStatus, float | None]:
     """The status, and when to look again."""
     expected, desired = expected_and_desired(budget, members, scale)
     disrupted, recheck = still_disrupted(budget, members, now)
@@ -94,7 +88,7 @@ def new_status(budget: Object, members: Sequence[Object], scale: int, now: float
     )
     allowed = max(0, healthy - desired) if expected > 0 else 0
     reason = "SufficientPods" if allowed > 0 else "InsufficientPods"
-    found: Object = {
+    found: k8s.PodDisruptionBudgetStatus = {
         "observedGeneration": meta.generation(budget),
         "currentHealthy": healthy,
         "desiredHealthy": desired,
@@ -107,21 +101,12 @@ def new_status(budget: Object, members: Sequence[Object], scale: int, now: float
     return found, recheck
 
 
-def selector_text(budget: Object) -> str:
+def selector_text(budget: k8s.PodDisruptionBudget) -> str:
     """Return the budget's selector as Go prints it in an event."""
-    selector = spec(budget).get("selector") or {}
-    labels = "".join(f"{key}: {value}," for key, value in sorted((selector.get("matchLabels") or {}).items()))
-    expressions = ""
-    for one in selector.get("matchExpressions") or []:
-        values = " ".join(one.get("values") or [])
-        expressions += f"LabelSelectorRequirement{{Key:{one['key']},Operator:{one['operator']},Values:[{values}],}},"
-    return (
-        f"&LabelSelector{{MatchLabels:map[string]string{{{labels}}},"
-        f"MatchExpressions:[]LabelSelectorRequirement{{{expressions}}},}}"
-    )
+    return objects.go_selector(spec(budget).get("selector") or {})
 
 
-def same(old: Object, new: Object) -> bool:
+def same(old: k8s.PodDisruptionBudgetStatus, new: k8s.PodDisruptionBudgetStatus) -> bool:
     numbers = ("observedGeneration", "currentHealthy", "desiredHealthy", "expectedPods", "disruptionsAllowed")
     return all(old.get(k) == new.get(k) for k in numbers) and all(
         (old.get(k) or None) == (new.get(k) or None) for k in ("disruptedPods", "conditions")

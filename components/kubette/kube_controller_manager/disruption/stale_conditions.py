@@ -1,19 +1,18 @@
 """Resets the DisruptionTarget condition of a pod that was to be deleted and was not (syncStalePodDisruption)."""
 
-from kubette.apimachinery import meta, timestamps
-from kubette.apimachinery.objects import Object
+from kubette.apimachinery import k8s, meta, timestamps
 from kubette.client import resources
 from kubette.client.controller import DONE, Result
 from kubette.client.informer import Informer
 from kubette.client.rest import Client
 from kubette.kube_controller_manager import objects, pods
-from kubette.kube_controller_manager.context import Context
+from kubette.kube_controller_manager.context import Context, QueueController
 
 DISRUPTION_TARGET = "DisruptionTarget"
 STALE_AFTER_S = 120.0
 
 
-def stale_at(pod: Object) -> float | None:
+def stale_at(pod: k8s.Pod) -> float | None:
     """Return when the pod's condition becomes stale, or None if it never does.
 
     The kubelet ends its pods without a deletion.
@@ -27,8 +26,8 @@ def stale_at(pod: Object) -> float | None:
     return timestamps.parse_time(since) + STALE_AFTER_S if since else 0.0
 
 
-class StaleConditions:
-    def __init__(self, context: Context, client: Client, pod_cache: Informer) -> None:
+class StaleConditions(QueueController):
+    def __init__(self, context: Context, client: Client, pod_cache: Informer[k8s.Pod]) -> None:
         self._client = client
         self._clock = context.clock
         self._pods = pod_cache
@@ -36,10 +35,7 @@ class StaleConditions:
         self._controller = context.controller("stale_pod_disruption", self.reconcile, [pod_cache], workers=1)
         pod_cache.on_change(self._pod_changed)
 
-    async def run(self) -> None:
-        await self._controller.run()
-
-    def _pod_changed(self, pod: Object) -> None:
+    def _pod_changed(self, pod: k8s.Pod) -> None:
         if stale_at(pod) is not None:
             self._controller.enqueue(pod)
 
@@ -51,14 +47,14 @@ class StaleConditions:
         now = self._clock.wall()
         if due > now:
             return Result(due - now)
-        reset: Object = {
+        reset: k8s.PodCondition = {
             "type": DISRUPTION_TARGET,
             "status": "False",
             "lastTransitionTime": timestamps.format_time(now),
         }
         if self._tracks_generation:
             reset["observedGeneration"] = meta.generation(pod)
-        found = dict(objects.status(pod))
+        found = objects.status(pod).copy()
         found["conditions"] = [reset if old["type"] == DISRUPTION_TARGET else old for old in found["conditions"]]
         await self._client.update(resources.PODS, objects.with_status(pod, found), "status")
         return DONE

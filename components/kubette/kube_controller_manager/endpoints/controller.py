@@ -1,7 +1,6 @@
 """Keeps the Endpoints object of every service that selects pods."""
 
-from kubette.apimachinery import meta, status
-from kubette.apimachinery.objects import Object
+from kubette.apimachinery import k8s, meta, status
 from kubette.client import events, resources
 from kubette.client.controller import DONE, NotYetError, Result
 from kubette.client.informer import Handler, wait_synced
@@ -28,7 +27,7 @@ class EndpointsController:
         self._endpoints.add_handler(Handler(on_delete=self._endpoints_deleted))
         self._own_writes = OwnWrites()
 
-    def _endpoints_deleted(self, endpoints: Object) -> None:
+    def _endpoints_deleted(self, endpoints: k8s.Endpoints) -> None:
         if self._watch.services.get(meta.key(endpoints)) is not None:
             self._controller.enqueue(endpoints)
 
@@ -59,7 +58,7 @@ class EndpointsController:
             await self._write(key, wanted, is_new=existing is None)
         return DONE
 
-    async def _write(self, key: str, wanted: Object, is_new: bool) -> None:
+    async def _write(self, key: str, wanted: k8s.Endpoints, is_new: bool) -> None:
         try:
             if is_new:
                 written = await self._client.create(resources.ENDPOINTS, meta.namespace(wanted), wanted)

@@ -3,14 +3,16 @@
 import ipaddress
 import math
 from collections.abc import Sequence
+from typing import Literal
 
-from kubette.apimachinery import meta
-from kubette.apimachinery.objects import Object
-from kubette.kube_controller_manager import pods, service_pods
+from kubette.apimachinery import k8s, meta
+from kubette.kube_controller_manager import objects, pods, service_pods
+from kubette.kube_controller_manager.endpoint_slices import ports_key
 from kubette.kube_controller_manager.objects import spec
 
 _PortKey = tuple[str, int, str, str]  # name, number, protocol, appProtocol
 
+_GROUPS: tuple[Literal["addresses", "notReadyAddresses"], ...] = ("addresses", "notReadyAddresses")
 CAPACITY_MAX = 1000  # addresses in one Endpoints object, upstream's limit
 OVER_CAPACITY = "endpoints.kubernetes.io/over-capacity"
 MANAGED_BY = "endpoints.kubernetes.io/managed-by"
@@ -18,7 +20,7 @@ MANAGED_BY = "endpoints.kubernetes.io/managed-by"
 LEADER = "control-plane.alpha.kubernetes.io/leader"
 
 
-def subsets(service: Object, members: Sequence[Object]) -> list[Object]:
+def subsets(service: k8s.Service, members: Sequence[k8s.Pod]) -> list[k8s.EndpointSubset]:
     """Ports that the same pods serve share a subset (RepackSubsets).
 
     Within it, ready and not ready addresses are apart.
@@ -30,7 +32,7 @@ def subsets(service: Object, members: Sequence[Object]) -> list[Object]:
     reachable = [pod for pod in members if meta.uid(pod) in addresses]
     if not spec(service).get("ports"):
         return [_subset(service, reachable, addresses)] if reachable else []
-    pods_by_port: dict[_PortKey, list[Object]] = {}
+    pods_by_port: dict[_PortKey, list[k8s.Pod]] = {}
     for pod in reachable:
         for port in service_pods.ports(service, pod):
             key = (port["name"], port["port"], port["protocol"], port.get("appProtocol", ""))
@@ -43,14 +45,14 @@ def subsets(service: Object, members: Sequence[Object]) -> list[Object]:
     ]
 
 
-def _address(service: Object, pod: Object) -> Object | None:
+def _address(service: k8s.Service, pod: k8s.Pod) -> k8s.EndpointAddress | None:
     """Return None if the pod has no address of the service's first family."""
     families = spec(service).get("ipFamilies") or ["IPv4"]
     version = 6 if families[0] == "IPv6" else 4
     ip = next((ip for ip in service_pods.pod_ips(pod) if ipaddress.ip_address(ip).version == version), None)
     if ip is None:
         return None
-    address: Object = {"ip": ip, "targetRef": service_pods.target_reference(pod)}
+    address: k8s.EndpointAddress = {"ip": ip, "targetRef": service_pods.target_reference(pod)}
     if spec(pod).get("nodeName"):
         address["nodeName"] = spec(pod)["nodeName"]
     if hostname := service_pods.hostname(service, pod):
@@ -58,18 +60,21 @@ def _address(service: Object, pod: Object) -> Object | None:
     return address
 
 
-def _subset(service: Object, members: Sequence[Object], addresses: dict[str, Object]) -> Object:
-    subset: Object = {}
+def _subset(
+    service: k8s.Service, members: Sequence[k8s.Pod], addresses: dict[str, k8s.EndpointAddress]
+) -> k8s.EndpointSubset:
+    subset: k8s.EndpointSubset = {}
     for pod in sorted(members, key=lambda pod: (addresses[meta.uid(pod)]["ip"], meta.uid(pod))):
         is_ready = spec(service).get("publishNotReadyAddresses") or pods.is_ready(pod)
-        subset.setdefault("addresses" if is_ready else "notReadyAddresses", []).append(addresses[meta.uid(pod)])
+        group = subset.setdefault("addresses", []) if is_ready else subset.setdefault("notReadyAddresses", [])
+        group.append(addresses[meta.uid(pod)])
     return subset
 
 
-def _ports(keys: Sequence[_PortKey]) -> list[Object]:
+def _ports(keys: Sequence[_PortKey]) -> list[k8s.EndpointPort]:
     ports = []
     for name, number, protocol, app_protocol in keys:
-        port: Object = {"port": number, "protocol": protocol}
+        port: k8s.EndpointPort = {"port": number, "protocol": protocol}
         if name:
             port = {"name": name, **port}
         if app_protocol:
@@ -78,13 +83,13 @@ def _ports(keys: Sequence[_PortKey]) -> list[Object]:
     return ports
 
 
-def truncate(found: list[Object]) -> bool:
+def truncate(found: list[k8s.EndpointSubset]) -> bool:
     """Cut to capacity, ready addresses first; returns whether something was cut."""
-    total = sum(len(s.get(f) or ()) for s in found for f in ("addresses", "notReadyAddresses"))
+    total = sum(len(subset.get(field) or ()) for subset in found for field in _GROUPS)
     if total <= CAPACITY_MAX:
         return False
     room = CAPACITY_MAX
-    for field in ("addresses", "notReadyAddresses"):
+    for field in _GROUPS:
         wanted = sum(len(subset.get(field) or ()) for subset in found)
         share = min(1.0, room / wanted) if wanted else 0.0
         for subset in found:
@@ -100,8 +105,8 @@ def truncate(found: list[Object]) -> bool:
 
 
 def plan_endpoints(
-    service: Object, members: Sequence[Object], existing: Object | None, managed_label: bool
-) -> Object | None:
+    service: k8s.Service, members: Sequence[k8s.Pod], existing: k8s.Endpoints | None, managed_label: bool
+) -> k8s.Endpoints | None:
     """The Endpoints object to write; None when the existing one is right."""
     found = subsets(service, members)
     over = truncate(found)
@@ -111,9 +116,7 @@ def plan_endpoints(
     if managed_label:
         labels[MANAGED_BY] = "endpoint-controller"
     old = existing or {}
-    annotations = {
-        k: v for k, v in meta.annotations(old).items() if k not in (OVER_CAPACITY, service_pods.TRIGGER_TIME)
-    }
+    annotations = objects.without(meta.annotations(old), OVER_CAPACITY, service_pods.TRIGGER_TIME)
     if over:
         annotations[OVER_CAPACITY] = "truncated"
     unchanged = (
@@ -126,7 +129,7 @@ def plan_endpoints(
     moment = service_pods.trigger_time(service, members)
     if moment:
         annotations[service_pods.TRIGGER_TIME] = moment
-    metadata = {
+    metadata: k8s.ObjectMeta = {
         **(old.get("metadata") or {"name": meta.name(service), "namespace": meta.namespace(service)}),
         "labels": labels,
         "annotations": annotations,
@@ -134,23 +137,18 @@ def plan_endpoints(
     return {"apiVersion": "v1", "kind": "Endpoints", "metadata": metadata, "subsets": found}
 
 
-def _comparable(found: list[Object]) -> list[Object]:
+def _comparable(found: list[k8s.EndpointSubset]) -> list[dict[str, object]]:
     """Without the targets' resourceVersion, which older controllers wrote and which means nothing."""
     result = []
     for subset in found:
-        copy: Object = {
-            "ports": sorted(
-                (p.get("name", ""), p["port"], p.get("protocol", "TCP"), p.get("appProtocol", ""))
-                for p in subset.get("ports") or ()
-            )
-        }
-        for field in ("addresses", "notReadyAddresses"):
+        copy: dict[str, object] = {"ports": ports_key(subset.get("ports"))}
+        for field in _GROUPS:
             copy[field] = [_without_target_version(address) for address in subset.get(field) or ()]
         result.append(copy)
     return result
 
 
-def _without_target_version(address: Object) -> Object:
-    target = dict(address.get("targetRef") or {})
+def _without_target_version(address: k8s.EndpointAddress) -> k8s.EndpointAddress:
+    target = (address.get("targetRef") or {}).copy()
     target.pop("resourceVersion", None)
     return {**address, "targetRef": target}

@@ -1,19 +1,18 @@
 """Keeps the EndpointSlices of every service that selects pods."""
 
-from kubette.apimachinery import meta, status
-from kubette.apimachinery.objects import Object
+from kubette.apimachinery import k8s, meta, status
 from kubette.client import events, resources
 from kubette.client.controller import DONE, NotYetError, Result
 from kubette.client.informer import Handler
 from kubette.kube_controller_manager import objects, pod_control, service_pods
-from kubette.kube_controller_manager.context import Context
+from kubette.kube_controller_manager.context import Context, QueueController
 from kubette.kube_controller_manager.endpointslice import plan, topology
 from kubette.kube_controller_manager.endpointslice.topology import ZONE
 from kubette.kube_controller_manager.managed_slices import UNSEEN_RETRY_S, ManagedSlices
 from kubette.kube_controller_manager.service_watch import ServiceWatch
 
 
-class EndpointSliceController:
+class EndpointSliceController(QueueController):
     def __init__(self, context: Context) -> None:
         self._client = context.client_of("endpointslice-controller")
         self._recorder = context.recorder("endpoint-slice-controller", self._client)
@@ -30,17 +29,14 @@ class EndpointSliceController:
         self._nodes.add_handler(Handler(self._capacity_changed, self._node_updated, self._capacity_changed))
         self._hinted: set[str] = set()  # the services that have automatic hints
 
-    async def run(self) -> None:
-        await self._controller.run()
-
-    def _node_updated(self, old: Object, new: Object) -> None:
+    def _node_updated(self, old: k8s.Node, new: k8s.Node) -> None:
         if meta.labels(old).get(ZONE) != meta.labels(new).get(ZONE):
             for service in self._watch.services.list():
                 self._controller.enqueue(service)
         elif meta.is_condition_true(old, "Ready") != meta.is_condition_true(new, "Ready"):
             self._capacity_changed(new)
 
-    def _capacity_changed(self, _node: Object) -> None:
+    def _capacity_changed(self, _node: k8s.Node) -> None:
         for key in self._hinted:
             self._controller.enqueue_key(key)
 
@@ -81,11 +77,11 @@ class EndpointSliceController:
             raise NotYetError(skipped)
         return DONE
 
-    def _has_lost_its_node(self, pod: Object) -> bool:
+    def _has_lost_its_node(self, pod: k8s.Pod) -> bool:
         node = objects.spec(pod).get("nodeName")
         return node is not None and self._nodes.get(node) is None
 
-    def _zone_hints(self, service: Object, members: list[Object], zones: dict[str, str]) -> dict[str, str]:
+    def _zone_hints(self, service: k8s.Service, members: list[k8s.Pod], zones: dict[str, str]) -> dict[str, str]:
         """Allocate the automatic hints, and say in an event when they begin and why there are none."""
         key = meta.key(service)
         had_hints = key in self._hinted
@@ -118,5 +114,5 @@ class EndpointSliceController:
                 )
         return hints
 
-    def _tell(self, service: Object, severity: str, reason: str, message: str) -> None:
+    def _tell(self, service: k8s.Service, severity: str, reason: str, message: str) -> None:
         self._recorder.event({**service, "apiVersion": "v1", "kind": "Service"}, severity, reason, message)

@@ -7,8 +7,7 @@ removed ones leave, changed ones are replaced in place, new ones fill slices tha
 import ipaddress
 from collections.abc import Mapping, Sequence
 
-from kubette.apimachinery import meta
-from kubette.apimachinery.objects import Object
+from kubette.apimachinery import k8s, meta
 from kubette.kube_controller_manager import pods, service_pods
 from kubette.kube_controller_manager.endpoint_slices import MANAGED_BY, SERVICE_NAME, Changes, new_slice, ports_key
 from kubette.kube_controller_manager.endpointslice import topology
@@ -20,7 +19,7 @@ MANAGER = "endpointslice-controller.k8s.io"
 _RESERVED_LABELS = frozenset({SERVICE_NAME, MANAGED_BY, service_pods.HEADLESS})
 
 
-def address_types(service: Object) -> list[str]:
+def address_types(service: k8s.Service) -> list[str]:
     families = spec(service).get("ipFamilies")
     if families:
         return list(families)
@@ -30,7 +29,7 @@ def address_types(service: Object) -> list[str]:
     return ["IPv6"] if ":" in cluster_ip else ["IPv4"]
 
 
-def endpoint(service: Object, pod: Object, address_type: str, zones: Mapping[str, str]) -> Object | None:
+def endpoint(service: k8s.Service, pod: k8s.Pod, address_type: str, zones: Mapping[str, str]) -> k8s.Endpoint | None:
     """One endpoint; None if the pod has no address of that type. `zones` maps node to zone."""
     version = 6 if address_type == "IPv6" else 4
     addresses = [ip for ip in service_pods.pod_ips(pod) if ipaddress.ip_address(ip).version == version]
@@ -39,7 +38,7 @@ def endpoint(service: Object, pod: Object, address_type: str, zones: Mapping[str
     serving = pods.is_ready(pod)
     terminating = meta.is_being_deleted(pod)
     publish = bool(spec(service).get("publishNotReadyAddresses"))
-    found: Object = {
+    found: k8s.Endpoint = {
         "addresses": addresses[:1],
         "conditions": {
             "ready": publish or (serving and not terminating),
@@ -63,22 +62,23 @@ def endpoint(service: Object, pod: Object, address_type: str, zones: Mapping[str
 
 
 def ready_endpoints(
-    service: Object, members: Sequence[Object], address_type: str, zones: Mapping[str, str]
-) -> list[Object]:
+    service: k8s.Service, members: Sequence[k8s.Pod], address_type: str, zones: Mapping[str, str]
+) -> list[k8s.Endpoint]:
     found = [endpoint(service, pod, address_type, zones) for pod in members]
     return [one for one in found if one is not None and one["conditions"]["ready"]]
 
 
-def _hints(distribution: str | None, one: Object) -> Object:
+def _hints(distribution: str | None, one: k8s.Endpoint) -> k8s.EndpointHints:
     """Whom an endpoint is for (upstream: endpointslice/trafficdist)."""
-    wanted = {"PreferClose": ("zone",), "PreferSameZone": ("zone",), "PreferSameNode": ("zone", "nodeName")}.get(
-        distribution or "", ()
-    )
-    names = {"zone": "forZones", "nodeName": "forNodes"}
-    return {names[field]: [{"name": one[field]}] for field in wanted if one.get(field)}
+    hints: k8s.EndpointHints = {}
+    if distribution in ("PreferClose", "PreferSameZone", "PreferSameNode") and one.get("zone"):
+        hints["forZones"] = [{"name": one["zone"]}]
+    if distribution == "PreferSameNode" and one.get("nodeName"):
+        hints["forNodes"] = [{"name": one["nodeName"]}]
+    return hints
 
 
-def labels(service: Object) -> dict[str, str]:
+def labels(service: k8s.Service) -> dict[str, str]:
     found = {k: v for k, v in meta.labels(service).items() if k not in _RESERVED_LABELS}
     found |= {SERVICE_NAME: meta.name(service), MANAGED_BY: MANAGER}
     if service_pods.is_headless(service):
@@ -86,20 +86,20 @@ def labels(service: Object) -> dict[str, str]:
     return found
 
 
-def _identity(one: Object) -> tuple[str, str]:
+def _identity(one: k8s.Endpoint) -> tuple[str, str]:
     """What makes it the same endpoint: the pod, and its address."""
     return get_in(one, "targetRef", "uid", default=""), ",".join(one["addresses"])
 
 
-def _same(one: Object, other: Object) -> bool:
+def _same(one: k8s.Endpoint, other: k8s.Endpoint) -> bool:
     fields = ("conditions", "nodeName", "zone", "hostname", "hints")
     return all((one.get(f) or None) == (other.get(f) or None) for f in fields)
 
 
 def plan_slices(
-    service: Object,
-    members: Sequence[Object],
-    existing: Sequence[Object],
+    service: k8s.Service,
+    members: Sequence[k8s.Pod],
+    existing: Sequence[k8s.EndpointSlice],
     zones: Mapping[str, str],
     per_slice_max: int,
     zone_hints: Mapping[str, str] | None = None,
@@ -109,8 +109,9 @@ def plan_slices(
     `zone_hints` maps addresses to zones, as `topology.allocate` does.
     """
     plan = Changes()
-    wanted_labels = labels(service)
-    moment = service_pods.trigger_time(service, members)
+    metadata: k8s.ObjectMeta = {"labels": labels(service)}
+    if moment := service_pods.trigger_time(service, members):
+        metadata["annotations"] = {service_pods.TRIGGER_TIME: moment}
     types = address_types(service)
     existing = [one for one in existing if not meta.is_being_deleted(one)]
     # Those of an earlier service of this name are replaced, because the garbage collector is about to delete them.
@@ -119,7 +120,7 @@ def plan_slices(
         slices = [s for s in existing if s["addressType"] == address_type and _is_owned(s, service)]
         groups, group_ports = _group(service, members, address_type, zones, zone_hints or {})
         before = len(plan.create)
-        by_key: dict[bytes, list[Object]] = {}
+        by_key: dict[bytes, list[k8s.EndpointSlice]] = {}
         for one in slices:
             by_key.setdefault(ports_key(one.get("ports")), []).append(one)
         # A group whose ports nobody serves any more ends; its slices are reused for new ones of the same service below.
@@ -127,38 +128,28 @@ def plan_slices(
             if key not in groups:
                 plan.delete += stale
         for key, wanted in groups.items():
-            _fill(
-                plan,
-                service,
-                address_type,
-                group_ports[key],
-                wanted,
-                by_key.get(key, []),
-                wanted_labels,
-                moment,
-                per_slice_max,
-            )
+            _fill(plan, service, address_type, group_ports[key], wanted, by_key.get(key, []), metadata, per_slice_max)
         kept = [s for s in slices if not any(s is d for d in plan.delete)]
         if not kept and len(plan.create) == before:
             # An empty slice says: this service has no endpoints. No slice at all says: nobody has looked yet.
             placeholder = next((s for s in slices if not s.get("ports")), None)
             if placeholder is not None:
                 plan.delete = [d for d in plan.delete if d is not placeholder]
-                if placeholder.get("endpoints") or meta.labels(placeholder) != wanted_labels:
-                    plan.update.append(_updated(placeholder, [], wanted_labels, moment))
+                if placeholder.get("endpoints") or meta.labels(placeholder) != metadata["labels"]:
+                    plan.update.append(_updated(placeholder, [], metadata))
             else:
-                plan.create.append(_new_slice(service, address_type, [], [], wanted_labels, moment))
+                plan.create.append(new_slice(service, "Service", address_type, [], [], metadata))
     _reuse_deleted(plan, service)
     if meta.is_being_deleted(service):
         plan.create.clear()  # A new slice would hold up a deletion in the foreground.
     return plan
 
 
-def _is_owned(one: Object, service: Object) -> bool:
+def _is_owned(one: k8s.EndpointSlice, service: k8s.Service) -> bool:
     return any(ref.get("uid") == meta.uid(service) for ref in meta.owner_references(one))
 
 
-def _reuse_deleted(plan: Changes, service: Object) -> None:
+def _reuse_deleted(plan: Changes, service: k8s.Service) -> None:
     """Turn a deletion and a creation into one update. The address type of a slice cannot change."""
     for old in [one for one in plan.delete if _is_owned(one, service)]:
         new = next((one for one in plan.create if one["addressType"] == old["addressType"]), None)
@@ -166,19 +157,19 @@ def _reuse_deleted(plan: Changes, service: Object) -> None:
             continue
         plan.create.remove(new)
         plan.delete.remove(old)
-        metadata = {**old["metadata"], **new["metadata"]}
+        metadata = old["metadata"] | new["metadata"]
         plan.update.append({**new, "metadata": metadata})
 
 
 def _group(
-    service: Object,
-    members: Sequence[Object],
+    service: k8s.Service,
+    members: Sequence[k8s.Pod],
     address_type: str,
     zones: Mapping[str, str],
     zone_hints: Mapping[str, str],
-) -> tuple[dict[bytes, list[Object]], dict[bytes, list[Object]]]:
-    groups: dict[bytes, list[Object]] = {}
-    group_ports: dict[bytes, list[Object]] = {}
+) -> tuple[dict[bytes, list[k8s.Endpoint]], dict[bytes, list[k8s.EndpointPort]]]:
+    groups: dict[bytes, list[k8s.Endpoint]] = {}
+    group_ports: dict[bytes, list[k8s.EndpointPort]] = {}
     for pod in members:
         found = endpoint(service, pod, address_type, zones)
         if found is None:
@@ -194,17 +185,16 @@ def _group(
 
 def _fill(
     plan: Changes,
-    service: Object,
+    service: k8s.Service,
     address_type: str,
-    ports: list[Object],
-    wanted: list[Object],
-    slices: list[Object],
-    wanted_labels: dict[str, str],
-    moment: str,
+    ports: list[k8s.EndpointPort],
+    wanted: list[k8s.Endpoint],
+    slices: list[k8s.EndpointSlice],
+    metadata: k8s.ObjectMeta,
     per_slice_max: int,
 ) -> None:
     missing = {_identity(e): e for e in wanted}
-    contents: dict[str, list[Object]] = {}
+    contents: dict[str, list[k8s.Endpoint]] = {}
     changed: set[str] = set()
     for one in slices:
         name = meta.name(one)
@@ -217,7 +207,7 @@ def _fill(
                 kept.append(old if _same(old, new) else new)
                 if not _same(old, new):
                     changed.add(name)
-        if meta.labels(one) != wanted_labels:
+        if meta.labels(one) != metadata["labels"]:
             changed.add(name)
         contents[name] = kept
     new_ones = list(missing.values())
@@ -237,33 +227,13 @@ def _fill(
         if not contents[name]:
             plan.delete.append(one)
         elif name in changed:
-            plan.update.append(_updated(one, contents[name], wanted_labels, moment))
+            plan.update.append(_updated(one, contents[name], metadata))
     while new_ones:
         chunk = new_ones[:per_slice_max]
         new_ones = new_ones[per_slice_max:]
-        plan.create.append(_new_slice(service, address_type, chunk, ports, wanted_labels, moment))
+        plan.create.append(new_slice(service, "Service", address_type, chunk, ports, metadata))
 
 
-def _updated(old: Object, endpoints: list[Object], wanted_labels: dict[str, str], moment: str) -> Object:
-    annotations = dict(meta.annotations(old))
-    if moment:
-        annotations[service_pods.TRIGGER_TIME] = moment
-    return {
-        **old,
-        "metadata": {**old["metadata"], "labels": wanted_labels, "annotations": annotations},
-        "endpoints": endpoints,
-    }
-
-
-def _new_slice(
-    service: Object,
-    address_type: str,
-    endpoints: list[Object],
-    ports: list[Object],
-    wanted_labels: dict[str, str],
-    moment: str,
-) -> Object:
-    metadata: Object = {"labels": wanted_labels}
-    if moment:
-        metadata["annotations"] = {service_pods.TRIGGER_TIME: moment}
-    return new_slice(service, "Service", address_type, endpoints, ports, metadata)
+def _updated(old: k8s.EndpointSlice, endpoints: list[k8s.Endpoint], metadata: k8s.ObjectMeta) -> k8s.EndpointSlice:
+    annotations = meta.annotations(old) | metadata.get("annotations", {})
+    return {**old, "metadata": {**old["metadata"], **metadata, "annotations": annotations}, "endpoints": endpoints}

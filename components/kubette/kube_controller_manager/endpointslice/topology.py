@@ -8,8 +8,7 @@ import math
 from collections import Counter
 from collections.abc import Iterable, Mapping, Sequence
 
-from kubette.apimachinery import meta, quantity
-from kubette.apimachinery.objects import Object
+from kubette.apimachinery import k8s, meta, quantity
 from kubette.kube_controller_manager.objects import status
 from kubette.stdx.mappings import get_in
 
@@ -22,7 +21,7 @@ class NoHintsError(Exception):
     """Hints would do harm or cannot be computed. The message is upstream's."""
 
 
-def is_automatic(service: Object) -> bool:
+def is_automatic(service: k8s.Service) -> bool:
     annotations = meta.annotations(service)
     mode = annotations.get(
         "service.kubernetes.io/topology-aware-hints", annotations.get("service.kubernetes.io/topology-mode")
@@ -30,7 +29,7 @@ def is_automatic(service: Object) -> bool:
     return mode in ("Auto", "auto")
 
 
-def cpu_shares(nodes: Iterable[Object]) -> dict[str, float]:
+def cpu_shares(nodes: Iterable[k8s.Node]) -> dict[str, float]:
     """Return each zone's share of the CPU of the ready workers. It is empty if one of them has no zone or no CPU."""
     by_zone: Counter[str] = Counter()
     for node in nodes:
@@ -44,7 +43,7 @@ def cpu_shares(nodes: Iterable[Object]) -> dict[str, float]:
     return {zone: cpu / by_zone.total() for zone, cpu in by_zone.items()}
 
 
-def allocate(ready: Sequence[Object], shares: Mapping[str, float]) -> dict[str, str]:
+def allocate(ready: Sequence[k8s.Endpoint], shares: Mapping[str, float]) -> dict[str, str]:
     """Map the address of each ready endpoint to the zone that it serves. Raises NoHintsError."""
     desired = _desired(len(ready), shares)
     if not all(endpoint.get("zone") for endpoint in ready):

@@ -2,16 +2,16 @@
 kube-proxy and DNS read slices alone.
 """
 
-from kubette.apimachinery.objects import Object
+from kubette.apimachinery import k8s
 from kubette.client import events, resources
 from kubette.client.controller import DONE, Result
-from kubette.kube_controller_manager.context import Context
+from kubette.kube_controller_manager.context import Context, QueueController
 from kubette.kube_controller_manager.endpoint_slices import Changes
 from kubette.kube_controller_manager.endpointslice_mirroring import plan
 from kubette.kube_controller_manager.managed_slices import UNSEEN_RETRY_S, ManagedSlices
 
 
-class EndpointSliceMirroringController:
+class EndpointSliceMirroringController(QueueController):
     def __init__(self, context: Context) -> None:
         options = context.options
         client = context.client_of("endpointslicemirroring-controller")
@@ -27,9 +27,6 @@ class EndpointSliceMirroringController:
         self._services.on_change(self._controller.enqueue)
         self._endpoints.on_change(self._controller.enqueue)
         self._slices.on_change(self._controller.enqueue_key)
-
-    async def run(self) -> None:
-        await self._controller.run()
 
     async def reconcile(self, key: str) -> Result:
         endpoints = self._endpoints.get(key)
@@ -56,5 +53,5 @@ class EndpointSliceMirroringController:
         await self._slices.write(key, mirror.changes)
         return DONE
 
-    def _warn(self, endpoints: Object, reason: str, message: str) -> None:
+    def _warn(self, endpoints: k8s.Endpoints, reason: str, message: str) -> None:
         self._recorder.event({**endpoints, "apiVersion": "v1", "kind": "Endpoints"}, events.WARNING, reason, message)

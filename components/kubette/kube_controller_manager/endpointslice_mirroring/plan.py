@@ -6,8 +6,7 @@ import ipaddress
 from collections.abc import Iterator, Sequence
 from dataclasses import dataclass, field
 
-from kubette.apimachinery import meta
-from kubette.apimachinery.objects import Object
+from kubette.apimachinery import k8s, meta
 from kubette.kube_controller_manager.endpoint_slices import MANAGED_BY, SERVICE_NAME, Changes, new_slice, ports_key
 from kubette.kube_controller_manager.endpoints.plan import LEADER
 from kubette.kube_controller_manager.service_pods import TRIGGER_TIME
@@ -30,11 +29,11 @@ class Mirror:
 @dataclass(slots=True)
 class _Group:
     address_type: str
-    ports: list[Object]
-    endpoints: list[Object] = field(default_factory=list)
+    ports: list[k8s.EndpointPort]
+    endpoints: list[k8s.Endpoint] = field(default_factory=list)
 
 
-def is_mirrored(endpoints: Object, service: Object | None) -> bool:
+def is_mirrored(endpoints: k8s.Endpoints, service: k8s.Service | None) -> bool:
     """Those of a service with a selector have slices of their own; locks of old, and what says so itself, are nobody's
     endpoints.
     """
@@ -43,7 +42,7 @@ def is_mirrored(endpoints: Object, service: Object | None) -> bool:
     return meta.labels(endpoints).get(SKIP) != "true" and LEADER not in meta.annotations(endpoints)
 
 
-def plan_mirror(endpoints: Object, existing: Sequence[Object], per_subset_max: int) -> Mirror:
+def plan_mirror(endpoints: k8s.Endpoints, existing: Sequence[k8s.EndpointSlice], per_subset_max: int) -> Mirror:
     """`existing` are the slices that mirror this object already."""
     mirror = Mirror()
     groups = _groups(endpoints, per_subset_max, mirror)
@@ -51,7 +50,7 @@ def plan_mirror(endpoints: Object, existing: Sequence[Object], per_subset_max: i
     annotations = {k: v for k, v in meta.annotations(endpoints).items() if k not in _OWN_ANNOTATIONS}
     # The slices of earlier Endpoints of this name get the new owner, or the garbage collector would take them.
     owners = [meta.controller_reference(endpoints, "v1", "Endpoints")]
-    metadata = {"labels": labels, "annotations": annotations, "ownerReferences": owners}
+    metadata: k8s.ObjectMeta = {"labels": labels, "annotations": annotations, "ownerReferences": owners}
     unused = list(existing)
     missing = []
     for key, group in groups.items():
@@ -76,10 +75,10 @@ def plan_mirror(endpoints: Object, existing: Sequence[Object], per_subset_max: i
     return mirror
 
 
-def _groups(endpoints: Object, per_subset_max: int, mirror: Mirror) -> dict[tuple[str, bytes], _Group]:
+def _groups(endpoints: k8s.Endpoints, per_subset_max: int, mirror: Mirror) -> dict[tuple[str, bytes], _Group]:
     groups: dict[tuple[str, bytes], _Group] = {}
     for subset in endpoints.get("subsets") or ():
-        ports = [{"name": port.get("name") or "", **port} for port in subset.get("ports") or ()]
+        ports = [k8s.EndpointPort(name="") | port for port in subset.get("ports") or ()]
         added = 0
         for address, ready in _addresses(subset):
             if added >= per_subset_max:
@@ -97,7 +96,7 @@ def _groups(endpoints: Object, per_subset_max: int, mirror: Mirror) -> dict[tupl
     return groups
 
 
-def _addresses(subset: Object) -> Iterator[tuple[Object, bool]]:
+def _addresses(subset: k8s.EndpointSubset) -> Iterator[tuple[k8s.EndpointAddress, bool]]:
     for address in subset.get("addresses") or ():
         yield address, True
     for address in subset.get("notReadyAddresses") or ():
@@ -111,24 +110,24 @@ def _address_type(ip: str) -> str | None:
         return None
 
 
-def _endpoint(address: Object, ready: bool) -> Object:
-    found: Object = {"addresses": [str(ipaddress.ip_address(address["ip"]))], "conditions": {"ready": ready}}
-    return found | {field: address[field] for field in ("targetRef", "nodeName", "hostname") if address.get(field)}
+def _endpoint(address: k8s.EndpointAddress, ready: bool) -> k8s.Endpoint:
+    found: k8s.Endpoint = {"addresses": [str(ipaddress.ip_address(address["ip"]))], "conditions": {"ready": ready}}
+    if address.get("targetRef"):
+        found["targetRef"] = address["targetRef"]
+    for name in ("nodeName", "hostname"):
+        if address.get(name):
+            found[name] = address[name]
+    return found
 
 
-def _key(address_type: str, ports: Sequence[Object] | None) -> tuple[str, bytes]:
+def _key(address_type: str, ports: Sequence[k8s.EndpointPort] | None) -> tuple[str, bytes]:
     return address_type, ports_key(ports)
 
 
-def _says(held: Object, group: _Group, metadata: Object) -> bool:
+def _says(held: k8s.EndpointSlice, group: _Group, metadata: k8s.ObjectMeta) -> bool:
     has_metadata = all((held["metadata"].get(name) or None) == (value or None) for name, value in metadata.items())
     return has_metadata and held.get("endpoints") == group.endpoints
 
 
-def _rewritten(held: Object, group: _Group, metadata: Object) -> Object:
-    return {
-        **held,
-        "metadata": {**held["metadata"], **metadata},
-        "endpoints": group.endpoints,
-        "ports": group.ports,
-    }
+def _rewritten(held: k8s.EndpointSlice, group: _Group, metadata: k8s.ObjectMeta) -> k8s.EndpointSlice:
+    return {**held, "metadata": held["metadata"] | metadata, "endpoints": group.endpoints, "ports": group.ports}

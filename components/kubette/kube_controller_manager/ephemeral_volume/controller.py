@@ -1,12 +1,11 @@
 """Makes the claims of ephemeral volumes, and makes them again when somebody deletes one under its pod."""
 
 from kubette.api import volumes
-from kubette.apimachinery import meta, status
-from kubette.apimachinery.objects import Object
+from kubette.apimachinery import k8s, meta, status
 from kubette.client import events, resources
 from kubette.client.controller import DONE, Result
 from kubette.client.informer import Handler
-from kubette.kube_controller_manager.context import Context
+from kubette.kube_controller_manager.context import Context, QueueController
 from kubette.kube_controller_manager.ephemeral_volume import plan
 from kubette.kube_controller_manager.persistent_volumes.controller import by_claim
 
@@ -15,7 +14,7 @@ class NotOwned(Exception):
     """A claim of that name is there, and is somebody else's."""
 
 
-class EphemeralVolumeController:
+class EphemeralVolumeController(QueueController):
     def __init__(self, context: Context) -> None:
         self._client = context.client_of("ephemeral-volume-controller")
         self._recorder = context.recorder("ephemeral_volume", self._client)
@@ -26,16 +25,13 @@ class EphemeralVolumeController:
         self._pods.add_handler(Handler(self._pod_added))
         self._claims.add_handler(Handler(on_delete=self._claim_deleted))
 
-    def _pod_added(self, pod: Object) -> None:
+    def _pod_added(self, pod: k8s.Pod) -> None:
         if plan.ephemeral_volumes(pod):
             self._controller.enqueue(pod)
 
-    def _claim_deleted(self, claim: Object) -> None:
+    def _claim_deleted(self, claim: k8s.PersistentVolumeClaim) -> None:
         for pod in self._pods.store.by_index("claim", meta.key(claim)):
             self._pod_added(pod)
-
-    async def run(self) -> None:
-        await self._controller.run()
 
     async def reconcile(self, key: str) -> Result:
         pod = self._pods.get(key)
@@ -52,7 +48,7 @@ class EphemeralVolumeController:
                 raise
         return DONE
 
-    async def _provide(self, pod: Object, claim: Object) -> None:
+    async def _provide(self, pod: k8s.Pod, claim: k8s.PersistentVolumeClaim) -> None:
         held = self._claims.get(meta.key(claim))
         if held is None:
             await self._client.create(resources.PERSISTENTVOLUMECLAIMS, meta.namespace(pod), claim)

@@ -7,16 +7,17 @@ the uid and version that were judged.
 
 import asyncio
 from collections import OrderedDict
-from typing import Any
+from collections.abc import Mapping
 
-from kubette.apimachinery import meta, status
-from kubette.apimachinery.objects import Object
+from kubette.apimachinery import k8s, meta, status
 from kubette.client import events
 from kubette.client.controller import DONE, Result
-from kubette.client.informer import Handler, Informer
+from kubette.client.informer import Handler, Informer, wait_synced
 from kubette.client.resources import Resource
 from kubette.client.rest import PatchType
 from kubette.component_base import logs
+from kubette.kube_controller_manager import objects
+from kubette.kube_controller_manager.absence import get_if_present, ignoring_not_found
 from kubette.kube_controller_manager.context import Context
 from kubette.kube_controller_manager.garbage_collector import graph
 from kubette.stdx.tasks import Scope
@@ -28,10 +29,10 @@ ABSENT_OWNERS_MAX = 5000
 IGNORED = frozenset({("", "events"), ("events.k8s.io", "events")})
 
 
-def _metadata_only(obj: Object) -> Object:
+def _metadata_only(obj: k8s.KubeObject) -> k8s.KubeObject:
     """Whatever the server answered: only what the graph needs is kept."""
     kept = ("name", "namespace", "uid", "resourceVersion", "ownerReferences", "finalizers", "deletionTimestamp")
-    return {"metadata": {k: v for k, v in obj["metadata"].items() if k in kept}}
+    return {"metadata": objects.only(obj["metadata"], *kept)}
 
 
 class GarbageCollector:
@@ -41,8 +42,8 @@ class GarbageCollector:
         self._context = context
         self._graph = graph.Graph()
         self._kinds = context.served_kinds()
-        self._monitors: dict[Resource, Informer] = {}
-        self._monitor_tasks: dict[Resource, asyncio.Task[Any]] = {}
+        self._monitors: dict[Resource, Informer[k8s.KubeObject]] = {}
+        self._monitor_tasks: dict[Resource, asyncio.Task[None]] = {}
         self._absent: OrderedDict[tuple[str, ...], None] = OrderedDict()
         self._controller = context.controller(
             "garbage_collector_attempt_to_delete", self.reconcile, (), context.options.concurrent_gc_syncs
@@ -57,8 +58,7 @@ class GarbageCollector:
             # cannot be listed, because an object of it cannot be decrypted, does not keep the others waiting for ever.
             try:
                 async with asyncio.timeout(INITIAL_SYNC_TIMEOUT_S):
-                    for informer in list(self._monitors.values()):
-                        await informer.wait_synced()
+                    await wait_synced(self._monitors.values())
             except TimeoutError:
                 log.warning("Not all resource monitors could be synced, proceeding anyways")
             scope.start(self._controller.run(), "garbage collector")
@@ -104,11 +104,11 @@ class GarbageCollector:
         for obj in informer.list():
             self._remove(obj)
 
-    def _put(self, resource: Resource, obj: Object) -> None:
+    def _put(self, resource: Resource, obj: k8s.KubeObject) -> None:
         for uid in self._graph.put(graph.node_of(resource, obj)):
             self._controller.enqueue_key(uid)
 
-    def _deleted(self, resource: Resource, obj: Object) -> None:
+    def _deleted(self, resource: Resource, obj: k8s.KubeObject) -> None:
         if self._graph.dependents(meta.uid(obj)):
             # Nobody could be asked later if its kind goes with it.
             self._note_absent((resource.group, resource.kind, meta.name(obj), meta.uid(obj)))
@@ -119,7 +119,7 @@ class GarbageCollector:
         if len(self._absent) > ABSENT_OWNERS_MAX:
             self._absent.popitem(last=False)
 
-    def _remove(self, obj: Object) -> None:
+    def _remove(self, obj: k8s.KubeObject) -> None:
         for uid in self._graph.remove(meta.uid(obj)):
             self._controller.enqueue_key(uid)
 
@@ -129,7 +129,7 @@ class GarbageCollector:
         node = self._graph.get(uid)
         if node is None or self._is_well(node):
             return DONE
-        live = await self._read(node.resource, node.namespace, node.name)
+        live = await get_if_present(self._client, node.resource, node.namespace, node.name)
         if live is None or meta.uid(live) != uid:
             return DONE  # gone, or another object of that name: the monitor will say so
         node = graph.node_of(node.resource, live)
@@ -152,18 +152,10 @@ class GarbageCollector:
                 await self._unblock(node, live)  # a circle: nobody would ever be first
             await self._delete(node, live, "Foreground")
         else:
-            finalizers = meta.finalizers(live)
-            policy = (
-                "Orphan"
-                if meta.ORPHAN_DEPENDENTS in finalizers
-                else "Foreground"
-                if meta.DELETE_DEPENDENTS in finalizers
-                else "Background"
-            )
-            await self._delete(node, live, policy)
+            await self._delete(node, live, _propagation_policy(live))
         return DONE
 
-    def _report_misplaced(self, node: graph.Node, owner: Object) -> None:
+    def _report_misplaced(self, node: graph.Node, owner: k8s.OwnerReference) -> None:
         identity = (
             f"[{owner['apiVersion']}/{owner['kind']}, namespace: {node.namespace}, name: {owner['name']}, "
             f"uid: {owner['uid']}]"
@@ -181,19 +173,13 @@ class GarbageCollector:
             owner.foreground for uid in node.owner_uids if (owner := self._graph.get(uid))
         )
 
-    async def _read(self, resource: Resource, namespace: str, name: str) -> Object | None:
-        try:
-            return await self._client.get(resource, namespace, name)
-        except status.ApiError as error:
-            if status.is_not_found(error):
-                return None
-            raise
-
-    async def _classify(self, node: graph.Node) -> tuple[list[Object], list[Object], list[Object]]:
+    async def _classify(
+        self, node: graph.Node
+    ) -> tuple[list[k8s.OwnerReference], list[k8s.OwnerReference], list[k8s.OwnerReference]]:
         """The owners that keep it, that are gone, that wait for it to go."""
-        solid: list[Object] = []
-        dangling: list[Object] = []
-        waiting: list[Object] = []
+        solid: list[k8s.OwnerReference] = []
+        dangling: list[k8s.OwnerReference] = []
+        waiting: list[k8s.OwnerReference] = []
         for owner in node.owners:
             found = await self._owner(node, owner)
             if found is None:
@@ -204,10 +190,10 @@ class GarbageCollector:
                 solid.append(owner)
         return solid, dangling, waiting
 
-    async def _owner(self, node: graph.Node, owner: Object) -> Object | None:
+    async def _owner(self, node: graph.Node, owner: k8s.OwnerReference) -> k8s.KubeObject | None:
         """The owner as the server has it; None when it surely does not exist."""
         # The whole reference: one with a wrong name must not make the owner absent for those that name it well.
-        meant = (node.namespace, *(owner[field] for field in ("apiVersion", "kind", "name", "uid")))
+        meant = (node.namespace, owner["apiVersion"], owner["kind"], owner["name"], owner["uid"])
         if meant in self._absent:
             return None
         resource = self._kinds.current.by_kind(owner["apiVersion"], owner["kind"])
@@ -228,7 +214,8 @@ class GarbageCollector:
                 owner=f"{owner['kind']}/{owner['name']}",
             )
             return {"metadata": {"uid": owner["uid"]}}  # an invalid reference must never cause a deletion
-        found = await self._read(resource, node.namespace if resource.namespaced else "", owner["name"])
+        namespace = node.namespace if resource.namespaced else ""
+        found = await get_if_present(self._client, resource.carrying(k8s.KubeObject), namespace, owner["name"])
         if found is None or meta.uid(found) != owner["uid"]:
             self._note_absent(meant)
             return None
@@ -236,11 +223,11 @@ class GarbageCollector:
 
     # Acting
 
-    async def _delete(self, node: graph.Node, live: Object, policy: str) -> None:
+    async def _delete(self, node: graph.Node, live: k8s.KubeObject, policy: str) -> None:
         log.v(
             2, "Deleting item", kind=node.resource.kind, item=f"{node.namespace}/{node.name}", propagationPolicy=policy
         )
-        try:
+        with ignoring_not_found():
             await self._client.delete(
                 node.resource,
                 node.namespace,
@@ -249,29 +236,23 @@ class GarbageCollector:
                 resource_version=meta.resource_version(live),
                 propagation_policy=policy,
             )
-        except status.ApiError as error:
-            if not status.is_not_found(error):
-                raise
 
-    async def _patch(self, node: graph.Node, live: Object, changes: Object) -> None:
+    async def _patch(self, node: graph.Node, live: k8s.KubeObject, changes: Mapping[str, object]) -> None:
         """A merge patch of metadata, valid only for the version judged."""
         metadata = {"uid": node.uid, "resourceVersion": meta.resource_version(live), **changes}
-        try:
+        with ignoring_not_found():
             await self._client.patch(node.resource, node.namespace, node.name, {"metadata": metadata}, PatchType.MERGE)
-        except status.ApiError as error:
-            if not status.is_not_found(error):
-                raise
 
-    async def _drop_references(self, node: graph.Node, live: Object, uids: list[str]) -> None:
+    async def _drop_references(self, node: graph.Node, live: k8s.KubeObject, uids: list[str]) -> None:
         kept = [o for o in meta.owner_references(live) if o["uid"] not in uids]
         await self._patch(node, live, {"ownerReferences": kept or None})
 
-    async def _unblock(self, node: graph.Node, live: Object) -> None:
+    async def _unblock(self, node: graph.Node, live: k8s.KubeObject) -> None:
         unblocked = [{**o, "blockOwnerDeletion": False} for o in meta.owner_references(live)]
         await self._patch(node, live, {"ownerReferences": unblocked})
         raise status.conflict(node.resource.group_resource, node.name)  # judged anew with its new version
 
-    async def _continue_foreground(self, node: graph.Node, live: Object) -> None:
+    async def _continue_foreground(self, node: graph.Node, live: k8s.KubeObject) -> None:
         blocking = self._graph.blocking(node.uid)
         if not blocking:
             await self._remove_finalizer(node, live, meta.DELETE_DEPENDENTS)
@@ -280,13 +261,19 @@ class GarbageCollector:
             if not dependent.foreground:
                 self._controller.enqueue_key(dependent.uid)
 
-    async def _orphan_dependents(self, node: graph.Node, live: Object) -> None:
+    async def _orphan_dependents(self, node: graph.Node, live: k8s.KubeObject) -> None:
         for dependent in self._graph.dependents(node.uid):
-            found = await self._read(dependent.resource, dependent.namespace, dependent.name)
+            found = await get_if_present(self._client, dependent.resource, dependent.namespace, dependent.name)
             if found is not None and meta.uid(found) == dependent.uid:
                 await self._drop_references(dependent, found, [node.uid])
         await self._remove_finalizer(node, live, meta.ORPHAN_DEPENDENTS)
 
-    async def _remove_finalizer(self, node: graph.Node, live: Object, finalizer: str) -> None:
+    async def _remove_finalizer(self, node: graph.Node, live: k8s.KubeObject, finalizer: str) -> None:
         kept = [f for f in meta.finalizers(live) if f != finalizer]
         await self._patch(node, live, {"finalizers": kept or None})
+
+
+def _propagation_policy(obj: k8s.KubeObject) -> str:
+    if meta.ORPHAN_DEPENDENTS in meta.finalizers(obj):
+        return "Orphan"
+    return "Foreground" if meta.DELETE_DEPENDENTS in meta.finalizers(obj) else "Background"

@@ -7,8 +7,7 @@ of the server, for a reference may point to what the monitors have not told yet.
 from collections.abc import Iterable
 from dataclasses import dataclass
 
-from kubette.apimachinery import meta
-from kubette.apimachinery.objects import Object
+from kubette.apimachinery import k8s, meta
 from kubette.client.resources import Resource
 
 
@@ -20,7 +19,7 @@ class Node:
     namespace: str
     name: str
     uid: str
-    owners: tuple[Object, ...]
+    owners: tuple[k8s.OwnerReference, ...]
     deleting: bool
     foreground: bool  # waits for its dependents
     orphaning: bool  # will let its dependents go free
@@ -29,7 +28,7 @@ class Node:
     def owner_uids(self) -> tuple[str, ...]:
         return tuple(o["uid"] for o in self.owners)
 
-    def is_meant_by(self, reference: Object, namespace: str) -> bool:
+    def is_meant_by(self, reference: k8s.OwnerReference, namespace: str) -> bool:
         """Whether kind and name are those of the reference too: a uid alone proves nothing, it may have been copied
         from another object.
         """
@@ -46,7 +45,7 @@ class Node:
         return any(o["uid"] == owner_uid and o.get("blockOwnerDeletion") for o in self.owners)
 
 
-def node_of(resource: Resource, obj: Object) -> Node:
+def node_of(resource: Resource, obj: k8s.KubeObject) -> Node:
     deleting = meta.is_being_deleted(obj)
     finalizers = meta.finalizers(obj)
     return Node(
@@ -102,7 +101,7 @@ class Graph:
         owners = [(reference, self._nodes.get(reference["uid"])) for reference in node.owners]
         return all(owner is not None and owner.is_meant_by(reference, node.namespace) for reference, owner in owners)
 
-    def misplaced_owners(self, node: Node) -> list[Object]:
+    def misplaced_owners(self, node: Node) -> list[k8s.OwnerReference]:
         """Return its references to owners that exist, but in a namespace that it cannot refer to."""
         known = [(reference, self._nodes.get(reference["uid"])) for reference in node.owners]
         return [

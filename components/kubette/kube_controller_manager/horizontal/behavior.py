@@ -6,7 +6,7 @@ import math
 from collections.abc import Sequence
 from dataclasses import dataclass, field
 
-from kubette.apimachinery.objects import Object
+from kubette.apimachinery import k8s
 
 IN_RANGE = ("DesiredWithinRange", "the desired count is within the acceptable range")
 TOO_FEW = ("TooFewReplicas", "the desired replica count is less than the minimum replica count")
@@ -14,7 +14,7 @@ TOO_MANY = ("TooManyReplicas", "the desired replica count is more than the maxim
 _UP_LIMIT = ("ScaleUpLimit", "the desired replica count is increasing faster than the maximum scale rate")
 _DOWN_LIMIT = ("ScaleDownLimit", "the desired replica count is decreasing faster than the maximum scale rate")
 
-_UP: Object = {
+_UP: k8s.HPAScalingRules = {
     "stabilizationWindowSeconds": 0,
     "selectPolicy": "Max",
     "policies": [
@@ -22,7 +22,10 @@ _UP: Object = {
         {"type": "Percent", "value": 100, "periodSeconds": 15},
     ],
 }
-_DOWN: Object = {"selectPolicy": "Max", "policies": [{"type": "Percent", "value": 100, "periodSeconds": 15}]}
+_DOWN: k8s.HPAScalingRules = {
+    "selectPolicy": "Max",
+    "policies": [{"type": "Percent", "value": 100, "periodSeconds": 15}],
+}
 
 
 @dataclass(slots=True)
@@ -44,7 +47,12 @@ class Outcome:
 
 
 def normalize(
-    hpa_spec: Object, history: History, current: int, desired: int, now: float, downscale_stabilization_s: float
+    hpa_spec: k8s.HorizontalPodAutoscalerSpec,
+    history: History,
+    current: int,
+    desired: int,
+    now: float,
+    downscale_stabilization_s: float,
 ) -> Outcome:
     """The desired count after windows and policies; remembers the recommendation."""
     low = hpa_spec.get("minReplicas", 1)
@@ -94,7 +102,7 @@ def _remember(history: History, desired: int, now: float, window_up: float, wind
     return least, most
 
 
-def _ceiling(rules: Object, changes: Sequence[tuple[float, int]], current: int, now: float) -> int:
+def _ceiling(rules: k8s.HPAScalingRules, changes: Sequence[tuple[float, int]], current: int, now: float) -> int:
     if rules.get("selectPolicy") == "Disabled":
         return current
     limits: list[int] = []
@@ -105,7 +113,7 @@ def _ceiling(rules: Object, changes: Sequence[tuple[float, int]], current: int, 
     return min(limits) if rules.get("selectPolicy") == "Min" else max(limits)
 
 
-def _floor(rules: Object, changes: Sequence[tuple[float, int]], current: int, now: float) -> int:
+def _floor(rules: k8s.HPAScalingRules, changes: Sequence[tuple[float, int]], current: int, now: float) -> int:
     if rules.get("selectPolicy") == "Disabled":
         return current
     limits: list[int] = []

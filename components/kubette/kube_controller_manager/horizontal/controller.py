@@ -4,8 +4,9 @@ what was done and why.
 
 from collections.abc import Sequence
 from dataclasses import replace
+from typing import cast
 
-from kubette.apimachinery import meta, quantity, selectors, status, timestamps
+from kubette.apimachinery import k8s, meta, quantity, selectors, status, timestamps
 from kubette.apimachinery.objects import Object
 from kubette.client import resources
 from kubette.client.controller import DONE, Result
@@ -15,7 +16,7 @@ from kubette.client.resources import Resource
 from kubette.client.rest import FAILURES
 from kubette.component_base import logs, version
 from kubette.kube_controller_manager import objects
-from kubette.kube_controller_manager.context import Context
+from kubette.kube_controller_manager.context import Context, QueueController
 from kubette.kube_controller_manager.horizontal import behavior, replicas
 from kubette.kube_controller_manager.horizontal.metrics import Metrics, ready_count
 from kubette.kube_controller_manager.horizontal.replicas import NoMetrics, Proposal
@@ -42,7 +43,7 @@ class Failed(Exception):
         self.cause = cause
 
 
-class HorizontalController:
+class HorizontalController(QueueController):
     def __init__(self, context: Context) -> None:
         options = context.options
         self.client = context.client_of("horizontal-pod-autoscaler")
@@ -70,16 +71,13 @@ class HorizontalController:
         enqueue = self._controller.enqueue
         self._autoscalers.add_handler(Handler(enqueue, self._updated, self._deleted))
 
-    def _updated(self, old: Object, new: Object) -> None:
+    def _updated(self, old: k8s.HorizontalPodAutoscaler, new: k8s.HorizontalPodAutoscaler) -> None:
         if old["spec"] != new["spec"]:
             self._controller.enqueue(new)
 
-    def _deleted(self, autoscaler: Object) -> None:
+    def _deleted(self, autoscaler: k8s.HorizontalPodAutoscaler) -> None:
         self.histories.pop(meta.key(autoscaler), None)
         self.selectors.pop(meta.key(autoscaler), None)
-
-    async def run(self) -> None:
-        await self._controller.run()
 
     async def reconcile(self, key: str) -> Result:
         autoscaler = self._autoscalers.get(key)
@@ -104,24 +102,26 @@ class HorizontalController:
 class _Round:
     """One look at one autoscaler."""
 
-    def __init__(self, controller: HorizontalController, autoscaler: Object) -> None:
+    def __init__(self, controller: HorizontalController, autoscaler: k8s.HorizontalPodAutoscaler) -> None:
         self._of = controller
         self._autoscaler = autoscaler
         self._spec = autoscaler["spec"]
         self._namespace = meta.namespace(autoscaler)
         self._key = meta.key(autoscaler)
         self._now = controller.clock.wall()
-        self._conditions: list[Object] = list(objects.status(autoscaler).get("conditions") or ())
-        self._current_metrics: list[Object | None] = []
+        self._conditions: list[k8s.HorizontalPodAutoscalerCondition] = list(
+            objects.status(autoscaler).get("conditions") or ()
+        )
+        self._current_metrics: list[k8s.MetricStatus | None] = []
         self._selector = ""
-        self._pods: list[Object] = []
+        self._pods: list[k8s.Pod] = []
 
     async def run(self) -> None:
         of = self._of
         reference = self._spec["scaleTargetRef"]
         try:
             resource = await of.resource_of(reference.get("apiVersion") or "v1", reference["kind"])
-            scale = await of.client.get(resource, self._namespace, reference["name"], "scale")
+            scale = await of.client.get(resource.carrying(k8s.Scale), self._namespace, reference["name"], "scale")
         except (*FAILURES, NoMetrics) as error:
             self._tell("Warning", "FailedGetScale", str(error))
             self._set(
@@ -135,7 +135,7 @@ class _Round:
         self._set(
             "AbleToScale", "True", "SucceededGetScale", "the HPA controller was able to get the target's current scale"
         )
-        current = int(objects.spec(scale).get("replicas") or 0)
+        current = objects.spec(scale).get("replicas") or 0
         # The count that is found counts as the first recommendation, so that nothing shrinks before one window has
         # passed.
         of.histories.setdefault(self._key, behavior.History(recommended=[(self._now, current)]))
@@ -191,7 +191,7 @@ class _Round:
             )
         await self._write(current, desired, scaled=desired != current)
 
-    async def _rescale(self, resource: Resource, scale: Object, desired: int) -> None:
+    async def _rescale(self, resource: Resource, scale: k8s.Scale, desired: int) -> None:
         """The target's own controller writes its status at any time, so a conflict is tried again."""
         path = resource.path(self._namespace, self._spec["scaleTargetRef"]["name"], "scale")
         for attempt in range(1, _SCALE_ATTEMPTS + 1):
@@ -200,7 +200,7 @@ class _Round:
             except status.ApiError as error:
                 if error.code != 409 or attempt == _SCALE_ATTEMPTS:
                     raise
-                scale = await self._of.client.request("GET", path)
+                scale = cast(k8s.Scale, await self._of.client.request("GET", path))
             else:
                 return
 
@@ -208,7 +208,7 @@ class _Round:
     def _history(self) -> behavior.History:
         return self._of.histories.setdefault(self._key, behavior.History())
 
-    async def _desired(self, scale: Object, current: int) -> tuple[int, str]:
+    async def _desired(self, scale: k8s.Scale, current: int) -> tuple[int, str]:
         """After all metrics, windows and policies.
 
         Raises Failed when no metric can be had, or one is missing that might forbid to shrink.
@@ -259,7 +259,7 @@ class _Round:
             return outcome.replicas, ""
         return outcome.replicas, f"{because} above target" if best > current else "All metrics below target"
 
-    def _find_pods(self, scale: Object) -> None:
+    def _find_pods(self, scale: k8s.Scale) -> None:
         """Raises Failed for a target that does not say which pods are its own,
         or shares them with another autoscaler.
         """
@@ -296,16 +296,18 @@ class _Round:
         self._set("ScalingActive", "False", reason, message)
         return Failed(reason, message, message)
 
-    async def _propose(self, metric: Object, current: int, scale: Object) -> tuple[Proposal, str, Object]:
+    async def _propose(
+        self, metric: k8s.MetricSpec, current: int, scale: k8s.Scale
+    ) -> tuple[Proposal, str, k8s.MetricStatus]:
         """(proposal, what it is called in events, what the status shows). Raises Failed."""
         kind = metric["type"]
-        source = metric[kind[0].lower() + kind[1:]]
+        source = cast(Object, metric)[kind[0].lower() + kind[1:]]
         try:
             match kind:
                 case "Resource" | "ContainerResource":
                     return await self._by_resource(kind, source, current)
                 case "Pods":
-                    return await self._by_pods(source, current, scale)
+                    return await self._by_pods(source, current)
                 case "Object":
                     return await self._by_object(source, current, scale)
                 case _:
@@ -320,13 +322,17 @@ class _Round:
             return replace(settings, tolerance=replicas.tolerance_of(self._spec, self._of.default_tolerance))
         return settings
 
-    async def _by_resource(self, kind: str, source: Object, current: int) -> tuple[Proposal, str, Object]:
+    async def _by_resource(
+        self, kind: str, source: k8s.ContainerResourceMetricSource, current: int
+    ) -> tuple[Proposal, str, k8s.MetricStatus]:
         name = source["name"]
         container = source.get("container", "")
         target = source["target"]
         values = await self._of.metrics.of_pods(self._namespace, self._selector, name, container)
         prefix = f"{name} container resource" if kind == "ContainerResource" else f"{name} resource"
-        shown: Object = {"name": name, **({"container": container} if container else {})}
+        shown: k8s.ContainerResourceMetricStatus = {"name": name}
+        if container:
+            shown["container"] = container
         if target.get("averageValue") is None:
             found = replicas.by_utilization(
                 current, target["averageUtilization"], self._pods, values, name, self._settings, container
@@ -341,16 +347,18 @@ class _Round:
             found = replicas.by_average(current, milli, self._pods, values, name, self._settings)
             shown["current"] = {"averageValue": _amount(found.average_milli, name)}
             called = f"{name} resource"
-        return found, called, {"type": kind, kind[0].lower() + kind[1:]: shown}
+        return found, called, cast(k8s.MetricStatus, {"type": kind, kind[0].lower() + kind[1:]: shown})
 
-    async def _by_pods(self, source: Object, current: int, scale: Object) -> tuple[Proposal, str, Object]:
+    async def _by_pods(self, source: k8s.PodsMetricSource, current: int) -> tuple[Proposal, str, k8s.MetricStatus]:
         values = await self._of.metrics.of_pods_by_name(self._namespace, self._selector, source["metric"])
         milli = quantity.parse(source["target"]["averageValue"]).milli_value
         found = replicas.by_average(current, milli, self._pods, values, "", self._settings)
-        shown = {"metric": source["metric"], "current": {"averageValue": _amount(found.average_milli)}}
+        shown = k8s.PodsMetricStatus(metric=source["metric"], current={"averageValue": _amount(found.average_milli)})
         return found, f"pods metric {source['metric']['name']}", {"type": "Pods", "pods": shown}
 
-    async def _by_object(self, source: Object, current: int, scale: Object) -> tuple[Proposal, str, Object]:
+    async def _by_object(
+        self, source: k8s.ObjectMetricSource, current: int, scale: k8s.Scale
+    ) -> tuple[Proposal, str, k8s.MetricStatus]:
         described = source["describedObject"]
         resource = await self._of.resource_of(described.get("apiVersion") or "v1", described["kind"])
         value = await self._of.metrics.of_object(
@@ -364,13 +372,17 @@ class _Round:
             {"type": "Object", "object": {"metric": source["metric"], "describedObject": described, "current": now}},
         )
 
-    async def _by_external(self, source: Object, current: int, scale: Object) -> tuple[Proposal, str, Object]:
+    async def _by_external(
+        self, source: k8s.ExternalMetricSource, current: int, scale: k8s.Scale
+    ) -> tuple[Proposal, str, k8s.MetricStatus]:
         value = await self._of.metrics.external(self._namespace, source["metric"])
         found, now = self._by_whole(source["target"], value, current, scale)
-        called = f"external metric {source['metric']['name']}({_go_selector(source['metric'].get('selector'))})"
+        called = f"external metric {source['metric']['name']}({objects.go_selector(source['metric'].get('selector'))})"
         return found, called, {"type": "External", "external": {"metric": source["metric"], "current": now}}
 
-    def _by_whole(self, target: Object, value: int, current: int, scale: Object) -> tuple[Proposal, Object]:
+    def _by_whole(
+        self, target: k8s.MetricTarget, value: int, current: int, scale: k8s.Scale
+    ) -> tuple[Proposal, k8s.MetricValueStatus]:
         if target.get("averageValue") is not None:
             existing = int(objects.status(scale).get("replicas") or current)
             found = replicas.by_total_average(
@@ -390,23 +402,18 @@ class _Round:
 
     def _set(self, type: str, status: str, reason: str, message: str) -> None:
         stamp = timestamps.format_time(self._now)
-        new = {"type": type, "status": status, "reason": reason, "message": message, "lastTransitionTime": stamp}
-        old = objects.find_condition(self._conditions, type)
-        if old is not None and old.get("status") == status:
-            new["lastTransitionTime"] = old.get("lastTransitionTime", stamp)
-        self._conditions = (
-            [new if one["type"] == type else one for one in self._conditions]
-            if old is not None
-            else [*self._conditions, new]
+        new = k8s.HorizontalPodAutoscalerCondition(
+            type=type, status=status, reason=reason, message=message, lastTransitionTime=stamp
         )
+        self._conditions = objects.replace_condition(self._conditions, new)
 
     def _tell(self, type: str, reason: str, message: str) -> None:
         body = {**self._autoscaler, "apiVersion": "autoscaling/v2", "kind": "HorizontalPodAutoscaler"}
         self._of.recorder.event(body, type, reason, message)
 
     async def _write(self, current: int, desired: int, scaled: bool = False) -> None:
-        found: Object = {
-            **{k: v for k, v in objects.status(self._autoscaler).items() if k in ("lastScaleTime",)},
+        found: k8s.HorizontalPodAutoscalerStatus = {
+            **objects.only(objects.status(self._autoscaler), "lastScaleTime"),
             "currentReplicas": current,
             "desiredReplicas": desired,
             "conditions": self._conditions,
@@ -416,7 +423,7 @@ class _Round:
             found["lastScaleTime"] = timestamps.format_time(self._now)
         await self._store(found)
 
-    async def _store(self, found: Object) -> None:
+    async def _store(self, found: k8s.HorizontalPodAutoscalerStatus) -> None:
         if not objects.is_same_status(found, objects.status(self._autoscaler)):
             await self._of.client.update(
                 resources.HORIZONTALPODAUTOSCALERS, objects.with_status(self._autoscaler, found), "status"
@@ -437,7 +444,7 @@ def _failure(namespace: str, kind: str, source: Object, error: str) -> Failed:
         subject = f"{name} resource" if kind == "Resource" else f"{source['container']} container"
     elif kind == "External":
         name = source["metric"]["name"]
-        selector = _go_selector(source["metric"].get("selector"))
+        selector = objects.go_selector(source["metric"].get("selector"))
         cause = f"unable to get external metric {namespace}/{name}/{selector}: {error}" if is_of_the_api else error
         is_average = source["target"].get("averageValue") is not None
         wrapped = (
@@ -452,25 +459,7 @@ def _failure(namespace: str, kind: str, source: Object, error: str) -> Failed:
     return Failed(f"FailedGet{kind}Metric", cause, f"failed to get {subject} metric value: {cause}")
 
 
-def _go_selector(selector: Object | None) -> str:
-    """Return a label selector as Go prints it."""
-    if selector is None:
-        return "nil"
-    labels = "".join(f"{key}: {value}," for key, value in sorted((selector.get("matchLabels") or {}).items()))
-    expressions = "".join(
-        (
-            f"LabelSelectorRequirement{{Key:{one['key']},Operator:{one['operator']},"
-            f"Values:[{' '.join(one.get('values') or ())}],}},"
-        )
-        for one in selector.get("matchExpressions") or ()
-    )
-    return (
-        f"&LabelSelector{{MatchLabels:map[string]string{{{labels}}},"
-        f"MatchExpressions:[]LabelSelectorRequirement{{{expressions}}},}}"
-    )
-
-
-def _shown(found: Sequence[Object | None]) -> list[Object] | None:
+def _shown(found: Sequence[k8s.MetricStatus | None]) -> list[k8s.MetricStatus] | None:
     """Upstream keeps a place for each metric, empty for those it could not get."""
     return [one if one is not None else {"type": ""} for one in found] or None
 

@@ -3,10 +3,9 @@ podautoscaler/metrics/client.go).
 """
 
 from collections.abc import Sequence
-from typing import Any
 from urllib.parse import quote
 
-from kubette.apimachinery import meta, quantity, selectors, timestamps
+from kubette.apimachinery import k8s, meta, quantity, selectors, timestamps
 from kubette.apimachinery.objects import Object
 from kubette.client.rest import FAILURES, Client
 from kubette.component_base.cli.flags import parse_duration
@@ -32,8 +31,6 @@ class Metrics:
         items = await self._items(
             f"/apis/{_RESOURCES}/v1beta1/namespaces/{namespace}/pods", {"labelSelector": selector}, "resource"
         )
-        if not items:
-            raise NoMetrics("no metrics returned from resource metrics API")
         found = {}
         for item in items:
             used = {one["name"]: one.get("usage") or {} for one in item.get("containers") or ()}
@@ -46,13 +43,11 @@ class Metrics:
             )
         return found
 
-    async def of_pods_by_name(self, namespace: str, selector: str, metric: Object) -> dict[str, Value]:
+    async def of_pods_by_name(self, namespace: str, selector: str, metric: k8s.MetricIdentifier) -> dict[str, Value]:
         path = f"/apis/{_CUSTOM}/{_CUSTOM_VERSION}/namespaces/{namespace}/pods/*/{quote(metric['name'], safe='')}"
         items = await self._items(
             path, {"labelSelector": selector, **_metric_selector(metric, "metricLabelSelector")}, "custom"
         )
-        if not items:
-            raise NoMetrics("no metrics returned from custom metrics API")
         return {
             item["describedObject"]["name"]: Value(
                 quantity.parse(item["value"]).milli_value, timestamps.parse_time(item["timestamp"])
@@ -60,23 +55,19 @@ class Metrics:
             for item in items
         }
 
-    async def of_object(self, namespace: str, group_resource: str, name: str, metric: Object) -> int:
+    async def of_object(self, namespace: str, group_resource: str, name: str, metric: k8s.MetricIdentifier) -> int:
         """In milli-units."""
         path = (
             f"/apis/{_CUSTOM}/{_CUSTOM_VERSION}/namespaces/{namespace}/{group_resource}/{quote(name)}/"
             f"{quote(metric['name'], safe='')}"
         )
         items = await self._items(path, _metric_selector(metric, "metricLabelSelector"), "custom")
-        if not items:
-            raise NoMetrics("no metrics returned from custom metrics API")
         return quantity.parse(items[0]["value"]).milli_value
 
-    async def external(self, namespace: str, metric: Object) -> int:
+    async def external(self, namespace: str, metric: k8s.MetricIdentifier) -> int:
         """The sum of all series, in milli-units."""
         path = f"/apis/{_EXTERNAL}/{_EXTERNAL_VERSION}/namespaces/{namespace}/{quote(metric['name'], safe='')}"
         items = await self._items(path, _metric_selector(metric, "labelSelector"), "external")
-        if not items:
-            raise NoMetrics("no metrics returned from external metrics API")
         return sum(quantity.parse(item["value"]).milli_value for item in items)
 
     async def _items(self, path: str, params: dict[str, str], api: str) -> Sequence[Object]:
@@ -84,21 +75,23 @@ class Metrics:
             answer = await self._client.request("GET", path, {k: v for k, v in params.items() if v})
         except FAILURES as error:
             raise NoMetrics(f"unable to fetch metrics from {api} metrics API: {error}") from error
-        return list(answer.get("items") or ())
+        if not answer.get("items"):
+            raise NoMetrics(f"no metrics returned from {api} metrics API")
+        return list(answer["items"])
 
 
-def _metric_selector(metric: Object, parameter: str) -> dict[str, str]:
+def _metric_selector(metric: k8s.MetricIdentifier, parameter: str) -> dict[str, str]:
     return {parameter: selectors.format_label_selector(metric["selector"])} if metric.get("selector") else {}
 
 
-def _seconds(window: Any) -> float:
+def _seconds(window: object) -> float:
     try:
         return parse_duration(str(window)) or 60.0
     except ValueError:
         return 60.0
 
 
-def ready_count(pods: Sequence[Object]) -> int:
+def ready_count(pods: Sequence[k8s.Pod]) -> int:
     """Pure: what a metric of the whole is shared by."""
     return sum(
         get_in(pod, "status", "phase") == "Running" and meta.is_condition_true(pod, "Ready") and bool(spec(pod))

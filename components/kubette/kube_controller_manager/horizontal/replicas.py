@@ -9,9 +9,9 @@ from collections.abc import Iterable, Mapping, Sequence
 from dataclasses import dataclass, field
 
 from kubette.api import pod_resources
-from kubette.apimachinery import meta, quantity, timestamps
-from kubette.apimachinery.objects import Object
+from kubette.apimachinery import k8s, meta, quantity, timestamps
 from kubette.kube_controller_manager.objects import spec, status
+from kubette.kube_controller_manager.pods import sidecars
 from kubette.stdx.mappings import get_in
 
 NO_PODS = "no pods returned by selector while calculating replica count"
@@ -38,7 +38,7 @@ class Tolerance:
     up: float
 
 
-def tolerance_of(hpa_spec: Object, default: float) -> Tolerance:
+def tolerance_of(hpa_spec: k8s.HorizontalPodAutoscalerSpec, default: float) -> Tolerance:
     rules = hpa_spec.get("behavior") or {}
 
     def of(direction: str) -> float:
@@ -79,7 +79,7 @@ class Proposal:
     average_milli: int = 0
 
 
-def group(pods: Iterable[Object], values: Mapping[str, Value], resource: str, settings: Settings) -> Groups:
+def group(pods: Iterable[k8s.Pod], values: Mapping[str, Value], resource: str, settings: Settings) -> Groups:
     found = Groups()
     for pod in pods:
         name = meta.name(pod)
@@ -97,7 +97,7 @@ def group(pods: Iterable[Object], values: Mapping[str, Value], resource: str, se
     return found
 
 
-def _starts(pod: Object, value: Value, settings: Settings) -> bool:
+def _starts(pod: k8s.Pod, value: Value, settings: Settings) -> bool:
     """CPU while a program starts says nothing about its load."""
     condition = meta.condition(pod, "Ready")
     started = status(pod).get("startTime")
@@ -110,19 +110,18 @@ def _starts(pod: Object, value: Value, settings: Settings) -> bool:
     return condition.get("status") == "False" and began + settings.initial_readiness_s > changed
 
 
-def requests_of(pods: Iterable[Object], resource: str, container: str = "") -> dict[str, int]:
+def requests_of(pods: Iterable[k8s.Pod], resource: str, container: str = "") -> dict[str, int]:
     """Milli-units each pod requests. Raises NoMetrics for one without a request."""
     return {meta.name(pod): _request(pod, resource, container) for pod in pods}
 
 
-def _request(pod: Object, resource: str, container: str) -> int:
+def _request(pod: k8s.Pod, resource: str, container: str) -> int:
     if not container and get_in(spec(pod), "resources", "requests"):
         whole = pod_resources.total(spec(pod), "requests").get(resource)
         if whole is None:
             raise NoMetrics(f"missing pod-level request for {resource} in Pod {meta.name(pod)}")
         return whole.milli_value
-    sidecars = [one for one in spec(pod).get("initContainers") or () if one.get("restartPolicy") == "Always"]
-    counted = [one for one in [*spec(pod)["containers"], *sidecars] if container in ("", one["name"])]
+    counted = [one for one in [*spec(pod)["containers"], *sidecars(pod)] if container in ("", one["name"])]
     if not counted:
         raise NoMetrics(f"container {container} not found in Pod {meta.name(pod)}")
     total = 0
@@ -134,7 +133,7 @@ def _request(pod: Object, resource: str, container: str) -> int:
     return total
 
 
-def _usable(pods: Sequence[Object], values: Mapping[str, Value], groups: Groups) -> dict[str, int]:
+def _usable(pods: Sequence[k8s.Pod], values: Mapping[str, Value], groups: Groups) -> dict[str, int]:
     """Return the values of the pods that are neither starting nor ending. Raises NoMetrics if there is none."""
     if not pods:
         raise NoMetrics(NO_PODS)
@@ -148,7 +147,7 @@ def _usable(pods: Sequence[Object], values: Mapping[str, Value], groups: Groups)
 def by_utilization(
     current: int,
     target_percent: int,
-    pods: Iterable[Object],
+    pods: Iterable[k8s.Pod],
     values: Mapping[str, Value],
     resource: str,
     settings: Settings,
@@ -173,7 +172,7 @@ def by_utilization(
 def by_average(
     current: int,
     target_milli: int,
-    pods: Iterable[Object],
+    pods: Iterable[k8s.Pod],
     values: Mapping[str, Value],
     resource: str,
     settings: Settings,

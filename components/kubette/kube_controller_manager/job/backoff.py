@@ -3,10 +3,10 @@
 from collections.abc import Sequence
 from dataclasses import dataclass
 
-from kubette.apimachinery import meta, timestamps
-from kubette.apimachinery.objects import Object
+from kubette.apimachinery import k8s, meta, timestamps
 from kubette.kube_controller_manager import pods
 from kubette.kube_controller_manager.objects import status
+from kubette.stdx.backoff import Backoff
 from kubette.stdx.mappings import get_in
 
 BASE_S = 10.0
@@ -22,7 +22,7 @@ class Record:
     # The uids of the pods that it has taken into account and that the next sync may see again.
     seen: frozenset[str] = frozenset()
 
-    def after(self, finished: Sequence[Object]) -> "Record":
+    def after(self, finished: Sequence[k8s.Pod]) -> "Record":
         """Return the record with these pods in it. One that has not succeeded has failed."""
         failures = self.failures
         last_failure = self.last_failure
@@ -39,12 +39,11 @@ class Record:
     def left_s(self, now: float) -> float:
         if self.failures == 0:
             return 0.0
-        doublings = min(self.failures - 1, 10)
-        delay_s = min(CAP_S, BASE_S * (1 << doublings))
+        delay_s = Backoff(BASE_S, CAP_S).delay(self.failures - 1)
         return max(0.0, self.last_failure + delay_s - now)
 
 
-def finished_at(pod: Object) -> float:
+def finished_at(pod: k8s.Pod) -> float:
     """Return when the last container ended, or else the best guess that the pod allows."""
     ends = []
     for container in [*(status(pod).get("containerStatuses") or ()), *pods.sidecar_statuses(pod)]:
@@ -56,5 +55,5 @@ def finished_at(pod: Object) -> float:
     if ready.get("status") == "False" and ready.get("lastTransitionTime"):
         return timestamps.parse_time(ready["lastTransitionTime"])
     if deadline := meta.deletion_timestamp(pod):
-        return timestamps.parse_time(deadline) - int(pod["metadata"].get("deletionGracePeriodSeconds") or 0)
+        return timestamps.parse_time(deadline) - (pod["metadata"].get("deletionGracePeriodSeconds") or 0)
     return timestamps.parse_time(meta.creation_timestamp(pod))

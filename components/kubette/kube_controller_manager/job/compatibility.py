@@ -3,8 +3,7 @@
 from collections.abc import Sequence
 from dataclasses import dataclass
 
-from kubette.apimachinery import meta
-from kubette.apimachinery.objects import Object
+from kubette.apimachinery import k8s, meta
 from kubette.kube_controller_manager import pods
 from kubette.kube_controller_manager.job import backoff, per_index, tracking, verdict
 
@@ -19,24 +18,24 @@ class Counts:
     `succeeded` and `failed` leave out the pods that are still uncounted.
     """
 
-    active: list[Object]
+    active: list[k8s.Pod]
     succeeded: int
     failed: int
     succeeded_indexes: set[int]
     uncounted_succeeded: list[str]
     uncounted_failed: list[str]
-    release: list[Object]
-    newly_failed: list[Object]
+    release: list[k8s.Pod]
+    newly_failed: list[k8s.Pod]
     failed_indexes: set[int]
-    last_failed: dict[int, Object]
+    last_failed: dict[int, k8s.Pod]
 
 
-def is_decided(job: Object) -> bool:
+def is_decided(job: k8s.Job) -> bool:
     """Whether the Job has finished, or only waits for its pods to end."""
     return any(meta.is_condition_true(job, kind) for kind in (*verdict.INTERIM, *verdict.INTERIM.values()))
 
 
-def count_pods(job: Object, owned: Sequence[Object], now: float) -> Counts:
+def count_pods(job: k8s.Job, owned: Sequence[k8s.Pod], now: float) -> Counts:
     counts = tracking.count_pods(job, owned)
     ledger = tracking.ledger(job, owned, counts, is_ending=meta.is_being_deleted(job), is_failing=False)
     return Counts(
@@ -53,6 +52,6 @@ def count_pods(job: Object, owned: Sequence[Object], now: float) -> Counts:
     )
 
 
-def backoff_left_s(owned: Sequence[Object], now: float) -> float:
+def backoff_left_s(owned: Sequence[k8s.Pod], now: float) -> float:
     """Return how long the failures among these pods delay the next pod."""
     return backoff.Record().after([pod for pod in owned if pods.is_terminal(pod)]).left_s(now)

@@ -2,8 +2,8 @@
 
 from collections.abc import Mapping
 
-from kubette.apimachinery import meta, selectors
-from kubette.apimachinery.objects import Object
+from kubette.api import pod_containers
+from kubette.apimachinery import k8s, meta, selectors
 from kubette.client import resources
 from kubette.client.controller import DONE, Result
 from kubette.client.informer import Handler
@@ -43,7 +43,7 @@ class JobController:
         self._orphans = finalizers.OrphanPods(context, self._client, self._jobs, self._pods)
         self._jobs.on_change(self._controller.enqueue)
         self._jobs.add_handler(Handler(on_delete=lambda job: self._forget(key_of(job))))
-        self._pods.add_handler(Handler(self._pod_added, self._pod_updated, self._pod_deleted))
+        self._pods.add_handler(owners.expecting_handler(self._jobs, self._expectations, self._pod_changed))
 
     async def run(self) -> None:
         async with tasks.Scope() as scope:
@@ -56,29 +56,9 @@ class JobController:
         self._own_writes.forget(key)
         self._records.pop(key, None)
 
-    def _pod_changed(self, pod: Object) -> None:
+    def _pod_changed(self, pod: k8s.Pod) -> None:
         for job in owners.concerned(self._jobs, pod):
             self._controller.enqueue_after(key_of(job), BATCH_S)
-
-    def _pod_added(self, pod: Object) -> None:
-        job = owners.controller_of(self._jobs, pod)
-        if job is not None:
-            self._expectations.creation_observed(key_of(job))
-        self._pod_changed(pod)
-
-    def _pod_updated(self, old: Object, new: Object) -> None:
-        if meta.controller_of(old) != meta.controller_of(new):
-            self._pod_changed(old)
-        if meta.is_being_deleted(new):
-            self._pod_deleted(new)
-        else:
-            self._pod_changed(new)
-
-    def _pod_deleted(self, pod: Object) -> None:
-        job = owners.controller_of(self._jobs, pod)
-        if job is not None:
-            self._expectations.deletion_observed(key_of(job), key_of(pod))
-            self._pod_changed(pod)
 
     async def reconcile(self, key: str) -> Result:
         job = self._jobs.get(key)
@@ -107,11 +87,11 @@ class JobController:
             self._metrics.synced(job, metrics.action_of(decided, is_trusted), result, self._clock.monotonic() - began)
         return Result(decided.check_after_s)
 
-    async def _carry_out(self, job: Object, decided: plan.Plan) -> None:
+    async def _carry_out(self, job: k8s.Job, decided: plan.Plan) -> None:
         await self._release(decided.discard)
         new_pods = [new_pod(job, index, decided.failures) for index in decided.create]
         managed = await self._batches.write(job, new_pods, decided.discard)
-        found = dict(decided.status or objects.status(job))
+        found = (decided.status or objects.status(job)).copy()
         if managed.error is not None:
             found["active"] = found.get("active", 0) - managed.not_created + managed.not_deleted
             found["terminating"] = found.get("terminating", 0) - managed.not_deleted
@@ -129,13 +109,11 @@ class JobController:
         if error is not None:
             raise error
 
-    async def _release(self, held: list[Object]) -> None:
-        for result in await pod_control.gather(finalizers.release(self._client, pod) for pod in held):
-            if isinstance(result, BaseException):
-                raise result
+    async def _release(self, held: list[k8s.Pod]) -> None:
+        await tasks.together(finalizers.release(self._client, pod) for pod in held)
 
 
-def new_pod(job: Object, index: int | None, failures: Mapping[int, tuple[int, int]]) -> Object:
+def new_pod(job: k8s.Job, index: int | None, failures: Mapping[int, tuple[int, int]]) -> k8s.Pod:
     """Pure: the pod for one completion; `failures` has the counts of indexes that fail each for itself."""
     reference = meta.controller_reference(job, "batch/v1", "Job")
     prefix = f"{meta.name(job)}-"
@@ -156,12 +134,9 @@ def new_pod(job: Object, index: int | None, failures: Mapping[int, tuple[int, in
                 annotations[per_index.IGNORED_FAILURES] = str(ignored)
         metadata.setdefault("labels", {})[indexes.ANNOTATION] = str(index)
         pod["spec"]["hostname"] = f"{meta.name(job)}-{index}"
-        source = {"fieldRef": {"fieldPath": f"metadata.labels['{indexes.ANNOTATION}']"}}
-        for field in ("initContainers", "containers"):
-            for container in pod["spec"].get(field) or []:
-                if not any(e["name"] == "JOB_COMPLETION_INDEX" for e in container.get("env") or []):
-                    container["env"] = [
-                        *(container.get("env") or []),
-                        {"name": "JOB_COMPLETION_INDEX", "valueFrom": source},
-                    ]
-    return pod  # type: ignore[no-any-return]
+        source: k8s.EnvVarSource = {"fieldRef": {"fieldPath": f"metadata.labels['{indexes.ANNOTATION}']"}}
+        for container in pod_containers.without_ephemeral(pod["spec"]):
+            env = container.get("env") or []
+            if not any(variable["name"] == "JOB_COMPLETION_INDEX" for variable in env):
+                container["env"] = [*env, {"name": "JOB_COMPLETION_INDEX", "valueFrom": source}]
+    return pod

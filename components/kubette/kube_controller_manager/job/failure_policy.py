@@ -1,7 +1,6 @@
 """Pure: a Job's podFailurePolicy: what a failed pod means for the job."""
 
-from kubette.apimachinery import meta
-from kubette.apimachinery.objects import Object
+from kubette.apimachinery import k8s, meta
 from kubette.kube_controller_manager.objects import spec, status
 from kubette.stdx.mappings import get_in
 
@@ -11,27 +10,27 @@ COUNT = "Count"
 FAIL_INDEX = "FailIndex"
 
 
-def _matches_exit_code(rule: Object, pod: Object) -> tuple[str, int] | None:
+def _matches_exit_code(rule: k8s.PodFailurePolicyOnExitCodesRequirement, pod: k8s.Pod) -> tuple[str, int] | None:
     """(container, exit code) of a terminated container that the rule names."""
-    for field in ("containerStatuses", "initContainerStatuses"):
-        for container in status(pod).get(field) or ():
+    for statuses in (status(pod).get("containerStatuses"), status(pod).get("initContainerStatuses")):
+        for container in statuses or ():
             terminated = get_in(container, "state", "terminated")
-            if not terminated or int(terminated.get("exitCode") or 0) == 0:
+            if not terminated or (terminated.get("exitCode") or 0) == 0:
                 continue
             if rule.get("containerName") and rule["containerName"] != container["name"]:
                 continue
-            inside = int(terminated["exitCode"]) in rule.get("values", [])
+            inside = terminated["exitCode"] in rule.get("values", [])
             if inside == (rule["operator"] == "In"):
-                return container["name"], int(terminated["exitCode"])
+                return container["name"], terminated["exitCode"]
     return None
 
 
-def _matches_condition(pattern: Object, pod: Object) -> bool:
+def _matches_condition(pattern: k8s.PodFailurePolicyOnPodConditionsPattern, pod: k8s.Pod) -> bool:
     condition = meta.condition(pod, pattern["type"])
     return condition is not None and condition.get("status") == pattern.get("status", "True")
 
 
-def _first_match(job: Object, pod: Object) -> tuple[int, Object] | None:
+def _first_match(job: k8s.Job, pod: k8s.Pod) -> tuple[int, k8s.PodFailurePolicyRule] | None:
     for index, rule in enumerate(get_in(spec(job), "podFailurePolicy", "rules") or []):
         if "onExitCodes" in rule and _matches_exit_code(rule["onExitCodes"], pod):
             return index, rule
@@ -40,13 +39,13 @@ def _first_match(job: Object, pod: Object) -> tuple[int, Object] | None:
     return None
 
 
-def action(job: Object, pod: Object) -> str:
+def action(job: k8s.Job, pod: k8s.Pod) -> str:
     """The first rule that matches decides; without one the failure counts."""
     found = _first_match(job, pod)
-    return str(found[1]["action"]) if found is not None else COUNT
+    return found[1]["action"] if found is not None else COUNT
 
 
-def failure_message(job: Object, pod: Object) -> str:
+def failure_message(job: k8s.Job, pod: k8s.Pod) -> str:
     """Upstream's text when the pod fails the whole job, else empty."""
     found = _first_match(job, pod)
     if found is None or found[1]["action"] != FAIL_JOB:

@@ -2,43 +2,40 @@
 queue).
 """
 
-from kubette.apimachinery import meta, status
-from kubette.apimachinery.objects import Object
+from kubette.apimachinery import k8s, meta
 from kubette.client import resources
 from kubette.client.controller import DONE, Result
 from kubette.client.informer import Handler, Informer
 from kubette.client.rest import Client, PatchType
 from kubette.kube_controller_manager import objects, owners
-from kubette.kube_controller_manager.context import Context
+from kubette.kube_controller_manager.absence import ignoring_not_found
+from kubette.kube_controller_manager.context import Context, QueueController
 from kubette.kube_controller_manager.job import plan
 
 CONTROLLER_NAME = "kubernetes.io/job-controller"
 
 
-def is_managed_here(job: Object) -> bool:
-    return bool(objects.spec(job).get("managedBy", CONTROLLER_NAME) == CONTROLLER_NAME)
+def is_managed_here(job: k8s.Job) -> bool:
+    return objects.spec(job).get("managedBy", CONTROLLER_NAME) == CONTROLLER_NAME
 
 
-async def release(client: Client, pod: Object, if_unchanged: bool = False) -> None:
+async def release(client: Client, pod: k8s.Pod, if_unchanged: bool = False) -> None:
     """Remove the finalizer. A pod that is gone counts as released."""
     if not plan.has_finalizer(pod):
         return
     metadata = {"uid": meta.uid(pod), "$deleteFromPrimitiveList/finalizers": [plan.FINALIZER]}
     if if_unchanged:
         metadata["resourceVersion"] = meta.resource_version(pod)
-    try:
+    with ignoring_not_found():
         await client.patch(
             resources.PODS, meta.namespace(pod), meta.name(pod), {"metadata": metadata}, PatchType.STRATEGIC
         )
-    except status.ApiError as error:
-        if not status.is_not_found(error):
-            raise
 
 
-class OrphanPods:
+class OrphanPods(QueueController):
     """Releases the pods that have no controller, or whose Job is gone or finished. They would block their namespace."""
 
-    def __init__(self, context: Context, client: Client, jobs: Informer, pods: Informer) -> None:
+    def __init__(self, context: Context, client: Client, jobs: Informer[k8s.Job], pods: Informer[k8s.Pod]) -> None:
         self._client = client
         self._jobs = jobs
         self._pods = pods
@@ -48,22 +45,19 @@ class OrphanPods:
         pods.on_change(self._pod_changed)
         jobs.add_handler(Handler(on_update=self._job_updated, on_delete=self._job_ended))
 
-    async def run(self) -> None:
-        await self._controller.run()
-
-    def _pod_changed(self, pod: Object) -> None:
+    def _pod_changed(self, pod: k8s.Pod) -> None:
         if self._is_orphan(pod):
             self._controller.enqueue(pod)
 
-    def _job_updated(self, old: Object, new: Object) -> None:
+    def _job_updated(self, old: k8s.Job, new: k8s.Job) -> None:
         if plan.is_finished(new) or meta.uid(old) != meta.uid(new):
             self._job_ended(old)
 
-    def _job_ended(self, job: Object) -> None:
+    def _job_ended(self, job: k8s.Job) -> None:
         for pod in owners.candidates(self._pods, job):
             self._pod_changed(pod)
 
-    def _is_orphan(self, pod: Object) -> bool:
+    def _is_orphan(self, pod: k8s.Pod) -> bool:
         if not plan.has_finalizer(pod):
             return False
         ref = meta.controller_of(pod)

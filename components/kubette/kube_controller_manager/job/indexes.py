@@ -3,8 +3,7 @@
 import re
 from collections.abc import Iterable
 
-from kubette.apimachinery import meta
-from kubette.apimachinery.objects import Object
+from kubette.apimachinery import k8s, meta
 
 ANNOTATION = "batch.kubernetes.io/job-completion-index"
 
@@ -34,7 +33,7 @@ def show(indexes: Iterable[int]) -> str:
     return ",".join(parts)
 
 
-def of(pod: Object) -> int | None:
+def of(pod: k8s.Pod) -> int | None:
     value = meta.annotations(pod).get(ANNOTATION, "")
     return int(value) if value.isdigit() else None
 

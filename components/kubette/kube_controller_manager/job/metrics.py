@@ -1,11 +1,13 @@
 """The stable metrics of the Job controller (pkg/controller/job/metrics)."""
 
-from kubette.apimachinery import meta
-from kubette.apimachinery.objects import Object
+from typing import Literal
+
+from kubette.apimachinery import k8s, meta
 from kubette.component_base.monitoring.metrics import Registry
 from kubette.kube_controller_manager.job import plan
 from kubette.kube_controller_manager.objects import spec, status
 
+_OUTCOMES: tuple[Literal["succeeded", "failed"], ...] = ("succeeded", "failed")
 _SYNC_BUCKETS_S = tuple(0.004 * 2**doublings for doublings in range(15))
 
 
@@ -25,14 +27,14 @@ class JobMetrics:
             ("completion_mode", "result"),
         )
 
-    def synced(self, job: Object, action: str, result: str, seconds: float) -> None:
+    def synced(self, job: k8s.Job, action: str, result: str, seconds: float) -> None:
         self._durations.observe(seconds, action, _mode(job), result)
         self._syncs.inc(action, _mode(job), result)
 
-    def status_written(self, old: Object, new: Object) -> None:
-        for result in ("succeeded", "failed"):
-            more = status(new).get(result, 0) - status(old).get(result, 0)
-            self._pods.inc(_mode(new), result, by=max(0, more))  # An Indexed Job that shrinks loses successes.
+    def status_written(self, old: k8s.Job, new: k8s.Job) -> None:
+        for outcome in _OUTCOMES:
+            more = status(new).get(outcome, 0) - status(old).get(outcome, 0)
+            self._pods.inc(_mode(new), outcome, by=max(0, more))  # An Indexed Job that shrinks loses successes.
         for kind, result in (("Complete", "succeeded"), ("Failed", "failed")):
             condition = meta.condition(new, kind)
             if condition is not None and condition["status"] == "True":
@@ -48,5 +50,5 @@ def action_of(decided: plan.Plan, is_trusted: bool) -> str:
     return "tracking" if is_trusted and not decided.delete else "reconciling"
 
 
-def _mode(job: Object) -> str:
-    return str(spec(job).get("completionMode", "NonIndexed"))
+def _mode(job: k8s.Job) -> str:
+    return spec(job).get("completionMode", "NonIndexed")

@@ -7,8 +7,7 @@ finalizer until a replacement carries the number on: whatever crashes in between
 
 from collections.abc import Sequence
 
-from kubette.apimachinery import meta
-from kubette.apimachinery.objects import Object
+from kubette.apimachinery import k8s, meta
 from kubette.kube_controller_manager import pods
 from kubette.kube_controller_manager.job import failure_policy, indexes
 from kubette.kube_controller_manager.objects import spec, status
@@ -17,33 +16,33 @@ FAILURES = "batch.kubernetes.io/job-index-failure-count"
 IGNORED_FAILURES = "batch.kubernetes.io/job-index-ignored-failure-count"
 
 
-def applies(job: Object) -> bool:
+def applies(job: k8s.Job) -> bool:
     return spec(job).get("backoffLimitPerIndex") is not None
 
 
-def replaces_only_failed(job: Object) -> bool:
+def replaces_only_failed(job: k8s.Job) -> bool:
     """Whether a pod that is being deleted keeps its place until it has really ended."""
     return spec(job).get("podReplacementPolicy") == "Failed" or spec(job).get("podFailurePolicy") is not None
 
 
-def is_failed(job: Object, pod: Object) -> bool:
+def is_failed(job: k8s.Job, pod: k8s.Pod) -> bool:
     """A pod that is being deleted has failed, unless the job replaces only what has really ended."""
     if pods.phase(pod) == "Failed":
         return True
     return meta.is_being_deleted(pod) and pods.phase(pod) != "Succeeded" and not replaces_only_failed(job)
 
 
-def _number(pod: Object, annotation: str) -> int:
+def _number(pod: k8s.Pod, annotation: str) -> int:
     text = meta.annotations(pod).get(annotation, "")
     return int(text) if text.isdigit() else 0
 
 
-def failures(pod: Object) -> int:
+def failures(pod: k8s.Pod) -> int:
     """How many pods of this index had failed when this one was made, whether they count or not."""
     return _number(pod, FAILURES) + _number(pod, IGNORED_FAILURES)
 
 
-def next_counts(job: Object, replaced: Object | None) -> tuple[int, int]:
+def next_counts(job: k8s.Job, replaced: k8s.Pod | None) -> tuple[int, int]:
     """(failures, ignored failures) for the annotations of the next pod of an index."""
     if replaced is None:
         return 0, 0
@@ -56,16 +55,16 @@ def next_counts(job: Object, replaced: Object | None) -> tuple[int, int]:
     )
 
 
-def _ends_its_index(job: Object, pod: Object) -> bool:
+def _ends_its_index(job: k8s.Job, pod: k8s.Pod) -> bool:
     action = failure_policy.action(job, pod)
     if action == failure_policy.FAIL_INDEX:
         return True
-    return action != failure_policy.IGNORE and _number(pod, FAILURES) >= int(spec(job)["backoffLimitPerIndex"])
+    return action != failure_policy.IGNORE and _number(pod, FAILURES) >= spec(job)["backoffLimitPerIndex"]
 
 
-def failed_indexes(job: Object, owned: Sequence[Object]) -> set[int]:
+def failed_indexes(job: k8s.Job, owned: Sequence[k8s.Pod]) -> set[int]:
     """Those that are not tried again."""
-    completions = int(spec(job).get("completions") or 0)
+    completions = spec(job).get("completions") or 0
     found = indexes.parse(status(job).get("failedIndexes") or "", completions)
     for pod in owned:
         index = indexes.of(pod)
@@ -74,10 +73,10 @@ def failed_indexes(job: Object, owned: Sequence[Object]) -> set[int]:
     return found
 
 
-def last_failed(job: Object, owned: Sequence[Object], settled: set[int]) -> dict[int, Object]:
+def last_failed(job: k8s.Job, owned: Sequence[k8s.Pod], settled: set[int]) -> dict[int, k8s.Pod]:
     """By index the newest failed pod that nothing has replaced yet; `settled` indexes need no replacement."""
     busy = settled | {index for p in owned if pods.is_active(p) and (index := indexes.of(p)) is not None}
-    found: dict[int, Object] = {}
+    found: dict[int, k8s.Pod] = {}
     for pod in owned:
         index = indexes.of(pod)
         if index is None or index in busy or not is_failed(job, pod):

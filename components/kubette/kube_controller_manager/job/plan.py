@@ -4,9 +4,8 @@ from collections.abc import Sequence
 from dataclasses import dataclass, field
 from typing import NamedTuple
 
-from kubette.apimachinery import meta, timestamps
-from kubette.apimachinery.objects import Object
-from kubette.kube_controller_manager import pods
+from kubette.apimachinery import k8s, meta, timestamps
+from kubette.kube_controller_manager import objects, pods
 from kubette.kube_controller_manager.job import backoff, indexes, per_index, tracking, verdict
 from kubette.kube_controller_manager.job.compatibility import BACKOFF_BASE_S as BACKOFF_BASE_S
 from kubette.kube_controller_manager.job.compatibility import BACKOFF_CAP_S as BACKOFF_CAP_S
@@ -32,11 +31,11 @@ class Event(NamedTuple):
 class Plan:
     """It is carried out in this order: `create` or `discard`, the status, `release`, `delete`."""
 
-    status: Object | None = None  # None if nothing has changed
-    release: list[Object] = field(default_factory=list)  # These lose their finalizer.
-    delete: list[Object] = field(default_factory=list)  # These still run although the Job has ended.
+    status: k8s.JobStatus | None = None  # None if nothing has changed
+    release: list[k8s.Pod] = field(default_factory=list)  # These lose their finalizer.
+    delete: list[k8s.Pod] = field(default_factory=list)  # These still run although the Job has ended.
     # These are not needed. They lose their finalizer before they are deleted, because they are not failures.
-    discard: list[Object] = field(default_factory=list)
+    discard: list[k8s.Pod] = field(default_factory=list)
     create: list[int | None] = field(default_factory=list)  # a completion index each, None for non-indexed jobs
     # With backoffLimitPerIndex: how often each index has failed, and how many more failures were ignored.
     failures: dict[int, tuple[int, int]] = field(default_factory=dict)
@@ -48,13 +47,13 @@ class Plan:
         self.check_after_s = min(self.check_after_s or seconds, seconds)
 
 
-def is_finished(job: Object) -> bool:
+def is_finished(job: k8s.Job) -> bool:
     return any(meta.is_condition_true(job, outcome) for outcome in verdict.INTERIM)
 
 
 def plan_job(
-    job: Object,
-    owned: Sequence[Object],
+    job: k8s.Job,
+    owned: Sequence[k8s.Pod],
     trusted: bool,
     now: float,
     record: backoff.Record | None = None,
@@ -71,7 +70,7 @@ def plan_job(
     if record is None:
         record = backoff.Record().after([pod for pod in owned if pods.is_terminal(pod)])
     plan = Plan(record=record.after(counts.finished))
-    new: Object = {**status(job), "conditions": list(status(job).get("conditions") or [])}
+    new: k8s.JobStatus = {**status(job), "conditions": list(status(job).get("conditions") or [])}
     if not new.get("startTime") and not spec(job).get("suspend"):
         new["startTime"] = timestamps.format_time(now)
     decided = verdict.early(job, owned, counts, now) if trusted else None
@@ -103,18 +102,18 @@ def plan_job(
     return plan
 
 
-def wanted_active(job: Object, counts: tracking.Counts) -> int:
+def wanted_active(job: k8s.Job, counts: tracking.Counts) -> int:
     if spec(job).get("suspend"):
         return 0
-    parallelism = int(spec(job).get("parallelism", 1))
+    parallelism = spec(job).get("parallelism", 1)
     completions = spec(job).get("completions")
     if completions is None:
         # A work queue: after the first success no new workers are started.
         return len(counts.active) if counts.succeeded else parallelism
-    return max(0, min(parallelism, int(completions) - counts.succeeded))
+    return max(0, min(parallelism, completions - counts.succeeded))
 
 
-def _manage(plan: Plan, job: Object, counts: tracking.Counts, now: float) -> None:
+def _manage(plan: Plan, job: k8s.Job, counts: tracking.Counts, now: float) -> None:
     """Discard the pods that are too many. Otherwise create those that are missing, once the back-off is over."""
     wanted = wanted_active(job, counts)
     plan.discard = _surplus(job, counts.active, wanted)[:PODS_PER_SYNC_MAX]
@@ -129,13 +128,13 @@ def _manage(plan: Plan, job: Object, counts: tracking.Counts, now: float) -> Non
         plan.check_within(left_s)
     elif is_indexed(job):
         settled = counts.succeeded_indexes | counts.failed_indexes
-        for index in indexes.missing(int(spec(job)["completions"]), settled, map(indexes.of, occupying), missing):
+        for index in indexes.missing(spec(job)["completions"], settled, map(indexes.of, occupying), missing):
             _start_index(plan, job, index, counts.last_failed.get(index), now)
     else:
         plan.create = [None] * missing
 
 
-def _start_index(plan: Plan, job: Object, index: int, replaced: Object | None, now: float) -> None:
+def _start_index(plan: Plan, job: k8s.Job, index: int, replaced: k8s.Pod | None, now: float) -> None:
     """With backoffLimitPerIndex, each index has a back-off of its own."""
     if replaced is not None:
         left_s = backoff.Record(per_index.failures(replaced) + 1, backoff.finished_at(replaced)).left_s(now)
@@ -147,7 +146,7 @@ def _start_index(plan: Plan, job: Object, index: int, replaced: Object | None, n
         plan.failures[index] = per_index.next_counts(job, replaced)
 
 
-def _surplus(job: Object, active: Sequence[Object], wanted: int) -> list[Object]:
+def _surplus(job: k8s.Job, active: Sequence[k8s.Pod], wanted: int) -> list[k8s.Pod]:
     """Return the pods with an invalid or duplicate index, and then the least advanced ones beyond `wanted`."""
     doomed = []
     kept = []
@@ -161,7 +160,7 @@ def _surplus(job: Object, active: Sequence[Object], wanted: int) -> list[Object]
     return [*doomed, *kept[wanted:]]
 
 
-def _count_running(new: Object, plan: Plan, counts: tracking.Counts) -> None:
+def _count_running(new: k8s.JobStatus, plan: Plan, counts: tracking.Counts) -> None:
     leaving = {meta.uid(pod) for pod in [*plan.delete, *plan.discard]}
     staying = [pod for pod in counts.active if meta.uid(pod) not in leaving]
     new["active"] = len(staying) + len(plan.create)
@@ -169,18 +168,18 @@ def _count_running(new: Object, plan: Plan, counts: tracking.Counts) -> None:
     new["terminating"] = len(counts.terminating) + len(leaving)
 
 
-def _count_finished(new: Object, job: Object, counts: tracking.Counts, ledger: tracking.Ledger) -> None:
+def _count_finished(new: k8s.JobStatus, job: k8s.Job, counts: tracking.Counts, ledger: tracking.Ledger) -> None:
     new["succeeded"] = ledger.succeeded
     new["failed"] = ledger.failed
-    uncounted = {"succeeded": ledger.uncounted_succeeded, "failed": ledger.uncounted_failed}
-    new["uncountedTerminatedPods"] = {outcome: uids for outcome, uids in uncounted.items() if uids}
+    uncounted = k8s.UncountedTerminatedPods(succeeded=ledger.uncounted_succeeded, failed=ledger.uncounted_failed)
+    new["uncountedTerminatedPods"] = objects.without_zeros(uncounted, "succeeded", "failed")
     if is_indexed(job):
         new["completedIndexes"] = indexes.show(counts.succeeded_indexes)
     if per_index.applies(job):
         new["failedIndexes"] = indexes.show(counts.failed_indexes)
 
 
-def _note_suspension(plan: Plan, job: Object, new: Object, now: float, clears_start_time: bool) -> None:
+def _note_suspension(plan: Plan, job: k8s.Job, new: k8s.JobStatus, now: float, clears_start_time: bool) -> None:
     if spec(job).get("suspend"):
         if _set_condition(new, "Suspended", "True", "JobSuspended", "Job suspended", now):
             plan.events.append(Event("Normal", "Suspended", "Job suspended"))
@@ -192,7 +191,7 @@ def _note_suspension(plan: Plan, job: Object, new: Object, now: float, clears_st
         new["startTime"] = timestamps.format_time(now)  # The deadline counts from here.
 
 
-def _finish(plan: Plan, job: Object, new: Object, decided: verdict.Verdict, now: float) -> None:
+def _finish(plan: Plan, job: k8s.Job, new: k8s.JobStatus, decided: verdict.Verdict, now: float) -> None:
     _set_condition(new, decided.outcome, "True", decided.reason, decided.message, now)
     stamp = timestamps.format_time(now)
     completions = spec(job).get("completions")
@@ -211,11 +210,11 @@ def _finish(plan: Plan, job: Object, new: Object, decided: verdict.Verdict, now:
     plan.events.append(Event("Normal", "Completed", "Job completed"))
 
 
-def _set_condition(new: Object, kind: str, value: str, reason: str, message: str, now: float) -> bool:
+def _set_condition(new: k8s.JobStatus, kind: str, value: str, reason: str, message: str, now: float) -> bool:
     """A condition keeps its place in the list. Return whether anything has changed."""
     stamp = timestamps.format_time(now)
-    content = {"type": kind, "status": value, "reason": reason, "message": message}
-    condition = {**content, "lastProbeTime": stamp, "lastTransitionTime": stamp}
+    content: k8s.JobCondition = {"type": kind, "status": value, "reason": reason, "message": message}
+    condition: k8s.JobCondition = {**content, "lastProbeTime": stamp, "lastTransitionTime": stamp}
     for position, old in enumerate(new["conditions"]):
         if old["type"] == kind:
             if all(old.get(name, "") == text for name, text in content.items()):
@@ -226,7 +225,7 @@ def _set_condition(new: Object, kind: str, value: str, reason: str, message: str
     return True
 
 
-def same_status(job: Object, new: Object) -> bool:
+def same_status(job: k8s.Job, new: k8s.JobStatus) -> bool:
     """A counter that is absent equals zero, but a Job's first status is always written."""
     old = status(job)
     if "ready" not in old:

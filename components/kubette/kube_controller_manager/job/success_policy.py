@@ -1,14 +1,14 @@
 """Pure: a Job's successPolicy: which indexes are enough (success_policy.go)."""
 
-from kubette.apimachinery.objects import Object
+from kubette.apimachinery import k8s
 from kubette.kube_controller_manager.job import indexes
 from kubette.kube_controller_manager.objects import spec
 from kubette.stdx.mappings import get_in
 
 
-def met(job: Object, succeeded: set[int]) -> str:
+def met(job: k8s.Job, succeeded: set[int]) -> str:
     """Upstream's text for the first rule that is met, else empty."""
-    completions = int(spec(job).get("completions") or 0)
+    completions = spec(job).get("completions") or 0
     for number, rule in enumerate(get_in(spec(job), "successPolicy", "rules") or []):
         wanted = rule.get("succeededCount")
         if rule.get("succeededIndexes"):

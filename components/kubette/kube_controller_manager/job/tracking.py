@@ -9,8 +9,7 @@ finalizer is removed, and then the uid becomes one more in `succeeded` or `faile
 from collections.abc import Sequence
 from dataclasses import dataclass, field
 
-from kubette.apimachinery import meta
-from kubette.apimachinery.objects import Object
+from kubette.apimachinery import k8s, meta
 from kubette.kube_controller_manager import pods
 from kubette.kube_controller_manager.job import failure_policy, indexes, per_index
 from kubette.kube_controller_manager.objects import spec, status
@@ -24,14 +23,14 @@ UNCOUNTED_MAX = 500  # It keeps the status small.
 class Counts:
     """Where a Job stands. The numbers include the finished pods that its status does not show yet."""
 
-    active: list[Object]
-    terminating: list[Object]
-    finished: list[Object]  # those that still have the finalizer
+    active: list[k8s.Pod]
+    terminating: list[k8s.Pod]
+    finished: list[k8s.Pod]  # those that still have the finalizer
     succeeded: int
     failed: int
     succeeded_indexes: set[int] = field(default_factory=set)
     failed_indexes: set[int] = field(default_factory=set)
-    last_failed: dict[int, Object] = field(default_factory=dict)  # of the indexes that are tried again
+    last_failed: dict[int, k8s.Pod] = field(default_factory=dict)  # of the indexes that are tried again
 
 
 @dataclass(slots=True)
@@ -42,7 +41,7 @@ class Ledger:
     failed: int
     uncounted_succeeded: list[str]
     uncounted_failed: list[str]
-    release: list[Object] = field(default_factory=list)
+    release: list[k8s.Pod] = field(default_factory=list)
     is_whole: bool = True
 
     @property
@@ -50,31 +49,31 @@ class Ledger:
         return self.is_whole and not self.uncounted_succeeded and not self.uncounted_failed
 
 
-def is_indexed(job: Object) -> bool:
-    return bool(spec(job).get("completionMode") == "Indexed")
+def is_indexed(job: k8s.Job) -> bool:
+    return spec(job).get("completionMode") == "Indexed"
 
 
-def has_finalizer(pod: Object) -> bool:
+def has_finalizer(pod: k8s.Pod) -> bool:
     return FINALIZER in meta.finalizers(pod)
 
 
-def has_valid_index(job: Object, pod: Object) -> bool:
+def has_valid_index(job: k8s.Job, pod: k8s.Pod) -> bool:
     """Every pod of a Job without indexes is valid."""
     if not is_indexed(job):
         return True
     index = indexes.of(pod)
-    return index is not None and index < int(spec(job).get("completions") or 0)
+    return index is not None and index < (spec(job).get("completions") or 0)
 
 
-def _noted(job: Object, outcome: str) -> list[str]:
+def _noted(job: k8s.Job, outcome: str) -> list[str]:
     return list(get_in(status(job), "uncountedTerminatedPods", outcome) or [])
 
 
-def _counts_as_failure(job: Object, pod: Object) -> bool:
+def _counts_as_failure(job: k8s.Job, pod: k8s.Pod) -> bool:
     return failure_policy.action(job, pod) != failure_policy.IGNORE
 
 
-def count_pods(job: Object, owned: Sequence[Object]) -> Counts:
+def count_pods(job: k8s.Job, owned: Sequence[k8s.Pod]) -> Counts:
     tracked = [pod for pod in owned if has_finalizer(pod) and has_valid_index(job, pod)]
     succeeded = [pod for pod in tracked if pods.phase(pod) == "Succeeded"]
     failed = [pod for pod in tracked if per_index.is_failed(job, pod)]
@@ -86,11 +85,11 @@ def count_pods(job: Object, owned: Sequence[Object]) -> Counts:
         active=[pod for pod in owned if pods.is_active(pod)],
         terminating=[pod for pod in owned if meta.is_being_deleted(pod) and not pods.is_terminal(pod)],
         finished=[*succeeded, *failed],
-        succeeded=int(status(job).get("succeeded") or 0) + len(succeeded_uids),
-        failed=int(status(job).get("failed") or 0) + len(failed_uids),
+        succeeded=(status(job).get("succeeded") or 0) + len(succeeded_uids),
+        failed=(status(job).get("failed") or 0) + len(failed_uids),
     )
     if is_indexed(job):
-        completions = int(spec(job).get("completions") or 0)
+        completions = spec(job).get("completions") or 0
         counts.succeeded_indexes = indexes.parse(status(job).get("completedIndexes") or "", completions)
         counts.succeeded_indexes.update(index for index in map(indexes.of, succeeded) if index is not None)
         counts.succeeded = len(counts.succeeded_indexes)
@@ -101,7 +100,7 @@ def count_pods(job: Object, owned: Sequence[Object]) -> Counts:
     return counts
 
 
-def ledger(job: Object, owned: Sequence[Object], counts: Counts, is_ending: bool, is_failing: bool) -> Ledger:
+def ledger(job: k8s.Job, owned: Sequence[k8s.Pod], counts: Counts, is_ending: bool, is_failing: bool) -> Ledger:
     """`is_ending` says that no pod is tracked any longer.
 
     `is_failing` says that those which still run count as failed.
@@ -110,8 +109,8 @@ def ledger(job: Object, owned: Sequence[Object], counts: Counts, is_ending: bool
     noted_succeeded = _noted(job, "succeeded")
     noted_failed = _noted(job, "failed")
     found = Ledger(
-        succeeded=int(status(job).get("succeeded") or 0) + sum(uid not in held for uid in noted_succeeded),
-        failed=int(status(job).get("failed") or 0) + sum(uid not in held for uid in noted_failed),
+        succeeded=(status(job).get("succeeded") or 0) + sum(uid not in held for uid in noted_succeeded),
+        failed=(status(job).get("failed") or 0) + sum(uid not in held for uid in noted_failed),
         uncounted_succeeded=[uid for uid in noted_succeeded if uid in held],
         uncounted_failed=[uid for uid in noted_failed if uid in held],
     )

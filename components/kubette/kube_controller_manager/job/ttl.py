@@ -1,16 +1,16 @@
 """Deletes finished jobs when their `ttlSecondsAfterFinished` is over (upstream's ttl-after-finished controller)."""
 
-from kubette.apimachinery import meta, status, timestamps
-from kubette.apimachinery.objects import Object
+from kubette.apimachinery import k8s, meta, timestamps
 from kubette.client import resources
 from kubette.client.controller import DONE, Result
 from kubette.client.informer import Handler
 from kubette.kube_controller_manager import objects
-from kubette.kube_controller_manager.context import Context
+from kubette.kube_controller_manager.absence import ignoring_not_found
+from kubette.kube_controller_manager.context import Context, QueueController
 from kubette.kube_controller_manager.job import plan
 
 
-def expires_at(job: Object) -> float | None:
+def expires_at(job: k8s.Job) -> float | None:
     """Pure: when the job is to be deleted; None if it is not."""
     ttl = objects.spec(job).get("ttlSecondsAfterFinished")
     if ttl is None or not plan.is_finished(job) or meta.is_being_deleted(job):
@@ -22,7 +22,7 @@ def expires_at(job: Object) -> float | None:
     return timestamps.parse_time(stamp) + float(ttl) if stamp else None
 
 
-class TTLAfterFinishedController:
+class TTLAfterFinishedController(QueueController):
     def __init__(self, context: Context) -> None:
         self._client = context.client_of("ttl-after-finished-controller")
         self._clock = context.clock
@@ -32,12 +32,9 @@ class TTLAfterFinishedController:
         )
         self._jobs.add_handler(Handler(self._changed, lambda _, new: self._changed(new)))
 
-    def _changed(self, job: Object) -> None:
+    def _changed(self, job: k8s.Job) -> None:
         if expires_at(job) is not None:
             self._controller.enqueue(job)
-
-    async def run(self) -> None:
-        await self._controller.run()
 
     async def reconcile(self, key: str) -> Result:
         job = self._jobs.get(key)
@@ -54,7 +51,7 @@ class TTLAfterFinishedController:
             return DONE
         if again > self._clock.wall():
             return Result(again - self._clock.wall())
-        try:
+        with ignoring_not_found():
             await self._client.delete(
                 resources.JOBS,
                 meta.namespace(job),
@@ -63,7 +60,4 @@ class TTLAfterFinishedController:
                 resource_version=meta.resource_version(fresh),
                 propagation_policy="Foreground",
             )
-        except status.ApiError as error:
-            if not status.is_not_found(error):
-                raise
         return DONE

@@ -3,8 +3,7 @@
 from collections.abc import Sequence
 from dataclasses import dataclass
 
-from kubette.apimachinery import meta, timestamps
-from kubette.apimachinery.objects import Object
+from kubette.apimachinery import k8s, meta, timestamps
 from kubette.kube_controller_manager import pods
 from kubette.kube_controller_manager.job import failure_policy, per_index, success_policy
 from kubette.kube_controller_manager.job.tracking import Counts
@@ -26,7 +25,7 @@ class Verdict:
 COMPLETIONS_REACHED = Verdict(COMPLETE, "CompletionsReached", "Reached expected number of succeeded pods")
 
 
-def early(job: Object, owned: Sequence[Object], counts: Counts, now: float) -> Verdict | None:
+def early(job: k8s.Job, owned: Sequence[k8s.Pod], counts: Counts, now: float) -> Verdict | None:
     """Return what ends the Job before it has reached its completions, or what was announced before."""
     for outcome, interim in INTERIM.items():
         announced = meta.condition(job, interim)
@@ -35,31 +34,31 @@ def early(job: Object, owned: Sequence[Object], counts: Counts, now: float) -> V
     for pod in owned:
         if per_index.is_failed(job, pod) and (message := failure_policy.failure_message(job, pod)):
             return Verdict(FAILED, "PodFailurePolicy", message)
-    if counts.failed > int(spec(job).get("backoffLimit", 6)) or _has_too_many_restarts(job, owned):
+    if counts.failed > spec(job).get("backoffLimit", 6) or _has_too_many_restarts(job, owned):
         return Verdict(FAILED, "BackoffLimitExceeded", "Job has reached the specified backoff limit")
     left_s = deadline_left_s(job, now)
     if left_s is not None and left_s <= 0:
         return Verdict(FAILED, "DeadlineExceeded", "Job was active longer than specified deadline")
     if counts.failed_indexes:
         limit = spec(job).get("maxFailedIndexes")
-        if limit is not None and len(counts.failed_indexes) > int(limit):
+        if limit is not None and len(counts.failed_indexes) > limit:
             return Verdict(
                 FAILED, "MaxFailedIndexesExceeded", "Job has exceeded the specified maximal number of failed indexes"
             )
-        if len(counts.failed_indexes) + len(counts.succeeded_indexes) >= int(spec(job)["completions"]):
+        if len(counts.failed_indexes) + len(counts.succeeded_indexes) >= spec(job)["completions"]:
             return Verdict(FAILED, "FailedIndexes", "Job has failed indexes")
     if message := success_policy.met(job, counts.succeeded_indexes):
         return Verdict(COMPLETE, "SuccessPolicy", message)
     return None
 
 
-def has_enough_successes(job: Object, counts: Counts) -> bool:
+def has_enough_successes(job: k8s.Job, counts: Counts) -> bool:
     """Without `completions`, any success means that the work is done."""
     completions = spec(job).get("completions")
-    return counts.succeeded >= (1 if completions is None else int(completions))
+    return counts.succeeded >= (1 if completions is None else completions)
 
 
-def deadline_left_s(job: Object, now: float) -> float | None:
+def deadline_left_s(job: k8s.Job, now: float) -> float | None:
     """Return None if no deadline is running."""
     deadline_s = spec(job).get("activeDeadlineSeconds")
     if deadline_s is None or spec(job).get("suspend"):
@@ -68,7 +67,7 @@ def deadline_left_s(job: Object, now: float) -> float | None:
     return (timestamps.parse_time(start) if start else now) + float(deadline_s) - now
 
 
-def _has_too_many_restarts(job: Object, owned: Sequence[Object]) -> bool:
+def _has_too_many_restarts(job: k8s.Job, owned: Sequence[k8s.Pod]) -> bool:
     """With restartPolicy OnFailure the kubelet restarts containers, and those restarts count against the limit."""
     if spec(spec(job)["template"]).get("restartPolicy") != "OnFailure":
         return False
@@ -79,5 +78,5 @@ def _has_too_many_restarts(job: Object, owned: Sequence[Object]) -> bool:
                 *(status(pod).get("initContainerStatuses") or ()),
                 *(status(pod).get("containerStatuses") or ()),
             ]
-            restarts += sum(int(container.get("restartCount") or 0) for container in containers)
-    return restarts >= max(1, int(spec(job).get("backoffLimit", 6)))
+            restarts += sum(container.get("restartCount") or 0 for container in containers)
+    return restarts >= max(1, spec(job).get("backoffLimit", 6))

@@ -4,8 +4,7 @@ The API server notes their use, and since when it does.
 """
 
 from kubette.api.pod_references import references
-from kubette.apimachinery import meta, status
-from kubette.apimachinery.objects import Object
+from kubette.apimachinery import k8s, meta, status
 from kubette.client import resources
 from kubette.client.informer import wait_synced
 from kubette.client.rest import FAILURES
@@ -57,15 +56,13 @@ class LegacyTokenCleaner:
             if step is not plan.Step.KEEP:
                 await self._carry_out(step, secret, plan.day(now))
 
-    def _account_of(self, secret: Object) -> Object | None:
+    def _account_of(self, secret: k8s.Secret) -> k8s.ServiceAccount | None:
         named = meta.annotations(secret)
         account = self._accounts.get(f"{meta.namespace(secret)}/{named.get('kubernetes.io/service-account.name')}")
-        is_same = account is not None and named.get("kubernetes.io/service-account.uid", meta.uid(account)) == meta.uid(
-            account
-        )
-        return account if is_same else None
+        uid = meta.uid(account or {})
+        return account if named.get("kubernetes.io/service-account.uid", uid) == uid else None
 
-    async def _carry_out(self, step: plan.Step, secret: Object, today: str) -> None:
+    async def _carry_out(self, step: plan.Step, secret: k8s.Secret, today: str) -> None:
         namespace = meta.namespace(secret)
         name = meta.name(secret)
         log.info("Cleaning up an automatic service account token", step=str(step), secret=meta.key(secret))

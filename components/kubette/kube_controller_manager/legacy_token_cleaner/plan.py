@@ -8,8 +8,7 @@ alone.
 from collections.abc import Collection
 from enum import StrEnum
 
-from kubette.apimachinery import meta, timestamps
-from kubette.apimachinery.objects import Object
+from kubette.apimachinery import k8s, meta, timestamps
 
 TYPE = "kubernetes.io/service-account-token"
 LAST_USED = "kubernetes.io/legacy-token-last-used"
@@ -35,7 +34,9 @@ def time_of(text: str) -> float | None:
         return None
 
 
-def step(secret: Object, account: Object | None, mounted: Collection[str], now: float, period_s: float) -> Step:
+def step(
+    secret: k8s.Secret, account: k8s.ServiceAccount | None, mounted: Collection[str], now: float, period_s: float
+) -> Step:
     """`mounted` are the Secrets that pods of the namespace use; `account` is the one that the Secret names, if it is
     still the same.
     """

@@ -2,8 +2,7 @@
 
 import asyncio
 
-from kubette.apimachinery import meta, status
-from kubette.apimachinery.objects import Object
+from kubette.apimachinery import k8s, meta, status
 from kubette.client import resources
 from kubette.client.controller import DONE, Result
 from kubette.client.discovery import discover
@@ -12,8 +11,10 @@ from kubette.client.resources import Discovered
 from kubette.client.rest import FAILURES
 from kubette.component_base import logs, version
 from kubette.kube_controller_manager import objects
-from kubette.kube_controller_manager.context import Context
+from kubette.kube_controller_manager.absence import ignoring_not_found
+from kubette.kube_controller_manager.context import Context, QueueController
 from kubette.kube_controller_manager.namespace import plan
+from kubette.stdx.backoff import Backoff
 
 log = logs.logger(__name__)
 
@@ -22,7 +23,7 @@ RECHECK_S = 1.0  # upstream waits half the longest grace period; asking again ea
 RECHECK_S_MAX = 15.0
 
 
-class NamespaceController:
+class NamespaceController(QueueController):
     def __init__(self, context: Context) -> None:
         self._client = context.client_of("namespace-controller")
         self._clock = context.clock
@@ -34,12 +35,9 @@ class NamespaceController:
         self._namespaces.add_handler(Handler(self._changed, lambda _, new: self._changed(new)))
         self._attempts: dict[str, int] = {}
 
-    def _changed(self, namespace: Object) -> None:
+    def _changed(self, namespace: k8s.Namespace) -> None:
         if meta.is_being_deleted(namespace):
             self._controller.enqueue(namespace)
-
-    async def run(self) -> None:
-        await self._controller.run()
 
     async def reconcile(self, name: str) -> Result:
         namespace = self._namespaces.get(name)
@@ -64,7 +62,7 @@ class NamespaceController:
             self._attempts.pop(name, None)
             return DONE
         attempt = self._attempts[name] = self._attempts.get(name, 0) + 1
-        return Result(min(RECHECK_S_MAX, RECHECK_S * 1.5 ** min(attempt - 1, 20)))
+        return Result(Backoff(RECHECK_S, RECHECK_S_MAX, factor=1.5).delay(attempt - 1))
 
     async def _empty(self, namespace: str) -> plan.Remains:
         remains = plan.Remains()
@@ -104,13 +102,10 @@ class NamespaceController:
             await self._client.delete_collection(found.resource, namespace, propagation_policy="Background")
             return
         for obj in await self._left(namespace, found):
-            try:
+            with ignoring_not_found():
                 await self._client.delete(found.resource, namespace, meta.name(obj), propagation_policy="Background")
-            except status.ApiError as error:
-                if not status.is_not_found(error):
-                    raise
 
-    async def _left(self, namespace: str, found: Discovered) -> list[Object]:
+    async def _left(self, namespace: str, found: Discovered) -> list[k8s.KubeObject]:
         if "list" not in found.verbs:
             return []
         answer = await self._client.list(found.resource, namespace, metadata_only=True)

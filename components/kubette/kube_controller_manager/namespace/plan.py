@@ -4,10 +4,8 @@
 
 from collections.abc import Mapping, Sequence
 from dataclasses import dataclass, field
-from typing import Any
 
-from kubette.apimachinery import timestamps
-from kubette.apimachinery.objects import Object
+from kubette.apimachinery import k8s, timestamps
 from kubette.client.resources import Discovered
 from kubette.kube_controller_manager import objects
 
@@ -51,7 +49,7 @@ def order(found: Sequence[Discovered], pods_first: bool = True) -> list[list[Dis
     return [pods, [d for d in deletable if d not in pods]]
 
 
-def _listed(pairs: Mapping[str, Any], joint: str, ending: str = "") -> str:
+def _listed(pairs: Mapping[str, object], joint: str, ending: str = "") -> str:
     return ", ".join(f"{key}{joint}{value}{ending}" for key, value in sorted(pairs.items()))
 
 
@@ -112,24 +110,17 @@ def _problems(remains: Remains) -> list[tuple[str, str, str, str, str]]:
     ]
 
 
-def conditions(current: list[Object], remains: Remains, now: float) -> list[Object]:
+def conditions(current: list[k8s.NamespaceCondition], remains: Remains, now: float) -> list[k8s.NamespaceCondition]:
     """The five conditions of a terminating namespace."""
     stamp = timestamps.format_time(now)
     found = list(current)
     for name, reason, problem, fine_reason, fine in _problems(remains):
-        condition = {
+        condition: k8s.NamespaceCondition = {
             "type": name,
             "status": "True" if problem else "False",
             "reason": reason if problem else fine_reason,
             "message": problem or fine,
+            "lastTransitionTime": stamp,
         }
-        existing = objects.find_condition(found, name)
-        unchanged = existing is not None and existing["status"] == condition["status"]
-        condition["lastTransitionTime"] = (
-            existing.get("lastTransitionTime", stamp) if existing is not None and unchanged else stamp
-        )
-        if existing is None:
-            found.append(condition)
-        else:
-            found[found.index(existing)] = condition
+        found = objects.replace_condition(found, condition)
     return found

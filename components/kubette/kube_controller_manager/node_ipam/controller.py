@@ -1,19 +1,18 @@
 """Gives every node its pod CIDRs and takes them back when it is deleted."""
 
-from kubette.apimachinery import meta
-from kubette.apimachinery.objects import Object
+from kubette.apimachinery import k8s, meta
 from kubette.client import events, resources
 from kubette.client.controller import DONE, Result
 from kubette.client.informer import Handler
 from kubette.client.rest import FAILURES, PatchType
 from kubette.component_base.run import StartupError
 from kubette.kube_controller_manager import objects
-from kubette.kube_controller_manager.context import Context
+from kubette.kube_controller_manager.context import Context, QueueController
 from kubette.kube_controller_manager.node_ipam import plan
 from kubette.kube_controller_manager.options import Options
 
 
-class NodeIPAMController:
+class NodeIPAMController(QueueController):
     def __init__(self, context: Context) -> None:
         options = context.options
         self._client = context.client_of("node-controller")
@@ -28,10 +27,7 @@ class NodeIPAMController:
         self._controller = context.controller("node_ipam", self.reconcile, (self._nodes,), workers=1)
         self._nodes.add_handler(Handler(self._note, lambda _, new: self._note(new), self._deleted))
 
-    async def run(self) -> None:
-        await self._controller.run()
-
-    def _note(self, node: Object) -> None:
+    def _note(self, node: k8s.Node) -> None:
         """Occupy what a node has before anything is allocated: the queue is only worked on after the first list."""
         cidrs = plan.pod_cidrs(objects.spec(node))
         if cidrs:
@@ -41,7 +37,7 @@ class NodeIPAMController:
         elif not meta.is_being_deleted(node):
             self._controller.enqueue(node)
 
-    def _deleted(self, node: Object) -> None:
+    def _deleted(self, node: k8s.Node) -> None:
         plan.release_all(self._sets, self._given.pop(meta.name(node), []))
 
     async def reconcile(self, name: str) -> Result:

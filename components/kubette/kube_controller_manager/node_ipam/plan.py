@@ -3,6 +3,8 @@
 import ipaddress
 from collections.abc import Sequence
 
+from kubette.apimachinery import k8s
+
 Network = ipaddress.IPv4Network | ipaddress.IPv6Network
 
 DEFAULT_MASK_SIZES = {4: 24, 6: 64}
@@ -95,12 +97,12 @@ def cidr_sets(cluster_cidr: str, service_ranges: str, mask_sizes: dict[int, int]
     return sets
 
 
-def pod_cidrs(node_spec: dict[str, object]) -> list[str]:
+def pod_cidrs(node_spec: k8s.NodeSpec) -> list[str]:
     """What a node has already."""
     several = node_spec.get("podCIDRs")
     if isinstance(several, list):
-        return [str(c) for c in several]
-    return [str(node_spec["podCIDR"])] if node_spec.get("podCIDR") else []
+        return list(several)
+    return [node_spec["podCIDR"]] if node_spec.get("podCIDR") else []
 
 
 def occupy_all(sets: Sequence[CIDRSet], cidrs: Sequence[str]) -> None:

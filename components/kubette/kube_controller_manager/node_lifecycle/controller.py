@@ -7,8 +7,7 @@ just before it.
 
 import asyncio
 
-from kubette.apimachinery import meta, status, timestamps
-from kubette.apimachinery.objects import Object
+from kubette.apimachinery import k8s, meta, timestamps
 from kubette.client import events, resources
 from kubette.client.controller import DONE, Result
 from kubette.client.informer import Handler
@@ -16,6 +15,7 @@ from kubette.client.rest import PatchType
 from kubette.client.store import by_node
 from kubette.component_base import logs
 from kubette.kube_controller_manager import objects
+from kubette.kube_controller_manager.absence import ignoring_not_found
 from kubette.kube_controller_manager.context import Context
 from kubette.kube_controller_manager.node_lifecycle import plan
 from kubette.stdx import cluster_time
@@ -73,19 +73,19 @@ class NodeLifecycleController:
         self._nodes.add_handler(Handler(self._added, lambda _, new: self._controller.enqueue(new), self._deleted))
         self._leases.add_handler(Handler(on_update=lambda _, new: self._renewed(new)))
 
-    def _renewed(self, lease: Object) -> None:
+    def _renewed(self, lease: k8s.Lease) -> None:
         """At once: seen only in the next round, a heartbeat from before a step would pass for one after it."""
         node = self._nodes.get(meta.name(lease))
         if node is not None:
             self._observe(node)
 
-    def _added(self, node: Object) -> None:
+    def _added(self, node: k8s.Node) -> None:
         name = meta.name(node)
         message = f"Node {name} event: Registered Node {name} in Controller"
         self._recorder.event(_reference(node), events.NORMAL, "RegisteredNode", message)
         self._controller.enqueue(node)
 
-    def _deleted(self, node: Object) -> None:
+    def _deleted(self, node: k8s.Node) -> None:
         name = meta.name(node)
         self._health.pop(name, None)
         self._seen.discard(name)
@@ -169,7 +169,7 @@ class NodeLifecycleController:
             node = await self._client.patch(resources.NODES, "", name, {"metadata": {"labels": labels}})
         return await self._taint(node)
 
-    def _is_silent(self, node: Object) -> bool:
+    def _is_silent(self, node: k8s.Node) -> bool:
         """Look for signs of life; whether the last one was too long ago when the round began: of a node and of its zone
         the same is said.
         """
@@ -178,7 +178,7 @@ class NodeLifecycleController:
         graces = options.node_monitor_grace_period, options.node_startup_grace_period
         return plan.is_silent(node, health, *graces, self._round_began, self._skipped_s(health))
 
-    def _observe(self, node: Object) -> plan.Health:
+    def _observe(self, node: k8s.Node) -> plan.Health:
         name = meta.name(node)
         lease = self._leases.get(f"{LEASE_NAMESPACE}/{name}")
         self._health[name] = plan.observe(
@@ -193,7 +193,7 @@ class NodeLifecycleController:
         has_missed_heartbeat = self._round_began - health.probed_at > cluster_time.SILENCE_S_MIN
         return max(0.0, self._round_lead_s - health.lead_s) if has_missed_heartbeat else 0.0
 
-    async def _mark_unknown(self, node: Object, wall: float) -> Object:
+    async def _mark_unknown(self, node: k8s.Node, wall: float) -> k8s.Node:
         conditions = plan.silent_conditions(node, wall)
         current = objects.status(node).get("conditions") or []
         if all(c in current for c in conditions):
@@ -203,7 +203,7 @@ class NodeLifecycleController:
             resources.NODES, objects.with_status(node, {**objects.status(node), "conditions": conditions}), "status"
         )
 
-    async def _note_transition(self, node: Object) -> None:
+    async def _note_transition(self, node: k8s.Node) -> None:
         """A node that falls silent takes its pods out of service at once.
 
         A kubelet that reports NotReady itself still speaks for its pods.
@@ -230,19 +230,14 @@ class NodeLifecycleController:
                 continue
             # A patch cannot conflict with another writer, which would leave the pod ready on a lost node.
             patch = {"status": {"conditions": [{"type": "Ready", "status": "False", "lastTransitionTime": stamp}]}}
-            try:
+            with ignoring_not_found():
                 await self._client.patch(
                     resources.PODS, meta.namespace(pod), meta.name(pod), patch, PatchType.STRATEGIC, "status"
                 )
-            except status.ApiError as error:
-                if not status.is_not_found(error):
-                    raise
-                continue
-            self._recorder.event(
-                {**pod, "apiVersion": "v1", "kind": "Pod"}, events.WARNING, "NodeNotReady", "Node is not ready"
-            )
+                subject = {**pod, "apiVersion": "v1", "kind": "Pod"}
+                self._recorder.event(subject, events.WARNING, "NodeNotReady", "Node is not ready")
 
-    def _note_stopped(self, node: Object, zone: str) -> None:
+    def _note_stopped(self, node: k8s.Node, zone: str) -> None:
         """Say once for each outage why the pods of a node stay where they are. (Upstream says it in its log alone.)"""
         name = meta.name(node)
         if name in self._stopped:
@@ -255,7 +250,7 @@ class NodeLifecycleController:
         )
         self._recorder.event(_reference(node), events.WARNING, "NodeEvictionStopped", message)
 
-    async def _taint(self, node: Object) -> Result:
+    async def _taint(self, node: k8s.Node) -> Result:
         wanted = None if self._all_full else plan.no_execute_key(node)
         wait_s = 0.0
         if wanted is not None and not any(plan.has_no_execute(node, key) for key in (plan.NOT_READY, plan.UNREACHABLE)):
@@ -271,16 +266,10 @@ class NodeLifecycleController:
         taints = plan.with_taints(node, plan.no_schedule_keys(node), wanted, added_at)
         if taints is not None:
             # A merge patch guarded by the version we decided on: the list is replaced as a whole.
-            metadata = {"resourceVersion": meta.resource_version(node)}
-            await self._client.patch(
-                resources.NODES,
-                "",
-                meta.name(node),
-                {"metadata": metadata, "spec": {"taints": taints}},
-                PatchType.MERGE,
-            )
+            patch = {"metadata": {"resourceVersion": meta.resource_version(node)}, "spec": {"taints": taints}}
+            await self._client.patch(resources.NODES, "", meta.name(node), patch, PatchType.MERGE)
         return Result(wait_s or None)
 
 
-def _reference(node: Object) -> Object:
+def _reference(node: k8s.Node) -> k8s.ObjectReference:
     return {"kind": "Node", "name": meta.name(node), "uid": meta.uid(node), "apiVersion": "v1"}

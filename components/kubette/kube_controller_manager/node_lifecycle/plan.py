@@ -6,8 +6,7 @@ from collections.abc import Sequence
 from dataclasses import dataclass, field
 from enum import StrEnum
 
-from kubette.apimachinery import meta, timestamps
-from kubette.apimachinery.objects import Object
+from kubette.apimachinery import k8s, meta, timestamps
 from kubette.kube_controller_manager.objects import spec
 from kubette.stdx.mappings import get_in
 
@@ -46,12 +45,12 @@ class Health:
 
 
 def observe(
-    health: Health | None, node: Object, lease: Object | None, now: float, wall: float, lead_s: float = 0.0
+    health: Health | None, node: k8s.Node, lease: k8s.Lease | None, now: float, wall: float, lead_s: float = 0.0
 ) -> Health:
     """Any change of the lease, or of what the node says of its readiness, is a sign of life. `now` is monotonic."""
     ready = meta.condition(node, "Ready")
     heartbeat = (ready.get("lastHeartbeatTime") or "") + str(ready.get("status")) if ready else ""
-    renewed = str(get_in(lease, "spec", "renewTime") or "")
+    renewed = get_in(lease, "spec", "renewTime") or ""
     if health is None:
         # A node that never posted anything has its grace from its creation, one we do not know yet from now.
         created = meta.creation_timestamp(node)
@@ -64,7 +63,7 @@ def observe(
     return health
 
 
-def silent_conditions(node: Object, wall: float) -> list[Object]:
+def silent_conditions(node: k8s.Node, wall: float) -> list[k8s.NodeCondition]:
     """The conditions of a node that went silent: Unknown, all that the kubelet would have to say."""
     stamp = timestamps.format_time(wall)
     found = {c["type"]: c for c in get_in(node, "status", "conditions") or []}
@@ -90,7 +89,7 @@ def silent_conditions(node: Object, wall: float) -> list[Object]:
     return list(found.values())
 
 
-def stale_beta_labels(node: Object) -> dict[str, str]:
+def stale_beta_labels(node: k8s.Node) -> dict[str, str]:
     """Return the beta labels for the operating system and the architecture that must be set to follow their stable
     counterparts.
     """
@@ -103,20 +102,20 @@ def stale_beta_labels(node: Object) -> dict[str, str]:
 
 
 def is_silent(
-    node: Object, health: Health, grace_s: float, startup_grace_s: float, now: float, skipped_s: float = 0.0
+    node: k8s.Node, health: Health, grace_s: float, startup_grace_s: float, now: float, skipped_s: float = 0.0
 ) -> bool:
     """`skipped_s` is time of the cluster that counts as silence too."""
     grace = grace_s if meta.condition(node, "Ready") is not None else startup_grace_s
     return now + skipped_s > health.probed_at + grace
 
 
-def ready_status(node: Object) -> str:
+def ready_status(node: k8s.Node) -> str:
     """True, False or Unknown; a node without the condition is Unknown."""
     ready = meta.condition(node, "Ready")
     return str(ready.get("status")) if ready else "Unknown"
 
 
-def no_schedule_keys(node: Object) -> list[str]:
+def no_schedule_keys(node: k8s.Node) -> list[str]:
     """The NoSchedule taints the node should have of us."""
     keys = [
         CONDITION_TAINTS[c["type"], c["status"]]
@@ -128,7 +127,7 @@ def no_schedule_keys(node: Object) -> list[str]:
     return keys
 
 
-def no_execute_key(node: Object) -> str | None:
+def no_execute_key(node: k8s.Node) -> str | None:
     """The NoExecute taint it should have.
 
     A node that has not reported yet gets none during its startup grace period.
@@ -138,22 +137,24 @@ def no_execute_key(node: Object) -> str | None:
     return {"False": NOT_READY, "Unknown": UNREACHABLE}.get(ready_status(node))
 
 
-def with_taints(node: Object, no_schedule: Sequence[str], no_execute: str | None, wall: float) -> list[Object] | None:
+def with_taints(
+    node: k8s.Node, no_schedule: Sequence[str], no_execute: str | None, wall: float
+) -> list[k8s.Taint] | None:
     """The node's taints with ours brought up to date; None when they are already. Taints of others stay as they are."""
     stamp = timestamps.format_time(wall)
     current = spec(node).get("taints") or []
     wanted = {(key, "NoSchedule") for key in no_schedule} | ({(no_execute, "NoExecute")} if no_execute else set())
     kept = [t for t in current if not _is_ours(t) or (t["key"], t["effect"]) in wanted]
     present = {(t["key"], t["effect"]) for t in kept}
-    added = [{"key": k, "effect": e, "timeAdded": stamp} for k, e in sorted(wanted - present)]
+    added: list[k8s.Taint] = [{"key": k, "effect": e, "timeAdded": stamp} for k, e in sorted(wanted - present)]
     return [*kept, *added] if added or len(kept) != len(current) else None
 
 
-def has_no_execute(node: Object, key: str) -> bool:
+def has_no_execute(node: k8s.Node, key: str) -> bool:
     return any(t["key"] == key and t.get("effect") == "NoExecute" for t in spec(node).get("taints") or [])
 
 
-def _is_ours(taint: Object) -> bool:
+def _is_ours(taint: k8s.Taint) -> bool:
     effect = taint.get("effect")
     return (effect == "NoSchedule" and taint["key"] in _NO_SCHEDULE_KEYS) or (
         effect == "NoExecute" and taint["key"] in _NO_EXECUTE_KEYS
@@ -169,7 +170,7 @@ class ZoneState(StrEnum):
     FULL = "FullDisruption"
 
 
-def zone_of(node: Object) -> str:
+def zone_of(node: k8s.Node) -> str:
     labels = meta.labels(node)
     region = labels.get("topology.kubernetes.io/region") or labels.get("failure-domain.beta.kubernetes.io/region") or ""
     zone = labels.get("topology.kubernetes.io/zone") or labels.get("failure-domain.beta.kubernetes.io/zone") or ""

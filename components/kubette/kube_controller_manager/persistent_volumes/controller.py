@@ -6,14 +6,14 @@ import asyncio
 import shutil
 
 from kubette.api import volumes
-from kubette.apimachinery import meta, status, timestamps
-from kubette.apimachinery.objects import Object
+from kubette.apimachinery import k8s, meta, timestamps
 from kubette.client import resources
 from kubette.client.controller import DONE, Result
 from kubette.client.informer import Handler
 from kubette.component_base import logs
 from kubette.kube_controller_manager import objects
-from kubette.kube_controller_manager.context import Context
+from kubette.kube_controller_manager.absence import get_if_present
+from kubette.kube_controller_manager.context import Context, QueueController
 from kubette.kube_controller_manager.persistent_volumes import measures, plan, recycler
 from kubette.stdx.mappings import get_in
 
@@ -23,16 +23,16 @@ _CLAIM = "claim:"
 _VOLUME = "volume:"
 
 
-def by_claim(pod: Object) -> list[str]:
+def by_claim(pod: k8s.Pod) -> list[str]:
     return [f"{meta.namespace(pod)}/{name}" for name in volumes.claims_of(pod)]
 
 
-def by_volume(claim: Object) -> list[str]:
+def by_volume(claim: k8s.PersistentVolumeClaim) -> list[str]:
     name = objects.spec(claim).get("volumeName")
     return [name] if name else []
 
 
-class PersistentVolumeBinder:
+class PersistentVolumeBinder(QueueController):
     def __init__(self, context: Context) -> None:
         self._client = context.client_of("persistent-volume-binder")
         self._recorder = context.recorder("persistentvolume-controller", self._client)
@@ -53,13 +53,13 @@ class PersistentVolumeBinder:
         self._claims.add_handler(Handler(on_delete=self._operations.abandon))
         self._volumes.add_handler(Handler(on_delete=self._operations.finish))
 
-    def _claim_changed(self, claim: Object) -> None:
+    def _claim_changed(self, claim: k8s.PersistentVolumeClaim) -> None:
         self._controller.enqueue_key(_CLAIM + meta.key(claim))
         name = objects.spec(claim).get("volumeName")
         if name:
             self._controller.enqueue_key(_VOLUME + name)
 
-    def _volume_changed(self, volume: Object) -> None:
+    def _volume_changed(self, volume: k8s.PersistentVolume) -> None:
         self._controller.enqueue_key(_VOLUME + meta.name(volume))
         for claim in self._claims.store.by_index("volume", meta.name(volume)):
             self._controller.enqueue_key(_CLAIM + meta.key(claim))
@@ -69,7 +69,7 @@ class PersistentVolumeBinder:
         elif objects.status(volume).get("phase") == "Available":
             self._ask_pending()
 
-    def _pod_added(self, pod: Object) -> None:
+    def _pod_added(self, pod: k8s.Pod) -> None:
         for key in by_claim(pod):
             claim = self._claims.get(key)
             if claim is not None and not objects.spec(claim).get("volumeName"):
@@ -79,9 +79,6 @@ class PersistentVolumeBinder:
         for claim in self._claims.list():
             if volumes.BIND_COMPLETED not in meta.annotations(claim):
                 self._controller.enqueue_key(_CLAIM + meta.key(claim))
-
-    async def run(self) -> None:
-        await self._controller.run()
 
     async def reconcile(self, key: str) -> Result:
         if key.startswith(_CLAIM):
@@ -102,7 +99,10 @@ class PersistentVolumeBinder:
             self._operations.finish(claim)
             return DONE
         if step.storage_class:
-            changed = {**claim, "spec": {**claim["spec"], "storageClassName": step.storage_class}}
+            changed: k8s.PersistentVolumeClaim = {
+                **claim,
+                "spec": {**claim["spec"], "storageClassName": step.storage_class},
+            }
             await self._client.update(resources.PERSISTENTVOLUMECLAIMS, changed)
             return DONE
         if step.told is not None and not (step.phase == "Lost" and objects.status(claim).get("phase") == "Lost"):
@@ -114,7 +114,7 @@ class PersistentVolumeBinder:
         # What is wanted in vain is said again from time to time, as a person who asks later sees no old events.
         return DONE if step.phase == "Lost" else Result(self._sync_period_s)
 
-    async def _bind(self, claim: Object, volume: Object) -> None:
+    async def _bind(self, claim: k8s.PersistentVolumeClaim, volume: k8s.PersistentVolume) -> None:
         """In the order that survives a crash between any two writes:
         the volume first, which then waits for its claim.
         """
@@ -127,14 +127,15 @@ class PersistentVolumeBinder:
             log.info("Claim bound to volume", claim=meta.key(claim), volume=meta.name(volume))
         await self._set_claim_status(claim, plan.claim_status(claim, volume))
 
-    async def _call(self, claim: Object, provisioner: str) -> Object:
+    async def _call(self, claim: k8s.PersistentVolumeClaim, provisioner: str) -> k8s.PersistentVolumeClaim:
         marks = dict.fromkeys(volumes.STORAGE_PROVISIONERS, provisioner)
         if all(meta.annotations(claim).get(k) == v for k, v in marks.items()):
             return claim
-        metadata = {**claim["metadata"], "annotations": {**meta.annotations(claim), **marks}}
-        return await self._client.update(resources.PERSISTENTVOLUMECLAIMS, {**claim, "metadata": metadata})
+        return await self._client.update(resources.PERSISTENTVOLUMECLAIMS, objects.annotated(claim, marks))
 
-    async def _set_claim_status(self, claim: Object, wanted: Object) -> None:
+    async def _set_claim_status(
+        self, claim: k8s.PersistentVolumeClaim, wanted: k8s.PersistentVolumeClaimStatus
+    ) -> None:
         if wanted != objects.status(claim):
             await self._client.update(resources.PERSISTENTVOLUMECLAIMS, objects.with_status(claim, wanted), "status")
 
@@ -161,21 +162,20 @@ class PersistentVolumeBinder:
             await self._reclaim(volume)
         return DONE
 
-    async def _is_gone(self, reference: Object) -> bool:
+    async def _is_gone(self, reference: k8s.ObjectReference) -> bool:
         """Data hangs on it: the cache may be behind, so the server is asked."""
-        try:
-            found = await self._client.get(resources.PERSISTENTVOLUMECLAIMS, reference["namespace"], reference["name"])
-        except status.ApiError as error:
-            if status.is_not_found(error):
-                return True
-            raise
-        return bool(meta.uid(found) != reference["uid"])
+        found = await get_if_present(
+            self._client, resources.PERSISTENTVOLUMECLAIMS, reference["namespace"], reference["name"]
+        )
+        return found is None or meta.uid(found) != reference["uid"]
 
-    async def _set_volume_phase(self, volume: Object, phase: str, message: str = "") -> Object:
+    async def _set_volume_phase(
+        self, volume: k8s.PersistentVolume, phase: str, message: str = ""
+    ) -> k8s.PersistentVolume:
         current = objects.status(volume)
         if current.get("phase") == phase:
             return volume
-        wanted: Object = {"phase": phase, "lastPhaseTransitionTime": self._now()}
+        wanted: k8s.PersistentVolumeStatus = {"phase": phase, "lastPhaseTransitionTime": self._now()}
         if message:
             wanted["message"] = message
         return await self._client.update(resources.PERSISTENTVOLUMES, objects.with_status(volume, wanted), "status")
@@ -183,7 +183,7 @@ class PersistentVolumeBinder:
     def _now(self) -> str:
         return timestamps.format_time(self._clock.wall())
 
-    async def _reclaim(self, volume: Object) -> None:
+    async def _reclaim(self, volume: k8s.PersistentVolume) -> None:
         policy = volume["spec"].get("persistentVolumeReclaimPolicy")
         # A provisioner may have deleted the volume while its phase was being written.
         if policy == "Delete" and self._volumes.get(meta.name(volume)) is not None:
@@ -200,13 +200,13 @@ class PersistentVolumeBinder:
         elif policy == "Recycle":
             await self._recycle(volume)
 
-    def _deleter_of(self, volume: Object) -> str:
+    def _deleter_of(self, volume: k8s.PersistentVolume) -> str:
         if volumes.PROVISIONED_BY not in meta.annotations(volume):
             return measures.plugin_of(volume)
         storage_class = self._classes.get(volumes.class_of(volume)) or {}
         return str(storage_class.get("provisioner", measures.NO_PLUGIN))
 
-    async def _recycle(self, volume: Object) -> None:
+    async def _recycle(self, volume: k8s.PersistentVolume) -> None:
         outcome = await recycler.step(self._client, volume)
         if outcome == recycler.RUNNING:
             self._controller.enqueue_after(_VOLUME + meta.name(volume), recycler.LOOK_AGAIN_S)
@@ -216,12 +216,12 @@ class PersistentVolumeBinder:
         else:
             await self._failed(volume, "VolumeFailedRecycle", outcome)
 
-    async def _failed(self, volume: Object, reason: str, message: str) -> None:
+    async def _failed(self, volume: k8s.PersistentVolume, reason: str, message: str) -> None:
         if objects.status(volume).get("phase") != "Failed":
             self._tell(volume, "PersistentVolume", plan.Told("Warning", reason, message))
         await self._set_volume_phase(volume, "Failed", message)
 
-    def _tell_wrong_mode(self, volume: Object, claim: Object) -> None:
+    def _tell_wrong_mode(self, volume: k8s.PersistentVolume, claim: k8s.PersistentVolumeClaim) -> None:
         to_volume = (
             f'Cannot bind PersistentVolume to requested PersistentVolumeClaim "{meta.name(claim)}" due to '
             "incompatible volumeMode."
@@ -233,5 +233,5 @@ class PersistentVolumeBinder:
         self._tell(volume, "PersistentVolume", plan.Told("Warning", "VolumeMismatch", to_volume))
         self._tell(claim, "PersistentVolumeClaim", plan.Told("Warning", "VolumeMismatch", to_claim))
 
-    def _tell(self, obj: Object, kind: str, told: plan.Told) -> None:
+    def _tell(self, obj: k8s.KubeObject, kind: str, told: plan.Told) -> None:
         self._recorder.event({**obj, "apiVersion": "v1", "kind": kind}, told.type, told.reason, told.message)

@@ -5,8 +5,8 @@ from collections.abc import Callable
 from functools import partial
 
 from kubette.api import volumes
-from kubette.apimachinery import meta
-from kubette.apimachinery.objects import Object
+from kubette.apimachinery import k8s, meta
+from kubette.apimachinery.objects import Kind
 from kubette.client.informer import Informer
 from kubette.component_base.monitoring.metrics import Registry, Table
 from kubette.stdx.mappings import get_in
@@ -19,7 +19,9 @@ _PLUGINS = {"hostPath": "kubernetes.io/host-path", "nfs": "kubernetes.io/nfs"}
 _OPERATION_BUCKETS = (0.1, 0.25, 0.5, 1, 2.5, 5, 10, 15, 25, 50, 120, 300, 600)
 
 
-def register_counts(registry: Registry, persistent_volumes: Informer, claims: Informer) -> None:
+def register_counts(
+    registry: Registry, persistent_volumes: Informer[k8s.PersistentVolume], claims: Informer[k8s.PersistentVolumeClaim]
+) -> None:
     """Add the gauges `pv_collector_*`, which count the cached objects at each scrape."""
 
     def add(name: str, what: str, label_names: Labels, count: Callable[[], Counter[Labels]]) -> None:
@@ -34,23 +36,23 @@ def register_counts(registry: Registry, persistent_volumes: Informer, claims: In
         add(f"{state}_pvc", f"{state} persistent volume claims", claim_label_names, count_claims)
 
 
-def plugin_of(volume: Object) -> str:
+def plugin_of(volume: k8s.PersistentVolume) -> str:
     return next((name for source, name in _PLUGINS.items() if source in volume["spec"]), NO_PLUGIN)
 
 
-def _count_kinds(cache: Informer) -> Counter[Labels]:
+def _count_kinds(cache: Informer[k8s.PersistentVolume]) -> Counter[Labels]:
     return Counter((plugin_of(volume), volume["spec"]["volumeMode"]) for volume in cache.list())
 
 
-def _count(cache: Informer, is_bound: bool, labels_of: Callable[[Object], Labels]) -> Counter[Labels]:
+def _count(cache: Informer[Kind], is_bound: bool, labels_of: Callable[[Kind], Labels]) -> Counter[Labels]:
     return Counter(labels_of(one) for one in cache.list() if (get_in(one, "status", "phase") == "Bound") == is_bound)
 
 
-def _volume_labels(volume: Object) -> Labels:
+def _volume_labels(volume: k8s.PersistentVolume) -> Labels:
     return (volume["spec"].get("storageClassName", ""),)
 
 
-def _claim_labels(claim: Object) -> Labels:
+def _claim_labels(claim: k8s.PersistentVolumeClaim) -> Labels:
     return meta.namespace(claim), volumes.class_of(claim), claim["spec"].get("volumeAttributesClassName", "")
 
 
@@ -67,14 +69,14 @@ class Operations:
             _OPERATION_BUCKETS,
         )
 
-    def begin(self, subject: Object, operation: str, plugin: str) -> None:
+    def begin(self, subject: k8s.KubeObject, operation: str, plugin: str) -> None:
         """A retry does not restart the clock."""
         self._begun.setdefault(meta.key(subject), (self._now(), (operation, plugin)))
 
-    def finish(self, subject: Object) -> None:
+    def finish(self, subject: k8s.KubeObject) -> None:
         if begun := self._begun.pop(meta.key(subject), None):
             started, labels = begun
             self._durations.observe(self._now() - started, *labels)
 
-    def abandon(self, subject: Object) -> None:
+    def abandon(self, subject: k8s.KubeObject) -> None:
         self._begun.pop(meta.key(subject), None)

@@ -7,8 +7,8 @@ from dataclasses import dataclass, field
 
 from kubette.api import volumes
 from kubette.api.volumes import best_match, class_of
-from kubette.apimachinery import meta, quantity
-from kubette.apimachinery.objects import Object
+from kubette.apimachinery import k8s, meta, quantity
+from kubette.kube_controller_manager import objects
 from kubette.kube_controller_manager.objects import spec, status
 from kubette.kube_controller_manager.pods import is_terminal
 
@@ -42,7 +42,7 @@ class ClaimStep:
     """The claim becomes Pending or Lost, or is bound to `volume`; otherwise `provisioner` is whose turn it is."""
 
     phase: str = "Pending"
-    volume: Object | None = None
+    volume: k8s.PersistentVolume | None = None
     told: Told | None = None
     provisioner: str = ""
     storage_class: str = ""  # the default class, for a claim that was made before there was one
@@ -52,12 +52,12 @@ class ClaimStep:
 class World:
     """What a decision about a claim looks at."""
 
-    volumes: Sequence[Object]
-    classes: dict[str, Object] = field(default_factory=dict)
-    consumers: Sequence[Object] = ()  # pods that mount the claim
+    volumes: Sequence[k8s.PersistentVolume]
+    classes: dict[str, k8s.StorageClass] = field(default_factory=dict)
+    consumers: Sequence[k8s.Pod] = ()  # pods that mount the claim
 
 
-def for_claim(claim: Object, world: World) -> ClaimStep:
+def for_claim(claim: k8s.PersistentVolumeClaim, world: World) -> ClaimStep:
     named = spec(claim).get("volumeName") or ""
     if volumes.BIND_COMPLETED in meta.annotations(claim):
         return _bound_claim(claim, named, world)
@@ -88,11 +88,13 @@ def for_claim(claim: Object, world: World) -> ClaimStep:
     return _provision(class_of(claim), storage_class)
 
 
-def _closest_match(claim: Object, candidates: Iterable[Object], waits: bool) -> Object | None:
+def _closest_match(
+    claim: k8s.PersistentVolumeClaim, candidates: Iterable[k8s.PersistentVolume], waits: bool
+) -> k8s.PersistentVolume | None:
     """Volumes with the fewest access modes are tried first, whatever their size, so that versatile ones are left for
     claims that need them.
     """
-    by_modes: dict[frozenset[str], list[Object]] = {}
+    by_modes: dict[frozenset[str], list[k8s.PersistentVolume]] = {}
     for volume in candidates:
         if volumes.has_access_modes_of(volume, claim):
             by_modes.setdefault(frozenset(volume["spec"]["accessModes"]), []).append(volume)
@@ -102,12 +104,12 @@ def _closest_match(claim: Object, candidates: Iterable[Object], waits: bool) -> 
     return None
 
 
-def _soon_available(volume: Object) -> Object:
+def _soon_available(volume: k8s.PersistentVolume) -> k8s.PersistentVolume:
     is_new = (status(volume).get("phase") or "Pending") == "Pending"
     return {**volume, "status": {**status(volume), "phase": "Available"}} if is_new else volume
 
 
-def _waiting(consumers: Sequence[Object]) -> Told:
+def _waiting(consumers: Sequence[k8s.Pod]) -> Told:
     unscheduled = [meta.name(pod) for pod in consumers if not spec(pod).get("nodeName") and not is_terminal(pod)]
     if not unscheduled:
         return Told("Normal", "WaitForFirstConsumer", "waiting for first consumer to be created before binding")
@@ -118,7 +120,7 @@ def _waiting(consumers: Sequence[Object]) -> Told:
     return Told("Normal", "WaitForPodScheduled", f"waiting for pod {unscheduled[0]} to be scheduled")
 
 
-def _provision(name: str, storage_class: Object | None) -> ClaimStep:
+def _provision(name: str, storage_class: k8s.StorageClass | None) -> ClaimStep:
     """No provisioner is built in, as upstream's were all moved out of the tree: who has one of his own is called by an
     annotation.
     """
@@ -136,7 +138,7 @@ def _provision(name: str, storage_class: Object | None) -> ClaimStep:
     return ClaimStep(told=Told("Normal", "ExternalProvisioning", waiting), provisioner=provisioner)
 
 
-def _claim_that_names(claim: Object, named: str, world: World) -> ClaimStep:
+def _claim_that_names(claim: k8s.PersistentVolumeClaim, named: str, world: World) -> ClaimStep:
     """Somebody, or an earlier and unfinished step, has put the volume's name into the claim."""
     volume = _volume(named, world)
     if volume is None:
@@ -153,7 +155,7 @@ def _claim_that_names(claim: Object, named: str, world: World) -> ClaimStep:
     return ClaimStep(told=Told("Warning", "FailedBinding", f'volume "{named}" already bound to a different claim.'))
 
 
-def _bound_claim(claim: Object, named: str, world: World) -> ClaimStep:
+def _bound_claim(claim: k8s.PersistentVolumeClaim, named: str, world: World) -> ClaimStep:
     if not named:
         return ClaimStep("Lost", told=Told("Warning", "ClaimLost", LOST_REFERENCE))
     volume = _volume(named, world)
@@ -165,7 +167,7 @@ def _bound_claim(claim: Object, named: str, world: World) -> ClaimStep:
     return ClaimStep("Lost", told=Told("Warning", "ClaimMisbound", MISBOUND))
 
 
-def _volume(name: str, world: World) -> Object | None:
+def _volume(name: str, world: World) -> k8s.PersistentVolume | None:
     return next((one for one in world.volumes if meta.name(one) == name), None)
 
 
@@ -177,12 +179,12 @@ class VolumeStep:
 
     phase: str
     reclaims: bool = False
-    unreserved: Object | None = None
+    unreserved: k8s.PersistentVolume | None = None
     asks: str = ""  # key of the claim whose turn it is
     has_wrong_mode: bool = False  # it is reserved for a claim of another volumeMode
 
 
-def for_volume(volume: Object, claim: Object | None) -> VolumeStep:
+def for_volume(volume: k8s.PersistentVolume, claim: k8s.PersistentVolumeClaim | None) -> VolumeStep:
     """`claim` is the one that the volume's reference names, if it exists."""
     reference = spec(volume).get("claimRef")
     phase = status(volume).get("phase") or "Pending"
@@ -209,30 +211,26 @@ def for_volume(volume: Object, claim: Object | None) -> VolumeStep:
     return VolumeStep("Available", unreserved=unreserved(volume))
 
 
-def unreserved(volume: Object) -> Object:
+def unreserved(volume: k8s.PersistentVolume) -> k8s.PersistentVolume:
     """Without the binder's own reference; somebody else's stays, for whichever claim of that name comes."""
-    metadata = dict(volume["metadata"])
+    metadata = volume["metadata"].copy()
     if volumes.BOUND_BY_CONTROLLER in meta.annotations(volume):
-        metadata["annotations"] = {
-            k: v for k, v in meta.annotations(volume).items() if k != volumes.BOUND_BY_CONTROLLER
-        }
-        return {**volume, "metadata": metadata, "spec": {k: v for k, v in volume["spec"].items() if k != "claimRef"}}
-    reference = {k: v for k, v in volume["spec"]["claimRef"].items() if k not in ("uid", "resourceVersion")}
+        metadata["annotations"] = objects.without(meta.annotations(volume), volumes.BOUND_BY_CONTROLLER)
+        return {**volume, "metadata": metadata, "spec": objects.without(volume["spec"], "claimRef")}
+    reference = objects.without(volume["spec"]["claimRef"], "uid", "resourceVersion")
     return {**volume, "metadata": metadata, "spec": {**volume["spec"], "claimRef": reference}}
 
 
-def claim_bound_to(claim: Object, volume: Object) -> Object:
-    metadata = dict(claim["metadata"])
+def claim_bound_to(claim: k8s.PersistentVolumeClaim, volume: k8s.PersistentVolume) -> k8s.PersistentVolumeClaim:
     marks = {volumes.BIND_COMPLETED: "yes"}
     if not spec(claim).get("volumeName"):
         marks[volumes.BOUND_BY_CONTROLLER] = "yes"
-    metadata["annotations"] = {**meta.annotations(claim), **marks}
-    return {**claim, "metadata": metadata, "spec": {**claim["spec"], "volumeName": meta.name(volume)}}
+    return {**objects.annotated(claim, marks), "spec": {**claim["spec"], "volumeName": meta.name(volume)}}
 
 
-def claim_status(claim: Object, volume: Object) -> Object:
+def claim_status(claim: k8s.PersistentVolumeClaim, volume: k8s.PersistentVolume) -> k8s.PersistentVolumeClaimStatus:
     """What a bound claim shows of its volume."""
-    found = {**status(claim), "phase": "Bound", "accessModes": volume["spec"]["accessModes"]}
+    found = status(claim) | {"phase": "Bound", "accessModes": volume["spec"]["accessModes"]}
     previous_phase = status(claim).get("phase") or "Pending"
     # Once the claim is bound, its capacity and its attributes class are the resizer's to change.
     if previous_phase != "Bound":
@@ -242,7 +240,7 @@ def claim_status(claim: Object, volume: Object) -> Object:
     return found
 
 
-def _usable_capacity(volume: Object) -> Object:
+def _usable_capacity(volume: k8s.PersistentVolume) -> dict[str, str]:
     """A volume whose file system has not grown with it yet is annotated with its earlier size."""
     try:
         return {"storage": quantity.canonical(meta.annotations(volume)[_PRE_RESIZE_CAPACITY])}
@@ -250,14 +248,13 @@ def _usable_capacity(volume: Object) -> Object:
         return dict(volume["spec"]["capacity"])
 
 
-def unbound_status(claim: Object, phase: str) -> Object:
+def unbound_status(claim: k8s.PersistentVolumeClaim, phase: str) -> k8s.PersistentVolumeClaimStatus:
     """Return the status of a claim that is Pending or Lost. It shows nothing of a volume."""
-    of_a_volume = ("accessModes", "capacity", "currentVolumeAttributesClassName")
-    kept = {name: value for name, value in status(claim).items() if name not in of_a_volume}
+    kept = objects.without(status(claim), "accessModes", "capacity", "currentVolumeAttributesClassName")
     return {**kept, "phase": phase}
 
 
-def disposal(volume: Object) -> str:
+def disposal(volume: k8s.PersistentVolume) -> str:
     """The directory that `Delete` removes. Raises ValueError, in upstream's words, where no plugin of ours can."""
     source = spec(volume).get("hostPath")
     if source is None:

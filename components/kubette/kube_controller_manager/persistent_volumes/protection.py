@@ -3,26 +3,26 @@ here (KEP-498, KEP-499).
 """
 
 from kubette.api import volumes
-from kubette.apimachinery import meta
-from kubette.apimachinery.objects import Object
+from kubette.apimachinery import k8s, meta
+from kubette.apimachinery.objects import Kind
 from kubette.client import resources
 from kubette.client.controller import DONE, Result
 from kubette.client.informer import Handler
 from kubette.kube_controller_manager import objects
-from kubette.kube_controller_manager.context import Context
+from kubette.kube_controller_manager.context import Context, QueueController
 from kubette.kube_controller_manager.persistent_volumes.controller import by_claim
 
 CLAIM_FINALIZER = "kubernetes.io/pvc-protection"
 VOLUME_FINALIZER = "kubernetes.io/pv-protection"
 
 
-def with_finalizer(obj: Object, finalizer: str, wanted: bool) -> Object:
+def with_finalizer(obj: Kind, finalizer: str, wanted: bool) -> Kind:
     """Pure: the object with the finalizer there, or not."""
     left = [one for one in meta.finalizers(obj) if one != finalizer]
-    return {**obj, "metadata": {**obj["metadata"], "finalizers": [*left, finalizer] if wanted else left}}
+    return objects.with_metadata(obj, {"finalizers": [*left, finalizer] if wanted else left})
 
 
-def keeps(pod: Object, claim: Object) -> bool:
+def keeps(pod: k8s.Pod, claim: k8s.PersistentVolumeClaim) -> bool:
     """Pure: whether a pod keeps a claim from being deleted.
 
     A pod that has shut down lets go of its ephemeral claims. Otherwise its deletion in the foreground would wait for a
@@ -36,11 +36,11 @@ def keeps(pod: Object, claim: Object) -> bool:
     return meta.is_controlled_by(claim, pod) and not _has_shut_down(pod)
 
 
-def _has_shut_down(pod: Object) -> bool:
+def _has_shut_down(pod: k8s.Pod) -> bool:
     return meta.is_being_deleted(pod) and pod["metadata"].get("deletionGracePeriodSeconds") == 0
 
 
-class ClaimProtection:
+class ClaimProtection(QueueController):
     def __init__(self, context: Context) -> None:
         self._client = context.client_of("pvc-protection-controller")
         self._claims = context.informer(resources.PERSISTENTVOLUMECLAIMS)
@@ -50,16 +50,13 @@ class ClaimProtection:
         self._claims.add_handler(Handler(enqueue, lambda _, new: enqueue(new)))
         self._pods.add_handler(Handler(on_update=self._pod_updated, on_delete=self._pod_gone))
 
-    def _pod_updated(self, old: Object, new: Object) -> None:
+    def _pod_updated(self, old: k8s.Pod, new: k8s.Pod) -> None:
         if _has_shut_down(new) or meta.uid(old) != meta.uid(new):
             self._pod_gone(old)
 
-    def _pod_gone(self, pod: Object) -> None:
+    def _pod_gone(self, pod: k8s.Pod) -> None:
         for key in by_claim(pod):
             self._controller.enqueue_key(key)
-
-    async def run(self) -> None:
-        await self._controller.run()
 
     async def reconcile(self, key: str) -> Result:
         claim = self._claims.get(key)
@@ -75,7 +72,7 @@ class ClaimProtection:
             await self._client.update(resources.PERSISTENTVOLUMECLAIMS, with_finalizer(claim, CLAIM_FINALIZER, True))
         return DONE
 
-    async def _is_used(self, claim: Object) -> bool:
+    async def _is_used(self, claim: k8s.PersistentVolumeClaim) -> bool:
         """By a pod that has a node: no kubelet starts one with a claim that is going.
 
         The server is asked when the cache knows of none.
@@ -87,16 +84,13 @@ class ClaimProtection:
         return any(keeps(pod, claim) for pod in pods)
 
 
-class VolumeProtection:
+class VolumeProtection(QueueController):
     def __init__(self, context: Context) -> None:
         self._client = context.client_of("pv-protection-controller")
         self._volumes = context.informer(resources.PERSISTENTVOLUMES)
         self._controller = context.controller("pvprotection", self.reconcile, (self._volumes,))
         enqueue = self._controller.enqueue
         self._volumes.add_handler(Handler(enqueue, lambda _, new: enqueue(new)))
-
-    async def run(self) -> None:
-        await self._controller.run()
 
     async def reconcile(self, name: str) -> Result:
         volume = self._volumes.get(name)

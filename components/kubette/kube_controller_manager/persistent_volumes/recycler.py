@@ -2,11 +2,11 @@
 there, and still what it does).
 """
 
-from kubette.apimachinery import meta, status
-from kubette.apimachinery.objects import Object
+from kubette.apimachinery import k8s, meta
 from kubette.client import resources
 from kubette.client.rest import Client
 from kubette.kube_controller_manager import objects
+from kubette.kube_controller_manager.absence import get_if_present
 
 NAMESPACE = "default"
 IMAGE = "registry.k8s.io/build-image/debian-base:bookworm-v1.0.4"
@@ -18,12 +18,12 @@ DONE = "done"
 _SCRUB = 'test -e /scrub && find /scrub -mindepth 1 -delete && test -z "$(ls -A /scrub)" || exit 1'
 
 
-def pod_for(volume: Object) -> Object:
+def pod_for(volume: k8s.PersistentVolume) -> k8s.Pod:
     """Pure. The pod that empties a volume; raises ValueError for a kind of volume that has no recycler."""
     source = volume["spec"].get("hostPath")
     if source is None:
         raise ValueError("no recyclable volume plugin matched")
-    container = {
+    container: k8s.Container = {
         "name": "pv-recycler",
         "image": IMAGE,
         "command": ["/bin/sh"],
@@ -43,26 +43,21 @@ def pod_for(volume: Object) -> Object:
     }
 
 
-async def step(client: Client, volume: Object) -> str:
+async def step(client: Client, volume: k8s.PersistentVolume) -> str:
     """RUNNING, DONE, or what went wrong."""
     try:
         wanted = pod_for(volume)
     except ValueError as error:
         return str(error)
     name = meta.name(wanted)
-    try:
-        pod = await client.get(resources.PODS, NAMESPACE, name)
-    except status.ApiError as error:
-        if not status.is_not_found(error):
-            raise
+    pod = await get_if_present(client, resources.PODS, NAMESPACE, name)
+    if pod is None:
         await client.create(resources.PODS, NAMESPACE, wanted)
         return RUNNING
     phase = objects.status(pod).get("phase")
     if phase not in ("Succeeded", "Failed"):
         return RUNNING
     await client.delete(resources.PODS, NAMESPACE, name, uid=meta.uid(pod))
-    return (
-        DONE
-        if phase == "Succeeded"
-        else f"Recycle failed: recycler pod failed: {objects.status(pod).get('message') or 'Pod failed'}"
-    )
+    if phase == "Succeeded":
+        return DONE
+    return f"Recycle failed: recycler pod failed: {objects.status(pod).get('message') or 'Pod failed'}"

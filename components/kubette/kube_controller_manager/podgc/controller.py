@@ -1,8 +1,7 @@
 """Every 20 s: removes the pods that `plan.py` names."""
 
 from kubette.api import pod_conditions
-from kubette.apimachinery import meta, status
-from kubette.apimachinery.objects import Object
+from kubette.apimachinery import k8s, meta, status
 from kubette.client import resources
 from kubette.client.rest import FAILURES, PatchType
 from kubette.component_base import logs
@@ -82,9 +81,9 @@ class PodGCController:
                 self._errors.inc(namespace, plan.METRIC_REASONS[removal.why])
                 log.error(plan.FAILURE_MESSAGES[removal.why], err=error, pod=meta.key(pod))
 
-    async def _fail(self, pod: Object, removal: plan.Removal) -> None:
+    async def _fail(self, pod: k8s.Pod, removal: plan.Removal) -> None:
         """What counts pods (a Job) must see how this one ended."""
-        change: Object = {"phase": "Failed"}
+        change: k8s.PodStatus = {"phase": "Failed"}
         if self._tracks_generation:
             change["observedGeneration"] = meta.generation(pod)
         if removal.reason:

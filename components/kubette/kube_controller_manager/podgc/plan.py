@@ -3,8 +3,7 @@
 from collections.abc import Collection, Sequence
 from dataclasses import dataclass
 
-from kubette.apimachinery import meta
-from kubette.apimachinery.objects import Object
+from kubette.apimachinery import k8s, meta
 from kubette.kube_controller_manager import pods
 from kubette.kube_controller_manager.objects import spec, status
 
@@ -28,13 +27,13 @@ FAILURE_MESSAGES = {
 class Removal:
     """A pod to delete without grace. `fail` marks it Failed first, with this message."""
 
-    pod: Object
+    pod: k8s.Pod
     why: str
     reason: str = ""
     message: str = ""
 
 
-def surplus_terminated(all_pods: Sequence[Object], threshold: int) -> list[Removal]:
+def surplus_terminated(all_pods: Sequence[k8s.Pod], threshold: int) -> list[Removal]:
     """The finished pods beyond the threshold: evicted ones first, then the oldest.
 
     A threshold of 0 or less keeps all.
@@ -49,9 +48,9 @@ def surplus_terminated(all_pods: Sequence[Object], threshold: int) -> list[Remov
     return [Removal(p, "terminated") for p in oldest]
 
 
-def on_missing_nodes(all_pods: Sequence[Object], nodes: Collection[str]) -> dict[str, list[Object]]:
+def on_missing_nodes(all_pods: Sequence[k8s.Pod], nodes: Collection[str]) -> dict[str, list[k8s.Pod]]:
     """Pods by the name of a node that does not exist."""
-    found: dict[str, list[Object]] = {}
+    found: dict[str, list[k8s.Pod]] = {}
     for pod in all_pods:
         node = spec(pod).get("nodeName")
         if node and node not in nodes:
@@ -59,11 +58,11 @@ def on_missing_nodes(all_pods: Sequence[Object], nodes: Collection[str]) -> dict
     return found
 
 
-def orphaned(pod: Object) -> Removal:
+def orphaned(pod: k8s.Pod) -> Removal:
     return Removal(pod, "orphaned", "DeletionByPodGC", "PodGC: node no longer exists")
 
 
-def unscheduled_terminating(all_pods: Sequence[Object]) -> list[Removal]:
+def unscheduled_terminating(all_pods: Sequence[k8s.Pod]) -> list[Removal]:
     """Deleted before any kubelet had them: no one will confirm their end."""
     return [
         Removal(p, "terminating and unscheduled")
@@ -72,7 +71,7 @@ def unscheduled_terminating(all_pods: Sequence[Object]) -> list[Removal]:
     ]
 
 
-def on_out_of_service_nodes(all_pods: Sequence[Object], nodes: Sequence[Object]) -> list[Removal]:
+def on_out_of_service_nodes(all_pods: Sequence[k8s.Pod], nodes: Sequence[k8s.Node]) -> list[Removal]:
     """An administrator vouches (by taint) that these nodes are down: their terminating pods are over."""
     down = {meta.name(node) for node in nodes if _is_out_of_service(node)}
     return [
@@ -80,7 +79,7 @@ def on_out_of_service_nodes(all_pods: Sequence[Object], nodes: Sequence[Object])
     ]
 
 
-def _is_out_of_service(node: Object) -> bool:
+def _is_out_of_service(node: k8s.Node) -> bool:
     if meta.is_condition_true(node, "Ready"):
         return False
     return any(taint["key"] == OUT_OF_SERVICE for taint in spec(node).get("taints") or [])

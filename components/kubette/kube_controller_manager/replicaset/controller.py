@@ -1,22 +1,20 @@
 """Carries out the plans for ReplicaSets, and for ReplicationControllers, which differ in their selector only."""
 
-from kubette.apimachinery import meta, selectors
-from kubette.apimachinery.objects import Object
+from kubette.apimachinery import k8s, meta, selectors
 from kubette.client import resources
 from kubette.client.controller import DONE, Result
 from kubette.client.informer import Handler
-from kubette.client.resources import Resource
 from kubette.client.store import by_controller_uid, by_namespace, key_of
 from kubette.kube_controller_manager import expectations, objects, owners, pod_control, pods
-from kubette.kube_controller_manager.context import Context
+from kubette.kube_controller_manager.context import Context, QueueController
 from kubette.kube_controller_manager.options import Options
 from kubette.kube_controller_manager.owners import NAMESPACE, OWNER
 from kubette.kube_controller_manager.pod_batches import PodBatches
 from kubette.kube_controller_manager.replicaset import plan
 
 
-class ReplicaSetController:
-    resource: Resource = resources.REPLICASETS
+class ReplicaSetController(QueueController):
+    resource = resources.REPLICASETS
     name = "replicaset"
     account = "replicaset-controller"
 
@@ -36,32 +34,29 @@ class ReplicaSetController:
         self._pods.add_handler(Handler(self._pod_added, self._pod_updated, self._pod_deleted))
 
     def _workers(self, options: Options) -> int:
-        return int(options.concurrent_replicaset_syncs)
+        return options.concurrent_replicaset_syncs
 
-    def selector(self, rs: Object) -> selectors.Selector:
+    def selector(self, rs: k8s.ReplicaSet) -> selectors.Selector:
         return selectors.from_label_selector(objects.spec(rs).get("selector"))
-
-    async def run(self) -> None:
-        await self._controller.run()
 
     # Events, translated to keys
 
-    def _set_updated(self, old: Object, new: Object) -> None:
+    def _set_updated(self, old: k8s.ReplicaSet, new: k8s.ReplicaSet) -> None:
         if meta.generation(old) == meta.generation(new):
             self._pods_changed(key_of(new))  # mostly the echo of our own status
         else:
             self._controller.enqueue(new)
 
-    def _set_deleted(self, rs: Object) -> None:
+    def _set_deleted(self, rs: k8s.ReplicaSet) -> None:
         self._expectations.forget(key_of(rs))
         self._controller.enqueue(rs)
 
-    def _owner_key(self, pod: Object) -> str | None:
+    def _owner_key(self, pod: k8s.Pod) -> str | None:
         """The key of the owning set, if the reference's uid is that of the set of that name."""
         rs = owners.controller_of(self._sets, pod)
         return None if rs is None else key_of(rs)
 
-    def _pod_added(self, pod: Object) -> None:
+    def _pod_added(self, pod: k8s.Pod) -> None:
         if meta.is_being_deleted(pod):
             self._pod_deleted(pod)
             return
@@ -72,7 +67,7 @@ class ReplicaSetController:
         elif meta.controller_of(pod) is None:
             self._enqueue_matching(pod)
 
-    def _pod_updated(self, old: Object, new: Object) -> None:
+    def _pod_updated(self, old: k8s.Pod, new: k8s.Pod) -> None:
         if meta.is_being_deleted(new):
             # Going is as good as gone: it counts no longer, and a grace period may be long.
             self._pod_deleted(new)
@@ -83,7 +78,7 @@ class ReplicaSetController:
         if key is None and meta.controller_of(new) is None:
             self._enqueue_matching(new)
 
-    def _pod_deleted(self, pod: Object) -> None:
+    def _pod_deleted(self, pod: k8s.Pod) -> None:
         key = self._owner_key(pod)
         if key is not None:
             self._expectations.deletion_observed(key, key_of(pod))
@@ -95,7 +90,7 @@ class ReplicaSetController:
             key, pod_control.settling_s(max(plan.replicas(rs), objects.status(rs).get("replicas", 0)))
         )
 
-    def _enqueue_matching(self, pod: Object) -> None:
+    def _enqueue_matching(self, pod: k8s.Pod) -> None:
         if not meta.labels(pod):
             return
         for rs in self._sets.store.by_index(NAMESPACE, meta.namespace(pod)):
@@ -130,7 +125,7 @@ class ReplicaSetController:
             raise error
         return Result(plan.next_availability_check_s(rs, active, now))
 
-    def _terminating(self, rs: Object, siblings: list[Object]) -> int | None:
+    def _terminating(self, rs: k8s.ReplicaSet, siblings: list[k8s.Pod]) -> int | None:
         """None where the release does not count them; ReplicationControllers never have."""
         if self.resource is not resources.REPLICASETS or not self._features["DeploymentReplicaSetTerminatingReplicas"]:
             return None
@@ -138,11 +133,11 @@ class ReplicaSetController:
         terminating = [pod for pod in siblings if meta.is_being_deleted(pod) and not pods.is_terminal(pod)]
         return sum(meta.is_controlled_by(pod, rs) and selector.matches(meta.labels(pod)) for pod in terminating)
 
-    def _pods_of(self, rs: Object) -> list[Object]:
+    def _pods_of(self, rs: k8s.ReplicaSet) -> list[k8s.Pod]:
         namespace = meta.namespace(rs)
         return [p for p in self._pods.store.by_index(OWNER, meta.uid(rs)) if meta.namespace(p) == namespace]
 
-    def _related(self, rs: Object) -> list[Object]:
+    def _related(self, rs: k8s.ReplicaSet) -> list[k8s.Pod]:
         """The pods of all sets with the same owner."""
         owner = by_controller_uid(rs)
         if not owner:
@@ -150,7 +145,9 @@ class ReplicaSetController:
         family = (s for s in self._sets.store.by_index(NAMESPACE, meta.namespace(rs)) if by_controller_uid(s) == owner)
         return [p for s in family for p in self._pods_of(s) if pods.is_active(p)]
 
-    async def _carry_out(self, rs: Object, decided: plan.Plan) -> tuple[tuple[str, str] | None, BaseException | None]:
+    async def _carry_out(
+        self, rs: k8s.ReplicaSet, decided: plan.Plan
+    ) -> tuple[tuple[str, str] | None, BaseException | None]:
         reference = meta.controller_reference(rs, self.resource.api_version, self.resource.kind)
         pod = pods.from_template(rs["spec"]["template"], reference, meta.name(rs) + "-")
         error = (await self._batches.write(rs, [pod] * decided.create, decided.delete)).error
@@ -162,12 +159,12 @@ class ReplicaSetController:
 class ReplicationControllerController(ReplicaSetController):
     """The same for the older kind: its selector is a plain map of labels."""
 
-    resource = resources.REPLICATIONCONTROLLERS
+    resource = resources.REPLICATIONCONTROLLERS.carrying(k8s.ReplicaSet)
     name = "replicationcontroller"
     account = "replication-controller"
 
     def _workers(self, options: Options) -> int:
-        return int(options.concurrent_rc_syncs)
+        return options.concurrent_rc_syncs
 
-    def selector(self, rs: Object) -> selectors.Selector:
+    def selector(self, rs: k8s.ReplicaSet) -> selectors.Selector:
         return selectors.from_label_selector({"matchLabels": objects.spec(rs).get("selector") or {}})

@@ -6,8 +6,7 @@ from collections import Counter
 from collections.abc import Sequence
 from dataclasses import dataclass, field
 
-from kubette.apimachinery import meta, timestamps
-from kubette.apimachinery.objects import Object
+from kubette.apimachinery import k8s, meta, timestamps
 from kubette.apimachinery.selectors import EQUALS, Requirement, Selector
 from kubette.kube_controller_manager import objects, pods
 from kubette.kube_controller_manager.objects import spec, status
@@ -19,15 +18,15 @@ BURST_REPLICAS = 500  # creations or deletions in one go
 @dataclass(slots=True)
 class Plan:
     create: int = 0
-    delete: list[Object] = field(default_factory=list)
+    delete: list[k8s.Pod] = field(default_factory=list)
 
 
-def replicas(rs: Object) -> int:
+def replicas(rs: k8s.ReplicaSet) -> int:
     value = spec(rs).get("replicas")
     return 1 if value is None else int(value)
 
 
-def plan_replicas(rs: Object, active: Sequence[Object], related: Sequence[Object], now: float) -> Plan:
+def plan_replicas(rs: k8s.ReplicaSet, active: Sequence[k8s.Pod], related: Sequence[k8s.Pod], now: float) -> Plan:
     """`active` are the pods it owns, `related` all pods of its siblings (same Deployment): crowded nodes are relieved
     first.
     """
@@ -43,15 +42,19 @@ def plan_replicas(rs: Object, active: Sequence[Object], related: Sequence[Object
 
 
 def new_status(
-    rs: Object, active: Sequence[Object], failure: tuple[str, str] | None, now: float, terminating: int | None = None
-) -> Object:
+    rs: k8s.ReplicaSet,
+    active: Sequence[k8s.Pod],
+    failure: tuple[str, str] | None,
+    now: float,
+    terminating: int | None = None,
+) -> k8s.ReplicaSetStatus:
     """`failure` is (reason, message) of an attempt to create or delete that failed just now; `terminating` how many
     pods are on their way out.
     """
     template_labels = get_in(spec(rs), "template", "metadata", "labels") or {}
     template = Selector(tuple(Requirement(k, EQUALS, (v,)) for k, v in template_labels.items()))
-    min_ready_s = int(spec(rs).get("minReadySeconds") or 0)
-    found: Object = {
+    min_ready_s = spec(rs).get("minReadySeconds") or 0
+    found: k8s.ReplicaSetStatus = {
         "replicas": len(active),
         "fullyLabeledReplicas": sum(1 for p in active if template.matches(meta.labels(p))),
         "readyReplicas": sum(1 for p in active if pods.is_ready(p)),
@@ -64,7 +67,7 @@ def new_status(
     had_failure = objects.find_condition(conditions, "ReplicaFailure") is not None
     if failure is not None and not had_failure:
         reason, message = failure
-        condition = {
+        condition: k8s.ReplicaSetCondition = {
             "type": "ReplicaFailure",
             "status": "True",
             "lastTransitionTime": timestamps.format_time(now),
@@ -79,16 +82,16 @@ def new_status(
     return found
 
 
-def same_status(rs: Object, found: Object) -> bool:
+def same_status(rs: k8s.ReplicaSet, found: k8s.ReplicaSetStatus) -> bool:
     old = status(rs)
     numbers = ("replicas", "fullyLabeledReplicas", "readyReplicas", "availableReplicas", "observedGeneration")
     if old.get("terminatingReplicas") != found.get("terminatingReplicas"):
         return False
-    return all(int(old.get(f) or 0) == found[f] for f in numbers) and (old.get("conditions") or []) == (
+    return all((old.get(f) or 0) == found.get(f) for f in numbers) and (old.get("conditions") or []) == (
         found.get("conditions") or []
     )
 
 
-def next_availability_check_s(rs: Object, active: Sequence[Object], now: float) -> float | None:
+def next_availability_check_s(rs: k8s.ReplicaSet, active: Sequence[k8s.Pod], now: float) -> float | None:
     """When the next ready pod will have been ready long enough."""
-    return pods.next_available_in_s(active, int(spec(rs).get("minReadySeconds") or 0), now)
+    return pods.next_available_in_s(active, spec(rs).get("minReadySeconds") or 0, now)

@@ -4,13 +4,13 @@ from collections import Counter
 from collections.abc import Iterable
 
 from kubette.api import device_claims
-from kubette.apimachinery import meta, status
-from kubette.apimachinery.objects import Object
+from kubette.apimachinery import k8s, meta, status
 from kubette.client import events, resources
 from kubette.client.controller import DONE, Result
 from kubette.client.rest import FAILURES, PatchType
 from kubette.client.store import by_controller_uid
 from kubette.component_base.monitoring.metrics import Table
+from kubette.kube_controller_manager.absence import get_if_present
 from kubette.kube_controller_manager.context import Context
 from kubette.kube_controller_manager.resource_claim import plan
 from kubette.stdx.tasks import together
@@ -18,16 +18,16 @@ from kubette.stdx.tasks import together
 _CLAIMS = resources.RESOURCECLAIMS
 
 
-def by_resource_claim(pod: Object) -> Iterable[str]:
+def by_resource_claim(pod: k8s.Pod) -> Iterable[str]:
     return [f"{meta.namespace(pod)}/{name}" for name in device_claims.known_names(pod)]
 
 
-def _by_template(pod: Object) -> Iterable[str]:
+def _by_template(pod: k8s.Pod) -> Iterable[str]:
     names = [entry.get("resourceClaimTemplateName") for entry in device_claims.entries(pod)]
     return [f"{meta.namespace(pod)}/{name}" for name in names if name]
 
 
-def _by_consumer(claim: Object) -> Iterable[str]:
+def _by_consumer(claim: k8s.ResourceClaim) -> Iterable[str]:
     return [consumer["uid"] for consumer in device_claims.reservations(claim)]
 
 
@@ -42,7 +42,7 @@ class ResourceClaimController:
         self._pod_queue = context.controller("resource_claim", self._reconcile_pod, caches)
         self._claim_queue = context.controller("resource_claim_release", self._reconcile_claim, caches)
         # Claims that were created and that the cache does not show yet, by key.
-        self._unseen: dict[str, Object] = {}
+        self._unseen: dict[str, k8s.ResourceClaim] = {}
         self._pods.on_change(self._pod_changed)
         self._claims.on_change(self._claim_changed)
         self._templates.on_change(self._template_changed)
@@ -61,20 +61,20 @@ class ResourceClaimController:
             )
         )
 
-    def _pod_changed(self, pod: Object) -> None:
+    def _pod_changed(self, pod: k8s.Pod) -> None:
         if device_claims.entries(pod):
             self._pod_queue.enqueue(pod)
         for index in ("consumer", "controller"):
             for claim in self._claims.store.by_index(index, meta.uid(pod)):
                 self._claim_queue.enqueue(claim)
 
-    def _claim_changed(self, claim: Object) -> None:
+    def _claim_changed(self, claim: k8s.ResourceClaim) -> None:
         self._unseen.pop(meta.key(claim), None)
         self._claim_queue.enqueue(claim)
         for pod in self._pods.store.by_index("resource claim", meta.key(claim)):
             self._pod_queue.enqueue(pod)
 
-    def _template_changed(self, template: Object) -> None:
+    def _template_changed(self, template: k8s.ResourceClaimTemplate) -> None:
         for pod in self._pods.store.by_index("template", meta.key(template)):
             self._pod_queue.enqueue(pod)
 
@@ -106,7 +106,7 @@ class ResourceClaimController:
             await self._reserve(pod)
         return DONE
 
-    def _lacks_claim(self, pod: Object, entry: Object) -> bool:
+    def _lacks_claim(self, pod: k8s.Pod, entry: k8s.PodResourceClaim) -> bool:
         if not entry.get("resourceClaimTemplateName"):
             return False
         try:
@@ -119,7 +119,7 @@ class ResourceClaimController:
         claim = self._claims.get(key) or self._unseen.get(key)
         return claim is None or not meta.is_controlled_by(claim, pod)
 
-    async def _provide(self, pod: Object, entry: Object) -> str:
+    async def _provide(self, pod: k8s.Pod, entry: k8s.PodResourceClaim) -> str:
         """Return the name of the entry's claim. An earlier attempt may have created it without telling the pod."""
         for claim in [*self._claims.store.by_index("controller", meta.uid(pod)), *self._unseen.values()]:
             is_for_entry = meta.annotations(claim).get(device_claims.POD_CLAIM_NAME) == entry["name"]
@@ -141,7 +141,7 @@ class ResourceClaimController:
             self._unseen[meta.key(claim)] = claim
         return meta.name(claim)
 
-    async def _reserve(self, pod: Object) -> None:
+    async def _reserve(self, pod: k8s.Pod) -> None:
         """A pod that was created with a node name has not passed the scheduler, which would have done this."""
         for key in by_resource_claim(pod):
             claim = self._claims.get(key)
@@ -167,21 +167,16 @@ class ResourceClaimController:
             await self._client.delete(_CLAIMS, meta.namespace(claim), meta.name(claim), uid=meta.uid(claim))
         return DONE
 
-    async def _is_active(self, namespace: str, consumer: Object) -> bool:
+    async def _is_active(self, namespace: str, consumer: k8s.ResourceClaimConsumerReference) -> bool:
         if consumer.get("apiGroup") or consumer["resource"] != "pods":
             return True
         pod = self._pods.get(f"{namespace}/{consumer['name']}")
         if pod is None or meta.uid(pod) != consumer["uid"]:
             # The cache may be behind, and a device must not be taken from a pod that exists.
-            try:
-                pod = await self._client.get(resources.PODS, namespace, consumer["name"])
-            except status.ApiError as error:
-                if status.is_not_found(error):
-                    return False
-                raise
-        return meta.uid(pod) == consumer["uid"] and not plan.is_done(pod)
+            pod = await get_if_present(self._client, resources.PODS, namespace, consumer["name"])
+        return pod is not None and meta.uid(pod) == consumer["uid"] and not plan.is_done(pod)
 
-    def _has_outlived_pod(self, claim: Object) -> bool:
+    def _has_outlived_pod(self, claim: k8s.ResourceClaim) -> bool:
         """The garbage collector deletes the claim of a pod that is gone, but not that of one that has only ended."""
         owner = meta.controller_of(claim)
         if owner is None or (owner["apiVersion"], owner["kind"]) != ("v1", "Pod"):

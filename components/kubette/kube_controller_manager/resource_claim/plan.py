@@ -1,17 +1,17 @@
 """Pure: the claim that a template gives a pod, and when a pod has finished with its claims."""
 
 from kubette.api import device_claims
-from kubette.apimachinery import meta
-from kubette.apimachinery.objects import Object
+from kubette.apimachinery import k8s, meta
+from kubette.kube_controller_manager import objects, pods
 from kubette.stdx.mappings import get_in
 
 _PREFIX_MAX = 57  # With a hyphen and five random characters, the name has 63.
 
 
-def claim_for(pod: Object, entry: Object, template: Object) -> Object:
+def claim_for(pod: k8s.Pod, entry: k8s.PodResourceClaim, template: k8s.ResourceClaimTemplate) -> k8s.ResourceClaim:
     given = template["spec"].get("metadata") or {}
-    owner = {"apiVersion": "v1", "kind": "Pod", "name": meta.name(pod), "uid": meta.uid(pod), "controller": True}
-    metadata = {
+    owner = objects.without(meta.controller_reference(pod, "v1", "Pod"), "blockOwnerDeletion")
+    metadata: k8s.ObjectMeta = {
         "generateName": _prefix(meta.name(pod), entry["name"]),
         "namespace": meta.namespace(pod),
         "labels": given.get("labels") or {},
@@ -31,12 +31,12 @@ def _prefix(pod: str, entry: str) -> str:
     return f"{pod[:pod_length]}-{entry[:entry_length]}"
 
 
-def admin_access_label(claim: Object) -> str:
+def admin_access_label(claim: k8s.ResourceClaim) -> str:
     requests = get_in(claim, "spec", "devices", "requests") or ()
     return str(any(get_in(request, "exactly", "adminAccess") for request in requests)).lower()
 
 
-def metric_labels(claim: Object) -> tuple[str, ...]:
+def metric_labels(claim: k8s.ResourceClaim) -> tuple[str, ...]:
     """Whether the claim has admin access, whether it is allocated, and what it was made from."""
     source = ""
     if device_claims.is_for_extended_resources(claim):
@@ -46,8 +46,6 @@ def metric_labels(claim: Object) -> tuple[str, ...]:
     return admin_access_label(claim), str(device_claims.allocation(claim) is not None).lower(), source
 
 
-def is_done(pod: Object) -> bool:
+def is_done(pod: k8s.Pod) -> bool:
     """Whether the pod has ended, or can never start."""
-    if get_in(pod, "status", "phase") in ("Succeeded", "Failed"):
-        return True
-    return meta.is_being_deleted(pod) and not pod["spec"].get("nodeName")
+    return pods.is_terminal(pod) or (meta.is_being_deleted(pod) and not pod["spec"].get("nodeName"))

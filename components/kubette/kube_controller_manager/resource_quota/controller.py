@@ -5,10 +5,12 @@ Admission has counted an object before it is stored; this controller repairs the
 """
 
 import asyncio
+from collections.abc import Mapping
+from typing import Any
 
 from kubette.api import device_quota
 from kubette.api.quota import CLAIMS
-from kubette.apimachinery import meta
+from kubette.apimachinery import k8s, meta
 from kubette.apimachinery.objects import Object
 from kubette.client import resources
 from kubette.client.controller import DONE, Result
@@ -39,13 +41,13 @@ class ResourceQuotaController:
             context.options.concurrent_resource_quota_syncs,
         )
         self._quotas.add_handler(Handler(self._controller.enqueue, self._quota_updated))
-        self._caches: dict[str, Informer] = {}  # of the kinds that some quota counts, by group-resource
+        self._caches: dict[str, Informer[Any]] = {}  # of the kinds that some quota counts, by group-resource
         self._removed: set[str] = set()  # kinds that were counted and then ceased to be served
         self._monitors: dict[str, asyncio.Task[None]] = {}
         self._kinds = context.served_kinds()
         self._kinds.on_change(self._kinds_changed)
 
-    def _quota_updated(self, old: Object, new: Object) -> None:
+    def _quota_updated(self, old: k8s.ResourceQuota, new: k8s.ResourceQuota) -> None:
         if objects.spec(old) != objects.spec(new):
             self._controller.enqueue(new)
 
@@ -55,9 +57,8 @@ class ResourceQuotaController:
 
     def _updated(self, old: Object, new: Object) -> None:
         # Metadata alone counts nothing: heartbeats of a thousand objects would be a thousand sums.
-        if self._quotas.store.by_index(NAMESPACE, meta.namespace(new)) and usage.counted_part(
-            old
-        ) != usage.counted_part(new):
+        has_quota = self._quotas.store.by_index(NAMESPACE, meta.namespace(new))
+        if has_quota and usage.counted_part(old) != usage.counted_part(new):
             self._changed(new)
 
     async def run(self) -> None:
@@ -104,13 +105,13 @@ class ResourceQuotaController:
             await self._client.update(resources.RESOURCEQUOTAS, objects.with_status(quota, found), "status")
         return DONE
 
-    def _extends_claims(self, hard: Object) -> bool:
+    def _extends_claims(self, hard: Mapping[str, str]) -> bool:
         """Whether ResourceClaims may count towards the extended resources among these limits."""
         if not self._context.features["DRAExtendedResource"] or not any(map(device_quota.is_extended, hard)):
             return False
         return self._served(CLAIMS) is not None and self._served(usage.DEVICE_CLASSES) is not None
 
-    def _follow(self, group_resource: str) -> Informer | None:
+    def _follow(self, group_resource: str) -> Informer[Any] | None:
         """A cache of a kind that a quota counts for the first time; None when there is no such kind."""
         resource = self._served(group_resource)
         if resource is None:
@@ -129,7 +130,7 @@ class ResourceQuotaController:
         )
         return cache
 
-    async def _monitor(self, cache: Informer, is_own: bool) -> None:
+    async def _monitor(self, cache: Informer[Any], is_own: bool) -> None:
         """No worker waits for a cache: that of a kind whose conversion webhook is down is never filled."""
         async with Scope() as scope:
             if is_own:

@@ -3,10 +3,11 @@ in admission too).
 """
 
 from collections.abc import Iterable, Mapping, Sequence
+from typing import Any, cast
 
 from kubette.api import device_quota, pod_resources
 from kubette.api import quota as counting
-from kubette.apimachinery import meta, quantity
+from kubette.apimachinery import k8s, meta, quantity
 from kubette.apimachinery.objects import Object
 from kubette.kube_controller_manager.objects import spec, status
 
@@ -23,14 +24,14 @@ _OF_PODS = frozenset(
 
 def counted_part(obj: Object) -> list[object]:
     """Return what the usage and the scopes of an object depend on. Changes of anything else need no new sum."""
-    found = status(obj)
+    found = obj.get("status") or {}
     return [
-        spec(obj),
+        obj.get("spec") or {},
         found.get("phase") in ("Succeeded", "Failed"),
         found.get("allocatedResources"),
         found.get("extendedResourceClaimStatus"),
-        pod_resources.reported(obj),
-        counting.attributes_classes(obj),
+        pod_resources.reported(cast(k8s.Pod, obj)),
+        counting.attributes_classes(cast(k8s.PersistentVolumeClaim, obj)),
     ]
 
 
@@ -66,11 +67,11 @@ def is_counted(name: str) -> bool:
 
 
 def used(
-    quota: Object,
-    contents: Mapping[str, Sequence[Object]],
+    quota: k8s.ResourceQuota,
+    contents: Mapping[str, Sequence[Any]],
     unknown: Sequence[str] = (),
     now: float | None = None,
-    device_classes: Sequence[Object] | None = None,
+    device_classes: Sequence[k8s.DeviceClass] | None = None,
 ) -> dict[str, str]:
     """The `status.used` of a quota; `contents` are the namespace's objects by group-resource.
 

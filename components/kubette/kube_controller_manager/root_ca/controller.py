@@ -2,12 +2,12 @@
 
 from pathlib import Path
 
-from kubette.apimachinery import meta, status
-from kubette.apimachinery.objects import Object
+from kubette.apimachinery import k8s, meta, status
 from kubette.client import resources
 from kubette.client.controller import DONE, Result
 from kubette.client.informer import Handler
-from kubette.kube_controller_manager.context import Context
+from kubette.kube_controller_manager import objects
+from kubette.kube_controller_manager.context import Context, QueueController
 
 NAME = "kube-root-ca.crt"
 DESCRIPTION = (
@@ -17,7 +17,7 @@ DESCRIPTION = (
 )
 
 
-class RootCAPublisher:
+class RootCAPublisher(QueueController):
     def __init__(self, context: Context) -> None:
         self._client = context.client_of("root-ca-cert-publisher")
         self._ca = Path(context.options.root_ca_file).read_text()
@@ -32,11 +32,8 @@ class RootCAPublisher:
             Handler(on_update=lambda _, new: self._enqueue_namespace(new), on_delete=self._enqueue_namespace)
         )
 
-    def _enqueue_namespace(self, config_map: Object) -> None:
+    def _enqueue_namespace(self, config_map: k8s.ConfigMap) -> None:
         self._controller.enqueue_key(meta.namespace(config_map))
-
-    async def run(self) -> None:
-        await self._controller.run()
 
     async def reconcile(self, name: str) -> Result:
         namespace = self._namespaces.get(name)
@@ -56,6 +53,5 @@ class RootCAPublisher:
                 ):
                     raise
         elif existing.get("data") != data or not meta.annotations(existing).get("kubernetes.io/description"):
-            metadata = {**existing["metadata"], "annotations": {**meta.annotations(existing), **annotations}}
-            await self._client.update(resources.CONFIGMAPS, {**existing, "metadata": metadata, "data": data})
+            await self._client.update(resources.CONFIGMAPS, {**objects.annotated(existing, annotations), "data": data})
         return DONE

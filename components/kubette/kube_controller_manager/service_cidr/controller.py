@@ -3,18 +3,17 @@
 The API server takes addresses from ranges that are Ready.
 """
 
-from kubette.apimachinery import meta, timestamps
-from kubette.apimachinery.objects import Object
+from kubette.apimachinery import k8s, meta, timestamps
 from kubette.client import resources
 from kubette.client.controller import DONE, Result
-from kubette.kube_controller_manager.context import Context
+from kubette.kube_controller_manager.context import Context, QueueController
 from kubette.kube_controller_manager.persistent_volumes.protection import with_finalizer
 from kubette.kube_controller_manager.service_cidr import plan
 
 GRACE_S = 10.0  # until every API server knows that it takes no more addresses from it
 
 
-class ServiceCIDRController:
+class ServiceCIDRController(QueueController):
     def __init__(self, context: Context) -> None:
         self._client = context.client_of("service-cidrs-controller")
         self._clock = context.clock
@@ -34,9 +33,6 @@ class ServiceCIDRController:
             if meta.is_being_deleted(one):
                 self._controller.enqueue(one)
 
-    async def run(self) -> None:
-        await self._controller.run()
-
     async def reconcile(self, name: str) -> Result:
         found = self._ranges.get(name)
         if found is None:
@@ -48,7 +44,7 @@ class ServiceCIDRController:
         await self._set_condition(found, plan.READY)
         return DONE
 
-    async def _let_go(self, going: Object) -> Result:
+    async def _let_go(self, going: k8s.ServiceCIDR) -> Result:
         others = [one for one in self._ranges.list() if not meta.is_being_deleted(one)]
         if not plan.is_free(going, others, self._addresses.list()):
             await self._set_condition(going, plan.TERMINATING)
@@ -60,12 +56,12 @@ class ServiceCIDRController:
             await self._client.update(resources.SERVICECIDRS, with_finalizer(going, plan.FINALIZER, False))
         return DONE
 
-    async def _set_condition(self, one: Object, wanted: Object) -> None:
+    async def _set_condition(self, one: k8s.ServiceCIDR, wanted: k8s.Condition) -> None:
         current = meta.condition(one, "Ready")
         if current is not None and current.get("status") == wanted["status"]:
             return
-        condition = {**wanted, "lastTransitionTime": timestamps.format_time(self._clock.wall())}
-        body = {"metadata": {"name": meta.name(one)}, "status": {"conditions": [condition]}}
+        condition: k8s.Condition = {**wanted, "lastTransitionTime": timestamps.format_time(self._clock.wall())}
+        body: k8s.ServiceCIDR = {"metadata": {"name": meta.name(one)}, "status": {"conditions": [condition]}}
         await self._client.apply(
             resources.SERVICECIDRS, body, field_manager="service-cidr-controller", force=True, subresource="status"
         )

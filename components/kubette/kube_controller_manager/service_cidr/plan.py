@@ -3,15 +3,14 @@
 import ipaddress
 from collections.abc import Iterable, Sequence
 
-from kubette.apimachinery import meta
-from kubette.apimachinery.objects import Object
+from kubette.apimachinery import k8s, meta
 from kubette.kube_controller_manager.objects import spec
 
 Network = ipaddress.IPv4Network | ipaddress.IPv6Network
 
 FINALIZER = "networking.k8s.io/service-cidr-finalizer"
-READY = {"type": "Ready", "status": "True", "reason": "", "message": "Kubernetes Service CIDR is ready"}
-TERMINATING = {
+READY: k8s.Condition = {"type": "Ready", "status": "True", "reason": "", "message": "Kubernetes Service CIDR is ready"}
+TERMINATING: k8s.Condition = {
     "type": "Ready",
     "status": "False",
     "reason": "Terminating",
@@ -22,11 +21,11 @@ TERMINATING = {
 MANAGED_BY = ("ipaddress.kubernetes.io/managed-by", "ipallocator.k8s.io")
 
 
-def networks(one: Object) -> list[Network]:
+def networks(one: k8s.ServiceCIDR) -> list[Network]:
     return [ipaddress.ip_network(cidr) for cidr in spec(one).get("cidrs") or ()]
 
 
-def is_free(going: Object, others: Sequence[Object], addresses: Iterable[Object]) -> bool:
+def is_free(going: k8s.ServiceCIDR, others: Sequence[k8s.ServiceCIDR], addresses: Iterable[k8s.IPAddress]) -> bool:
     """`others` are the ranges that stay."""
     left = [network for one in others for network in networks(one)]
     held = networks(going)

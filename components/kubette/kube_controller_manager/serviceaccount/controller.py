@@ -1,17 +1,16 @@
 """Keeps the `default` service account in every namespace that is not going away."""
 
-from kubette.apimachinery import meta, status
-from kubette.apimachinery.objects import Object
+from kubette.apimachinery import k8s, meta, status
 from kubette.client import resources
 from kubette.client.controller import DONE, Result
 from kubette.client.informer import Handler
-from kubette.kube_controller_manager.context import Context
+from kubette.kube_controller_manager.context import Context, QueueController
 from kubette.stdx.mappings import get_in
 
 NAME = "default"
 
 
-def needs_account(namespace: Object | None) -> bool:
+def needs_account(namespace: k8s.Namespace | None) -> bool:
     return (
         namespace is not None
         and get_in(namespace, "status", "phase") != "Terminating"
@@ -19,7 +18,7 @@ def needs_account(namespace: Object | None) -> bool:
     )
 
 
-class ServiceAccountController:
+class ServiceAccountController(QueueController):
     def __init__(self, context: Context) -> None:
         self._client = context.client_of("service-account-controller")
         self._namespaces = context.informer(resources.NAMESPACES)
@@ -33,9 +32,6 @@ class ServiceAccountController:
         self._accounts.add_handler(
             Handler(on_delete=lambda account: self._controller.enqueue_key(meta.namespace(account)))
         )
-
-    async def run(self) -> None:
-        await self._controller.run()
 
     async def reconcile(self, name: str) -> Result:
         if needs_account(self._namespaces.get(name)) and self._accounts.get(f"{name}/{NAME}") is None:

@@ -9,14 +9,15 @@ import base64
 from pathlib import Path
 from typing import Any
 
-from kubette.apimachinery import meta, status
-from kubette.apimachinery.objects import Object
+from kubette.apimachinery import k8s, meta
 from kubette.client import resources
 from kubette.client.controller import DONE, Result
 from kubette.client.informer import Handler
 from kubette.component_base.crypto import private_keys
 from kubette.component_base.run import StartupError
-from kubette.kube_controller_manager.context import Context
+from kubette.kube_controller_manager import objects
+from kubette.kube_controller_manager.absence import delete_if_present, get_if_present
+from kubette.kube_controller_manager.context import Context, QueueController
 
 TYPE = "kubernetes.io/service-account-token"
 ACCOUNT_NAME = "kubernetes.io/service-account.name"
@@ -24,7 +25,7 @@ ACCOUNT_UID = "kubernetes.io/service-account.uid"
 LEGACY_ISSUER = "kubernetes/serviceaccount"
 
 
-def claims(account: Object, secret: Object) -> Object:
+def claims(account: k8s.ServiceAccount, secret: k8s.Secret) -> dict[str, str]:
     """Pure: what a token bound to nothing but its Secret says."""
     namespace = meta.namespace(account)
     name = meta.name(account)
@@ -63,13 +64,13 @@ class Signer:
         digest.update(public)
         self._key_id = base64.urlsafe_b64encode(digest.finalize()).rstrip(b"=").decode()
 
-    def sign(self, payload: Object) -> str:
+    def sign(self, payload: dict[str, str]) -> str:
         import jwt
 
         return jwt.encode(payload, self._key, algorithm=self._algorithm, headers={"kid": self._key_id})
 
 
-class TokensController:
+class TokensController(QueueController):
     def __init__(self, context: Context) -> None:
         options = context.options
         # Secrets of every namespace: this controller alone acts with the rights of the process itself, as upstream's.
@@ -81,24 +82,20 @@ class TokensController:
         self._controller = context.controller(
             "serviceaccount_tokens_secret", self.reconcile, (self._accounts, self._secrets)
         )
-        self._deleted: dict[str, Object] = {}  # Secrets that their accounts may still list
+        self._deleted: dict[str, k8s.Secret] = {}  # Secrets that their accounts may still list
         enqueue = self._controller.enqueue
         self._secrets.add_handler(Handler(enqueue, lambda _, new: enqueue(new), self._secret_deleted))
         self._accounts.add_handler(Handler(on_add=self._account_changed, on_delete=self._account_changed))
 
-    def _secret_deleted(self, secret: Object) -> None:
+    def _secret_deleted(self, secret: k8s.Secret) -> None:
         self._deleted[meta.key(secret)] = secret
         self._controller.enqueue(secret)
 
-    def _account_changed(self, account: Object) -> None:
+    def _account_changed(self, account: k8s.ServiceAccount) -> None:
         for secret in self._secrets.list():
-            if meta.namespace(secret) == meta.namespace(account) and meta.annotations(secret).get(
-                ACCOUNT_NAME
-            ) == meta.name(account):
+            named = meta.annotations(secret).get(ACCOUNT_NAME)
+            if meta.namespace(secret) == meta.namespace(account) and named == meta.name(account):
                 self._controller.enqueue(secret)
-
-    async def run(self) -> None:
-        await self._controller.run()
 
     async def reconcile(self, key: str) -> Result:
         secret = self._secrets.get(key)
@@ -112,7 +109,7 @@ class TokensController:
         account = await self._account(meta.namespace(secret), name)
         uid = meta.annotations(secret).get(ACCOUNT_UID)
         if account is None or (uid and uid != meta.uid(account)):
-            await self._delete(secret)
+            await delete_if_present(self._client, resources.SECRETS, secret)
             return DONE
         wanted = {"namespace": meta.namespace(secret).encode()} | ({"ca.crt": self._ca} if self._ca else {})
         data = dict(secret.get("data") or {})
@@ -122,11 +119,11 @@ class TokensController:
         if not data.get("token"):
             wanted["token"] = self._signer.sign(claims(account, secret)).encode()
         data |= {k: base64.b64encode(v).decode() for k, v in wanted.items()}
-        metadata = {**secret["metadata"], "annotations": {**meta.annotations(secret), ACCOUNT_UID: meta.uid(account)}}
-        await self._client.update(resources.SECRETS, {**secret, "metadata": metadata, "data": data})
+        annotated = objects.annotated(secret, {ACCOUNT_UID: meta.uid(account)})
+        await self._client.update(resources.SECRETS, {**annotated, "data": data})
         return DONE
 
-    async def _unlist(self, secret: Object) -> None:
+    async def _unlist(self, secret: k8s.Secret) -> None:
         """Remove a deleted Secret from the `secrets` of its account."""
         annotations = meta.annotations(secret)
         account = self._accounts.get(f"{meta.namespace(secret)}/{annotations.get(ACCOUNT_NAME)}")
@@ -137,22 +134,6 @@ class TokensController:
         if kept != listed:
             await self._client.update(resources.SERVICEACCOUNTS, {**account, "secrets": kept})
 
-    async def _account(self, namespace: str, name: str) -> Object | None:
+    async def _account(self, namespace: str, name: str) -> k8s.ServiceAccount | None:
         cached = self._accounts.get(f"{namespace}/{name}")
-        if cached is not None:
-            return cached
-        try:
-            return await self._client.get(resources.SERVICEACCOUNTS, namespace, name)
-        except status.ApiError as error:
-            if status.is_not_found(error):
-                return None
-            raise
-
-    async def _delete(self, secret: Object) -> None:
-        try:
-            await self._client.delete(
-                resources.SECRETS, meta.namespace(secret), meta.name(secret), uid=meta.uid(secret)
-            )
-        except status.ApiError as error:
-            if not status.is_not_found(error):
-                raise
+        return cached or await get_if_present(self._client, resources.SERVICEACCOUNTS, namespace, name)

@@ -5,8 +5,7 @@ A claim that is to go with the set is the set's; one of a pod that is scaled awa
 collector takes it once the pod is gone.
 """
 
-from kubette.apimachinery import meta
-from kubette.apimachinery.objects import Object
+from kubette.apimachinery import k8s, meta
 from kubette.kube_controller_manager.objects import spec
 from kubette.kube_controller_manager.statefulset import pods_of
 from kubette.stdx.mappings import get_in
@@ -15,18 +14,18 @@ _SET = ("apps/v1", "StatefulSet")
 _POD = ("v1", "Pod")
 
 
-def goes(stateful_set: Object, when: str) -> bool:
+def goes(stateful_set: k8s.StatefulSet, when: str) -> bool:
     """`when` is `whenDeleted` or `whenScaled`."""
     policy: str | None = get_in(spec(stateful_set), "persistentVolumeClaimRetentionPolicy", when)
     return policy == "Delete"
 
 
-def is_stale(claim: Object, stateful_set: Object, pod_name: str) -> bool:
+def is_stale(claim: k8s.PersistentVolumeClaim, stateful_set: k8s.StatefulSet, pod_name: str) -> bool:
     """Whether the claim is still to go with an earlier pod of that name: a new one must not start on it."""
     return goes(stateful_set, "whenScaled") and any(_names(ref, _POD, pod_name) for ref in meta.owner_references(claim))
 
 
-def has_other_controller(claim: Object, stateful_set: Object, pod: Object) -> bool:
+def has_other_controller(claim: k8s.PersistentVolumeClaim, stateful_set: k8s.StatefulSet, pod: k8s.Pod) -> bool:
     """Whether somebody else decides about the claim, so that the policy does not."""
     if not (goes(stateful_set, "whenDeleted") or goes(stateful_set, "whenScaled")):
         return False
@@ -38,7 +37,7 @@ def has_other_controller(claim: Object, stateful_set: Object, pod: Object) -> bo
     )
 
 
-def owners(claim: Object, stateful_set: Object, pod: Object) -> list[Object]:
+def owners(claim: k8s.PersistentVolumeClaim, stateful_set: k8s.StatefulSet, pod: k8s.Pod) -> list[k8s.OwnerReference]:
     """The owner references that the claim shall have while `pod` exists."""
     has = meta.owner_references(claim)
     ours = ((_SET, stateful_set), (_POD, pod))
@@ -55,5 +54,5 @@ def owners(claim: Object, stateful_set: Object, pod: Object) -> list[Object]:
     return has if wanted in has and len(has) == len(kept) + 1 else [*kept, wanted]
 
 
-def _names(ref: Object, kind: tuple[str, str], name: str) -> bool:
+def _names(ref: k8s.OwnerReference, kind: tuple[str, str], name: str) -> bool:
     return (ref["apiVersion"], ref["kind"], ref["name"]) == (*kind, name)

@@ -1,20 +1,19 @@
 """Carries out the plans for StatefulSets."""
 
-from kubette.apimachinery import meta, selectors
-from kubette.apimachinery.objects import Object
+from kubette.apimachinery import k8s, meta, selectors
 from kubette.client import resources
 from kubette.client.controller import DONE, Result
 from kubette.client.informer import Handler
 from kubette.client.store import by_namespace
 from kubette.kube_controller_manager import objects, owners, pod_control, revision_control, revisions
-from kubette.kube_controller_manager.context import Context
+from kubette.kube_controller_manager.context import Context, QueueController
 from kubette.kube_controller_manager.own_writes import OwnWrites
 from kubette.kube_controller_manager.owners import NAMESPACE, OWNER
 from kubette.kube_controller_manager.statefulset import plan, pods_of
 from kubette.kube_controller_manager.statefulset.pod_writer import PodWriter
 
 
-class StatefulSetController:
+class StatefulSetController(QueueController):
     def __init__(self, context: Context) -> None:
         self._client = context.client_of("statefulset-controller")
         self._clock = context.clock
@@ -30,26 +29,18 @@ class StatefulSetController:
             "statefulset", self.reconcile, caches, context.options.concurrent_statefulset_syncs
         )
         self._sets.on_change(self._controller.enqueue)
-        self._pods.add_handler(Handler(self._pod_changed, self._pod_updated, self._pod_changed))
+        self._pods.add_handler(owners.child_handler(self._pod_changed))
         claims.add_handler(Handler(on_delete=self._claim_gone))
 
-    def _claim_gone(self, claim: Object) -> None:
+    def _claim_gone(self, claim: k8s.PersistentVolumeClaim) -> None:
         """A pod may wait for it to go, or miss it."""
         for found in self._sets.store.by_index(NAMESPACE, meta.namespace(claim)):
             if pods_of.is_claim_of(found, claim):
                 self._controller.enqueue(found)
 
-    def _pod_changed(self, pod: Object) -> None:
+    def _pod_changed(self, pod: k8s.Pod) -> None:
         for found in owners.concerned(self._sets, pod):
             self._controller.enqueue(found)
-
-    def _pod_updated(self, old: Object, new: Object) -> None:
-        if meta.controller_of(old) != meta.controller_of(new):
-            self._pod_changed(old)
-        self._pod_changed(new)
-
-    async def run(self) -> None:
-        await self._controller.run()
 
     async def reconcile(self, key: str) -> Result:
         stateful_set = self._sets.get(key)
@@ -89,7 +80,11 @@ class StatefulSetController:
         return Result(decided.check_after_s)
 
     async def _run_stages(
-        self, stateful_set: Object, decided: plan.Plan, current: Object, update: Object
+        self,
+        stateful_set: k8s.StatefulSet,
+        decided: plan.Plan,
+        current: k8s.ControllerRevision,
+        update: k8s.ControllerRevision,
     ) -> BaseException | None:
         """Return the error that ended the sync early. The status is written all the same."""
         for stage in decided.stages:
@@ -100,7 +95,13 @@ class StatefulSetController:
                     return result
         return None
 
-    async def _run_step(self, stateful_set: Object, step: plan.Step, current: Object, update: Object) -> None:
+    async def _run_step(
+        self,
+        stateful_set: k8s.StatefulSet,
+        step: plan.Step,
+        current: k8s.ControllerRevision,
+        update: k8s.ControllerRevision,
+    ) -> None:
         if isinstance(step, plan.Create):
             await self._writer.create(stateful_set, update if step.is_updated else current, step.ordinal)
         elif isinstance(step, plan.Delete):
@@ -108,7 +109,7 @@ class StatefulSetController:
         else:
             await self._writer.repair(stateful_set, step.pod)
 
-    async def _write_status(self, stateful_set: Object, found: Object) -> None:
+    async def _write_status(self, stateful_set: k8s.StatefulSet, found: k8s.StatefulSetStatus) -> None:
         shown = objects.without_zeros(found, "readyReplicas", "currentReplicas", "updatedReplicas")
         if shown != objects.status(stateful_set):
             written = await self._client.update(

@@ -1,6 +1,7 @@
 """Pure: what to do next about one StatefulSet (stateful_set_control.go).
 
 A sync has three parts: the pods that the set should have, from the lowest ordinal; the pods that it should not have,
+import itertools
 from the highest; and the rolling update. With OrderedReady, the first pod that is not available ends the sync. With
 Parallel, only an error does. A name is never reused before its pod object is gone, so a pod on a lost node is waited
 for and not replaced.
@@ -10,8 +11,7 @@ from collections.abc import Sequence
 from dataclasses import dataclass
 from typing import NamedTuple
 
-from kubette.apimachinery import meta
-from kubette.apimachinery.objects import Object
+from kubette.apimachinery import k8s, meta
 from kubette.kube_controller_manager import objects, pods
 from kubette.kube_controller_manager.expectations import slow_start_batches
 from kubette.kube_controller_manager.objects import spec, status
@@ -28,14 +28,14 @@ class Create(NamedTuple):
 
 @dataclass(frozen=True, slots=True)
 class Delete:
-    pod: Object
+    pod: k8s.Pod
 
 
 @dataclass(frozen=True, slots=True)
 class Repair:
     """Correct a pod's identity and the owners of its claims, and create the claims that a pending pod lacks."""
 
-    pod: Object
+    pod: k8s.Pod
 
 
 Step = Create | Delete | Repair
@@ -46,14 +46,14 @@ class Plan:
     """The steps of one stage run at the same time. If one of them fails, the later stages do not run."""
 
     stages: list[list[Step]]
-    status: Object | None
+    status: k8s.StatefulSetStatus | None
     check_after_s: float | None
 
     def __init__(
         self,
         create: Sequence[tuple[int, bool]] = (),
-        delete: Sequence[Object] = (),
-        status: Object | None = None,
+        delete: Sequence[k8s.Pod] = (),
+        status: k8s.StatefulSetStatus | None = None,
         check_after_s: float | None = None,
     ) -> None:
         """The creations and deletions that are given make up the first stage."""
@@ -65,74 +65,70 @@ class Plan:
 
     @property
     def create(self) -> list[Create]:
-        return [step for step in self._steps() if isinstance(step, Create)]
+        return [step for step in itertools.chain(*self.stages) if isinstance(step, Create)]
 
     @property
-    def delete(self) -> list[Object]:
-        return [step.pod for step in self._steps() if isinstance(step, Delete)]
-
-    def _steps(self) -> list[Step]:
-        steps = []
-        for stage in self.stages:
-            steps += stage
-        return steps
+    def delete(self) -> list[k8s.Pod]:
+        return [step.pod for step in itertools.chain(*self.stages) if isinstance(step, Delete)]
 
 
 @dataclass(frozen=True, slots=True)
 class _Members:
     """A set and its pods at one moment."""
 
-    stateful_set: Object
-    by_ordinal: dict[int, Object]
+    stateful_set: k8s.StatefulSet
+    by_ordinal: dict[int, k8s.Pod]
     now: float
 
     @property
     def wanted(self) -> range:
         return pods_of.ordinals(self.stateful_set)
 
-    def condemned(self) -> list[Object]:
+    def condemned(self) -> list[k8s.Pod]:
         """Return the pods outside the wanted range, the highest ordinal first."""
         numbers = sorted(self.by_ordinal, reverse=True)
         return [self.by_ordinal[number] for number in numbers if number not in self.wanted]
 
-    def is_available(self, pod: Object | None) -> bool:
+    def is_available(self, pod: k8s.Pod | None) -> bool:
         if pod is None or not pods_of.is_healthy(pod):
             return False
         return pods.is_available(pod, _min_ready_s(self.stateful_set), self.now)
 
 
-def template_data(stateful_set: Object) -> Object:
+def template_data(stateful_set: k8s.StatefulSet) -> dict[str, object]:
     """What a ControllerRevision remembers."""
     return {"spec": {"template": {**objects.copy(spec(stateful_set)["template"]), "$patch": "replace"}}}
 
 
-def is_rolling(stateful_set: Object) -> bool:
-    return bool(get_in(spec(stateful_set), "updateStrategy", "type", default="RollingUpdate") == "RollingUpdate")
+def is_rolling(stateful_set: k8s.StatefulSet) -> bool:
+    return get_in(spec(stateful_set), "updateStrategy", "type", default="RollingUpdate") == "RollingUpdate"
 
 
-def _rolling_update(stateful_set: Object) -> Object | None:
-    rolling_update: Object | None = get_in(spec(stateful_set), "updateStrategy", "rollingUpdate")
-    return rolling_update
+def _rolling_update(stateful_set: k8s.StatefulSet) -> k8s.RollingUpdateStatefulSetStrategy | None:
+    return get_in(spec(stateful_set), "updateStrategy", "rollingUpdate")
 
 
-def _min_ready_s(stateful_set: Object) -> int:
-    return int(spec(stateful_set).get("minReadySeconds") or 0)
+def _min_ready_s(stateful_set: k8s.StatefulSet) -> int:
+    return spec(stateful_set).get("minReadySeconds") or 0
 
 
-def partition(stateful_set: Object) -> int:
-    return int((_rolling_update(stateful_set) or {}).get("partition") or 0)
+def partition(stateful_set: k8s.StatefulSet) -> int:
+    return (_rolling_update(stateful_set) or {}).get("partition") or 0
 
 
-def max_unavailable(stateful_set: Object) -> int:
+def max_unavailable(stateful_set: k8s.StatefulSet) -> int:
     """A percentage is rounded down, but never to zero."""
     value = (_rolling_update(stateful_set) or {}).get("maxUnavailable", 1)
-    if isinstance(value, int):
-        return max(1, value)
-    return max(1, int(value.rstrip("%")) * pods_of.replicas(stateful_set) // 100)
+    return max(1, objects.scaled(value, pods_of.replicas(stateful_set), round_up=False))
 
 
 def plan_set(
-    stateful_set: Object, owned: Sequence[Object], current: str, update: str, now: float, room: int | None = None
+    stateful_set: k8s.StatefulSet,
+    owned: Sequence[k8s.Pod],
+    current: str,
+    update: str,
+    now: float,
+    room: int | None = None,
 ) -> Plan:
     """`current` and `update` are the names of the two revisions.
 
@@ -165,13 +161,13 @@ def _step_for(members: _Members, number: int, has_one_revision: bool) -> Step | 
     return None if meta.is_being_deleted(pod) else Delete(pod)
 
 
-def _gets_update_revision(stateful_set: Object, number: int) -> bool:
+def _gets_update_revision(stateful_set: k8s.StatefulSet, number: int) -> bool:
     """Only the partition holds a new pod back. A set without `rollingUpdate` counts its current replicas instead."""
     position = number - pods_of.start_ordinal(stateful_set)
     if _rolling_update(stateful_set) is not None:
         return position >= partition(stateful_set)
     if is_rolling(stateful_set):
-        return position >= int(status(stateful_set).get("currentReplicas") or 0)
+        return position >= (status(stateful_set).get("currentReplicas") or 0)
     return True
 
 
@@ -214,17 +210,17 @@ def _add_batches(plan: Plan, steps: Sequence[Step | None]) -> None:
         done += size
 
 
-def _updatable(members: _Members) -> list[Object | None]:
+def _updatable(members: _Members) -> list[k8s.Pod | None]:
     """Return the pods from the highest ordinal down to the partition, with None for one that is missing."""
     numbers = members.wanted[partition(members.stateful_set) :]
     return [members.by_ordinal.get(number) for number in reversed(numbers)]
 
 
-def _is_outdated(pod: Object, update: str) -> bool:
+def _is_outdated(pod: k8s.Pod, update: str) -> bool:
     return pods_of.revision_of(pod) != update and not meta.is_being_deleted(pod)
 
 
-def _next_outdated(members: _Members, update: str) -> list[Object]:
+def _next_outdated(members: _Members, update: str) -> list[k8s.Pod]:
     for pod in _updatable(members):
         if pod is not None and _is_outdated(pod, update):
             return [pod]
@@ -233,18 +229,18 @@ def _next_outdated(members: _Members, update: str) -> list[Object]:
     return []
 
 
-def _outdated_within(members: _Members, update: str, room: int) -> list[Object]:
+def _outdated_within(members: _Members, update: str, room: int) -> list[k8s.Pod]:
     unavailable = sum(not members.is_available(members.by_ordinal.get(number)) for number in members.wanted)
     outdated = [pod for pod in _updatable(members) if pod is not None and _is_outdated(pod, update)]
     return outdated[: max(0, room - unavailable)]
 
 
-def _status(members: _Members, current: str, update: str) -> Object:
+def _status(members: _Members, current: str, update: str) -> k8s.StatefulSetStatus:
     stateful_set = members.stateful_set
     all_pods = list(members.by_ordinal.values())
     ready = [pod for pod in all_pods if pods.phase(pod) == "Running" and pods.is_ready(pod)]
     revisions = [pods_of.revision_of(pod) for pod in all_pods if not meta.is_being_deleted(pod)]
-    found: Object = {
+    found: k8s.StatefulSetStatus = {
         "observedGeneration": meta.generation(stateful_set),
         "replicas": len(all_pods),
         "readyReplicas": len(ready),
@@ -253,7 +249,7 @@ def _status(members: _Members, current: str, update: str) -> Object:
         "updatedReplicas": revisions.count(update),
         "currentRevision": current,
         "updateRevision": update,
-        "collisionCount": int(status(stateful_set).get("collisionCount") or 0),
+        "collisionCount": status(stateful_set).get("collisionCount") or 0,
     }
     if status(stateful_set).get("conditions"):
         found["conditions"] = status(stateful_set)["conditions"]

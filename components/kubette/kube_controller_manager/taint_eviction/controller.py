@@ -1,8 +1,7 @@
 """Deletes pods from nodes with NoExecute taints when their toleration ends."""
 
 from kubette.api import pod_conditions
-from kubette.apimachinery import meta, status
-from kubette.apimachinery.objects import Object
+from kubette.apimachinery import k8s, meta, status
 from kubette.client import events, resources
 from kubette.client.controller import DONE, Result
 from kubette.client.informer import Handler
@@ -10,14 +9,14 @@ from kubette.client.rest import PatchType
 from kubette.client.store import by_node, key_of
 from kubette.component_base import logs
 from kubette.kube_controller_manager import objects
-from kubette.kube_controller_manager.context import Context
+from kubette.kube_controller_manager.context import Context, QueueController
 from kubette.kube_controller_manager.taint_eviction import plan
 from kubette.stdx import cluster_time
 
 log = logs.logger(__name__)
 
 
-class TaintEvictionController:
+class TaintEvictionController(QueueController):
     """One key a pod. When it was first seen to be unwelcome is remembered; the taint's removal cancels."""
 
     def __init__(self, context: Context) -> None:
@@ -37,28 +36,23 @@ class TaintEvictionController:
         self._pods.add_handler(Handler(self._pod_changed, lambda _, new: self._pod_changed(new), self._pod_deleted))
         self._nodes.add_handler(Handler(self._node_added, self._node_updated))
 
-    async def run(self) -> None:
-        await self._controller.run()
-
-    def _pod_changed(self, pod: Object) -> None:
+    def _pod_changed(self, pod: k8s.Pod) -> None:
         node = self._nodes.get(objects.spec(pod).get("nodeName") or "")
-        if key_of(pod) in self._since or (node is not None and plan.no_execute(objects.spec(node).get("taints") or [])):
+        if key_of(pod) in self._since or (node is not None and _no_execute(node)):
             self._controller.enqueue(pod)
 
-    def _pod_deleted(self, pod: Object) -> None:
+    def _pod_deleted(self, pod: k8s.Pod) -> None:
         self._since.pop(key_of(pod), None)
 
-    def _node_added(self, node: Object) -> None:
-        if plan.no_execute(objects.spec(node).get("taints") or []):
+    def _node_added(self, node: k8s.Node) -> None:
+        if _no_execute(node):
             self._enqueue_pods(node)
 
-    def _node_updated(self, old: Object, new: Object) -> None:
-        if plan.no_execute(objects.spec(old).get("taints") or []) != plan.no_execute(
-            objects.spec(new).get("taints") or []
-        ):
+    def _node_updated(self, old: k8s.Node, new: k8s.Node) -> None:
+        if _no_execute(old) != _no_execute(new):
             self._enqueue_pods(new)
 
-    def _enqueue_pods(self, node: Object) -> None:
+    def _enqueue_pods(self, node: k8s.Node) -> None:
         for pod in self._pods.store.by_index("node", meta.name(node)):
             self._controller.enqueue(pod)
 
@@ -68,7 +62,7 @@ class TaintEvictionController:
         if pod is None or node is None or meta.is_being_deleted(pod):
             self._since.pop(key, None)
             return DONE
-        taints = plan.no_execute(objects.spec(node).get("taints") or [])
+        taints = _no_execute(node)
         tolerations = plan.with_timeout(objects.spec(pod).get("tolerations") or [], self._timeout_s)
         stay_s = plan.stay_s(taints, tolerations) if taints else None
         reference = {**pod, "apiVersion": "v1", "kind": "Pod"}
@@ -93,7 +87,7 @@ class TaintEvictionController:
         self._since.pop(key, None)
         return DONE
 
-    async def _evict(self, pod: Object) -> None:
+    async def _evict(self, pod: k8s.Pod) -> None:
         namespace = meta.namespace(pod)
         name = meta.name(pod)
         log.info("Deleting pod", pod=key_of(pod))
@@ -109,3 +103,7 @@ class TaintEvictionController:
         except status.ApiError as error:
             if error.code not in (404, 409):
                 raise
+
+
+def _no_execute(node: k8s.Node) -> list[k8s.Taint]:
+    return plan.no_execute(objects.spec(node).get("taints") or [])

@@ -1,30 +1,30 @@
 """Pure: how long a pod may stay on a node with these NoExecute taints."""
 
 from collections.abc import Sequence
+from typing import cast
 
 from kubette.api.taints import toleration_matches
-from kubette.apimachinery import meta, timestamps
-from kubette.apimachinery.objects import Object
+from kubette.apimachinery import k8s, meta, timestamps
 
 # What the API server adds to pods that say nothing of it (DefaultTolerationSeconds).
 DEFAULT_TOLERATION_S = 300.0
 OF_LOST_NODES = ("node.kubernetes.io/not-ready", "node.kubernetes.io/unreachable")
 
 
-def no_execute(taints: Sequence[Object]) -> list[Object]:
+def no_execute(taints: Sequence[k8s.Taint]) -> list[k8s.Taint]:
     return [t for t in taints if t.get("effect") == "NoExecute"]
 
 
-def tolerates(toleration: Object, taint: Object) -> bool:
+def tolerates(toleration: k8s.Toleration, taint: k8s.Taint) -> bool:
     """ToleratesTaint: effect, key and (unless Exists) value agree; an empty key with Exists tolerates all."""
     return toleration_matches(toleration, taint)
 
 
-def stay_s(taints: Sequence[Object], tolerations: Sequence[Object]) -> float | None:
+def stay_s(taints: Sequence[k8s.Taint], tolerations: Sequence[k8s.Toleration]) -> float | None:
     """Seconds the pod may stay: 0 when a taint is not tolerated, None for ever, else the shortest tolerationSeconds
     used.
     """
-    used: list[Object] = []
+    used: list[k8s.Toleration] = []
     for taint in taints:
         # Only the first toleration that matches counts, even if a later one is shorter.
         matching = next((t for t in tolerations if tolerates(t, taint)), None)
@@ -35,21 +35,22 @@ def stay_s(taints: Sequence[Object], tolerations: Sequence[Object]) -> float | N
     return min(limits) if limits else None
 
 
-def unwelcome_since(pod: Object, taints: Sequence[Object], wall: float) -> float:
+def unwelcome_since(pod: k8s.Pod, taints: Sequence[k8s.Taint], wall: float) -> float:
     """When the pod met the first of the taints, by the objects' own stamps; `wall` where they do not tell."""
     added = min((timestamps.parse_time(t["timeAdded"]) for t in taints if t.get("timeAdded")), default=wall)
     placed = (meta.condition(pod, "PodScheduled") or {}).get("lastTransitionTime") or meta.creation_timestamp(pod)
     return min(wall, max(added, timestamps.parse_time(placed))) if placed else wall
 
 
-def with_timeout(tolerations: Sequence[Object], timeout_s: float) -> Sequence[Object]:
+def with_timeout(tolerations: Sequence[k8s.Toleration], timeout_s: float) -> Sequence[k8s.Toleration]:
     """What --pod-eviction-timeout meant before pods had tolerations: how long those that say nothing themselves stay on
     a lost node.
     """
     if timeout_s == DEFAULT_TOLERATION_S:
         return tolerations
-    return [{**one, "tolerationSeconds": timeout_s} if _is_default(one) else one for one in tolerations]
+    seconds = cast(int, timeout_s)  # These copies are never stored, so the flag keeps its fraction.
+    return [{**one, "tolerationSeconds": seconds} if _is_default(one) else one for one in tolerations]
 
 
-def _is_default(toleration: Object) -> bool:
+def _is_default(toleration: k8s.Toleration) -> bool:
     return toleration.get("key") in OF_LOST_NODES and toleration.get("tolerationSeconds") == DEFAULT_TOLERATION_S

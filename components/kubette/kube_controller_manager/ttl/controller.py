@@ -4,11 +4,11 @@ from kubette.apimachinery import meta
 from kubette.client import resources
 from kubette.client.controller import DONE, Result
 from kubette.client.informer import Handler
-from kubette.kube_controller_manager.context import Context
+from kubette.kube_controller_manager.context import Context, QueueController
 from kubette.kube_controller_manager.ttl import plan
 
 
-class TTLController:
+class TTLController(QueueController):
     def __init__(self, context: Context) -> None:
         self._client = context.client_of("ttl-controller")
         self._nodes = context.informer(resources.NODES)
@@ -16,9 +16,6 @@ class TTLController:
         self._step = 0
         # Nodes report all the time: those that do not change now learn of a new step with their next report.
         self._nodes.add_handler(Handler(self._controller.enqueue, lambda _, new: self._controller.enqueue(new)))
-
-    async def run(self) -> None:
-        await self._controller.run()
 
     async def reconcile(self, name: str) -> Result:
         node = self._nodes.get(name)

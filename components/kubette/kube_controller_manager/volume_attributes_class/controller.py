@@ -2,37 +2,32 @@
 it any more.
 """
 
-from kubette.apimachinery import meta
-from kubette.apimachinery.objects import Object
+from kubette.apimachinery import k8s, meta
 from kubette.client import resources
 from kubette.client.controller import DONE, Result
 from kubette.client.informer import Handler
-from kubette.kube_controller_manager.context import Context
+from kubette.kube_controller_manager.context import Context, QueueController
 from kubette.kube_controller_manager.persistent_volumes.protection import with_finalizer
 from kubette.kube_controller_manager.volume_attributes_class import plan
 
 INDEX = "volume-attributes-class"
 
 
-class VolumeAttributesClassProtection:
+class VolumeAttributesClassProtection(QueueController):
     def __init__(self, context: Context) -> None:
         self._client = context.client_of("volumeattributesclass-protection-controller")
         self._classes = context.informer(resources.VOLUMEATTRIBUTESCLASSES)
-        self._users = [
-            context.informer(one, {INDEX: plan.classes_of})
-            for one in (resources.PERSISTENTVOLUMECLAIMS, resources.PERSISTENTVOLUMES)
-        ]
+        # A volume names its class in the same field as a claim.
+        kinds = (resources.PERSISTENTVOLUMECLAIMS, resources.PERSISTENTVOLUMES.carrying(k8s.PersistentVolumeClaim))
+        self._users = [context.informer(kind, {INDEX: plan.classes_of}) for kind in kinds]
         self._controller = context.controller("vacprotection", self.reconcile, (self._classes, *self._users))
         self._classes.add_handler(Handler(self._controller.enqueue, lambda _, new: self._controller.enqueue(new)))
         for users in self._users:
             users.add_handler(Handler(on_update=lambda old, _: self._left(old), on_delete=self._left))
 
-    def _left(self, user: Object) -> None:
+    def _left(self, user: k8s.PersistentVolumeClaim) -> None:
         for name in plan.classes_of(user):
             self._controller.enqueue_key(name)
-
-    async def run(self) -> None:
-        await self._controller.run()
 
     async def reconcile(self, name: str) -> Result:
         found = self._classes.get(name)

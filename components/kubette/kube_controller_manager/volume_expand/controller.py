@@ -3,27 +3,24 @@
 No volume plugin that could expand one is left in upstream's tree: a driver's resizer does it.
 """
 
-from kubette.apimachinery.objects import Object
+from kubette.apimachinery import k8s
 from kubette.client import events, resources
 from kubette.client.controller import DONE, Result
 from kubette.client.informer import Handler
-from kubette.kube_controller_manager.context import Context
+from kubette.kube_controller_manager.context import Context, QueueController
 from kubette.kube_controller_manager.volume_expand import plan
 
 
-class VolumeExpandController:
+class VolumeExpandController(QueueController):
     def __init__(self, context: Context) -> None:
         self._recorder = context.recorder("volume_expand", context.client_of("expand-controller"))
         self._claims = context.informer(resources.PERSISTENTVOLUMECLAIMS)
         self._controller = context.controller("volume_expand", self.reconcile, (self._claims,))
         self._claims.add_handler(Handler(self._controller.enqueue, self._updated))
 
-    def _updated(self, old: Object, new: Object) -> None:
+    def _updated(self, old: k8s.PersistentVolumeClaim, new: k8s.PersistentVolumeClaim) -> None:
         if plan.requested(new) > plan.requested(old):
             self._controller.enqueue(new)
-
-    async def run(self) -> None:
-        await self._controller.run()
 
     async def reconcile(self, key: str) -> Result:
         claim = self._claims.get(key)

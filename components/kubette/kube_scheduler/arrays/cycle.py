@@ -7,7 +7,7 @@ fit and answers their normalized scores, or None where the plugin would skip the
 from collections.abc import Iterator
 from typing import NamedTuple
 
-from kubette.apimachinery.objects import Object
+from kubette.apimachinery import k8s
 from kubette.kube_scheduler.arrays.table import Array, Table
 from kubette.kube_scheduler.framework import Rejection, Snapshot
 
@@ -15,6 +15,6 @@ Refusals = Iterator[tuple[Array, Rejection]]
 
 
 class Cycle(NamedTuple):
-    pod: Object
+    pod: k8s.Pod
     snapshot: Snapshot
     table: Table

@@ -5,7 +5,7 @@ from collections.abc import Callable, Hashable
 import numpy as np
 
 from kubette.api import node_selectors
-from kubette.apimachinery.objects import Object
+from kubette.apimachinery import k8s
 from kubette.kube_scheduler.arrays.cycle import Cycle, Refusals
 from kubette.kube_scheduler.arrays.table import Array, Table
 from kubette.kube_scheduler.framework import MAX_SCORE, SKIP, Plugin, Rejection
@@ -15,7 +15,7 @@ from kubette.kube_scheduler.plugins.node_placement import NOT_SELECTED, NodeAffi
 from kubette.stdx.mappings import get_in
 
 
-def tolerations(pod: Object) -> str:
+def tolerations(pod: k8s.Pod) -> str:
     return repr(pod["spec"].get("tolerations"))
 
 
@@ -56,7 +56,7 @@ def score_affinity(plugin: NodeAffinity, cycle: Cycle, rows: Array) -> Array | N
     return _scaled(np.sum(weighted, axis=0)[rows]) if weighted else None
 
 
-def selected(pod: Object, table: Table) -> Array:
+def selected(pod: k8s.Pod, table: Table) -> Array:
     """The nodes that satisfy the pod's nodeSelector and required node affinity."""
     mask = table.everywhere(True)
     for key, value in (pod["spec"].get("nodeSelector") or {}).items():
@@ -67,7 +67,7 @@ def selected(pod: Object, table: Table) -> Array:
     return mask
 
 
-def _matching(term: Object, table: Table) -> Array:
+def _matching(term: k8s.NodeSelectorTerm, table: Table) -> Array:
     expressions = term.get("matchExpressions")
     fields = term.get("matchFields") or ()
     mask = table.everywhere(bool(expressions or fields))

@@ -9,7 +9,7 @@ from typing import Any
 
 import numpy as np
 
-from kubette.apimachinery.objects import Object
+from kubette.apimachinery import k8s
 from kubette.kube_scheduler.arrays import placement, resources, topology
 from kubette.kube_scheduler.arrays.cycle import Cycle, Refusals
 from kubette.kube_scheduler.arrays.table import Array, Table
@@ -51,7 +51,7 @@ class ArrayProfile(Profile):
 
     table: Table
 
-    def rejections(self, pod: Object, snapshot: Snapshot, nodes: Sequence[NodeInfo]) -> dict[str, Rejection]:
+    def rejections(self, pod: k8s.Pod, snapshot: Snapshot, nodes: Sequence[NodeInfo]) -> dict[str, Rejection]:
         table = self.table
         cycle = Cycle(pod, snapshot, table)
         left = table.everywhere(nodes is snapshot.nodes)
@@ -67,14 +67,14 @@ class ArrayProfile(Profile):
                     left[rows] = False
         return found
 
-    def scores(self, pod: Object, snapshot: Snapshot, nodes: Sequence[NodeInfo]) -> dict[str, list[int]]:
+    def scores(self, pod: k8s.Pod, snapshot: Snapshot, nodes: Sequence[NodeInfo]) -> dict[str, list[int]]:
         return {name: scores.tolist() for name, scores in self._weighted(pod, snapshot, self.table.rows_of(nodes))}
 
-    def totals(self, pod: Object, snapshot: Snapshot, nodes: Sequence[NodeInfo]) -> list[int]:
+    def totals(self, pod: k8s.Pod, snapshot: Snapshot, nodes: Sequence[NodeInfo]) -> list[int]:
         totals: list[int] = self._totals(pod, snapshot, self.table.rows_of(nodes)).tolist()
         return totals
 
-    def winner(self, pod: Object, snapshot: Snapshot, refused: dict[str, Rejection], lot: float) -> NodeInfo:
+    def winner(self, pod: k8s.Pod, snapshot: Snapshot, refused: dict[str, Rejection], lot: float) -> NodeInfo:
         """Without a list of the nodes that fit: to walk over thousands of them takes longer than all the arithmetic."""
         table = self.table
         fits = self.table.everywhere(True)
@@ -87,10 +87,10 @@ class ArrayProfile(Profile):
             rows = rows[totals == totals.max()]
         return table.nodes[int(rows[int(lot * len(rows))])]
 
-    def _totals(self, pod: Object, snapshot: Snapshot, rows: Array) -> Array:
+    def _totals(self, pod: k8s.Pod, snapshot: Snapshot, rows: Array) -> Array:
         return sum((scores for _, scores in self._weighted(pod, snapshot, rows)), np.zeros(len(rows), np.int64))
 
-    def _weighted(self, pod: Object, snapshot: Snapshot, rows: Array) -> Iterator[tuple[str, Array]]:
+    def _weighted(self, pod: k8s.Pod, snapshot: Snapshot, rows: Array) -> Iterator[tuple[str, Array]]:
         cycle = Cycle(pod, snapshot, self.table)
         for plugin, weight in self.scorers:
             if at_once := _SCORERS.get(plugin.name):

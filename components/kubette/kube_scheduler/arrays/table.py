@@ -13,9 +13,8 @@ from typing import Any
 import numpy as np
 from numpy.typing import NDArray
 
-from kubette.apimachinery import meta, selectors
-from kubette.apimachinery.objects import Object
-from kubette.kube_scheduler.node_info import AMOUNT_MAX, NodeInfo, has_pod_affinity, tally
+from kubette.apimachinery import k8s, meta, selectors
+from kubette.kube_scheduler.node_info import AMOUNT_MAX, Key, NodeInfo, has_pod_affinity, tally
 from kubette.kube_scheduler.plugins.inter_pod_affinity import Wishes
 
 Array = NDArray[Any]
@@ -72,7 +71,7 @@ class Table:
             self.rows[last.name] = row
             self.node_set(last)
 
-    def pod_counted(self, node: NodeInfo, pod: Object, sign: int) -> None:
+    def pod_counted(self, node: NodeInfo, pod: k8s.Pod, sign: int) -> None:
         self._of_anything.note(self.rows[node.name])
         for label in meta.labels(pod).items():
             _index(self._labelled, label, node, sign)
@@ -94,8 +93,8 @@ class Table:
         return self._fill(self._column(question), answer, reads_pods)
 
     def coded(
-        self, question: Hashable, answer: Callable[[NodeInfo], Hashable], *, reads_pods: bool = False
-    ) -> tuple[Array, dict[Any, int]]:
+        self, question: Hashable, answer: Callable[[NodeInfo], Key], *, reads_pods: bool = False
+    ) -> tuple[Array, dict[Key, int]]:
         """The same for answers that are no numbers: a code for each node, and the code of each answer."""
         column = self._column(question)
         if len(column.codes) > 2 * len(self.nodes):  # most are of nodes that are gone
@@ -169,7 +168,7 @@ class Table:
         )
 
 
-def _index(index: dict[Any, dict[NodeInfo, int]], key: Hashable, node: NodeInfo, sign: int) -> None:
+def _index(index: dict[Key, dict[NodeInfo, int]], key: Key, node: NodeInfo, sign: int) -> None:
     holders = index.setdefault(key, {})
     tally(holders, node, sign)
     if not holders:

@@ -1,10 +1,10 @@
 """Pure: a claim's `status.allocation`, made of the devices that were picked for it, and when they are ready."""
 
 from collections.abc import Callable, Sequence
+from typing import cast
 
 from kubette.api import device_claims
-from kubette.apimachinery import meta
-from kubette.apimachinery.objects import Object
+from kubette.apimachinery import k8s, meta
 from kubette.kube_scheduler.devices import requests
 from kubette.kube_scheduler.devices.allocator import Pick
 from kubette.kube_scheduler.framework import SchedulingError
@@ -15,17 +15,19 @@ class BindingFailed(SchedulingError):
     """A driver has set one of a device's failure conditions."""
 
 
-def compute(claim: Object, picks: Sequence[Pick], node: str, new_id: Callable[[], str]) -> Object:
-    devices: Object = {"results": [_result(pick, new_id) for pick in picks]}
+def compute(
+    claim: k8s.ResourceClaim, picks: Sequence[Pick], node: str, new_id: Callable[[], str]
+) -> k8s.AllocationResult:
+    devices: k8s.DeviceAllocationResult = {"results": [_result(pick, new_id) for pick in picks]}
     if config := _config(claim, picks):
         devices["config"] = config
-    allocation: Object = {"devices": devices}
+    allocation: k8s.AllocationResult = {"devices": devices}
     if term := _node_term(picks, node):
         allocation["nodeSelector"] = {"nodeSelectorTerms": [term]}
     return allocation
 
 
-def _result(pick: Pick, new_id: Callable[[], str]) -> Object:
+def _result(pick: Pick, new_id: Callable[[], str]) -> k8s.DeviceRequestAllocationResult:
     driver, pool, device = pick.device.id
     result = {
         "request": pick.option.name,
@@ -39,14 +41,14 @@ def _result(pick: Pick, new_id: Callable[[], str]) -> Object:
         "shareID": new_id() if pick.device.is_shareable else None,
         "consumedCapacity": {name: str(amount) for name, amount in pick.consumed.items()},
     }
-    return {name: value for name, value in result.items() if value}
+    return cast(k8s.DeviceRequestAllocationResult, {name: value for name, value in result.items() if value})
 
 
-def _config(claim: Object, picks: Sequence[Pick]) -> list[Object]:
+def _config(claim: k8s.ResourceClaim, picks: Sequence[Pick]) -> list[k8s.DeviceAllocationConfiguration]:
     """The configuration of the classes comes first, so that the claim's own overrides it."""
     options = list(dict.fromkeys(pick.option for pick in picks))
     classes = {meta.name(option.device_class): option.device_class for option in options}
-    config = []
+    config: list[k8s.DeviceAllocationConfiguration] = []
     for device_class in classes.values():
         names = [option.name for option in options if option.device_class is device_class]
         config += [
@@ -58,22 +60,23 @@ def _config(claim: Object, picks: Sequence[Pick]) -> list[Object]:
     return config
 
 
-def _node_term(picks: Sequence[Pick], node: str) -> Object:
+def _node_term(picks: Sequence[Pick], node: str) -> k8s.NodeSelectorTerm:
     """Selects the nodes that reach all the devices. It is empty if every node does."""
-    term: dict[str, list[Object]] = {}
+    term: k8s.NodeSelectorTerm = {}
     for pick in picks:
         placement = pick.device.placement
         if placement.get("nodeName") or pick.device.spec.get("bindsToNode"):
             return {"matchFields": [{"key": "metadata.name", "operator": "In", "values": [node]}]}
         # The API server allows one term only.
         for own in get_in(placement, "nodeSelector", "nodeSelectorTerms") or ():
-            for kind, requirements in own.items():
-                known = term.setdefault(kind, [])
-                known += [one for one in requirements if one not in known]
+            for kind in ("matchExpressions", "matchFields"):
+                if kind in own:
+                    known = term.setdefault(kind, [])
+                    known += [one for one in own[kind] if one not in known]
     return term
 
 
-def is_ready_for_binding(claim: Object) -> bool:
+def is_ready_for_binding(claim: k8s.ResourceClaim) -> bool:
     """Whether all binding conditions of its devices are true. Raises BindingFailed if a failure condition is."""
     is_ready = True
     for result in device_claims.results(claim):
@@ -88,8 +91,8 @@ def is_ready_for_binding(claim: Object) -> bool:
     return is_ready
 
 
-def _true_conditions(claim: Object, result: Object) -> dict[str, Object]:
+def _true_conditions(claim: k8s.ResourceClaim, result: k8s.DeviceRequestAllocationResult) -> dict[str, k8s.Condition]:
     for status in get_in(claim, "status", "devices") or ():
-        if all(status[name] == result[name] for name in ("driver", "pool", "device")):
+        if all(status.get(name) == result.get(name) for name in ("driver", "pool", "device")):
             return {one["type"]: one for one in status.get("conditions") or () if one["status"] == "True"}
     return {}

@@ -72,7 +72,7 @@ class Search:
                 )
 
     def _count(self, option: Option) -> int:
-        return len(self._all_devices(option)) if _wants_all(option) else int(option.spec.get("count", 1))
+        return len(self._all_devices(option)) if _wants_all(option) else option.spec.get("count", 1)
 
     def _all_devices(self, option: Option) -> list[Device]:
         for pool in self._pools:

@@ -8,8 +8,7 @@ from collections.abc import Callable, Iterator
 from dataclasses import dataclass, field
 
 from kubette.api import device_claims
-from kubette.apimachinery import meta, status, timestamps
-from kubette.apimachinery.objects import Object
+from kubette.apimachinery import k8s, meta, status, timestamps
 from kubette.client import resources
 from kubette.client.rest import FAILURES, Client, PatchType
 from kubette.component_base import logs
@@ -38,11 +37,11 @@ class Reservation:
     `assumed` are those whose allocation is new. `generated` is the claim for extended resources.
     """
 
-    pod: Object
-    claims: list[Object] = field(default_factory=list)
-    assumed: list[Object] = field(default_factory=list)
-    generated: Object | None = None
-    mappings: list[Object] = field(default_factory=list)
+    pod: k8s.Pod
+    claims: list[k8s.ResourceClaim] = field(default_factory=list)
+    assumed: list[k8s.ResourceClaim] = field(default_factory=list)
+    generated: k8s.ResourceClaim | None = None
+    mappings: list[k8s.ContainerExtendedResourceRequest] = field(default_factory=list)
 
     def has_binding_conditions(self) -> bool:
         claims = [*self.claims, *self.assumed]
@@ -72,7 +71,7 @@ class ClaimBinder:
         self._change.set()
         self._change = asyncio.Event()
 
-    def reserve(self, pod: Object, demand: Demand, offer: Offer, node: str) -> Reservation:
+    def reserve(self, pod: k8s.Pod, demand: Demand, offer: Offer, node: str) -> Reservation:
         """Take the devices in the inventory, so that the next pod cannot get them."""
         reservation = Reservation(pod)
         for claim in demand.claims:
@@ -89,7 +88,7 @@ class ClaimBinder:
             self._inventory.assume(claim)
         return reservation
 
-    def _allocated(self, claim: Object, offer: Offer, node: str) -> Object:
+    def _allocated(self, claim: k8s.ResourceClaim, offer: Offer, node: str) -> k8s.ResourceClaim:
         picks = [pick for pick in offer.picks if pick.option.claim is claim]
         result = allocation.compute(claim, picks, node, _new_id)
         if self._stamps:
@@ -110,17 +109,18 @@ class ClaimBinder:
         except (*FAILURES, SchedulingError) as error:
             raise SchedulingError(f'running PreBind plugin "DynamicResources": {error}') from error
 
-    async def _create(self, reservation: Reservation, planned: Object) -> None:
+    async def _create(self, reservation: Reservation, planned: k8s.ResourceClaim) -> None:
         pod = reservation.pod
-        metadata = {name: value for name, value in planned["metadata"].items() if name != "uid"}
-        body = {"metadata": metadata, "spec": planned["spec"]}
+        metadata = planned["metadata"].copy()
+        del metadata["uid"]
+        body: k8s.ResourceClaim = {"metadata": metadata, "spec": planned["spec"]}
         try:
             created = await self._client.create(_CLAIMS, meta.namespace(pod), body)
         except FAILURES as error:
             self._measures.creates.inc("failure")
             raise SchedulingError(f"create claim for extended resources {meta.key(pod)}: {error}") from error
         self._measures.creates.inc("success")
-        claim = reservation.generated = {**created, "status": planned["status"]}
+        claim = reservation.generated = created | {"status": planned["status"]}
         self._inventory.assume(claim)
         self._inventory.forget(planned)
         reservation.assumed.append(claim)
@@ -132,7 +132,7 @@ class ClaimBinder:
             lambda: meta.key(claim) in self._inventory.claims, CACHE_TIMEOUT_S, "claim is not in the cache"
         )
 
-    async def _write(self, reservation: Reservation, wanted: Object) -> Object:
+    async def _write(self, reservation: Reservation, wanted: k8s.ResourceClaim) -> k8s.ResourceClaim:
         claim = self._inventory.claims.get(meta.key(wanted))
         for _ in range(CONFLICTS_MAX):
             if claim is None or meta.uid(claim) != meta.uid(wanted) or meta.is_being_deleted(claim):
@@ -145,7 +145,9 @@ class ClaimBinder:
             claim = await self._client.get(_CLAIMS, meta.namespace(wanted), meta.name(wanted))
         raise SchedulingError(f"add reservation to claim {meta.key(wanted)}: others keep changing it")
 
-    async def _write_once(self, reservation: Reservation, wanted: Object, claim: Object) -> Object:
+    async def _write_once(
+        self, reservation: Reservation, wanted: k8s.ResourceClaim, claim: k8s.ResourceClaim
+    ) -> k8s.ResourceClaim:
         allocated = device_claims.allocation(wanted)
         if wanted in reservation.assumed:
             if device_claims.allocation(claim) is not None:
@@ -159,7 +161,7 @@ class ClaimBinder:
             return claim
         return await self._client.update(_CLAIMS, device_claims.reserved_for(claim, reservation.pod), "status")
 
-    async def _wait_seen(self, written: Object) -> None:
+    async def _wait_seen(self, written: k8s.ResourceClaim) -> None:
         """The devices stay assumed until the cache shows the allocation."""
 
         def is_seen() -> bool:
@@ -169,7 +171,7 @@ class ClaimBinder:
         await self._wait(is_seen, CACHE_TIMEOUT_S, f"the cache does not show claim {meta.key(written)}")
 
     async def _wait_ready(self, reservation: Reservation, timeout_s: float) -> None:
-        def is_ready(claim: Object) -> bool:
+        def is_ready(claim: k8s.ResourceClaim) -> bool:
             cached = self._inventory.claims.get(meta.key(claim))
             if cached is None or not device_claims.is_reserved_for(cached, reservation.pod):
                 raise SchedulingError(f"claim {meta.key(claim)} got deallocated elsewhere in the meantime")
@@ -217,18 +219,18 @@ class ClaimBinder:
                     await self.delete(written)
         self._forget(reservation)
 
-    async def deallocate(self, claim: Object) -> None:
+    async def deallocate(self, claim: k8s.ResourceClaim) -> None:
         with _logged("Status after running PostFilter plugins for pod", claim):
             await self._client.update(_CLAIMS, device_claims.deallocated(claim), "status")
 
-    async def delete(self, claim: Object) -> None:
+    async def delete(self, claim: k8s.ResourceClaim) -> None:
         with _logged("delete", claim):
             await self._client.update(_CLAIMS, device_claims.with_finalizer(claim, False))
             await self._client.delete(_CLAIMS, meta.namespace(claim), meta.name(claim), uid=meta.uid(claim))
 
 
 @contextlib.contextmanager
-def _logged(message: str, claim: Object) -> Iterator[None]:
+def _logged(message: str, claim: k8s.ResourceClaim) -> Iterator[None]:
     """What fails here is repeated at the pod's next attempt, or by the claim controller.
 
     The messages are upstream's.

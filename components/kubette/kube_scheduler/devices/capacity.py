@@ -1,11 +1,14 @@
 """Pure: how much of a device's capacities a request consumes."""
 
-from kubette.apimachinery import quantity
-from kubette.apimachinery.objects import Object
+from collections.abc import Mapping
+
+from kubette.apimachinery import k8s, quantity
 from kubette.apimachinery.quantity import Quantity
 
 
-def consumption(requested: Object, capacities: Object) -> dict[str, Quantity] | None:
+def consumption(
+    requested: Mapping[str, str], capacities: Mapping[str, k8s.DeviceCapacity]
+) -> dict[str, Quantity] | None:
     """By the name of the capacity. None if the device lacks a capacity, or its policy forbids the amount."""
     if not requested.keys() <= capacities.keys():
         return None
@@ -21,7 +24,7 @@ def consumption(requested: Object, capacities: Object) -> dict[str, Quantity] | 
     return consumed
 
 
-def _rounded_up(amount: Quantity, policy: Object) -> Quantity | None:
+def _rounded_up(amount: Quantity, policy: k8s.CapacityRequestPolicy) -> Quantity | None:
     if values := policy.get("validValues"):
         return next((value for value in map(quantity.parse, values) if not value < amount), None)
     bounds = policy.get("validRange")

@@ -4,8 +4,7 @@ from dataclasses import dataclass, field
 
 from kubette.api import device_claims
 from kubette.api.device_claims import ClaimError
-from kubette.apimachinery import meta, timestamps
-from kubette.apimachinery.objects import Object
+from kubette.apimachinery import k8s, meta, timestamps
 from kubette.kube_scheduler import node_info
 from kubette.kube_scheduler.devices import allocation, extended_resources, pools, requests
 from kubette.kube_scheduler.devices.allocator import Pick, Search
@@ -31,7 +30,7 @@ class Offer:
         return sum(_OPTIONS_MAX - option.rank for option in options)
 
 
-def claims_of(pod: Object, inventory: Inventory) -> list[Object]:
+def claims_of(pod: k8s.Pod, inventory: Inventory) -> list[k8s.ResourceClaim]:
     """The claims that the pod's spec names. Raises ClaimError if one cannot be used yet."""
     claims = {}
     for entry in device_claims.entries(pod):
@@ -52,7 +51,7 @@ def claims_of(pod: Object, inventory: Inventory) -> list[Object]:
 class Demand:
     """It holds as long as the inventory does not change."""
 
-    def __init__(self, pod: Object, inventory: Inventory, binding_deadline: float = 0.0) -> None:
+    def __init__(self, pod: k8s.Pod, inventory: Inventory, binding_deadline: float = 0.0) -> None:
         """A claim that was allocated before `binding_deadline` must be ready for binding. Raises ClaimError."""
         self._pod = pod
         self._inventory = inventory
@@ -77,7 +76,7 @@ class Demand:
                 self._class_names[resource] = meta.name(device_class)
         self._plans: dict[tuple[str, ...], extended_resources.Plan] = {}
 
-    def _check_room(self, claim: Object) -> None:
+    def _check_room(self, claim: k8s.ResourceClaim) -> None:
         is_full = len(device_claims.reservations(claim)) >= device_claims.RESERVATIONS_MAX
         if is_full and not device_claims.is_reserved_for(claim, self._pod):
             raise ClaimError("resourceclaim in use")
@@ -126,13 +125,14 @@ class Demand:
             self._plans[claimed] = extended_resources.plan(self._pod, class_names)
         return self._plans.get(claimed)
 
-    def unavailable(self, node: NodeInfo) -> list[Object]:
+    def unavailable(self, node: NodeInfo) -> list[k8s.ResourceClaim]:
         """The claims whose existing allocation keeps the pod off the node."""
         return [claim for claim in self._allocated if not self._is_available(claim, node)]
 
-    def _is_available(self, claim: Object, node: NodeInfo) -> bool:
+    def _is_available(self, claim: k8s.ResourceClaim, node: NodeInfo) -> bool:
         allocated = claim["status"]["allocation"]
-        if allocated.get("nodeSelector") and not pools.reaches(allocated, node.name, node.labels):
+        selector = allocated.get("nodeSelector")
+        if selector and not pools.reaches(k8s.Device(nodeSelector=selector), node.name, node.labels):
             return False
         try:
             if allocation.is_ready_for_binding(claim) or not allocated.get("allocationTimestamp"):
@@ -141,7 +141,7 @@ class Demand:
             return False
         return timestamps.parse_time(allocated["allocationTimestamp"]) >= self._binding_deadline
 
-    def to_deallocate(self, nodes: list[NodeInfo]) -> Object | None:
+    def to_deallocate(self, nodes: list[NodeInfo]) -> k8s.ResourceClaim | None:
         """A claim that keeps the pod off one of the nodes, and that no other pod uses."""
         for node in nodes:
             for claim in self.unavailable(node):

@@ -4,8 +4,7 @@ from collections.abc import Mapping
 from dataclasses import dataclass
 
 from kubette.api import device_claims
-from kubette.apimachinery import meta, quantity
-from kubette.apimachinery.objects import Object
+from kubette.apimachinery import k8s, meta, quantity
 from kubette.stdx.mappings import get_in
 
 ANNOTATION = device_claims.EXTENDED_RESOURCE_CLAIM
@@ -15,8 +14,8 @@ ANNOTATION = device_claims.EXTENDED_RESOURCE_CLAIM
 class Plan:
     """The claim has no name yet. `mappings` say which container gets the devices of which request."""
 
-    claim: Object
-    mappings: list[Object]
+    claim: k8s.ResourceClaim
+    mappings: list[k8s.ContainerExtendedResourceRequest]
 
 
 @dataclass(frozen=True, slots=True)
@@ -30,22 +29,26 @@ class _Need:
     is_lasting: bool
 
 
-def is_generated(claim: Object) -> bool:
+def is_generated(claim: k8s.ResourceClaim) -> bool:
     return device_claims.is_for_extended_resources(claim)
 
 
-def plan(pod: Object, class_names: Mapping[str, str]) -> Plan:
+def plan(pod: k8s.Pod, class_names: Mapping[str, str]) -> Plan:
     """`class_names` has the device class of each resource that is to be claimed."""
-    requests = []
-    mappings = []
+    requests: list[k8s.DeviceRequest] = []
+    mappings: list[k8s.ContainerExtendedResourceRequest] = []
     for resource in sorted(class_names):
         counts, uses = _share(_needs(pod, resource))
         for name, count in counts.items():
-            exactly = {"deviceClassName": class_names[resource], "allocationMode": "ExactCount", "count": count}
+            exactly: k8s.ExactDeviceRequest = {
+                "deviceClassName": class_names[resource],
+                "allocationMode": "ExactCount",
+                "count": count,
+            }
             requests.append({"name": name, "exactly": exactly})
         for container, names in uses.items():
             mappings += [{"containerName": container, "resourceName": resource, "requestName": one} for one in names]
-    metadata = {
+    metadata: k8s.ObjectMeta = {
         "namespace": meta.namespace(pod),
         "generateName": f"{meta.name(pod)}-extended-resources-",
         "ownerReferences": [
@@ -53,11 +56,11 @@ def plan(pod: Object, class_names: Mapping[str, str]) -> Plan:
         ],
         "annotations": {ANNOTATION: "true"},
     }
-    requests.sort(key=lambda request: str(request["name"]))
+    requests.sort(key=lambda request: request["name"])
     return Plan({"metadata": metadata, "spec": {"devices": {"requests": requests}}}, mappings)
 
 
-def _needs(pod: Object, resource: str) -> list[_Need]:
+def _needs(pod: k8s.Pod, resource: str) -> list[_Need]:
     initial = pod["spec"].get("initContainers") or []
     needs = []
     for position, container in enumerate([*initial, *pod["spec"]["containers"]]):

@@ -2,53 +2,52 @@
 
 from collections import Counter, defaultdict
 from collections.abc import Mapping
-from typing import TypeVar
 
 from kubette.api import device_claims
-from kubette.apimachinery import meta, quantity
-from kubette.apimachinery.objects import Object
+from kubette.apimachinery import k8s, meta, quantity
+from kubette.apimachinery.objects import Kind
 from kubette.kube_scheduler.devices import pools
 from kubette.kube_scheduler.devices.pools import DeviceId, Pool
+from kubette.kube_scheduler.node_info import tally
 
 IMPLICIT_RESOURCE_PREFIX = "deviceclass.resource.kubernetes.io/"
 _SEVERAL_NODES = ""
 
 PoolId = tuple[str, str]
-Key = TypeVar("Key")
 
 
 class Inventory:
     """A claim holds its devices from the moment that the scheduler decides, before the API server knows of it."""
 
     def __init__(self, serves_extended_resources: bool = False) -> None:
-        self.classes: dict[str, Object] = {}
-        self.claims: dict[str, Object] = {}
-        self.assumed: dict[str, Object] = {}  # Claims with an allocation that is being written, by uid.
+        self.classes: dict[str, k8s.DeviceClass] = {}
+        self.claims: dict[str, k8s.ResourceClaim] = {}
+        self.assumed: dict[str, k8s.ResourceClaim] = {}  # Claims with an allocation that is being written, by uid.
         self.exclusive: Counter[DeviceId] = Counter()
         self.shares: Counter[DeviceId] = Counter()
         self.consumed: Counter[tuple[DeviceId, str]] = Counter()  # Billionths of each capacity.
         self._serves_extended_resources = serves_extended_resources
-        self._held: dict[str, list[Object]] = {}
-        self._taint_rules: dict[str, Object] = {}
-        self._slices: defaultdict[PoolId, dict[str, Object]] = defaultdict(dict)
+        self._held: dict[str, list[k8s.DeviceRequestAllocationResult]] = {}
+        self._taint_rules: dict[str, k8s.DeviceTaintRule] = {}
+        self._slices: defaultdict[PoolId, dict[str, k8s.ResourceSlice]] = defaultdict(dict)
         self._changed_pools: set[PoolId] = set()
         self._pools: dict[PoolId, Pool] = {}
         self._pools_by_node: defaultdict[str, dict[PoolId, Pool]] = defaultdict(dict)
         self._owned: defaultdict[str, set[str]] = defaultdict(set)  # The keys of claims, by their owner's uid.
 
-    def update_class(self, device_class: Object, is_deleted: bool = False) -> None:
+    def update_class(self, device_class: k8s.DeviceClass, is_deleted: bool = False) -> None:
         _store(self.classes, device_class, is_deleted)
 
-    def update_taint_rule(self, rule: Object, is_deleted: bool = False) -> None:
+    def update_taint_rule(self, rule: k8s.DeviceTaintRule, is_deleted: bool = False) -> None:
         _store(self._taint_rules, rule, is_deleted)
         self._changed_pools.update(self._slices)
 
-    def update_slice(self, resource_slice: Object, is_deleted: bool = False) -> None:
+    def update_slice(self, resource_slice: k8s.ResourceSlice, is_deleted: bool = False) -> None:
         pool_id = (resource_slice["spec"]["driver"], resource_slice["spec"]["pool"]["name"])
         _store(self._slices[pool_id], resource_slice, is_deleted)
         self._changed_pools.add(pool_id)
 
-    def update_claim(self, claim: Object, is_deleted: bool = False) -> None:
+    def update_claim(self, claim: k8s.ResourceClaim, is_deleted: bool = False) -> None:
         key = meta.key(claim)
         if old := self.claims.pop(key, None):
             self._hold(meta.uid(old), self.assumed.get(meta.uid(old)))
@@ -64,21 +63,21 @@ class Inventory:
         if device_claims.allocation(claim) is not None:
             self._hold(meta.uid(claim), claim)
 
-    def owned_by(self, pod: Object) -> list[Object]:
+    def owned_by(self, pod: k8s.Pod) -> list[k8s.ResourceClaim]:
         return [self.claims[key] for key in sorted(self._owned.get(meta.uid(pod), ()))]
 
-    def assume(self, claim: Object) -> None:
+    def assume(self, claim: k8s.ResourceClaim) -> None:
         self.assumed[meta.uid(claim)] = claim
         self._hold(meta.uid(claim), claim)
 
-    def forget(self, claim: Object) -> None:
+    def forget(self, claim: k8s.ResourceClaim) -> None:
         """From now on the claim holds only what the API server says."""
         uid = meta.uid(claim)
         self.assumed.pop(uid, None)
         stored = self.claims.get(meta.key(claim))
         self._hold(uid, stored if stored and meta.uid(stored) == uid else None)
 
-    def _hold(self, uid: str, claim: Object | None) -> None:
+    def _hold(self, uid: str, claim: k8s.ResourceClaim | None) -> None:
         for result in self._held.pop(uid, ()):
             self._count(result, -1)
         # Admin access does not take a device from others.
@@ -88,13 +87,13 @@ class Inventory:
         for result in results:
             self._count(result, 1)
 
-    def _count(self, result: Object, sign: int) -> None:
+    def _count(self, result: k8s.DeviceRequestAllocationResult, sign: int) -> None:
         device = (result["driver"], result["pool"], result["device"])
-        _add(self.shares if result.get("shareID") else self.exclusive, device, sign)
+        tally(self.shares if result.get("shareID") else self.exclusive, device, sign)
         for name, amount in (result.get("consumedCapacity") or {}).items():
-            _add(self.consumed, (device, name), sign * quantity.parse(amount).nanos)
+            tally(self.consumed, (device, name), sign * quantity.parse(amount).nanos)
 
-    def class_of_resource(self, resource: str) -> Object | None:
+    def class_of_resource(self, resource: str) -> k8s.DeviceClass | None:
         """The class whose devices serve an extended resource. Of several classes, the newest wins."""
         if not self._serves_extended_resources:
             return None
@@ -130,14 +129,8 @@ def _only_node(pool: Pool) -> str:
     return names.pop() if len(names) == 1 else _SEVERAL_NODES
 
 
-def _store(objects: dict[str, Object], changed: Object, is_deleted: bool) -> None:
+def _store(objects: dict[str, Kind], changed: Kind, is_deleted: bool) -> None:
     if is_deleted:
         objects.pop(meta.name(changed), None)
     else:
         objects[meta.name(changed)] = changed
-
-
-def _add(counter: Counter[Key], key: Key, amount: int) -> None:
-    counter[key] += amount
-    if not counter[key]:
-        del counter[key]

@@ -3,7 +3,7 @@
 from collections.abc import Sequence
 
 from kubette.api import device_claims
-from kubette.apimachinery.objects import Object
+from kubette.apimachinery import k8s
 from kubette.component_base.monitoring.metrics import Registry
 
 
@@ -27,7 +27,7 @@ class Measures:
             tuple(0.1 * 2**n for n in range(14)),
         )
 
-    def waited(self, pod: Object, claims: Sequence[Object], outcome: str, seconds: float) -> None:
+    def waited(self, pod: k8s.Pod, claims: Sequence[k8s.ResourceClaim], outcome: str, seconds: float) -> None:
         """The wait for the binding conditions of a pod's devices has ended."""
         profile = pod["spec"]["schedulerName"]
         for claim in claims:

@@ -1,12 +1,12 @@
 """Pure: the devices that ResourceSlices offer, grouped into pools."""
 
-from collections.abc import Collection, Mapping
+from collections.abc import Collection, Iterable, Mapping
 from dataclasses import dataclass, field
 
 from kubette.api import device_claims, node_selectors
-from kubette.apimachinery import meta, quantity
-from kubette.apimachinery.objects import Object
+from kubette.apimachinery import k8s, meta, quantity
 
+Placement = k8s.ResourceSliceSpec | k8s.Device
 DeviceId = tuple[str, str, str]  # The driver, the pool and the device.
 Counters = dict[tuple[str, str], int]  # Billionths, by the names of the counter set and the counter.
 
@@ -16,15 +16,15 @@ class Device:
     """`placement` is the object that says which nodes reach the device: its slice's spec, or its own entry."""
 
     id: DeviceId
-    spec: Object
-    placement: Object
-    taints: list[Object]
+    spec: k8s.Device
+    placement: Placement
+    taints: list[k8s.DeviceTaint]
     counters: Counters
     is_shareable: bool
     verdicts: dict[str, bool] = field(default_factory=dict)  # What selectors have said of it, by expression.
 
-    def attribute(self, qualified: str) -> Object | None:
-        attributes: dict[str, Object] = self.spec.get("attributes") or {}
+    def attribute(self, qualified: str) -> k8s.DeviceAttribute | None:
+        attributes: dict[str, k8s.DeviceAttribute] = self.spec.get("attributes") or {}
         return attributes.get(qualified) or attributes.get(qualified.removeprefix(f"{self.id[0]}/"))
 
 
@@ -34,7 +34,7 @@ class Pool:
 
     driver: str
     name: str
-    placements: list[Object]
+    placements: list[Placement]
     devices: list[Device]
     counters: Counters
     problem: str
@@ -45,29 +45,29 @@ INCOMPLETE = "being updated"
 INVALID = "invalid"
 
 
-def reaches(placement: Object, node: str, labels: Mapping[str, str]) -> bool:
+def reaches(placement: Placement, node: str, labels: Mapping[str, str]) -> bool:
     if placement.get("nodeName"):
-        return bool(placement["nodeName"] == node)
+        return placement["nodeName"] == node
     if placement.get("nodeSelector"):
         terms = placement["nodeSelector"].get("nodeSelectorTerms") or ()
         return any(node_selectors.term_matches(term, labels, node) for term in terms)
     return bool(placement.get("allNodes"))
 
 
-def build(slices: Collection[Object], taint_rules: Collection[Object]) -> Pool:
+def build(slices: Collection[k8s.ResourceSlice], taint_rules: Collection[k8s.DeviceTaintRule]) -> Pool:
     """`slices` are all slices of one pool, of any generation."""
     generation = max(one["spec"]["pool"].get("generation", 0) for one in slices)
     specs = [one["spec"] for one in sorted(slices, key=meta.name)]
     specs = [spec for spec in specs if spec["pool"].get("generation", 0) == generation]
     devices: list[Device] = []
-    placements: list[Object] = []
-    counter_sets: list[Object] = []
+    placements: list[Placement] = []
+    counter_sets: list[k8s.CounterSet] = []
     for spec in specs:
         entries = spec.get("devices") or []
         devices += [_device(spec, entry, taint_rules) for entry in entries]
         placements += entries if spec.get("perDeviceNodeSelection") else [spec]
         counter_sets += spec.get("sharedCounters") or []
-    counters = _counters(counter_sets, "name")
+    counters = _counters((one["name"], one.get("counters")) for one in counter_sets)
     problem = ""
     if len(specs) != specs[0]["pool"].get("resourceSliceCount"):
         problem = INCOMPLETE
@@ -77,7 +77,7 @@ def build(slices: Collection[Object], taint_rules: Collection[Object]) -> Pool:
     return Pool(specs[0]["driver"], specs[0]["pool"]["name"], placements, devices, counters, problem, needs_binding)
 
 
-def _device(spec: Object, entry: Object, taint_rules: Collection[Object]) -> Device:
+def _device(spec: k8s.ResourceSliceSpec, entry: k8s.Device, taint_rules: Collection[k8s.DeviceTaintRule]) -> Device:
     identity = (spec["driver"], spec["pool"]["name"], entry["name"])
     taints = [*(entry.get("taints") or ()), *device_claims.rule_taints(taint_rules, *identity)]
     return Device(
@@ -85,20 +85,20 @@ def _device(spec: Object, entry: Object, taint_rules: Collection[Object]) -> Dev
         spec=entry,
         placement=entry if spec.get("perDeviceNodeSelection") else spec,
         taints=[taint for taint in taints if taint.get("effect") in ("NoSchedule", "NoExecute")],
-        counters=_counters(entry.get("consumesCounters") or [], "counterSet"),
+        counters=_counters((one["counterSet"], one.get("counters")) for one in entry.get("consumesCounters") or ()),
         is_shareable=bool(entry.get("allowMultipleAllocations")),
     )
 
 
-def _counters(holders: list[Object], name_field: str) -> Counters:
+def _counters(sets: Iterable[tuple[str, dict[str, k8s.Counter] | None]]) -> Counters:
     counters = {}
-    for holder in holders:
-        for name, counter in (holder.get("counters") or {}).items():
-            counters[holder[name_field], name] = quantity.parse(counter["value"]).nanos
+    for set_name, members in sets:
+        for name, counter in (members or {}).items():
+            counters[set_name, name] = quantity.parse(counter["value"]).nanos
     return counters
 
 
-def _is_valid(devices: list[Device], counter_sets: list[Object], counters: Counters) -> bool:
+def _is_valid(devices: list[Device], counter_sets: list[k8s.CounterSet], counters: Counters) -> bool:
     """These mistakes span several slices, so the API server cannot find them."""
     if len({device.id for device in devices}) < len(devices):
         return False

@@ -1,11 +1,11 @@
 """Pure: the requests of a claim, in the form that the allocator searches with."""
 
 from dataclasses import dataclass
+from typing import cast
 
 from kubette.api import device_claims
 from kubette.api.cel import devices as cel
-from kubette.apimachinery import meta
-from kubette.apimachinery.objects import Object
+from kubette.apimachinery import k8s, meta
 from kubette.kube_scheduler.devices.pools import Device
 from kubette.kube_scheduler.framework import SchedulingError
 from kubette.stdx.mappings import get_in
@@ -26,14 +26,14 @@ class Option:
     `name` is `request` or `request/entry`, and `rank` is the position of the entry.
     """
 
-    claim: Object
+    claim: k8s.ResourceClaim
     request: str
     name: str
     rank: int
-    spec: Object
-    device_class: Object
+    spec: k8s.ExactDeviceRequest
+    device_class: k8s.DeviceClass
     selectors: list[Selector]
-    constraints: list[Object]
+    constraints: list[k8s.DeviceConstraint]
 
     def selects(self, device: Device) -> bool:
         """Raises SchedulingError."""
@@ -55,7 +55,7 @@ class Option:
 
 def _evaluate(selector: Selector, device: Device) -> bool:
     try:
-        verdict = cel.matches(selector.expression, device.id[0], device.spec)
+        verdict = cel.matches(selector.expression, device.id[0], dict(device.spec))
     except cel.SelectorError as error:
         raise SchedulingError(f"{selector.origin}: {error}") from error
     if len(device.verdicts) >= _VERDICTS_MAX:
@@ -64,7 +64,7 @@ def _evaluate(selector: Selector, device: Device) -> bool:
     return verdict
 
 
-def of_claim(claim: Object, classes: dict[str, Object]) -> list[list[Option]]:
+def of_claim(claim: k8s.ResourceClaim, classes: dict[str, k8s.DeviceClass]) -> list[list[Option]]:
     """The options of each request, best first. Raises ClaimError."""
     found = []
     for request in get_in(claim, "spec", "devices", "requests") or ():
@@ -72,14 +72,18 @@ def of_claim(claim: Object, classes: dict[str, Object]) -> list[list[Option]]:
         if request.get("exactly"):
             specs = {name: request["exactly"]}
         else:
-            specs = {f"{name}/{entry['name']}": entry for entry in request.get("firstAvailable") or ()}
+            # An entry has the fields of an exact request, except that it never asks for admin access.
+            entries = request.get("firstAvailable") or ()
+            specs = {f"{name}/{entry['name']}": cast(k8s.ExactDeviceRequest, entry) for entry in entries}
         if not specs:
             raise device_claims.ClaimError(f"resource claim {meta.key(claim)}, request {name}: unknown request type")
         found.append([_option(claim, one, rank, specs[one], classes) for rank, one in enumerate(specs)])
     return found
 
 
-def _option(claim: Object, name: str, rank: int, spec: Object, classes: dict[str, Object]) -> Option:
+def _option(
+    claim: k8s.ResourceClaim, name: str, rank: int, spec: k8s.ExactDeviceRequest, classes: dict[str, k8s.DeviceClass]
+) -> Option:
     class_name = spec["deviceClassName"]
     if class_name not in classes:
         raise device_claims.ClaimError(f"request {name}: device class {class_name} does not exist")
@@ -91,12 +95,14 @@ def _option(claim: Object, name: str, rank: int, spec: Object, classes: dict[str
     return Option(claim, request, name, rank, spec, device_class, selectors, applying)
 
 
-def applies(constraint_or_config: Object, request: str, option: str) -> bool:
+def applies(
+    constraint_or_config: k8s.DeviceConstraint | k8s.DeviceClaimConfiguration, request: str, option: str
+) -> bool:
     names = constraint_or_config.get("requests")
     return not names or request in names or option in names
 
 
-def _selectors(holder: Object, owner: str) -> list[Selector]:
+def _selectors(holder: k8s.DeviceClassSpec | k8s.ExactDeviceRequest, owner: str) -> list[Selector]:
     return [
         Selector(selector["cel"]["expression"], f"{owner}: selector #{index}")
         for index, selector in enumerate(holder.get("selectors") or ())

@@ -2,9 +2,10 @@
 
 from collections.abc import Sequence
 from dataclasses import dataclass
-from typing import TYPE_CHECKING, Any
+from typing import TYPE_CHECKING
 
 from kubette.api import device_claims
+from kubette.apimachinery import k8s
 from kubette.apimachinery.objects import Object
 from kubette.component_base.configuration.config_shape import duration
 from kubette.kube_scheduler.framework import (
@@ -14,6 +15,7 @@ from kubette.kube_scheduler.framework import (
     Profile,
     Rejection,
     SchedulingError,
+    Skip,
     Snapshot,
     scaled,
     unresolvable,
@@ -33,8 +35,8 @@ class Remedy:
     """What could help a pod that fits nowhere, and upstream's words for it."""
 
     message: str
-    deallocate: Object | None = None
-    delete: Object | None = None
+    deallocate: k8s.ResourceClaim | None = None
+    delete: k8s.ResourceClaim | None = None
 
 
 class DynamicResources(Plugin):
@@ -47,7 +49,7 @@ class DynamicResources(Plugin):
     def of(profile: Profile) -> "DynamicResources | None":
         return next((plugin for plugin in profile.filters if isinstance(plugin, DynamicResources)), None)
 
-    def pre_filter(self, pod: Object, snapshot: Snapshot) -> Any:
+    def pre_filter(self, pod: k8s.Pod, snapshot: Snapshot) -> "Demand | Rejection | Skip":
         if snapshot.devices is None:
             is_waiting = bool(device_claims.entries(pod))
             return unresolvable("resource claims have not been read from the API server") if is_waiting else SKIP
@@ -59,30 +61,30 @@ class DynamicResources(Plugin):
             return unresolvable(str(error))
         return SKIP if demand.is_empty() else demand
 
-    def filter(self, state: "Demand", pod: Object, node: NodeInfo) -> Rejection | None:
+    def filter(self, state: "Demand", pod: k8s.Pod, node: NodeInfo) -> Rejection | None:
         try:
             offer = state.offer(node)
         except SchedulingError as error:
             raise SchedulingError(f'running "DynamicResources" filter plugin: {error}') from error
         return offer if isinstance(offer, Rejection) else None
 
-    def pre_score(self, pod: Object, snapshot: Snapshot, nodes: Sequence[NodeInfo]) -> Any:
+    def pre_score(self, pod: k8s.Pod, snapshot: Snapshot, nodes: Sequence[NodeInfo]) -> "Demand | Skip":
         demand = self.demand(pod, snapshot)
         return demand if demand is not None and demand.has_preferences() else SKIP
 
-    def score(self, state: "Demand", pod: Object, node: NodeInfo) -> int:
+    def score(self, state: "Demand", pod: k8s.Pod, node: NodeInfo) -> int:
         offer = state.offer(node)
         return 0 if isinstance(offer, Rejection) else offer.score()
 
-    def normalize(self, state: Any, scores: dict[str, int]) -> dict[str, int]:
+    def normalize(self, state: object, scores: dict[str, int]) -> dict[str, int]:
         return scaled(scores)
 
-    def demand(self, pod: Object, snapshot: Snapshot) -> "Demand | None":
+    def demand(self, pod: k8s.Pod, snapshot: Snapshot) -> "Demand | None":
         """None if the pod needs no device, or is refused on every node."""
         state = self.pre_filter(pod, snapshot)
         return None if state is SKIP or isinstance(state, Rejection) else state
 
-    def remedy(self, pod: Object, snapshot: Snapshot, failure: FitError) -> Remedy:
+    def remedy(self, pod: k8s.Pod, snapshot: Snapshot, failure: FitError) -> Remedy:
         demand = self.demand(pod, snapshot)
         if demand is None:
             return Remedy(NOTHING_TO_DEALLOCATE)

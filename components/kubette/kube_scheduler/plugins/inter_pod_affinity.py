@@ -2,17 +2,25 @@
 
 from collections.abc import Iterable, Sequence
 from dataclasses import dataclass, field
-from typing import Any
+from typing import Final
 
-from kubette.apimachinery import meta, selectors
-from kubette.apimachinery.objects import Object
+from kubette.apimachinery import k8s, meta, selectors
 from kubette.apimachinery.selectors import Selector
-from kubette.kube_scheduler.framework import MAX_SCORE, SKIP, Plugin, Rejection, Snapshot, unresolvable, unschedulable
+from kubette.kube_scheduler.framework import (
+    MAX_SCORE,
+    SKIP,
+    Plugin,
+    Rejection,
+    Skip,
+    Snapshot,
+    unresolvable,
+    unschedulable,
+)
 from kubette.kube_scheduler.node_info import NodeInfo
 from kubette.stdx.mappings import get_in
 
-_REQUIRED = "requiredDuringSchedulingIgnoredDuringExecution"
-_PREFERRED = "preferredDuringSchedulingIgnoredDuringExecution"
+_REQUIRED: Final = "requiredDuringSchedulingIgnoredDuringExecution"
+_PREFERRED: Final = "preferredDuringSchedulingIgnoredDuringExecution"
 
 NOT_NEAR = unresolvable("node(s) didn't match pod affinity rules")
 NOT_FAR = unschedulable("node(s) didn't match pod anti-affinity rules")
@@ -31,7 +39,7 @@ class Term:
     namespace_selector: Selector | None
 
     @classmethod
-    def of(cls, owner: Object, term: Object) -> "Term":
+    def of(cls, owner: k8s.Pod, term: k8s.PodAffinityTerm) -> "Term":
         names = frozenset(term.get("namespaces") or ())
         namespace_selector = (
             selectors.from_label_selector(term["namespaceSelector"])
@@ -40,7 +48,7 @@ class Term:
         )
         if not names and namespace_selector is None:
             names = frozenset((owner["metadata"].get("namespace", ""),))
-        selector = dict(term.get("labelSelector") or {})
+        selector = (term.get("labelSelector") or {}).copy()
         labels = owner["metadata"].get("labels") or {}
         expressions = list(selector.get("matchExpressions") or ())
         expressions += [
@@ -58,7 +66,7 @@ class Term:
         )
         return cls(term["topologyKey"], matcher, names, namespace_selector)
 
-    def matches(self, pod: Object, snapshot: Snapshot) -> bool:
+    def matches(self, pod: k8s.Pod, snapshot: Snapshot) -> bool:
         namespace = meta.namespace(pod)
         in_scope = namespace in self.namespaces or (
             self.namespace_selector is not None
@@ -76,7 +84,7 @@ class Wishes:
     preferred: tuple[tuple[Term, int], ...]  # a negative weight keeps away
 
     @classmethod
-    def of(cls, pod: Object) -> "Wishes":
+    def of(cls, pod: k8s.Pod) -> "Wishes":
         near = get_in(pod["spec"], "affinity", "podAffinity") or {}
         far = get_in(pod["spec"], "affinity", "podAntiAffinity") or {}
         return cls(
@@ -104,7 +112,7 @@ def _domains(terms: Iterable[Term], node: NodeInfo) -> list[Domain]:
 
 
 class InterPodAffinity(Plugin):
-    def pre_filter(self, pod: Object, snapshot: Snapshot) -> _Required:
+    def pre_filter(self, pod: k8s.Pod, snapshot: Snapshot) -> _Required:
         own = Wishes.of(pod)
         state = _Required(own)
         for node in snapshot.nodes:
@@ -120,7 +128,7 @@ class InterPodAffinity(Plugin):
         state.first_of_group = not state.near and all(term.matches(pod, snapshot) for term in own.near)
         return state
 
-    def filter(self, state: _Required, pod: Object, node: NodeInfo) -> Rejection | None:
+    def filter(self, state: _Required, pod: k8s.Pod, node: NodeInfo) -> Rejection | None:
         wanted = _domains(state.wishes.near, node)
         if len(wanted) < len(state.wishes.near) or not (state.first_of_group or state.near.issuperset(wanted)):
             return NOT_NEAR
@@ -136,7 +144,7 @@ class InterPodAffinity(Plugin):
         hard_weight = self.args.get("hardPodAffinityWeight", 1)
         return [*theirs.preferred, *((term, hard_weight) for term in theirs.near if hard_weight)]
 
-    def pre_score(self, pod: Object, snapshot: Snapshot, nodes: Sequence[NodeInfo]) -> Any:
+    def pre_score(self, pod: k8s.Pod, snapshot: Snapshot, nodes: Sequence[NodeInfo]) -> dict[Domain, int] | Skip:
         """Weight of every topology domain: our preferences about others, and theirs about us."""
         own = Wishes.of(pod)
         if not self.is_scored(own):
@@ -155,10 +163,10 @@ class InterPodAffinity(Plugin):
                         weights[domain] = weights.get(domain, 0) + weight
         return weights or SKIP
 
-    def score(self, state: dict[Domain, int], pod: Object, node: NodeInfo) -> int:
+    def score(self, state: dict[Domain, int], pod: k8s.Pod, node: NodeInfo) -> int:
         return sum(state.get((key, value), 0) for key, value in node.labels.items())
 
-    def normalize(self, state: Any, scores: dict[str, int]) -> dict[str, int]:
+    def normalize(self, state: object, scores: dict[str, int]) -> dict[str, int]:
         lowest = min(scores.values())
         highest = max(scores.values())
         if lowest == highest:

@@ -2,14 +2,12 @@
 plugins/nodedeclaredfeatures).
 """
 
-from typing import Any
-
-from kubette.apimachinery.objects import Object
-from kubette.kube_scheduler.framework import SKIP, Plugin, Rejection, Snapshot, unresolvable
+from kubette.apimachinery import k8s
+from kubette.kube_scheduler.framework import SKIP, Plugin, Rejection, Skip, Snapshot, unresolvable
 from kubette.kube_scheduler.node_info import NodeInfo
 
 
-def needed_features(spec: Object) -> set[str]:
+def needed_features(spec: k8s.PodSpec) -> set[str]:
     needed = set()
     for container in [*(spec.get("containers") or ()), *(spec.get("initContainers") or ())]:
         if any(rule.get("action") == "RestartAllContainers" for rule in container.get("restartPolicyRules") or ()):
@@ -20,10 +18,10 @@ def needed_features(spec: Object) -> set[str]:
 
 
 class NodeDeclaredFeatures(Plugin):
-    def pre_filter(self, pod: Object, snapshot: Snapshot) -> Any:
+    def pre_filter(self, pod: k8s.Pod, snapshot: Snapshot) -> set[str] | Skip:
         return needed_features(pod["spec"]) or SKIP
 
-    def filter(self, state: set[str], pod: Object, node: NodeInfo) -> Rejection | None:
+    def filter(self, state: set[str], pod: k8s.Pod, node: NodeInfo) -> Rejection | None:
         status = node.node.get("status") or {}
         declared = status.get("declaredFeatures") or ()
         return None if state.issubset(declared) else unresolvable("node(s) didn't match Pod's required features")

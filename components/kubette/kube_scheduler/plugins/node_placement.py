@@ -1,33 +1,42 @@
 """Pure: NodeName, NodeUnschedulable, NodePorts and NodeAffinity: what a pod says about the node itself."""
 
 from collections.abc import Sequence
-from typing import Any
+from typing import Final
 
 from kubette.api import node_selectors
 from kubette.api.taints import tolerates
-from kubette.apimachinery.objects import Object
-from kubette.kube_scheduler.framework import SKIP, Plugin, Rejection, Snapshot, scaled, unresolvable, unschedulable
+from kubette.apimachinery import k8s
+from kubette.kube_scheduler.framework import (
+    SKIP,
+    Plugin,
+    Rejection,
+    Skip,
+    Snapshot,
+    scaled,
+    unresolvable,
+    unschedulable,
+)
 from kubette.kube_scheduler.node_info import NodeInfo, host_ports
 from kubette.stdx.mappings import get_in
 
 NOT_SELECTED = unresolvable("node(s) didn't match Pod's node affinity/selector")
-_PREFERRED = "preferredDuringSchedulingIgnoredDuringExecution"
-_UNSCHEDULABLE_TAINT = {"key": "node.kubernetes.io/unschedulable", "effect": "NoSchedule"}
+_PREFERRED: Final = "preferredDuringSchedulingIgnoredDuringExecution"
+_UNSCHEDULABLE_TAINT: k8s.Taint = {"key": "node.kubernetes.io/unschedulable", "effect": "NoSchedule"}
 
 
 class NodeName(Plugin):
-    def pre_filter(self, pod: Object, snapshot: Snapshot) -> Any:
+    def pre_filter(self, pod: k8s.Pod, snapshot: Snapshot) -> str | Skip:
         return pod["spec"].get("nodeName") or SKIP
 
-    def filter(self, state: str, pod: Object, node: NodeInfo) -> Rejection | None:
+    def filter(self, state: str, pod: k8s.Pod, node: NodeInfo) -> Rejection | None:
         return unresolvable("node(s) didn't match the requested node name") if state != node.name else None
 
 
 class NodeUnschedulable(Plugin):
-    def pre_filter(self, pod: Object, snapshot: Snapshot) -> bool:
+    def pre_filter(self, pod: k8s.Pod, snapshot: Snapshot) -> bool:
         return tolerates(pod, _UNSCHEDULABLE_TAINT)
 
-    def filter(self, state: bool, pod: Object, node: NodeInfo) -> Rejection | None:
+    def filter(self, state: bool, pod: k8s.Pod, node: NodeInfo) -> Rejection | None:
         node_spec = node.node.get("spec") or {}
         if not node_spec.get("unschedulable") or state:
             return None
@@ -35,10 +44,10 @@ class NodeUnschedulable(Plugin):
 
 
 class NodePorts(Plugin):
-    def pre_filter(self, pod: Object, snapshot: Snapshot) -> Any:
+    def pre_filter(self, pod: k8s.Pod, snapshot: Snapshot) -> Sequence[tuple[str, str, int]] | Skip:
         return tuple(host_ports(pod)) or SKIP
 
-    def filter(self, state: Sequence[tuple[str, str, int]], pod: Object, node: NodeInfo) -> Rejection | None:
+    def filter(self, state: Sequence[tuple[str, str, int]], pod: k8s.Pod, node: NodeInfo) -> Rejection | None:
         for address, protocol, port in state:
             for taken_address, taken_protocol, taken_port in node.ports:
                 same_address = "0.0.0.0" in (address, taken_address) or address == taken_address
@@ -51,27 +60,29 @@ class NodeAffinity(Plugin):
     def enforce(self, node: NodeInfo) -> Rejection | None:
         """What the profile asks of the nodes of all its pods."""
         if node_selectors.required_matches(
-            {"spec": {"affinity": {"nodeAffinity": self.args.get("addedAffinity")}}}, node.labels, node.name
+            {"spec": {"affinity": {"nodeAffinity": self.args.get("addedAffinity", {})}}}, node.labels, node.name
         ):
             return None
         return unresolvable("node(s) didn't match scheduler-enforced node affinity")
 
-    def filter(self, state: None, pod: Object, node: NodeInfo) -> Rejection | None:
+    def filter(self, state: None, pod: k8s.Pod, node: NodeInfo) -> Rejection | None:
         return self.enforce(node) or (
             None if node_selectors.required_matches(pod, node.labels, node.name) else NOT_SELECTED
         )
 
-    def preferences(self, pod: Object) -> list[Object]:
+    def preferences(self, pod: k8s.Pod) -> list[k8s.PreferredSchedulingTerm]:
         affinities = get_in(pod["spec"], "affinity", "nodeAffinity"), self.args.get("addedAffinity")
         return [term for affinity in affinities for term in (affinity or {}).get(_PREFERRED) or ()]
 
-    def pre_score(self, pod: Object, snapshot: Snapshot, nodes: Sequence[NodeInfo]) -> Any:
+    def pre_score(
+        self, pod: k8s.Pod, snapshot: Snapshot, nodes: Sequence[NodeInfo]
+    ) -> list[k8s.PreferredSchedulingTerm] | Skip:
         return self.preferences(pod) or SKIP
 
-    def score(self, state: list[Object], pod: Object, node: NodeInfo) -> int:
+    def score(self, state: list[k8s.PreferredSchedulingTerm], pod: k8s.Pod, node: NodeInfo) -> int:
         return sum(
             term["weight"] for term in state if node_selectors.term_matches(term["preference"], node.labels, node.name)
         )
 
-    def normalize(self, state: Any, scores: dict[str, int]) -> dict[str, int]:
+    def normalize(self, state: object, scores: dict[str, int]) -> dict[str, int]:
         return scaled(scores)

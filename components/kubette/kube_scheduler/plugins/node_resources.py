@@ -3,10 +3,20 @@
 import itertools
 import math
 from collections.abc import Sequence
-from typing import Any
+from typing import TypedDict
 
+from kubette.apimachinery import k8s
 from kubette.apimachinery.objects import Object
-from kubette.kube_scheduler.framework import MAX_SCORE, SKIP, Plugin, Rejection, Snapshot, unresolvable, unschedulable
+from kubette.kube_scheduler.framework import (
+    MAX_SCORE,
+    SKIP,
+    Plugin,
+    Rejection,
+    Skip,
+    Snapshot,
+    unresolvable,
+    unschedulable,
+)
 from kubette.kube_scheduler.node_info import Amounts, NodeInfo, ranked_requests, requests
 from kubette.stdx.mappings import get_in
 
@@ -15,13 +25,18 @@ SHAPE_SCORE_MAX = 10
 _NATIVE = ("cpu", "memory", "ephemeral-storage")
 
 
-def _weights(configured: list[Object] | None, wanted: Amounts) -> dict[str, int]:
+class _Weight(TypedDict, total=False):
+    name: str
+    weight: int
+
+
+def _weights(configured: list[_Weight] | None, wanted: Amounts) -> dict[str, int]:
     """The resources that are scored. One that only some nodes have counts only for pods that ask for it."""
     weights = {one["name"]: one.get("weight") or 1 for one in configured} if configured else {"cpu": 1, "memory": 1}
     return {name: weight for name, weight in weights.items() if name in _NATIVE or wanted.get(name)}
 
 
-def on_shape(shape: list[Object], percent: int) -> int:
+def on_shape(shape: list[dict[str, int]], percent: int) -> int:
     points: list[tuple[int, int]] = [
         (one.get("utilization", 0), one.get("score", 0) * MAX_SCORE // SHAPE_SCORE_MAX) for one in shape
     ]
@@ -41,7 +56,7 @@ class NodeResourcesFit(Plugin):
             on_shape(shape, percent) if self.strategy == RATIO else percent for percent in range(101)
         ]
 
-    def pre_filter(self, pod: Object, snapshot: Snapshot) -> Amounts:
+    def pre_filter(self, pod: k8s.Pod, snapshot: Snapshot) -> Amounts:
         amounts = {name: wanted for name, wanted in requests(pod).items() if wanted and not self._is_ignored(name)}
         if (devices := snapshot.devices) is None:
             return amounts
@@ -54,7 +69,7 @@ class NodeResourcesFit(Plugin):
             name in self.args.get("ignoredResources", ()) or group in self.args.get("ignoredResourceGroups", ())
         )
 
-    def filter(self, state: Amounts, pod: Object, node: NodeInfo) -> Rejection | None:
+    def filter(self, state: Amounts, pod: k8s.Pod, node: NodeInfo) -> Rejection | None:
         short = ["Too many pods"] if len(node.pods) >= node.allocatable.get("pods", 0) else []
         short += [
             f"Insufficient {name}"
@@ -70,7 +85,7 @@ class NodeResourcesFit(Plugin):
             else unschedulable(*short)
         )
 
-    def pre_score(self, pod: Object, snapshot: Snapshot, nodes: Sequence[NodeInfo]) -> list[tuple[str, int, int]]:
+    def pre_score(self, pod: k8s.Pod, snapshot: Snapshot, nodes: Sequence[NodeInfo]) -> list[tuple[str, int, int]]:
         """Resource, what the pod wants of it, weight."""
         wanted = ranked_requests(pod)
         return [
@@ -78,7 +93,7 @@ class NodeResourcesFit(Plugin):
             for name, weight in _weights(self._scoring.get("resources"), wanted).items()
         ]
 
-    def score(self, state: list[tuple[str, int, int]], pod: Object, node: NodeInfo) -> int:
+    def score(self, state: list[tuple[str, int, int]], pod: k8s.Pod, node: NodeInfo) -> int:
         """The weighted mean over the resources that the node has."""
         total = weights = 0
         for name, wanted, weight in state:
@@ -102,13 +117,13 @@ class NodeResourcesBalancedAllocation(Plugin):
         super().__init__(args)
         self.scores_the_change = scores_the_change
 
-    def pre_score(self, pod: Object, snapshot: Snapshot, nodes: Sequence[NodeInfo]) -> Any:
+    def pre_score(self, pod: k8s.Pod, snapshot: Snapshot, nodes: Sequence[NodeInfo]) -> Amounts | Skip:
         asked = requests(pod)
         wanted = {name: asked.get(name, 0) for name in _weights(self.args.get("resources"), asked)}
         # A pod that asks for nothing balances nothing.
         return wanted if any(wanted.values()) else SKIP
 
-    def score(self, state: Amounts, pod: Object, node: NodeInfo) -> int:
+    def score(self, state: Amounts, pod: k8s.Pod, node: NodeInfo) -> int:
         with_pod = _balance(state, node)
         if not self.scores_the_change:
             return with_pod

@@ -5,12 +5,11 @@ plugins/nodevolumelimits).
 from collections import defaultdict
 from collections.abc import Iterator
 from dataclasses import dataclass
-from typing import Any
 
 from kubette.api import volumes
-from kubette.apimachinery import meta
+from kubette.apimachinery import k8s, meta
 from kubette.apimachinery.objects import Object
-from kubette.kube_scheduler.framework import SKIP, Plugin, Rejection, Snapshot, Storage, unschedulable
+from kubette.kube_scheduler.framework import SKIP, Plugin, Rejection, Skip, Snapshot, Storage, unschedulable
 from kubette.kube_scheduler.node_info import NodeInfo
 from kubette.stdx.mappings import get_in
 
@@ -40,7 +39,7 @@ class NodeVolumeLimits(Plugin):
         super().__init__(args)
         self._requires_drivers = requires_drivers
 
-    def pre_filter(self, pod: Object, snapshot: Snapshot) -> Any:
+    def pre_filter(self, pod: k8s.Pod, snapshot: Snapshot) -> _State | Skip:
         storage = snapshot.storage
         wanted = frozenset(_volumes_of(pod, storage))
         if not wanted:
@@ -53,7 +52,7 @@ class NodeVolumeLimits(Plugin):
                 attached[spec["nodeName"]].add(_Volume(spec["attacher"], handle))
         return _State(storage, wanted, attached)
 
-    def filter(self, state: _State, pod: Object, node: NodeInfo) -> Rejection | None:
+    def filter(self, state: _State, pod: k8s.Pod, node: NodeInfo) -> Rejection | None:
         entries = get_in(state.storage.csi_nodes, node.name, "spec", "drivers") or ()
         limits = {entry["name"]: get_in(entry, "allocatable", "count") for entry in entries}
         drivers = sorted({volume.driver for volume in state.wanted})
@@ -74,7 +73,7 @@ class NodeVolumeLimits(Plugin):
         return None
 
 
-def _volumes_of(pod: Object, storage: Storage) -> Iterator[_Volume]:
+def _volumes_of(pod: k8s.Pod, storage: Storage) -> Iterator[_Volume]:
     for name in volumes.claims_of(pod):
         key = f"{meta.namespace(pod)}/{name}"
         claim = storage.claims.get(key)

@@ -3,14 +3,22 @@
 import math
 from collections.abc import Sequence
 from dataclasses import dataclass
-from typing import Any
 
 from kubette.api import node_selectors
 from kubette.api.taints import tolerates
-from kubette.apimachinery import meta, selectors
+from kubette.apimachinery import k8s, meta, selectors
 from kubette.apimachinery.objects import Object
 from kubette.apimachinery.selectors import Requirement, Selector
-from kubette.kube_scheduler.framework import MAX_SCORE, SKIP, Plugin, Rejection, Snapshot, unresolvable, unschedulable
+from kubette.kube_scheduler.framework import (
+    MAX_SCORE,
+    SKIP,
+    Plugin,
+    Rejection,
+    Skip,
+    Snapshot,
+    unresolvable,
+    unschedulable,
+)
 from kubette.kube_scheduler.node_info import NodeInfo
 
 HOSTNAME = "kubernetes.io/hostname"
@@ -18,7 +26,7 @@ HARD = "DoNotSchedule"
 SOFT = "ScheduleAnyway"
 SKEWED = unschedulable("node(s) didn't match pod topology spread constraints")
 UNLABELLED = unresolvable("node(s) didn't match pod topology spread constraints (missing required label)")
-_SYSTEM_DEFAULTS = [
+_SYSTEM_DEFAULTS: list[k8s.TopologySpreadConstraint] = [
     {"topologyKey": HOSTNAME, "maxSkew": 3, "whenUnsatisfiable": SOFT},
     {"topologyKey": "topology.kubernetes.io/zone", "maxSkew": 5, "whenUnsatisfiable": SOFT},
 ]
@@ -44,11 +52,11 @@ def matching_pods(selector: Selector, namespace: str, node: NodeInfo) -> int:
     )
 
 
-def tolerates_node(pod: Object, node: NodeInfo) -> bool:
+def tolerates_node(pod: k8s.Pod, node: NodeInfo) -> bool:
     return all(taint["effect"] == "PreferNoSchedule" or tolerates(pod, taint) for taint in node.taints)
 
 
-def _pods_by_domain(constraint: Constraint, needed_keys: set[str], pod: Object, snapshot: Snapshot) -> dict[str, int]:
+def _pods_by_domain(constraint: Constraint, needed_keys: set[str], pod: k8s.Pod, snapshot: Snapshot) -> dict[str, int]:
     found: dict[str, int] = {}
     for node in snapshot.nodes:
         if (
@@ -69,10 +77,10 @@ class PodTopologySpread(Plugin):
             self.args.get("defaultConstraints", []) if self.args.get("defaultingType") == "List" else _SYSTEM_DEFAULTS
         )
 
-    def constraints(self, pod: Object, snapshot: Snapshot, action: str) -> list[Constraint]:
+    def constraints(self, pod: k8s.Pod, snapshot: Snapshot, action: str) -> list[Constraint]:
         """The pod's own, or else the profile's, for the pods of its services and its controller."""
         own = pod["spec"].get("topologySpreadConstraints")
-        given: list[Object] = [
+        given: list[k8s.TopologySpreadConstraint] = [
             each for each in own or self._defaults if (each.get("whenUnsatisfiable") or HARD) == action
         ]
         siblings = snapshot.default_selector(pod) if given and not own else None
@@ -90,13 +98,13 @@ class PodTopologySpread(Plugin):
             for each in given
         ]
 
-    def _selector(self, constraint: Object, labels: dict[str, str]) -> Selector:
+    def _selector(self, constraint: k8s.TopologySpreadConstraint, labels: dict[str, str]) -> Selector:
         selector = selectors.from_label_selector(constraint.get("labelSelector"))
         keys = constraint.get("matchLabelKeys") or () if self._has_match_label_keys else ()
         alike = tuple(Requirement(key, selectors.EQUALS, (labels[key],)) for key in keys if key in labels)
         return Selector(selector.requirements + alike, selector.matches_nothing)
 
-    def needed_keys(self, pod: Object, constraints: list[Constraint]) -> set[str]:
+    def needed_keys(self, pod: k8s.Pod, constraints: list[Constraint]) -> set[str]:
         """A node without one of these labels takes no part.
 
         The system's defaults need none: a cluster without zones is spread over too.
@@ -104,7 +112,7 @@ class PodTopologySpread(Plugin):
         is_system = self._defaults is _SYSTEM_DEFAULTS and not pod["spec"].get("topologySpreadConstraints")
         return set() if is_system else {each.topology_key for each in constraints}
 
-    def pre_filter(self, pod: Object, snapshot: Snapshot) -> Any:
+    def pre_filter(self, pod: k8s.Pod, snapshot: Snapshot) -> list[tuple[Constraint, dict[str, int], int]] | Skip:
         constraints = self.constraints(pod, snapshot, HARD)
         state = []
         for constraint in constraints:
@@ -113,7 +121,7 @@ class PodTopologySpread(Plugin):
         return state or SKIP
 
     def filter(
-        self, state: list[tuple[Constraint, dict[str, int], int]], pod: Object, node: NodeInfo
+        self, state: list[tuple[Constraint, dict[str, int], int]], pod: k8s.Pod, node: NodeInfo
     ) -> Rejection | None:
         for constraint, pods, fewest in state:
             domain = node.labels.get(constraint.topology_key)
@@ -123,7 +131,7 @@ class PodTopologySpread(Plugin):
                 return SKEWED
         return None
 
-    def pre_score(self, pod: Object, snapshot: Snapshot, nodes: Sequence[NodeInfo]) -> Any:
+    def pre_score(self, pod: k8s.Pod, snapshot: Snapshot, nodes: Sequence[NodeInfo]) -> dict[NodeInfo, float] | Skip:
         """By node: matching pods in its domains, which weigh more where there are many domains.
 
         The fewer the better.
@@ -145,10 +153,10 @@ class PodTopologySpread(Plugin):
                     crowding[node] += pods[node] * math.log(domains + 2) + (constraint.max_skew - 1)
         return crowding if constraints else SKIP
 
-    def score(self, state: dict[NodeInfo, float], pod: Object, node: NodeInfo) -> int:
+    def score(self, state: dict[NodeInfo, float], pod: k8s.Pod, node: NodeInfo) -> int:
         return int(state[node] + 0.5) if node in state else _NOT_SCORED
 
-    def normalize(self, state: Any, scores: dict[str, int]) -> dict[str, int]:
+    def normalize(self, state: object, scores: dict[str, int]) -> dict[str, int]:
         scored = {name: score for name, score in scores.items() if score != _NOT_SCORED}
         lowest = min(scored.values(), default=0)
         highest = max(scored.values(), default=0)

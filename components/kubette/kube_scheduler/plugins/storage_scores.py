@@ -4,7 +4,6 @@ from collections import Counter
 from collections.abc import Sequence
 from dataclasses import dataclass
 
-from kubette.apimachinery.objects import Object
 from kubette.kube_scheduler.plugins.node_resources import SHAPE_SCORE_MAX, on_shape
 
 # The node with the most room is the best, because a volume may have to grow there.
@@ -20,7 +19,7 @@ class Demand:
     capacity_bytes: int
 
 
-def compute_score(demands: Sequence[Demand], shape: Sequence[Object], *, shares_capacity: bool) -> int:
+def compute_score(demands: Sequence[Demand], shape: Sequence[dict[str, int]], *, shares_capacity: bool) -> int:
     """The mean score of the storage classes.
 
     Existing volumes add up. With `shares_capacity`, the claims of one class are provisioned from the same capacity.

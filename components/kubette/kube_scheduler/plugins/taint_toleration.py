@@ -1,10 +1,8 @@
 """Pure: TaintToleration."""
 
-from typing import Any
-
 from kubette.api.releases import Release
 from kubette.api.taints import tolerates
-from kubette.apimachinery.objects import Object
+from kubette.apimachinery import k8s
 from kubette.kube_scheduler.framework import Plugin, Rejection, scaled, unresolvable
 from kubette.kube_scheduler.node_info import NodeInfo
 
@@ -15,16 +13,16 @@ class TaintToleration(Plugin):
         # Later releases keep a node's taints from those who may read only the pod.
         self._names_the_taint = release < Release(1, 34, 2)
 
-    def filter(self, state: None, pod: Object, node: NodeInfo) -> Rejection | None:
+    def filter(self, state: None, pod: k8s.Pod, node: NodeInfo) -> Rejection | None:
         for taint in node.taints:
             if taint["effect"] in ("NoSchedule", "NoExecute") and not tolerates(pod, taint):
                 which = f" {{{taint['key']}: {taint.get('value') or ''}}}" if self._names_the_taint else "(s)"
                 return unresolvable(f"node(s) had untolerated taint{which}")
         return None
 
-    def score(self, state: Any, pod: Object, node: NodeInfo) -> int:
+    def score(self, state: object, pod: k8s.Pod, node: NodeInfo) -> int:
         """How many soft taints the pod does not tolerate: the fewer the better."""
         return sum(taint["effect"] == "PreferNoSchedule" and not tolerates(pod, taint) for taint in node.taints)
 
-    def normalize(self, state: Any, scores: dict[str, int]) -> dict[str, int]:
+    def normalize(self, state: object, scores: dict[str, int]) -> dict[str, int]:
         return scaled(scores, reverse=True)

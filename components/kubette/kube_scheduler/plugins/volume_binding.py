@@ -7,12 +7,11 @@ the pod is bound.
 
 from collections.abc import Sequence
 from dataclasses import dataclass, field
-from typing import Any
 
 from kubette.api import node_selectors, volumes
-from kubette.apimachinery import meta, quantity, selectors
+from kubette.apimachinery import k8s, meta, quantity, selectors
 from kubette.apimachinery.objects import Object
-from kubette.kube_scheduler.framework import SKIP, Plugin, Rejection, Snapshot, Storage, unresolvable
+from kubette.kube_scheduler.framework import SKIP, Plugin, Rejection, Skip, Snapshot, Storage, unresolvable
 from kubette.kube_scheduler.node_info import NodeInfo
 from kubette.kube_scheduler.plugins import storage_scores
 from kubette.stdx.mappings import get_in
@@ -28,8 +27,8 @@ LOST = "node(s) unavailable due to one or more pvc(s) bound to non-existent pv(s
 class Wanted:
     """A pod's claims, apart by what is still to be done for them."""
 
-    bound: tuple[Object, ...] = ()
-    waiting: tuple[Object, ...] = ()
+    bound: tuple[k8s.PersistentVolumeClaim, ...] = ()
+    waiting: tuple[k8s.PersistentVolumeClaim, ...] = ()
     storage: Storage = field(default_factory=Storage)
 
 
@@ -37,8 +36,8 @@ class Wanted:
 class Choice:
     """For one node: which volume each waiting claim gets, and the claims a provisioner is to make one for."""
 
-    reserve: tuple[tuple[Object, Object], ...] = ()  # (claim, volume)
-    provision: tuple[Object, ...] = ()
+    reserve: tuple[tuple[k8s.PersistentVolumeClaim, k8s.PersistentVolume], ...] = ()
+    provision: tuple[k8s.PersistentVolumeClaim, ...] = ()
 
 
 class VolumeBinding(Plugin):
@@ -48,7 +47,7 @@ class VolumeBinding(Plugin):
         super().__init__(args)
         self.is_scorer = scores_capacity
 
-    def pre_filter(self, pod: Object, snapshot: Snapshot) -> Any:
+    def pre_filter(self, pod: k8s.Pod, snapshot: Snapshot) -> Wanted | Rejection | Skip:
         if not volumes.claims_of(pod):
             return SKIP
         storage = snapshot.storage
@@ -83,7 +82,7 @@ class VolumeBinding(Plugin):
                 waiting.append(claim)
         return unresolvable(UNBOUND) if immediate else Wanted(tuple(bound), tuple(waiting), storage)
 
-    def filter(self, state: Wanted, pod: Object, node: NodeInfo) -> Rejection | None:
+    def filter(self, state: Wanted, pod: k8s.Pod, node: NodeInfo) -> Rejection | None:
         for claim in state.bound:
             volume = state.storage.volumes.get(claim["spec"]["volumeName"])
             if volume is None:
@@ -99,11 +98,11 @@ class VolumeBinding(Plugin):
             return unresolvable(NO_SPACE)
         return None
 
-    def pre_score(self, pod: Object, snapshot: Snapshot, nodes: Sequence[NodeInfo]) -> Any:
+    def pre_score(self, pod: k8s.Pod, snapshot: Snapshot, nodes: Sequence[NodeInfo]) -> Wanted | Skip:
         state = self.pre_filter(pod, snapshot)
         return state if isinstance(state, Wanted) and state.waiting else SKIP
 
-    def score(self, state: Wanted, pod: Object, node: NodeInfo) -> int:
+    def score(self, state: Wanted, pod: k8s.Pod, node: NodeInfo) -> int:
         """Volumes that have to be provisioned count only if the pod gets no existing volume on the node."""
         found = choice(state, node) or Choice()
         shape = self.args.get("shape") or storage_scores.DEFAULT_SHAPE
@@ -117,13 +116,13 @@ class VolumeBinding(Plugin):
         return storage_scores.compute_score(demands, shape, shares_capacity=True)
 
 
-def _demand(claim: Object, capacity: str) -> storage_scores.Demand:
+def _demand(claim: k8s.PersistentVolumeClaim, capacity: str) -> storage_scores.Demand:
     return storage_scores.Demand(
         volumes.class_of(claim), volumes.requested(claim).value, quantity.parse(capacity).value
     )
 
 
-def chosen(pod: Object, node: str, snapshot: Snapshot) -> Choice | None:
+def chosen(pod: k8s.Pod, node: str, snapshot: Snapshot) -> Choice | None:
     """What the pod's waiting claims get on the node that was chosen; None when none waits."""
     if not volumes.claims_of(pod):
         return None
@@ -132,8 +131,8 @@ def chosen(pod: Object, node: str, snapshot: Snapshot) -> Choice | None:
     return choice(state, info) if isinstance(state, Wanted) and state.waiting and info is not None else None
 
 
-def reaches(node: NodeInfo, volume: Object) -> bool:
-    required: Any = get_in(volume["spec"], "nodeAffinity", "required")
+def reaches(node: NodeInfo, volume: k8s.PersistentVolume) -> bool:
+    required = get_in(volume["spec"], "nodeAffinity", "required")
     if not required:
         return True
     return any(
@@ -146,7 +145,7 @@ def choice(state: Wanted, node: NodeInfo) -> Choice | None:
 
     The smallest wish goes first, so that it does not take what only a larger one needs.
     """
-    reserve: list[tuple[Object, Object]] = []
+    reserve: list[tuple[k8s.PersistentVolumeClaim, k8s.PersistentVolume]] = []
     provision = []
     for claim in sorted(state.waiting, key=volumes.requested):
         # A provisioner that was told a node makes the volume there, if it has not given up.
@@ -168,17 +167,17 @@ def choice(state: Wanted, node: NodeInfo) -> Choice | None:
     return Choice(tuple(reserve), tuple(provision))
 
 
-def has_capacity(claim: Object, storage: Storage, node: NodeInfo) -> bool:
+def has_capacity(claim: k8s.PersistentVolumeClaim, storage: Storage, node: NodeInfo) -> bool:
     """Whether the claim's driver has room for it on this node. Most drivers publish no capacity, and always have."""
     return not _publishes_capacity(claim, storage) or _room_for(claim, storage, node) is not None
 
 
-def _publishes_capacity(claim: Object, storage: Storage) -> bool:
+def _publishes_capacity(claim: k8s.PersistentVolumeClaim, storage: Storage) -> bool:
     driver = storage.classes[volumes.class_of(claim)]["provisioner"]
     return bool(get_in(storage.drivers, driver, "spec", "storageCapacity"))
 
 
-def _room_for(claim: Object, storage: Storage, node: NodeInfo) -> Object | None:
+def _room_for(claim: k8s.PersistentVolumeClaim, storage: Storage, node: NodeInfo) -> k8s.CSIStorageCapacity | None:
     """The first CSIStorageCapacity from which the claim's volume can be provisioned on this node."""
     if not _publishes_capacity(claim, storage):
         return None
@@ -194,7 +193,7 @@ def _room_for(claim: Object, storage: Storage, node: NodeInfo) -> Object | None:
     return None
 
 
-def can_provision(storage_class: Object | None, node: NodeInfo) -> bool:
+def can_provision(storage_class: k8s.StorageClass | None, node: NodeInfo) -> bool:
     """Whether the class has a provisioner, and lets it make volumes for this node."""
     if storage_class is None or (storage_class.get("provisioner") or "") in ("", volumes.NO_PROVISIONER):
         return False

@@ -4,12 +4,9 @@ plugins/volumerestrictions).
 Its other half, about disks of clouds that one node may attach, has no meaning here: no machine can attach one.
 """
 
-from typing import Any
-
 from kubette.api import volumes
-from kubette.apimachinery import meta
-from kubette.apimachinery.objects import Object
-from kubette.kube_scheduler.framework import SKIP, Plugin, Rejection, Snapshot, unschedulable
+from kubette.apimachinery import k8s, meta
+from kubette.kube_scheduler.framework import SKIP, Plugin, Rejection, Skip, Snapshot, unschedulable
 from kubette.kube_scheduler.node_info import NodeInfo
 
 IN_USE = (
@@ -18,7 +15,7 @@ IN_USE = (
 
 
 class VolumeRestrictions(Plugin):
-    def pre_filter(self, pod: Object, snapshot: Snapshot) -> Any:
+    def pre_filter(self, pod: k8s.Pod, snapshot: Snapshot) -> bool | Skip:
         """Whether a claim of the pod's is taken. No reason to refuse the pod at once: preemption may free it."""
         namespace = meta.namespace(pod)
         alone = set()
@@ -31,5 +28,5 @@ class VolumeRestrictions(Plugin):
         others = (one for node in snapshot.nodes for one in node.pods.values() if meta.namespace(one) == namespace)
         return any(not alone.isdisjoint(volumes.claims_of(one)) for one in others)
 
-    def filter(self, state: bool, pod: Object, node: NodeInfo) -> Rejection | None:
+    def filter(self, state: bool, pod: k8s.Pod, node: NodeInfo) -> Rejection | None:
         return unschedulable(IN_USE) if state else None

@@ -1,11 +1,8 @@
 """Pure: VolumeZone: a volume that is labelled with zones or regions is reached from those alone."""
 
-from typing import Any
-
 from kubette.api import volumes
-from kubette.apimachinery import meta
-from kubette.apimachinery.objects import Object
-from kubette.kube_scheduler.framework import SKIP, Plugin, Rejection, Snapshot, unresolvable
+from kubette.apimachinery import k8s, meta
+from kubette.kube_scheduler.framework import SKIP, Plugin, Rejection, Skip, Snapshot, unresolvable
 from kubette.kube_scheduler.node_info import NodeInfo
 
 # Each label, and the one that stands for it today.
@@ -17,14 +14,14 @@ _LABELS = {
 
 
 class VolumeZone(Plugin):
-    def pre_filter(self, pod: Object, snapshot: Snapshot) -> Any:
+    def pre_filter(self, pod: k8s.Pod, snapshot: Snapshot) -> list[tuple[str, list[str]]] | Skip:
         claims = (snapshot.storage.claims.get(f"{meta.namespace(pod)}/{name}") for name in volumes.claims_of(pod))
-        bound = (snapshot.storage.volumes.get(claim["spec"].get("volumeName"), {}) for claim in claims if claim)
+        bound = (snapshot.storage.volumes.get(claim["spec"].get("volumeName", ""), {}) for claim in claims if claim)
         return [
             (key, value.split("__")) for volume in bound for key, value in meta.labels(volume).items() if key in _LABELS
         ] or SKIP
 
-    def filter(self, state: list[tuple[str, list[str]]], pod: Object, node: NodeInfo) -> Rejection | None:
+    def filter(self, state: list[tuple[str, list[str]]], pod: k8s.Pod, node: NodeInfo) -> Rejection | None:
         if _LABELS.keys().isdisjoint(node.labels) or all(
             node.labels.get(key, node.labels.get(_LABELS[key])) in places for key, places in state
         ):
