@@ -109,7 +109,7 @@ class Zone:
         self.namespaces.discard(namespace["metadata"]["name"])
 
     def origin(self, name: str) -> str | None:
-        """The plugin's zone that contains the name."""
+        """Return the plugin's zone that contains the name."""
         return names.closest_zone(name, (self.domain, *self.options.other_zones))
 
     def covers(self, name: str) -> bool:
@@ -121,7 +121,7 @@ class Zone:
         return names.closest_zone(name, self.options.fallthrough) is not None
 
     def lookup(self, name: str, kind: str) -> Answer:
-        """The records of a name. An alias is followed as long as it stays in the name's zone."""
+        """Return the records of a name. An alias is followed as long as it stays in the name's zone."""
         origin = self.origin(name)
         if origin is None:
             return MISSING
@@ -146,7 +146,7 @@ class Zone:
         return Answer(True, self._address_records(name, kind, origin) if kind in ("A", "AAAA") else [])
 
     def reverse(self, address: str) -> list[str]:
-        """The names of an address: its Service's, or else one for each Service of which it is an endpoint."""
+        """Return the names of an address: its Service's, or else one for each Service of which it is an endpoint."""
         service = self.directory.service_by_address.get(address)
         if service is not None and self._is_configured(service.namespace):
             return [_service_name(service, self.domain)]
@@ -175,7 +175,7 @@ class Zone:
         return []
 
     def _targets(self, name: str, origin: str) -> list[_Target] | None:
-        """None if the name does not exist."""
+        """Return the targets of a name, or None if the name does not exist."""
         if name in (origin, f"svc.{origin}", f"pod.{origin}"):
             return []
         *labels, kind = name.removesuffix(origin).rstrip(".").split(".")
@@ -232,7 +232,7 @@ class Zone:
         return targets
 
     def _label(self, endpoint: Endpoint) -> str:
-        """The first label of an endpoint's own name."""
+        """Return the first label of an endpoint's own name."""
         if endpoint.hostname:
             return endpoint.hostname
         if self.options.endpoint_pod_names and endpoint.pod_name:
@@ -241,7 +241,7 @@ class Zone:
         return f"{label}0" if label.endswith("-") else label
 
     def _servers(self, origin: str) -> list[_Target]:
-        """How clients reach this server: by the Services that select it, or else by its own addresses."""
+        """Return how clients reach this server: by the Services that select it, or else by its own addresses."""
         servers = []
         for address in self.own_addresses:
             for endpoint in self.directory.endpoints_at(address):
@@ -298,5 +298,5 @@ def _family(address: str) -> str:
 
 
 def addresses(name: str, addresses: Iterable[str], kind: str) -> list[Record]:
-    """The A or AAAA records among some addresses, each once."""
+    """Return the A or AAAA records among some addresses, each once."""
     return [Record(name, kind, address) for address in dict.fromkeys(addresses) if _family(address) == kind]

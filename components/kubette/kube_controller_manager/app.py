@@ -32,7 +32,7 @@ class Runnable(Protocol):
 
 
 async def serve(options: Options) -> None:
-    """The whole life of the process."""
+    """Run the controller manager until it is cancelled."""
     chosen = config.validate(options)
     for entry in chosen:
         _maker(entry)  # imported while it waits for the API server or the lease, not when the cluster waits for it
@@ -70,7 +70,7 @@ def _maker(entry: controllers.Entry) -> Callable[[Context], Runnable]:
 
 
 async def _clients(stack: contextlib.AsyncExitStack, options: Options, client: Client) -> Callable[[str], Client]:
-    """How a controller gets its client: with a service account of its own, or with ours."""
+    """Return a function that gives each controller its service account's client, or else the process's own."""
     if not options.use_service_account_credentials:
         return lambda account: client
     # Without our client certificate: it would win over the token.

@@ -23,10 +23,7 @@ from kubette.stdx.tasks import Scope
 
 @dataclass(slots=True)
 class Context:
-    """One for the process.
-
-    `client_of` answers the client of a controller's service account, `root` is the process's own.
-    """
+    """All controllers share this. `client_of` returns a service account's client, and `root` is the process's own."""
 
     options: Options
     root: Client
@@ -42,7 +39,7 @@ class Context:
     _served_kinds: ServedKinds | None = None
 
     def served_kinds(self) -> ServedKinds:
-        """They are followed from the moment they are asked for."""
+        """Return the server's kinds. The first call starts to follow them."""
         if self._served_kinds is None:
             self._served_kinds = ServedKinds(self.root)
             self.scope.start(self._served_kinds.run(), "served kinds")
@@ -54,7 +51,7 @@ class Context:
         return self.informers.informer(resource, indexers=indexers, **selection)
 
     def recorder(self, component: str, client: Client) -> Recorder:
-        """The event recorder of a component; it sends from the moment it is asked for."""
+        """Return the event recorder of a component. The first call starts it."""
         found = self._recorders.get(component)
         if found is None:
             found = self._recorders[component] = Recorder(client, component, clock=self.clock)

@@ -163,10 +163,7 @@ class UnknownController(ValueError):
 
 
 def selected(flag: Sequence[str], table: Sequence[Entry] = CONTROLLERS) -> list[Entry]:
-    """What `--controllers` means: `*` all that are on by default, `foo` that one, `-foo` not that one.
-
-    Raises UnknownController.
-    """
+    """Apply `--controllers`: `*` is the defaults, `foo` adds one, and `-foo` removes one. Raises UnknownController."""
     names = {e.name: e.name for e in table} | {e.alias: e.name for e in table}
     on: set[str] = set()
     off: set[str] = set()

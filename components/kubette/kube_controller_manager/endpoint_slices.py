@@ -1,6 +1,4 @@
-"""Pure: what all EndpointSlices have in common, whoever manages them, and what is to be written so that they are as
-they should be.
-"""
+"""Pure: what the two controllers of EndpointSlices share: labels, new slices, and the list of writes."""
 
 from collections.abc import Sequence
 from dataclasses import dataclass, field
@@ -23,7 +21,7 @@ class Changes:
 
 
 def ports_key(ports: Sequence[k8s.EndpointPort] | None) -> bytes:
-    """The same for slices that serve the same ports: they form a group."""
+    """Return a key that is equal for equal sets of ports."""
     found = sorted(
         (p.get("name") or "", p.get("port") or 0, p.get("protocol") or "TCP", p.get("appProtocol") or "")
         for p in ports or ()
@@ -39,7 +37,7 @@ def new_slice(
     ports: list[k8s.EndpointPort],
     metadata: k8s.ObjectMeta,
 ) -> k8s.EndpointSlice:
-    """A slice for the service of the owner's name; `metadata` has its labels and annotations."""
+    """Return a slice for the service of the owner's name; `metadata` has its labels and annotations."""
     metadata = {
         "generateName": meta.name(owner)[:57] + "-",
         "namespace": meta.namespace(owner),

@@ -37,7 +37,7 @@ class Expectations:
         self._expected[key] = _Expected(deletions=set(children), since=now)
 
     def add(self, key: str, creations: int, deletions: list[str], now: float) -> None:
-        """Both at once (a DaemonSet deletes and creates in one go)."""
+        """Expect creations and deletions together, as one sync of a DaemonSet causes both."""
         self._expected[key] = _Expected(creations, set(deletions), now)
 
     def creation_observed(self, key: str) -> None:
@@ -57,7 +57,7 @@ class Expectations:
 
 
 def slow_start_batches(count: int, initial: int = 1) -> list[int]:
-    """1, 2, 4, …: if creation fails at all, it fails after few attempts instead of all."""
+    """Return batch sizes that double, so that a creation which cannot succeed is tried only a few times."""
     batches = []
     size = initial
     while count > 0:

@@ -1,6 +1,4 @@
-"""The EndpointSlices that one controller keeps for each service: found by the label of who manages them, written as a
-plan says.
-"""
+"""Finds the EndpointSlices that one controller manages for each Service, and writes their planned changes."""
 
 from collections.abc import Callable
 

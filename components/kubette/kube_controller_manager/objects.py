@@ -18,7 +18,7 @@ class _WithStatus(TypedDict, Generic[T], total=False):
 
 
 def copy(value: T) -> T:
-    """A deep copy of JSON values. Cached objects are read-only; whoever changes one changes a copy."""
+    """Copy a JSON value deeply. Cached objects are shared, so only a copy may be changed."""
     return cast(T, _copy(value))
 
 
@@ -31,17 +31,17 @@ def _copy(value: object) -> object:
 
 
 def spec(obj: _WithSpec[T]) -> T:
-    """`spec`, never None; not to be written to."""
+    """Return `spec` for reading, or an empty one."""
     return obj.get("spec") or cast(T, {})
 
 
 def status(obj: _WithStatus[T]) -> T:
-    """`status`, never None; not to be written to."""
+    """Return `status` for reading, or an empty one."""
     return obj.get("status") or cast(T, {})
 
 
 def with_status(obj: Kind, new_status: Mapping[str, object]) -> Kind:
-    """The object with another status, for an update of its status subresource."""
+    """Return the object with another status, for an update of its status subresource."""
     return cast(Kind, {**obj, "status": new_status})
 
 
@@ -80,9 +80,7 @@ def replace_condition(conditions: list[Kind], new: Kind) -> list[Kind]:
 
 
 def set_condition(conditions: list[Kind], new: Kind) -> list[Kind]:
-    """The list with `new` in it: an equal (type, status, reason) keeps the old entry, an equal status its transition
-    time.
-    """
+    """Return the list with `new` last, unless its status and reason are unchanged. An equal status keeps its time."""
     kept = []
     for old in conditions:
         if old["type"] != new["type"]:
@@ -103,10 +101,7 @@ def find_condition(conditions: list[Kind], type: str) -> Kind | None:
 
 
 def is_same_status(one: object, other: object) -> bool:
-    """Compare two statuses.
-
-    The API server adds and drops fields that are null, empty or zero, so such a field equals an absent one.
-    """
+    """Compare two statuses. A null, empty or zero field equals an absent one, as the API server adds and drops them."""
     if isinstance(one, dict) and isinstance(other, dict):
         return all(is_same_status(one.get(key), other.get(key)) for key in one.keys() | other.keys())
     if isinstance(one, list) and isinstance(other, list):
@@ -115,7 +110,7 @@ def is_same_status(one: object, other: object) -> bool:
 
 
 def without_zeros(new_status: Kind, *keys: str) -> Kind:
-    """Without those of `keys` that are zero: upstream's types leave them out (omitempty)."""
+    """Drop those of `keys` whose value is zero or empty, as upstream's types do (omitempty)."""
     return cast(Kind, {k: v for k, v in new_status.items() if v or k not in keys})
 
 

@@ -1,6 +1,4 @@
-"""Finding the controller object that a change of a pod or revision concerns (resolveControllerRef, GetPodJobs and their
-like).
-"""
+"""Finds the controllers that a change of a child concerns (upstream's resolveControllerRef and GetPodJobs)."""
 
 from collections.abc import Callable, Iterable
 

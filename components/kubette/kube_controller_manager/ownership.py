@@ -46,7 +46,7 @@ def claim(owner: k8s.KubeObject, selector: Selector, candidates: Iterable[Kind])
 def adoption_patch(
     owner: k8s.KubeObject, api_version: str, kind: str, child: Mapping[str, object], finalizers: tuple[str, ...] = ()
 ) -> dict[str, object]:
-    """A strategic merge patch that makes `owner` the controller, valid only for this very child."""
+    """Return a strategic merge patch that makes `owner` the controller, valid only for this very child."""
     metadata: dict[str, object] = {
         "ownerReferences": [meta.controller_reference(owner, api_version, kind)],
         "uid": meta.uid(child),
@@ -59,7 +59,7 @@ def adoption_patch(
 def release_patch(
     owner: k8s.KubeObject, child: Mapping[str, object], finalizers: tuple[str, ...] = ()
 ) -> dict[str, object]:
-    """A strategic merge patch that takes the owner's reference and its finalizers away."""
+    """Return a strategic merge patch that takes the owner's reference and its finalizers away."""
     metadata: dict[str, object] = {
         "ownerReferences": [{"$patch": "delete", "uid": meta.uid(owner)}],
         "uid": meta.uid(child),

@@ -21,10 +21,7 @@ T = TypeVar("T")
 
 
 def settling_s(pods: int) -> float:
-    """How long an owner collects news of its pods before it looks.
-
-    Each look reads all of them, so a large one looks less often.
-    """
+    """Return how long an owner collects pod events before a sync. A sync reads all pods, so more pods wait longer."""
     return pods // 100 * 0.03
 
 
@@ -37,7 +34,7 @@ class PodControl:
         self._writing = asyncio.Semaphore(WRITES_MAX)
 
     async def create(self, owner: k8s.KubeObject, namespace: str, pod: k8s.Pod) -> k8s.Pod:
-        """Raises what the API server answers, after telling it as an event."""
+        """Create the pod. A failure is recorded as an event and then raised."""
         try:
             async with self._writing:
                 created = await self._client.create(resources.PODS, namespace, pod)
@@ -107,5 +104,5 @@ async def claim(
 
 
 async def gather(work: Iterable[Awaitable[T]]) -> list[BaseException | T]:
-    """Run all; the outcomes, exceptions among them, in order."""
+    """Run everything at once, and return the results and exceptions in order."""
     return await asyncio.gather(*work, return_exceptions=True)

@@ -1,6 +1,4 @@
-"""Pure: what every workload controller asks of pods: active, ready, available, and which to delete first
-(controller_utils.go).
-"""
+"""Pure: whether a pod is active, ready or available, and which pods to delete first (controller_utils.go)."""
 
 from collections.abc import Iterable
 
@@ -17,7 +15,7 @@ def is_terminal(pod: k8s.Pod) -> bool:
 
 
 def is_active(pod: k8s.Pod) -> bool:
-    """Neither finished nor being deleted."""
+    """Whether the pod is neither finished nor being deleted."""
     return not is_terminal(pod) and not meta.is_being_deleted(pod)
 
 
@@ -30,7 +28,7 @@ def is_ready(pod: k8s.Pod) -> bool:
 
 
 def ready_since(pod: k8s.Pod) -> float | None:
-    """When it became ready; None if it is not, or nobody noted when."""
+    """Return when the pod became ready, or None if it is not ready or the time is unknown."""
     condition = ready_condition(pod)
     if condition is None or condition.get("status") != "True" or not condition.get("lastTransitionTime"):
         return None
@@ -38,7 +36,7 @@ def ready_since(pod: k8s.Pod) -> float | None:
 
 
 def is_available(pod: k8s.Pod, min_ready_s: int, now: float) -> bool:
-    """Ready for at least `min_ready_s`."""
+    """Whether the pod has been ready for at least `min_ready_s`."""
     if not is_ready(pod):
         return False
     if min_ready_s == 0:
@@ -80,9 +78,7 @@ def deletion_cost(pod: k8s.Pod) -> int:
 
 
 def deletion_rank(pod: k8s.Pod, pods_on_node: int, now: float) -> tuple[float | str, ...]:
-    """Sort key, the first goes first: unassigned, pending, not ready, cheap, on a crowded node, ready for a short time,
-    restarting, young.
-    """
+    """Sort pods for deletion: unassigned, pending, unready, cheap, crowded, newly ready, restarting, young."""
     since = ready_since(pod)
     created = meta.creation_timestamp(pod)
     return (
@@ -100,10 +96,7 @@ def deletion_rank(pod: k8s.Pod, pods_on_node: int, now: float) -> tuple[float | 
 
 
 def progress_rank(pod: k8s.Pod) -> tuple[float, ...]:
-    """The sort key by which a Job deletes pods.
-
-    Unlike `deletion_rank`, it knows no cost and no crowding, and compares exact times.
-    """
+    """Sort a Job's pods for deletion. Unlike `deletion_rank`, this ignores cost and crowding, and uses exact times."""
     created = meta.creation_timestamp(pod)
     return (
         bool(spec(pod).get("nodeName")),
@@ -129,7 +122,7 @@ def _age_rank(moment: float | None, now: float) -> float:
 
 
 def from_template(template: k8s.PodTemplateSpec, owner_reference: k8s.OwnerReference, name_prefix: str) -> k8s.Pod:
-    """The pod a template makes for its controller; the API server completes the name."""
+    """Return the pod a template makes for its controller; the API server completes the name."""
     metadata = template.get("metadata") or {}
     pod_metadata: k8s.ObjectMeta = {
         "generateName": name_prefix[:253],

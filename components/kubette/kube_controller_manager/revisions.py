@@ -19,10 +19,7 @@ _ZEROS: Object = {"metadata": {}, "resources": {}, "preference": {}, "divisor": 
 
 
 def canonical(data: object) -> Any:
-    """As upstream's controllers write it.
-
-    They compare bytes: a revision that is spelt otherwise is another one to them, and they replace its pods.
-    """
+    """Spell the data as upstream's controllers do. They compare bytes, and replace the pods if those differ."""
     if isinstance(data, list):
         return [canonical(item) for item in data]
     if not isinstance(data, dict):
@@ -34,10 +31,7 @@ def canonical(data: object) -> Any:
 
 
 def without_unset(data: object) -> object:
-    """Drop the fields that say nothing.
-
-    Earlier versions of kubette stored revisions without them, and those must still match their templates.
-    """
+    """Drop unset fields. Earlier versions of kubette stored revisions without them, and those must still match."""
     if isinstance(data, list):
         return [without_unset(item) for item in data]
     if not isinstance(data, dict):
@@ -75,7 +69,7 @@ def new_revision(
     labels: dict[str, str],
     collision_count: int | None,
 ) -> k8s.ControllerRevision:
-    """A revision named after its content."""
+    """Return a revision named after its content."""
     hash_value = hash_data(data, collision_count)
     hash_label = STATEFUL_HASH_LABEL if kind == "StatefulSet" else HASH_LABEL
     metadata: k8s.ObjectMeta = {
@@ -113,7 +107,7 @@ def oldest_first(revisions: Sequence[k8s.ControllerRevision]) -> list[k8s.Contro
 
 
 def find_equal(revisions: Sequence[k8s.ControllerRevision], data: Mapping[str, object]) -> list[k8s.ControllerRevision]:
-    """Those that remember the same data, oldest first."""
+    """Return the revisions that hold this data, oldest first."""
     wanted = without_unset(data)
     return [r for r in oldest_first(revisions) if without_unset(r.get("data")) == wanted]
 
@@ -121,7 +115,7 @@ def find_equal(revisions: Sequence[k8s.ControllerRevision], data: Mapping[str, o
 def surplus(
     revisions: Sequence[k8s.ControllerRevision], live_names: set[str], limit: int
 ) -> list[k8s.ControllerRevision]:
-    """What to forget: the oldest beyond the limit, never one that is in use. A negative limit keeps all."""
+    """Return the oldest unused revisions beyond the limit. A negative limit keeps all."""
     if limit < 0:
         return []
     unused = [r for r in oldest_first(revisions) if meta.name(r) not in live_names]

@@ -32,7 +32,7 @@ class ServiceAccountTokens:
         self._token = ""
 
     async def token(self) -> str:
-        """A token that is good for a while; the first call makes the account if need be."""
+        """Return a token that is good for a while; the first call makes the account if need be."""
         if not self._token or self._clock.monotonic() >= self._renew_at:
             async with self._asking:
                 if not self._token or self._clock.monotonic() >= self._renew_at:

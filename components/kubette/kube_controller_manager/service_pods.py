@@ -11,7 +11,7 @@ TRIGGER_TIME = "endpoints.kubernetes.io/last-change-trigger-time"
 
 
 def has_endpoints(service: k8s.Service) -> bool:
-    """Services without a selector are someone else's, ExternalName ones have none."""
+    """Whether the controllers write the Service's endpoints. That needs a selector, and rules out ExternalName."""
     return bool(spec(service).get("selector")) and spec(service).get("type") != "ExternalName"
 
 
@@ -32,14 +32,14 @@ def pod_ips(pod: k8s.Pod) -> list[str]:
 
 
 def belongs(pod: k8s.Pod, include_terminating: bool) -> bool:
-    """A pod with an address that has not ended."""
+    """Whether the pod has an address and has not ended."""
     if pods.is_terminal(pod) or not pod_ips(pod):
         return False
     return include_terminating or not meta.is_being_deleted(pod)
 
 
 def target_port(service_port: k8s.ServicePort, pod: k8s.Pod) -> int | None:
-    """The number behind a service's port on this pod; None when the pod has no port of that name."""
+    """Return the number behind a service's port on this pod, or None when the pod has no port of that name."""
     target = service_port.get("targetPort")
     if target in (None, 0, ""):
         return service_port["port"]
@@ -54,7 +54,7 @@ def target_port(service_port: k8s.ServicePort, pod: k8s.Pod) -> int | None:
 
 
 def ports(service: k8s.Service, pod: k8s.Pod) -> list[k8s.EndpointPort]:
-    """The service's ports as this pod serves them; those it does not serve are left out."""
+    """Return the service's ports as this pod serves them; those it does not serve are left out."""
     found = []
     for service_port in spec(service).get("ports") or ():
         number = target_port(service_port, pod)
@@ -72,7 +72,7 @@ def ports(service: k8s.Service, pod: k8s.Pod) -> list[k8s.EndpointPort]:
 
 
 def hostname(service: k8s.Service, pod: k8s.Pod) -> str:
-    """The name a pod of a headless service has in DNS."""
+    """Return the name a pod of a headless service has in DNS."""
     if (
         spec(pod).get("hostname")
         and spec(pod).get("subdomain") == meta.name(service)
@@ -87,7 +87,7 @@ def target_reference(pod: k8s.Pod) -> k8s.ObjectReference:
 
 
 def trigger_time(service: k8s.Service, members: Iterable[k8s.Pod]) -> str:
-    """The last moment something changed that matters here: the service's creation or a pod's readiness."""
+    """Return the last moment something changed that matters here: the service's creation or a pod's readiness."""
     moments = [meta.creation_timestamp(service)]
     for pod in members:
         ready = pods.ready_condition(pod)
@@ -97,7 +97,7 @@ def trigger_time(service: k8s.Service, members: Iterable[k8s.Pod]) -> str:
 
 
 def significant(pod: k8s.Pod) -> dict[str, object]:
-    """What of a pod matters to its services; an update that changes nothing here need not be looked at."""
+    """Return the parts of a pod that matter to its Services. An update that changes none of them is skipped."""
     return {
         "labels": meta.labels(pod),
         "ips": pod_ips(pod),

@@ -36,7 +36,7 @@ class ServiceWatch:
         self.pods.add_handler(Handler(services_of, pod_updated, services_of))
 
     def members(self, service: k8s.Service, include_terminating: bool) -> list[k8s.Pod]:
-        """The service's pods that have an address, in a stable order."""
+        """Return the service's pods that have an address, in a stable order."""
         candidates = self.pods.store.by_index(NAMESPACE, meta.namespace(service))
         found = [
             p for p in candidates if service_pods.selects(service, p) and service_pods.belongs(p, include_terminating)

@@ -1,6 +1,4 @@
-"""Pure: Services and EndpointSlices as the ports to be proxied (upstream: pkg/proxy/servicechangetracker.go,
-endpointschangetracker.go, topology.go).
-"""
+"""Pure: turns Services and EndpointSlices into the ports to proxy (upstream's change trackers and topology.go)."""
 
 import ipaddress
 from collections.abc import Iterable, Sequence
@@ -66,7 +64,7 @@ class ServicePort:
 
 
 def _source_ranges(service: k8s.Service) -> tuple[str, ...]:
-    """Of a load balancer; an annotation is the older way to write them."""
+    """Return the networks that may use a load balancer. The annotation is the older way to list them."""
     if service["spec"].get("type") != "LoadBalancer":
         return ()
     annotation = get_in(service["metadata"], "annotations", _SOURCE_RANGES, default="")
@@ -75,16 +73,14 @@ def _source_ranges(service: k8s.Service) -> tuple[str, ...]:
 
 
 def usable(endpoints: Iterable[Endpoint]) -> tuple[Endpoint, ...]:
-    """Ready ones; if none is ready, those that terminate but still serve (KEP-1669)."""
+    """Return the ready endpoints, or else those that are terminating but still serve (KEP-1669)."""
     found = sorted(set(endpoints))
     ready = tuple(e for e in found if e.ready)
     return ready or tuple(e for e in found if e.serving and e.terminating)
 
 
 def near(endpoints: Sequence[Endpoint], here: tuple[str, str]) -> Sequence[Endpoint]:
-    """Those that are meant for this node, else those for this zone; all of them unless every ready one says whom it is
-    for.
-    """
+    """Prefer the endpoints hinted for this node, then for this zone. Hints count only if every ready one has them."""
     ready = [e for e in endpoints if e.ready]
     for own, hints in zip(here, zip(*(e.hints for e in ready), strict=True), strict=False):
         if all(hints) and any(own in each for each in hints):
@@ -102,10 +98,7 @@ def is_proxied(service: k8s.Service) -> bool:
 def service_ports(
     services: Iterable[k8s.Service], slices: Sequence[k8s.EndpointSlice], node: str, here: tuple[str, str] = ("", "")
 ) -> list[ServicePort]:
-    """Every port to be proxied on `node`, sorted by name so that equal clusters give equal rules.
-
-    `here` is the node and the zone whose hints count.
-    """
+    """Return the ports to proxy, sorted so that the rules are stable. `here` is the node and zone whose hints count."""
     by_service: dict[tuple[str, str], list[k8s.EndpointSlice]] = {}
     for each in slices:
         name = get_in(each["metadata"], "labels", SERVICE_NAME)
@@ -190,7 +183,7 @@ def _is_ipv4(text: str) -> bool:
 
 
 def _ipv4_network(text: str) -> str:
-    """As iptables takes it; nothing for what is none."""
+    """Normalize an IPv4 network for iptables, or return "" for anything else."""
     try:
         network = ipaddress.ip_network(text.strip(), strict=False)
     except ValueError:

@@ -58,9 +58,7 @@ class _Pod:
 
 
 def slim_pod(pod: k8s.Pod) -> k8s.Pod:
-    """What policies look at, so that a cache of all pods stays small,
-    and equal where nothing of interest has changed.
-    """
+    """Keep only what policies read, so that a cache of all pods stays small and other changes compare as equal."""
     metadata = pod["metadata"]
     spec = pod.get("spec") or {}
     status = pod.get("status") or {}
@@ -82,9 +80,7 @@ def slim_pod(pod: k8s.Pod) -> k8s.Pod:
 
 
 def _pods(pods: Iterable[k8s.Pod]) -> list[_Pod]:
-    """Pods with a place in the network of pods: those of the host's network are the node's traffic, those that have
-    ended gave their address back.
-    """
+    """Return the pods of the pod network. Host-network pods count as their node, and finished ones have no address."""
     found = []
     for pod in map(slim_pod, pods):
         spec = pod["spec"]
@@ -103,7 +99,7 @@ def _pods(pods: Iterable[k8s.Pod]) -> list[_Pod]:
 def compile_rules(
     policies: Iterable[k8s.NetworkPolicy], pods: Iterable[k8s.Pod], namespaces: Iterable[k8s.Namespace], node: str
 ) -> Rules:
-    """The rules of the pods of `node`."""
+    """Return the rules of the pods of `node`."""
     world = _World(
         list(policies), _pods(pods), {n["metadata"]["name"]: n["metadata"].get("labels") or {} for n in namespaces}
     )
@@ -121,9 +117,7 @@ def compile_rules(
 def compile_readable(
     policies: Sequence[k8s.NetworkPolicy], pods: Sequence[k8s.Pod], namespaces: Sequence[k8s.Namespace], node: str
 ) -> tuple[Rules, list[tuple[k8s.NetworkPolicy, Exception]]]:
-    """The rules of all policies that mean something, and the others with what is wrong: one must not be in the way of
-    the rest.
-    """
+    """Return the rules of the valid policies, and the others with their errors. A bad one must not block the rest."""
     try:
         return compile_rules(policies, pods, namespaces, node), []
     except _UNREADABLE:
@@ -166,7 +160,7 @@ class _World:
         self._known: dict[tuple[object, ...], Allowances] = {}
 
     def policies_of(self, pod: _Pod, direction: str) -> tuple[int, ...]:
-        """The policies that isolate a pod in a direction."""
+        """Return the policies that isolate a pod in a direction."""
         return tuple(
             index
             for index, (namespace, spec) in enumerate(self._policies)
@@ -176,7 +170,7 @@ class _World:
         )
 
     def allowances(self, policies: tuple[int, ...], direction: str, pod: _Pod) -> Allowances:
-        """What these policies allow a pod, added up. Pods of one workload have the same."""
+        """Return what these policies allow a pod, added up. Pods of one workload have the same."""
         key = (policies, direction, pod.ports)
         if key not in self._known:
             ranges: dict[tuple[str, int, int], list[Range]] = {}
@@ -252,7 +246,7 @@ def _has(ranges: Iterable[Range], number: int) -> bool:
 
 
 def _block(block: k8s.IPBlock) -> tuple[Range, ...]:
-    """An ipBlock without its exceptions; nothing for IPv6, which pods here do not have."""
+    """Return an ipBlock without its exceptions; nothing for IPv6, which pods here do not have."""
     return subtract(_network(block["cidr"]), merge([r for each in block.get("except") or () for r in _network(each)]))
 
 
@@ -262,7 +256,7 @@ def _network(cidr: str) -> tuple[Range, ...]:
 
 
 def merge(ranges: Iterable[Range]) -> tuple[Range, ...]:
-    """The same addresses in as few ranges as there can be, in order."""
+    """Return the same addresses in as few ranges as there can be, in order."""
     found: list[Range] = []
     for first, last in sorted(ranges):
         if found and first <= found[-1][1] + 1:
@@ -273,7 +267,7 @@ def merge(ranges: Iterable[Range]) -> tuple[Range, ...]:
 
 
 def subtract(ranges: Iterable[Range], others: Sequence[Range]) -> tuple[Range, ...]:
-    """What is in `ranges` and in none of `others`; both are merged."""
+    """Return what is in `ranges` and in none of `others`; both are merged."""
     found = []
     for first, last in ranges:
         for start, end in others:

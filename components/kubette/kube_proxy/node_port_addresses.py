@@ -11,7 +11,7 @@ PRIMARY = "primary"
 
 
 def problem(wanted: Sequence[str]) -> str:
-    """What is wrong with the setting; nothing if it is right."""
+    """Return what is wrong with the setting, or ""."""
     for index, each in enumerate(wanted):
         invalid = f'KubeProxyConfiguration.NodePortAddresses[{index}]: Invalid value: "{each}"'
         if each == PRIMARY and len(wanted) > 1:
@@ -30,7 +30,7 @@ def _is_cidr(text: str) -> bool:
 
 
 def choose(wanted: Sequence[str], node: k8s.Node, of_machine: Iterable[str]) -> tuple[str, ...]:
-    """`EVERY`, or some addresses, perhaps none."""
+    """Return `EVERY`, or the addresses that the setting selects, which may be none."""
     if PRIMARY in wanted:
         known = get_in(node, "status", "addresses") or ()
         return tuple(

@@ -59,7 +59,7 @@ class PolicyAgent:
                 await self._dirty.wait()
 
     async def _enforce(self) -> None:
-        """Until the last policy is gone."""
+        """Keep the rules current until the last policy is deleted."""
         pods = Informer(self._client, resources.PODS, transform=slim_pod)
         namespaces = Informer(self._client, resources.NAMESPACES)
         pods.add_handler(Handler(self._changed, self._pod_updated, self._changed))
@@ -93,7 +93,7 @@ class PolicyAgent:
                         await self._dirty.wait()
 
     async def _pod_starts(self, pods: Informer[k8s.Pod], pod: str, address: str) -> None:
-        """The runtime made its network. If it will be isolated it starts when the rules know it."""
+        """Note the address that the runtime gave a pod. If a policy isolates it, wait until the rules include it."""
         self._starting[pod] = address
         self._dirty.set()
         found = pods.get(pod)
@@ -132,7 +132,7 @@ class PolicyAgent:
             await asyncio.to_thread(self._filter.remove)
 
     async def _report(self, refused: list[tuple[k8s.NetworkPolicy, str]]) -> None:
-        """A policy that is stored and has no effect is worse than none: say so on each, once for a reason."""
+        """Record an event on each policy that has no effect, once for each reason, so that nobody relies on it."""
         before = self._refused
         self._refused = {meta.key(policy): reason for policy, reason in refused}
         new = [(policy, reason) for policy, reason in refused if before.get(meta.key(policy)) != reason]

@@ -1,6 +1,4 @@
-"""The loop: whenever Services, EndpointSlices or the node change,
-compute the ports and bring the back-end up to date.
-"""
+"""Computes the ports and updates the back-end whenever Services, EndpointSlices or the node change."""
 
 import asyncio
 import socket
@@ -95,7 +93,7 @@ class Proxier:
         )
 
     def pod_network(self) -> str:
-        """The addresses of this node's pods, nothing while they are not known."""
+        """Return the addresses of this node's pods, nothing while they are not known."""
         node = self._nodes.get(self._node) or {}
         return get_in(node, "spec", "podCIDR") or ""
 
@@ -157,7 +155,7 @@ class Proxier:
 
 
 def _addresses_of_machine() -> Iterator[str]:
-    """Without those of Services, which the userspace mode puts on the loopback interface."""
+    """Yield the machine's IPv4 addresses, except the Service addresses that the userspace mode puts on loopback."""
     import psutil
 
     for interface, addresses in psutil.net_if_addrs().items():

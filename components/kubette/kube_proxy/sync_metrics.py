@@ -1,6 +1,4 @@
-"""What upstream's dashboards ask a kube-proxy: how long a change takes until it is in the rules, what waits, and what
-leads nowhere (pkg/proxy/metrics).
-"""
+"""Measures the latency of rule changes, pending changes and Services without local endpoints (pkg/proxy/metrics)."""
 
 from collections.abc import Sequence
 
@@ -73,7 +71,7 @@ class SyncMetrics:
         self._queued.set(self._clock.wall(), _FAMILY)
 
     def synced(self, duration_s: float, ports: Sequence[ServicePort], is_first: bool) -> None:
-        """What was changed before this process followed is no measure of it."""
+        """Record a sync. The first has no programming latency, because its changes are older than this process."""
         now = self._clock.wall()
         self._duration.observe(duration_s, _FAMILY)
         self._last.set(now, _FAMILY)

@@ -23,7 +23,10 @@ class UdpFlows:
         self._ports: list[ServicePort] = []
 
     def forget_stale(self, ports: Sequence[ServicePort]) -> None:
-        """Call this after the rules for `ports` were written. After a failure, the next call tries again."""
+        """Delete the conntrack entries that lead to endpoints which are gone. After a failure, the next call retries.
+
+        Call this after the rules are written, or the next packet would create the entry again.
+        """
         udp_ports = [port for port in ports if port.protocol == "udp"]
         if udp_ports == self._ports:
             return

@@ -20,7 +20,7 @@ from kubette.stdx.tasks import Scope
 
 
 async def serve(options: config.Options) -> None:
-    """The whole life of the process."""
+    """Run the scheduler until it is cancelled."""
     settings = config.load(options)
 
     async def work(client: Client, registry: metrics.Registry, features: FeatureGates) -> None:

@@ -13,10 +13,7 @@ from kubette.kube_scheduler.node_info import NodeInfo, Observer, is_terminal
 
 @dataclass(slots=True)
 class Cache:
-    """The scheduler's picture of the cluster.
-
-    Nodes keep the order of their names, so that equal clusters decide equally.
-    """
+    """Holds the nodes and their pods. Nodes are ordered by name, so that equal clusters give equal decisions."""
 
     _nodes: dict[str, NodeInfo] = field(default_factory=dict)
     _homeless: dict[str, dict[str, k8s.Pod]] = field(default_factory=dict)  # pods of nodes not (or no longer) known
@@ -64,7 +61,7 @@ class Cache:
             self._homeless[name] = dict(info.pods)
 
     def set_pod(self, pod: k8s.Pod) -> None:
-        """A pod that is bound, as the API server has it."""
+        """Add or update a pod that the API server shows as bound."""
         key = key_of(pod)
         node = pod["spec"]["nodeName"]
         self._assumed.discard(key)

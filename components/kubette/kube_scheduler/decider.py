@@ -1,7 +1,4 @@
-"""Where a pod belongs: keeps the picture of the cluster up to date, and asks plugins and extenders.
-
-It writes nothing (upstream: schedulePod).
-"""
+"""Keeps the cache current, and asks plugins and extenders for a pod's node. It writes nothing (schedulePod)."""
 
 import os
 import random
@@ -108,7 +105,7 @@ class Decider:
         self.cache.remove_pod(meta.key(pod))
 
     def snapshot(self) -> Snapshot:
-        """A view, not a copy: it holds until the next await."""
+        """Return a view of the cluster. It is not a copy, so it is valid only until the next await."""
         return Snapshot(
             self.cache.nodes(),
             self._namespace_labels,
@@ -166,7 +163,7 @@ class Decider:
         return refused
 
     async def filter(self, policy: Policy, pod: k8s.Pod) -> tuple[list[NodeInfo], dict[str, Rejection]]:
-        """The nodes that fit, and why the others do not. Raises FitError when none does, and SchedulingError."""
+        """Return the nodes that fit, and why the others do not. Raises FitError when none does, and SchedulingError."""
         refused = self._refused_by_plugins(policy, pod)
         snapshot = self.snapshot()
         for extender in self.extenders_of(pod, "filterVerb"):
@@ -175,14 +172,14 @@ class Decider:
         return remaining(snapshot, refused), refused
 
     async def extenders_scores(self, pod: k8s.Pod, nodes: Sequence[NodeInfo]) -> dict[str, list[int]]:
-        """One that fails has no opinion."""
+        """Return each extender's scores. One that fails gives every node zero."""
         return {
             one.name: await _answer(one.prioritize(pod, nodes), True, [0] * len(nodes))
             for one in self.extenders_of(pod, "prioritizeVerb")
         }
 
     async def choose(self, policy: Policy, pod: k8s.Pod) -> str:
-        """Raises FitError and SchedulingError."""
+        """Return the name of the best node. Raises FitError and SchedulingError."""
         promised = self.cache.node(self.nominations.node_of(meta.key(pod)))
         if promised is None and policy.percentage_to_score >= 100 and not self._extenders:
             return (
@@ -204,7 +201,7 @@ class Decider:
         return drawn(fitting, totals, self._rng.random()).name
 
     async def make_room(self, policy: Policy, pod: k8s.Pod, failure: FitError) -> preemption.Candidate | None:
-        """Who would have to go; if nobody can, `failure` is told why. Raises SchedulingError."""
+        """Return the cheapest preemption. If there is none, add the reason to `failure`. Raises SchedulingError."""
         profile = self.profile(policy)
         snapshot = self.snapshot()
         if not snapshot.nodes or "DefaultPreemption" not in policy.enabled["postFilter"]:
@@ -235,7 +232,7 @@ async def _answer(asking: Awaitable[T], is_ignorable: bool, otherwise: T) -> T:
 
 
 def _mirror(informer: Informer[Kind], part: Callable[[Kind], T]) -> dict[str, T]:
-    """A part of each of its objects, by key, kept up to date."""
+    """Return a dict that always holds a part of each of the informer's objects, by key."""
     found: dict[str, T] = {}
 
     def changed(obj: Kind) -> None:

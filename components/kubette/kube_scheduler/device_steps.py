@@ -35,7 +35,7 @@ class DeviceSteps:
             await self._watch.start_for(pod)
 
     def lacks_claims(self, pod: k8s.Pod) -> bool:
-        """Such a pod is not tried, and gets no event, until its claims exist."""
+        """Whether a claim of the pod is missing. Until it exists, the pod is not tried and gets no event."""
         if self._watch is None or self._watch.inventory is None:
             return False
         from kubette.kube_scheduler.devices.demand import claims_of
@@ -62,7 +62,7 @@ class DeviceSteps:
         return self._binder.reserve(pod, demand, offer, node_name)
 
     async def bind(self, policy: Policy, reservation: "Reservation") -> None:
-        """Raises SchedulingError."""
+        """Write the reserved claims, and wait for their devices. Raises SchedulingError."""
         plugin = DynamicResources.of(policy.profile)
         assert plugin is not None, "only the plugin reserves devices"
         await self._binder.bind(reservation, plugin.binding_timeout_s)

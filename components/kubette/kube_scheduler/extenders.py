@@ -1,6 +1,4 @@
-"""Extenders: HTTP servers that are asked after the plugins, to filter, to score, to agree to a preemption or to bind
-(kube-scheduler/extender/v1).
-"""
+"""Calls extenders, the HTTP servers that filter, score, preempt or bind after the plugins (extender/v1)."""
 
 import contextlib
 from collections.abc import AsyncIterator, Mapping, Sequence
@@ -67,7 +65,7 @@ class Extender:
             return refused
 
     async def prioritize(self, pod: k8s.Pod, nodes: Sequence[NodeInfo]) -> list[int]:
-        """Weighted, on the plugins' scale, in the order of `nodes`."""
+        """Return the weighted scores on the plugins' scale, in the order of `nodes`."""
         async with self._asking("prioritizeVerb", self._about(pod, nodes)) as answer:
             scores = {one["host"]: int(one.get("score", 0)) for one in map(_struct, answer or ())}
             return [scores.get(node.name, 0) * self._config["weight"] * MAX_SCORE // _SCORE_MAX for node in nodes]
@@ -75,7 +73,7 @@ class Extender:
     async def preempt(
         self, pod: k8s.Pod, candidates: Sequence[Candidate], nodes: Sequence[NodeInfo]
     ) -> list[Candidate]:
-        """The candidates that it agrees to, with the victims that it wants."""
+        """Return the candidates that it agrees to, with the victims that it wants."""
         offered = {}
         for one in candidates:
             victim_pods = [{"UID": meta.uid(victim)} if self._knows_nodes else victim for victim in one.victims]
@@ -108,7 +106,7 @@ class Extender:
 
     @contextlib.asynccontextmanager
     async def _asking(self, verb: str, arguments: Mapping[str, object]) -> AsyncIterator[Any]:
-        """Yields the answer; what the block stumbles over in it is the extender's error."""
+        """Yield the response. If the block cannot read it, that is raised as the extender's error."""
         action = self._config[verb]
         failed = f"failed {action} with extender at URL {self._client.config.server}/{action}"
         try:
@@ -122,10 +120,7 @@ class Extender:
 
 
 def _struct(value: Any) -> Object:
-    """Go reads the names of fields in any case, and extenders count on it.
-
-    Raises the SchedulingError that a result carries.
-    """
+    """Lower-case a result's field names, since Go reads them in any case. Raises the SchedulingError that it holds."""
     fields = {name.lower(): inner for name, inner in value.items() if inner is not None}
     if fields.get("error"):
         raise SchedulingError(str(fields["error"]))
@@ -134,7 +129,7 @@ def _struct(value: Any) -> Object:
 
 @contextlib.asynccontextmanager
 async def connected(configs: Sequence[Object]) -> AsyncIterator[list[Extender]]:
-    """Those that may be ignored come last."""
+    """Yield the extenders with their clients. Ignorable ones come last."""
     async with contextlib.AsyncExitStack() as stack:
         extenders = []
         for config in configs:

@@ -92,19 +92,19 @@ class Plugin:
         self.is_scorer = kind.score is not Plugin.score
 
     def pre_filter(self, pod: k8s.Pod, snapshot: Snapshot) -> Any:
-        """The `state` of `filter`, or SKIP; a Rejection refuses the pod on every node."""
+        """Return the `state` of `filter`, or SKIP; a Rejection refuses the pod on every node."""
 
     def filter(self, state: Any, pod: k8s.Pod, node: NodeInfo) -> Rejection | None:
         return None
 
     def pre_score(self, pod: k8s.Pod, snapshot: Snapshot, nodes: Sequence[NodeInfo]) -> Any:
-        """The `state` of `score`, or SKIP. `nodes` are those that fit."""
+        """Return the `state` of `score`, or SKIP. `nodes` are those that fit."""
 
     def score(self, state: Any, pod: k8s.Pod, node: NodeInfo) -> int:
         return 0
 
     def normalize(self, state: Any, scores: dict[str, int]) -> dict[str, int]:
-        """By node name, from 0 to MAX_SCORE."""
+        """Scale the scores, which are by node name, to the range from 0 to MAX_SCORE."""
         return scores
 
 
@@ -165,10 +165,7 @@ class Profile:
     scorers: Sequence[tuple[Plugin, int]]
 
     def rejections(self, pod: k8s.Pod, snapshot: Snapshot, nodes: Sequence[NodeInfo]) -> dict[str, Rejection]:
-        """What the first filter that refuses says, for each of `nodes` that has one.
-
-        Raises FitError when the pod is refused as such.
-        """
+        """Return the first rejection of each node that has one. Raises FitError if a pre-filter refuses the pod."""
         asked = []
         for plugin in self.filters:
             state = plugin.pre_filter(pod, snapshot)
@@ -185,7 +182,7 @@ class Profile:
         return found
 
     def feasible(self, pod: k8s.Pod, snapshot: Snapshot) -> list[NodeInfo]:
-        """The nodes that every filter accepts. Raises FitError when there is none."""
+        """Return the nodes that every filter accepts. Raises FitError when there is none."""
         return remaining(snapshot, self.rejections(pod, snapshot, snapshot.nodes))
 
     def rejection(self, pod: k8s.Pod, node: NodeInfo, snapshot: Snapshot) -> Rejection | None:
@@ -195,7 +192,7 @@ class Profile:
             return failure.rejections[node.name]
 
     def scores(self, pod: k8s.Pod, snapshot: Snapshot, nodes: Sequence[NodeInfo]) -> dict[str, list[int]]:
-        """By plugin, weighted, in the order of `nodes`."""
+        """Return each plugin's weighted scores, in the order of `nodes`."""
         weighted = {}
         for plugin, weight in self.scorers:
             scores = scores_of(plugin, pod, snapshot, nodes)
@@ -208,23 +205,20 @@ class Profile:
         return [sum(each[index] for each in scores) for index in range(len(nodes))]
 
     def winner(self, pod: k8s.Pod, snapshot: Snapshot, refused: dict[str, Rejection], lot: float) -> NodeInfo:
-        """The best of the nodes that were not refused; a single one is not scored.
-
-        Raises FitError when there is none.
-        """
+        """Return the best node that was not refused, without scoring a single one. Raises FitError if there is none."""
         nodes = remaining(snapshot, refused)
         return nodes[0] if len(nodes) == 1 else drawn(nodes, self.totals(pod, snapshot, nodes), lot)
 
 
 def drawn(nodes: Sequence[NodeInfo], totals: Sequence[int], lot: float) -> NodeInfo:
-    """The node with the highest total; `lot`, from 0 to below 1, decides between equals."""
+    """Return the node with the highest total; `lot`, from 0 to below 1, decides between equals."""
     highest = max(totals)
     best = [node for node, total in zip(nodes, totals, strict=True) if total == highest]
     return best[int(lot * len(best))]
 
 
 def remaining(snapshot: Snapshot, rejections: dict[str, Rejection]) -> list[NodeInfo]:
-    """The nodes that were not refused. Raises FitError when there is none."""
+    """Return the nodes that were not refused. Raises FitError when there is none."""
     fitting = [node for node in snapshot.nodes if node.name not in rejections]
     if not fitting:
         raise FitError(len(snapshot.nodes), rejections)

@@ -53,7 +53,7 @@ def has_pod_affinity(pod: k8s.Pod) -> bool:
 
 
 def host_ports(pod: k8s.Pod) -> Iterator[tuple[str, str, int]]:
-    """(host IP, protocol, port) of every port the pod takes on its node."""
+    """Yield the host IP, the protocol and the number of every port that the pod takes on its node."""
     spec = pod["spec"]
     for container in [
         *(spec.get("containers") or ()),
@@ -76,7 +76,7 @@ class Observer(Protocol):
     def node_removed(self, node: "NodeInfo") -> None: ...
 
     def pod_counted(self, node: "NodeInfo", pod: k8s.Pod, sign: int) -> None:
-        """It came (1) or went (-1)."""
+        """Note that a pod was added (1) or removed (-1)."""
 
 
 @dataclass(slots=True, eq=False)
@@ -112,7 +112,7 @@ class NodeInfo:
             self.observer.node_set(self)
 
     def add_pod(self, pod: k8s.Pod) -> None:
-        """A new one, or a newer state of one that is here."""
+        """Add a pod, or update one that is already here."""
         key = meta.key(pod)
         known = self.pods.get(key)
         self.pods[key] = pod
@@ -143,7 +143,7 @@ class NodeInfo:
 
 
 def tally(counts: dict[Key, int], key: Key, change: int) -> None:
-    """Count so that what is at zero is not there."""
+    """Change a count, and remove its key at zero."""
     if count := counts.pop(key, 0) + change:
         counts[key] = count
 

@@ -30,10 +30,7 @@ class Nominations:
         self._nodes.pop(key, None)
 
     def follow(self, old: k8s.Pod | None, pod: k8s.Pod) -> None:
-        """What the API server says of a pod without a node.
-
-        Its silence counts only once it had spoken: our own word may be on its way there.
-        """
+        """Follow nominatedNodeName. Only its removal ends a nomination, as our own write may still be on its way."""
         previous_node = _nominated_node(old or {})
         current_node = _nominated_node(pod)
         if current_node:
@@ -45,16 +42,16 @@ class Nominations:
         return self._nodes.get(key, "")
 
     def less_important(self, pod: k8s.Pod, node: str) -> list[k8s.Pod]:
-        """Those who lose their promise on this node to a more important pod."""
+        """Return the pods that lose their nomination for this node to `pod`."""
         return [
             other for key, other in self._pods.items() if self._nodes[key] == node and priority(other) < priority(pod)
         ]
 
     @contextlib.contextmanager
     def seen_by(self, pod: k8s.Pod, node_named: Callable[[str], NodeInfo | None]) -> Iterator[bool]:
-        """While the block lasts, which must not wait, everyone as important as this pod is in the promised place.
+        """Put the nominated pods of at least this priority on their nodes, and yield whether there are any.
 
-        Yields whether there is anyone.
+        The block must not await, or other code would see them there.
         """
         guests = [
             (node, other)

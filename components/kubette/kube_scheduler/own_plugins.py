@@ -20,7 +20,7 @@ T = TypeVar("T")
 
 
 def load(name: str, args: Object) -> Plugin | None:
-    """None when no installed package has it. Raises ProfileError."""
+    """Load a plugin, or return None if no installed package has it. Raises ProfileError."""
     from importlib import metadata
 
     for entry_point in metadata.entry_points(group=GROUP, name=name):

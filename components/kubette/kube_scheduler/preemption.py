@@ -1,6 +1,4 @@
-"""Pure: DefaultPreemption: which pods must go so that a more important one fits (upstream:
-framework/plugins/defaultpreemption).
-"""
+"""Pure: DefaultPreemption: which pods must be evicted so that a more important one fits."""
 
 import math
 from collections.abc import Sequence
@@ -108,10 +106,7 @@ def _verdict(
 def _victims_on(
     profile: Profile, pod: k8s.Pod, node: NodeInfo, snapshot: Snapshot, budgets: Sequence[k8s.PodDisruptionBudget]
 ) -> Candidate | Rejection:
-    """Take away every less important pod, then put back as many as possible, the most important first.
-
-    In the end the node is as it was.
-    """
+    """Remove all less important pods, and put back as many as fit, the most important first. The node is restored."""
     if not node.priorities or min(node.priorities) >= priority(pod):
         return _NO_VICTIMS
     lower = [p for p in node.pods.values() if priority(p) < priority(pod)]
@@ -138,7 +133,7 @@ def _victims_on(
 def _split_by_budget(
     pods: Sequence[k8s.Pod], budgets: Sequence[k8s.PodDisruptionBudget]
 ) -> tuple[list[k8s.Pod], list[k8s.Pod]]:
-    """(pods whose eviction would break a budget, the others); each budget is spent as pods are counted."""
+    """Return the pods whose eviction would break a budget, and the others. Each pod uses up some of its budgets."""
     left = {id(b): int(get_in(b, "status", "disruptionsAllowed") or 0) for b in budgets}
     broken: list[k8s.Pod] = []
     fine: list[k8s.Pod] = []
@@ -151,10 +146,7 @@ def _split_by_budget(
 
 
 def _spends(pod: k8s.Pod, budget: k8s.PodDisruptionBudget) -> bool:
-    """Whether evicting the pod takes from the budget.
-
-    A pod that the budget lists as disrupted has been taken from it already.
-    """
+    """Whether evicting the pod takes from the budget. A pod that it lists as disrupted was already counted."""
     selector = get_in(budget, "spec", "selector")
     if not selector or not meta.labels(pod) or meta.namespace(budget) != meta.namespace(pod):
         return False
@@ -179,15 +171,12 @@ def _started_at(pod: k8s.Pod) -> float:
 
 
 def _importance(pod: k8s.Pod) -> tuple[int, float, str]:
-    """The sort key that puts the highest priority first, and among equals the pod that has run longest."""
+    """Return the sort key that puts the highest priority first, and among equals the pod that has run longest."""
     return -priority(pod), _started_at(pod), meta.name(pod)
 
 
 def cost(candidate: Candidate) -> tuple[int, int, int, int, float, str]:
-    """The sort key of candidates.
-
-    Among otherwise equal nodes, the one whose most important victim started last loses the least work.
-    """
+    """Sort candidates. Among equals, the one whose most important victim started last loses the least work."""
     priorities = [priority(victim) for victim in candidate.victims]
     highest = max(priorities, default=-(2**31))
     # Shifted above zero, so that one more victim always costs more.

@@ -1,6 +1,4 @@
-"""Pure: from an entry of `profiles` to its plugins: upstream's, in upstream's order and with its weights, as the entry
-changes them.
-"""
+"""Pure: the plugins of one entry of `profiles`. The entry changes upstream's default plugins, order and weights."""
 
 from collections.abc import Callable
 from dataclasses import dataclass

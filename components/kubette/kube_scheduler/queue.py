@@ -74,7 +74,7 @@ class SchedulingQueue:
             keys.discard(key)
 
     def gate(self, key: str) -> None:
-        """It has `schedulingGates`: none may try it before they are gone."""
+        """Keep a pod out of the queue until its scheduling gates are removed."""
         self.delete(key)
         self._gated.add(key)
 
@@ -89,7 +89,7 @@ class SchedulingQueue:
         heapq.heappush(self._active, (-priority(waiting.pod), waiting.since, self._sequence, key))
 
     def pop_nowait(self) -> Waiting | None:
-        """The most important pod, or None; it is in flight until `done` or `failed`."""
+        """Return the most important pod, or None; it is in flight until `done` or `failed`."""
         while self._active:
             *_, key = heapq.heappop(self._active)
             if key in self._active_keys and key in self._known:
@@ -107,11 +107,11 @@ class SchedulingQueue:
         return self._known.get(key_of(waiting.pod)) is waiting
 
     def done(self, key: str) -> None:
-        """It was bound (or is gone)."""
+        """Forget a pod that was bound or deleted."""
         self.delete(key)
 
     def failed(self, key: str, now: float, *, error: bool = False) -> None:
-        """No node fits, or an error came between. What changed meanwhile makes it only back off."""
+        """Put back a pod that got no node. After an error, or a change during its attempt, it only backs off."""
         changed = key not in self._in_flight
         self._in_flight.discard(key)
         waiting = self._known.get(key)
@@ -164,11 +164,11 @@ class SchedulingQueue:
                 self._due = min(self._due, due)
 
     def next_due(self) -> float | None:
-        """When `advance` may have something to do; None if nothing waits for time."""
+        """Return when `advance` may have something to do, or None if nothing waits for time."""
         return self._due if self._backoff or self._unschedulable else None
 
     def pending(self) -> dict[str, int]:
-        """For the metric scheduler_pending_pods."""
+        """Count the pods in each queue, for the metric scheduler_pending_pods."""
         return {
             "active": len(self._active_keys),
             "backoff": len(self._backoff),

@@ -274,10 +274,7 @@ class Scheduler:
     # When nothing fits
 
     def _nominate(self, pod: k8s.Pod, candidate: preemption.Candidate | None, failure: FitError) -> list[k8s.Pod]:
-        """Keep the room before the first victim is gone, since its replacement is decided at once.
-
-        Return the pods that lose a nomination.
-        """
+        """Reserve the room before a victim's replacement can take it. Return the pods that lose a nomination."""
         losers = []
         if candidate is not None:
             self._nominations.add(pod, candidate.node)
@@ -335,7 +332,7 @@ class Scheduler:
         return are_all_deleted
 
     async def _report(self, pod: k8s.Pod, message: str, reason: str, nominated: str = "") -> None:
-        """The event, and the pod's PodScheduled condition."""
+        """Record a failed attempt in an event and in the pod's PodScheduled condition."""
         self._recorders[_scheduler_name(pod)].event(_with_kind(pod), WARNING, "FailedScheduling", "Scheduling", message)
         condition = self._stamped(
             pod, {"type": "PodScheduled", "status": "False", "reason": reason, "message": message}

@@ -1,6 +1,4 @@
-"""Writes down which volumes a pod was given, and waits until its claims are bound, before the pod is (upstream:
-volumebinding/binder.go, PreBind).
-"""
+"""Writes a pod's choice of volumes, and waits for its claims to be bound (volumebinding/binder.go, PreBind)."""
 
 import asyncio
 
@@ -38,10 +36,7 @@ class VolumeBinder:
         self._change = asyncio.Event()
 
     async def bind(self, pod: k8s.Pod, chosen: Choice, node: str, timeout_s: float) -> None:
-        """Reserve the volumes, tell the provisioners which node it is, wait for the binder.
-
-        Raises BindError, and what the client raises.
-        """
+        """Reserve the volumes, name the node to provisioners, and wait. Raises BindError and the client's errors."""
         for claim, volume in chosen.reserve:
             await self._client.update(resources.PERSISTENTVOLUMES, volumes.reserved_for(volume, claim))
         told = []
@@ -78,9 +73,7 @@ class VolumeBinder:
         return volumes.BIND_COMPLETED in meta.annotations(now)
 
     def _is_provided(self, told: k8s.PersistentVolumeClaim, node: str) -> bool:
-        """A provisioner that cannot make the volume there takes the node's name away: raises BindError, and the pod is
-        scheduled anew.
-        """
+        """Whether the claim is bound. Raises BindError if its provisioner gave up and removed the selected node."""
         is_bound = self._is_bound(told)
         now = self._claims.get(meta.key(told)) or told
         if int(meta.resource_version(now)) < int(meta.resource_version(told)):

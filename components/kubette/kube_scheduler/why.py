@@ -60,7 +60,7 @@ def main(argv: Sequence[str]) -> int:
 
 
 def _schedulers() -> Iterator[tuple[str, list[str]]]:
-    """Where each one's files are, and its arguments. While it is looked at, this process is of its release."""
+    """Yield each running scheduler's root directory and arguments. Meanwhile this process takes on its release."""
     for process in psutil.process_iter(["cmdline", "environ"]):
         words = process.info["cmdline"]
         if words and os.path.basename(words[0]) == "kube-scheduler":
@@ -86,10 +86,7 @@ async def _ask(connection: kubeconfig.ClientConfig, settings: config.Config, pod
 
 
 async def explain(decider: Decider, policy: Policy, pod: k8s.Pod) -> Object:
-    """Of the cluster as it is, but without the pod.
-
-    The best node comes first, those that refuse last. Raises SchedulingError.
-    """
+    """Rank the nodes as if the pod had none yet, with those that refuse it last. Raises SchedulingError."""
     decider.cache.remove_pod(meta.key(pod))
     pod = {**pod, "spec": {**pod["spec"], "nodeName": ""}}
     answer: dict[str, Any] = {"nodes": []}

@@ -1,6 +1,4 @@
-"""Checks each generation of a ValidatingAdmissionPolicy once, against the schemas that the server publishes at that
-time.
-"""
+"""Type-checks each generation of a ValidatingAdmissionPolicy once, against the server's current schemas."""
 
 from kubette.apimachinery import gvk, k8s, meta, status
 from kubette.apimachinery.gvk import GroupVersionKind, GroupVersionResource
@@ -62,7 +60,7 @@ class PolicyStatusController(QueueController):
         return plan.compute_warnings(spec, types, params)
 
     async def _page(self, prefix: str, of: GroupVersionKind | GroupVersionResource, pages: dict[str, Object]) -> Object:
-        """Empty for a group that is not served, or whose own server is away."""
+        """Fetch a group's document once. It is empty if the group is not served or its own server is down."""
         path = f"{prefix}/{'apis' if of.group else 'api'}/{of.api_version}"
         if path not in pages:
             try:

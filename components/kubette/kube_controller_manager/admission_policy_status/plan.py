@@ -19,14 +19,14 @@ _EXPRESSIONS: tuple[Literal["expression", "messageExpression"], ...] = ("express
 
 
 def named_resources(spec: k8s.ValidatingAdmissionPolicySpec) -> list[GroupVersionResource]:
-    """Wildcards and subresources are not checked."""
+    """Return the resources that the policy's rules name. Wildcards and subresources are not checked."""
     rules = spec["matchConstraints"]["resourceRules"]
     named = {parts for rule in rules for parts in product(rule["apiGroups"], rule["apiVersions"], rule["resources"])}
     return [GroupVersionResource(*parts) for parts in sorted(named) if not {"*", "/"} & set("".join(parts))]
 
 
 def type_in(document: Object, kind: GroupVersionKind) -> Type | None:
-    """From the OpenAPI v3 document of its group and version."""
+    """Return the CEL type of a kind from the OpenAPI v3 document of its group and version."""
     definitions = get_in(document, "components", "schemas") or {}
     for schema in definitions.values():
         if kind._asdict() in schema.get("x-kubernetes-group-version-kind", ()):

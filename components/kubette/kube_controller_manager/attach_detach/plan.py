@@ -1,6 +1,4 @@
-"""Pure: the VolumeAttachments that the pods of one node need (upstream: pkg/controller/volume/attachdetach,
-pkg/volume/csi/csi_attacher.go).
-"""
+"""Pure: the VolumeAttachments that the pods of one node need (upstream: attachdetach, csi_attacher.go)."""
 
 from collections.abc import Callable, Iterable, Sequence
 from dataclasses import dataclass, field
@@ -27,7 +25,7 @@ class Wanted:
 
 
 def attachment_name(volume: k8s.PersistentVolume, node: str) -> str:
-    """The driver's attacher and its kubelet part compute the same."""
+    """Return the name of the attachment, which the driver's attacher and the kubelet compute in the same way."""
     source = volume["spec"]["csi"]
     return csi.attachment_name(source["driver"], source["volumeHandle"], node)
 
@@ -52,7 +50,7 @@ def wanted(
     volume_of: Get[k8s.PersistentVolume],
     driver_of: Get[k8s.CSIDriver],
 ) -> dict[str, Wanted]:
-    """By the attachment's name. A pod keeps its volumes until its containers have ended."""
+    """Return the volumes that the pods need, by attachment name. A pod keeps them until its containers have ended."""
     found: dict[str, Wanted] = {}
     for pod in on_node:
         for name in () if pods.is_terminal(pod) else volumes.claims_of(pod):
@@ -69,7 +67,7 @@ def wanted(
 def _bound_volume(
     claim: k8s.PersistentVolumeClaim | None, volume_of: Get[k8s.PersistentVolume]
 ) -> k8s.PersistentVolume | None:
-    """A claim may name any volume, so the volume must name the claim too."""
+    """Return the claim's volume. A claim may name any volume, so the volume must name the claim too."""
     if claim is None or status(claim).get("phase") != "Bound":
         return None
     volume = volume_of(spec(claim).get("volumeName") or "")
@@ -91,7 +89,7 @@ def is_unanswered(one: k8s.VolumeAttachment) -> bool:
 
 
 def mounted(node: k8s.Node) -> set[str]:
-    """The names of the attachments whose volumes the node's kubelet reports as in use."""
+    """Return the names of the attachments whose volumes the node's kubelet reports as in use."""
     names = set()
     for unique_name in status(node).get("volumesInUse") or ():
         driver, _, handle = unique_name.removeprefix("kubernetes.io/csi/").partition("^")
@@ -115,10 +113,7 @@ def may_force_detach(node: k8s.Node, waited_s: float, *, forces_on_timeout: bool
 
 
 def conflict(one: Wanted, node: str, attachments: Sequence[k8s.VolumeAttachment], users: Sequence[k8s.Pod]) -> str:
-    """Why a volume for one node alone cannot come to this one; empty when it can.
-
-    `users` are all pods that mount it.
-    """
+    """Return why an exclusive volume cannot be attached to this node, or "". `users` are all pods that mount it."""
     name = meta.name(one.volume)
     elsewhere = any(
         a["spec"]["source"].get("persistentVolumeName") == name and a["spec"]["nodeName"] != node for a in attachments
@@ -133,9 +128,7 @@ def conflict(one: Wanted, node: str, attachments: Sequence[k8s.VolumeAttachment]
 def reported(
     attachments: Iterable[k8s.VolumeAttachment], volume_of: Get[k8s.PersistentVolume]
 ) -> dict[str, k8s.AttachedVolume]:
-    """What of the attachments is carried out, as entries of the node's `status.volumesAttached`: what its kubelet may
-    mount.
-    """
+    """Return the entries of the node's `status.volumesAttached`, which tell its kubelet what it may mount."""
     found: dict[str, k8s.AttachedVolume] = {}
     for one in attachments:
         volume = volume_of(one["spec"]["source"].get("persistentVolumeName") or "")

@@ -28,7 +28,7 @@ def field(secret: k8s.Secret, name: str) -> str:
 
 
 def expires_at(secret: k8s.Secret) -> float | None:
-    """When the token ends; None for never. A broken time counts as ended long ago."""
+    """Return when the token expires, or None if it never does. An invalid time counts as long past."""
     text = field(secret, "expiration")
     if not text:
         return None
@@ -39,7 +39,7 @@ def expires_at(secret: k8s.Secret) -> float | None:
 
 
 def signing_token(secret: k8s.Secret, now: float) -> tuple[str, str] | None:
-    """(id, secret) of a token that may sign cluster-info."""
+    """Return the token's id and secret if it may sign cluster-info."""
     token_id = field(secret, "token-id")
     token_secret = field(secret, "token-secret")
     if (
@@ -55,7 +55,7 @@ def signing_token(secret: k8s.Secret, now: float) -> tuple[str, str] | None:
 
 
 def detached_signature(content: str, token_id: str, token_secret: str) -> str:
-    """`header..signature`."""
+    """Return a JWS without its payload, in the form `header..signature`."""
     header = _base64url(orjson.dumps({"alg": "HS256", "kid": token_id}))
     signed = header + b"." + _base64url(content.encode())
     signature = _base64url(hmac.digest(token_secret.encode(), signed, hashlib.sha256))
@@ -67,7 +67,7 @@ def _base64url(data: bytes) -> bytes:
 
 
 def signed_data(data: dict[str, str], tokens: dict[str, str]) -> dict[str, str]:
-    """cluster-info's data with exactly the signatures that these tokens make."""
+    """Return the data of cluster-info with exactly the signatures of these tokens."""
     kubeconfig = data.get("kubeconfig", "")
     found = {k: v for k, v in data.items() if not k.startswith(SIGNATURE_PREFIX)}
     if kubeconfig:

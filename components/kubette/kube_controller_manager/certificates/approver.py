@@ -1,6 +1,4 @@
-"""Approves kubelet client certificates when the asker may have them: TLS bootstrap and its renewal (upstream's
-csrapproving).
-"""
+"""Approves the client certificates that authorized kubelets request or renew (upstream's csrapproving)."""
 
 from kubette.apimachinery import k8s, meta, timestamps
 from kubette.client import resources

@@ -1,6 +1,4 @@
-"""Issues certificates for approved requests with the cluster's CA
-(upstream's pkg/controller/certificates/authority).
-"""
+"""Issues certificates for approved requests with the cluster's CA (upstream: certificates/authority)."""
 
 import datetime
 from pathlib import Path
@@ -48,7 +46,7 @@ class Authority:
         self._key_file = Path(key_file)
 
     def sign(self, pem: bytes, usages: list[str], duration_s: float, now: float) -> bytes:
-        """The certificate in PEM. Raises RequestError for a usage that does not exist."""
+        """Return the certificate in PEM. Raises RequestError for a usage that does not exist."""
         ca = x509.load_pem_x509_certificates(self._cert_file.read_bytes())[0]
         key: Any = private_keys.load(self._key_file.read_bytes())
         request = x509.load_pem_x509_csr(pem)
@@ -91,7 +89,7 @@ class Authority:
 
 
 def _key_usage(usages: list[str]) -> x509.KeyUsage | None:
-    """None where only extended usages are asked for: an extension that allows nothing is no certificate to OpenSSL."""
+    """Return the key usage, or None if it would allow nothing. OpenSSL refuses a certificate with an empty one."""
     flags = dict.fromkeys(set(_KEY_USAGES.values()), False)
     for usage in usages:
         if usage in _KEY_USAGES:

@@ -18,7 +18,7 @@ PENDING_S = 24 * 3600.0
 
 
 def why_delete(csr: k8s.CertificateSigningRequest, certificate_expired: bool, now: float) -> str | None:
-    """Pure: the reason to delete a request, None to keep it."""
+    """Pure: return the reason to delete a request, or None to keep it."""
     if certificate_expired:
         return "its certificate has expired"
     conditions = {c["type"]: c for c in objects.status(csr).get("conditions") or []}

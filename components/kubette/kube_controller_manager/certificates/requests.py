@@ -42,7 +42,7 @@ class Request:
 def with_condition(
     csr: k8s.CertificateSigningRequest, type: str, reason: str, message: str, stamp: str
 ) -> k8s.CertificateSigningRequest:
-    """The request with one more condition, true from `stamp` on."""
+    """Return the request with one more condition, true from `stamp` on."""
     condition = {
         "type": type,
         "status": "True",
@@ -74,7 +74,7 @@ def waits_for_signature(csr: k8s.CertificateSigningRequest) -> bool:
 
 
 def pem_of(csr: k8s.CertificateSigningRequest) -> bytes:
-    """Raises RequestError."""
+    """Decode the X.509 request. Raises RequestError."""
     try:
         return base64.b64decode(csr["spec"]["request"], validate=True)
     except (binascii.Error, KeyError, ValueError) as error:
@@ -82,7 +82,7 @@ def pem_of(csr: k8s.CertificateSigningRequest) -> bytes:
 
 
 def parse(csr: k8s.CertificateSigningRequest) -> Request:
-    """The request inside, its self-signature checked. Raises RequestError."""
+    """Read the X.509 request and verify its signature. Raises RequestError."""
     from cryptography import x509
     from cryptography.x509.oid import NameOID
 
@@ -114,7 +114,7 @@ def parse(csr: k8s.CertificateSigningRequest) -> Request:
 
 
 def validate_kubelet_client(request: Request, usages: set[str]) -> None:
-    """What kube-apiserver-client-kubelet signs: a node's identity and nothing else. Raises RequestError."""
+    """Raise RequestError unless the request is for a node's client identity and nothing else."""
     if request.organizations != (_NODES_GROUP,):
         raise RequestError(f"subject organization is not {_NODES_GROUP}")
     if not request.common_name.startswith(_NODE_PREFIX) or request.common_name == _NODE_PREFIX:
@@ -126,7 +126,7 @@ def validate_kubelet_client(request: Request, usages: set[str]) -> None:
 
 
 def validate_kubelet_serving(request: Request, usages: set[str]) -> None:
-    """Raises RequestError."""
+    """Raise RequestError unless the request is for a node's serving certificate."""
     if request.organizations != (_NODES_GROUP,):
         raise RequestError(f"subject organization is not {_NODES_GROUP}")
     if not request.common_name.startswith(_NODE_PREFIX):
@@ -140,7 +140,7 @@ def validate_kubelet_serving(request: Request, usages: set[str]) -> None:
 
 
 def validate_client(usages: set[str]) -> None:
-    """Raises RequestError."""
+    """Raise RequestError unless the usages are those of a client certificate."""
     allowed = {"key encipherment", "digital signature", "client auth"}
     if not usages <= allowed:
         raise RequestError("usages are not allowed for client certificates")
@@ -170,5 +170,5 @@ def is_node_client(csr: k8s.CertificateSigningRequest, request: Request) -> bool
 
 
 def is_self_node_client(csr: k8s.CertificateSigningRequest, request: Request) -> bool:
-    """A kubelet renewing the identity it asks with."""
+    """Whether a kubelet renews the identity with which it made the request."""
     return is_node_client(csr, request) and csr["spec"].get("username") == request.common_name

@@ -28,7 +28,7 @@ class ClusterRoleAggregationController(QueueController):
         self._roles.on_change(lambda _: self._enqueue_all())
 
     def _enqueue_all(self) -> None:
-        """Any role may be part of any aggregate; there are few of these."""
+        """Queue all aggregated roles. There are few, and any role may be part of any of them."""
         for role in self._roles.list():
             if role.get("aggregationRule"):
                 self._controller.enqueue(role)

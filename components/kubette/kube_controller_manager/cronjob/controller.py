@@ -36,10 +36,7 @@ class CronJobController(QueueController):
         self._jobs.add_handler(owners.child_handler(self._job_changed))
 
     def _updated(self, old: k8s.CronJob, new: k8s.CronJob) -> None:
-        """A new schedule takes effect at its next time.
-
-        Editing it does not start a run that the new schedule would have had earlier.
-        """
+        """Queue the CronJob. A new schedule waits for its next time, so that an edit does not start a past run."""
         if all(objects.spec(old).get(name) == objects.spec(new).get(name) for name in ("schedule", "timeZone")):
             self._controller.enqueue(new)
             return

@@ -103,7 +103,7 @@ def _is_readable_in_any_month(expression: str, after: datetime.datetime) -> bool
 
 
 def due(cron_job: k8s.CronJob, now: float) -> Due:
-    """Raises ScheduleError."""
+    """Compute the last and the next start of the schedule. Raises ScheduleError."""
     cron_job = _without_zone_prefix(cron_job)
     zone = zone_of(cron_job)
     earliest = timestamps.parse_time(status(cron_job).get("lastScheduleTime") or meta.creation_timestamp(cron_job))
@@ -133,7 +133,7 @@ def _due_every(period_s: int, earliest: float, now: float) -> Due:
 
 
 def _latest(cron_job: k8s.CronJob, zone: datetime.tzinfo, now: float) -> float | None:
-    """The last start before now, when walking there from the beginning takes too long."""
+    """Find the last start before now without walking through every missed one."""
     for back_s in (3600, 86400, 31 * 86400, 366 * 86400):
         latest = None
         for count, moment in enumerate(
@@ -158,7 +158,7 @@ def is_too_late(cron_job: k8s.CronJob, at: float, now: float) -> bool:
 
 
 def new_job(cron_job: k8s.CronJob, at: float) -> k8s.Job:
-    """Named by its minute: two controllers starting the same one collide instead of starting two."""
+    """Return the job for one start. It is named by its minute, so that two controllers cannot both start it."""
     template = objects.copy(spec(cron_job)["jobTemplate"])
     metadata = template.get("metadata") or {}
     annotations = {**(metadata.get("annotations") or {}), SCHEDULED_TIMESTAMP: _rfc3339(at, zone_of(cron_job))}
@@ -182,7 +182,7 @@ def _rfc3339(at: float, zone: datetime.tzinfo) -> str:
 
 
 def finished_kind(job: k8s.Job) -> str:
-    """Complete, Failed, or empty."""
+    """Return "Complete" or "Failed", or "" for a job that has not finished."""
     true = [one["type"] for one in status(job).get("conditions") or () if one["status"] == "True"]
     return next((kind for kind in true if kind in ("Complete", "Failed")), "")
 
@@ -194,14 +194,14 @@ def _start_order(job: k8s.Job) -> tuple[bool, str, str]:
 
 
 def last_success(cron_job: k8s.CronJob, jobs: Sequence[k8s.Job]) -> str | None:
-    """Jobs that were started by hand count too."""
+    """Return when a job last completed. Jobs that were started by hand count too."""
     stamps = [status(job).get("completionTime") for job in jobs if finished_kind(job) == "Complete"]
     stamps.append(status(cron_job).get("lastSuccessfulTime"))
     return max(filter(None, stamps), key=timestamps.parse_time, default=None)
 
 
 def surplus(cron_job: k8s.CronJob, jobs: Sequence[k8s.Job]) -> list[k8s.Job]:
-    """Finished jobs beyond the history limits, the oldest."""
+    """Return the oldest finished jobs beyond the history limits."""
     found: list[k8s.Job] = []
     for kind, limit, default in (
         ("Complete", spec(cron_job).get("successfulJobsHistoryLimit"), 3),

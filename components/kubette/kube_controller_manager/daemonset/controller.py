@@ -153,10 +153,7 @@ class DaemonSetController(QueueController):
         return outcome.error
 
     def _hold_back_failing(self, daemon_set: k8s.DaemonSet, decided: plan.Plan) -> None:
-        """A daemon that fails at once is not deleted and created again in a tight loop.
-
-        A new generation starts afresh.
-        """
+        """Delay the deletion of failed pods, so that they do not restart in a loop. A new generation starts afresh."""
         if not decided.failed:
             return
         now = self._clock.monotonic()

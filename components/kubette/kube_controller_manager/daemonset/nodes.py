@@ -1,6 +1,4 @@
-"""Pure: whether a DaemonSet's pod belongs on a node, and the pod itself (daemon_controller.go's Predicates,
-daemonset_util.go).
-"""
+"""Pure: whether a DaemonSet's pod belongs on a node, and the pod itself (daemon_controller.go, daemonset_util.go)."""
 
 from kubette.api import node_selectors, taints
 from kubette.apimachinery import k8s, meta
@@ -13,7 +11,7 @@ _NODE = "node.kubernetes.io/"
 
 
 def tolerations(template_spec: k8s.PodSpec) -> list[k8s.Toleration]:
-    """The template's tolerations and those of every daemon: it runs on nodes in trouble, it is what helps them out."""
+    """Return the template's tolerations and those that every daemon gets, so that it also runs on unhealthy nodes."""
     found = list(template_spec.get("tolerations") or [])
     wanted = [(_NODE + "not-ready", "NoExecute"), (_NODE + "unreachable", "NoExecute")]
     wanted += [(_NODE + k, "NoSchedule") for k in ("disk-pressure", "memory-pressure", "pid-pressure", "unschedulable")]
@@ -33,14 +31,14 @@ def _tolerated(taint: k8s.Taint, found: list[k8s.Toleration]) -> bool:
 
 
 def fits_affinity(template_spec: k8s.PodSpec, node: k8s.Node) -> bool:
-    """nodeName, nodeSelector and required node affinity."""
+    """Whether the node satisfies the template's nodeName, nodeSelector and required node affinity."""
     if template_spec.get("nodeName") and template_spec["nodeName"] != meta.name(node):
         return False
     return node_selectors.required_matches({"spec": template_spec}, meta.labels(node), meta.name(node))
 
 
 def should_run(daemon_set: k8s.DaemonSet, node: k8s.Node) -> tuple[bool, bool]:
-    """(a pod should be started there, a pod already there may stay)."""
+    """Return whether a pod should be started on the node, and whether an existing one may stay."""
     template_spec = objects.spec(daemon_set)["template"]["spec"]
     if not fits_affinity(template_spec, node):
         return False, False
@@ -52,7 +50,7 @@ def should_run(daemon_set: k8s.DaemonSet, node: k8s.Node) -> tuple[bool, bool]:
 
 
 def node_of(pod: k8s.Pod) -> str:
-    """Where a daemon pod is, or will be: it is bound by the scheduler, but made for one node."""
+    """Return the node of a daemon pod. Until the scheduler binds the pod, its affinity names that node."""
     if spec(pod).get("nodeName"):
         return spec(pod)["nodeName"]
     affinity = get_in(spec(pod), "affinity", "nodeAffinity", "requiredDuringSchedulingIgnoredDuringExecution") or {}
@@ -64,7 +62,7 @@ def node_of(pod: k8s.Pod) -> str:
 
 
 def _pinned(affinity: k8s.Affinity | None, node_name: str) -> k8s.Affinity:
-    """The affinity with the node's name in every required term: the template's other requirements are met already."""
+    """Return an affinity that requires this node by name. The template's own requirements were already checked."""
     found = objects.copy(affinity or {})
     node_affinity = found.setdefault("nodeAffinity", {})
     field: k8s.NodeSelectorRequirement = {"key": "metadata.name", "operator": "In", "values": [node_name]}
@@ -86,7 +84,7 @@ def new_pod(daemon_set: k8s.DaemonSet, node_name: str, revision_hash: str) -> k8
 
 
 def is_updated(pod: k8s.Pod, daemon_set: k8s.DaemonSet, revision_hash: str) -> bool:
-    """The pod is of the current template, by its hash or (very old ones) by the template's generation."""
+    """Whether the pod has the current template. Very old pods show its generation instead of its hash."""
     labels = meta.labels(pod)
     generation = meta.annotations(daemon_set).get(TEMPLATE_GENERATION)
     by_generation = generation is not None and labels.get("pod-template-generation") == generation

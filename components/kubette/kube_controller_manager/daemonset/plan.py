@@ -32,10 +32,7 @@ class _NodeInUpdate:
 
 
 def by_node(owned: Sequence[k8s.Pod]) -> dict[str, list[k8s.Pod]]:
-    """Group pods by node, the oldest bound pod first.
-
-    A pod that has ended and is being deleted no longer occupies its node.
-    """
+    """Group pods by node, the oldest bound pod first. A finished pod that is being deleted occupies no node."""
     found: dict[str, list[k8s.Pod]] = {}
     for pod in sorted(owned, key=_seniority):
         is_gone = pods.is_terminal(pod) and meta.is_being_deleted(pod)
@@ -57,7 +54,7 @@ def _is_available(daemon_set: k8s.DaemonSet, pod: k8s.Pod, now: float) -> bool:
 
 
 def template_data(daemon_set: k8s.DaemonSet) -> dict[str, object]:
-    """What a ControllerRevision remembers: a patch that replaces the template."""
+    """Return the data of a ControllerRevision, which is a patch that replaces the template."""
     return {"spec": {"template": {**objects.copy(spec(daemon_set)["template"]), "$patch": "replace"}}}
 
 
@@ -68,10 +65,7 @@ def plan_manage(
     revision_hash: str = "",
     now: float = 0.0,
 ) -> Plan:
-    """Plan one pod on each node that should have one, and none elsewhere.
-
-    The hash and the time matter only to a set that surges.
-    """
+    """Plan one pod on each node that should have one, and none elsewhere. Only a surge uses the hash and the time."""
     plan = Plan()
     on_nodes = by_node(owned)
     may_surge = max_surge(daemon_set, nodes) > 0
@@ -127,7 +121,7 @@ def max_surge(daemon_set: k8s.DaemonSet, nodes: Sequence[k8s.Node]) -> int:
 
 
 def max_unavailable(daemon_set: k8s.DaemonSet, desired: int) -> int:
-    """At least one unless the set surges, or nothing would ever be replaced."""
+    """Return the limit. It is at least one unless the set surges, or no pod would ever be replaced."""
     value = objects.scaled(_rolling(daemon_set).get("maxUnavailable", 1), desired)
     surge = objects.scaled(_rolling(daemon_set).get("maxSurge", 0), desired)
     return 1 if desired > 0 and value == 0 and surge == 0 else value

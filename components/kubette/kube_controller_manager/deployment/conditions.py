@@ -44,7 +44,7 @@ def has_deadline(deployment: k8s.Deployment) -> bool:
 def counts(
     deployment: k8s.Deployment, new: k8s.ReplicaSet | None, all_sets: Sequence[k8s.ReplicaSet], now: float
 ) -> k8s.DeploymentStatus:
-    """The status without the progress condition."""
+    """Return the status without the progress condition."""
     old = status(deployment)
 
     def total(field: Literal["replicas", "readyReplicas", "availableReplicas"]) -> int:
@@ -76,7 +76,7 @@ def counts(
 
 
 def is_complete(deployment: k8s.Deployment, new_status: k8s.DeploymentStatus) -> bool:
-    """All of the desired replicas are new and available, and there are no others."""
+    """Whether all desired replicas are updated and available, and there are no others."""
     wanted = replicas(deployment)
     return (
         new_status["updatedReplicas"] == wanted
@@ -87,7 +87,7 @@ def is_complete(deployment: k8s.Deployment, new_status: k8s.DeploymentStatus) ->
 
 
 def is_progressing(deployment: k8s.Deployment, new_status: k8s.DeploymentStatus) -> bool:
-    """Something moved forward since the last status."""
+    """Whether the rollout has advanced since the last status."""
     old = status(deployment)
     was_updated = old.get("updatedReplicas") or 0
     return (
@@ -99,7 +99,7 @@ def is_progressing(deployment: k8s.Deployment, new_status: k8s.DeploymentStatus)
 
 
 def deadline_at(deployment: k8s.Deployment, conditions: list[k8s.DeploymentCondition]) -> float | None:
-    """When the current rollout times out; None if it cannot."""
+    """Return when the current rollout times out, or None if it cannot."""
     condition = objects.find_condition(conditions, PROGRESSING)
     if (
         not has_deadline(deployment)
@@ -123,7 +123,7 @@ def is_timed_out(deployment: k8s.Deployment, conditions: list[k8s.DeploymentCond
 def rollout_status(
     deployment: k8s.Deployment, new: k8s.ReplicaSet | None, all_sets: Sequence[k8s.ReplicaSet], now: float
 ) -> k8s.DeploymentStatus:
-    """The whole status during a rollout."""
+    """Return the whole status during a rollout."""
     found = counts(deployment, new, all_sets, now)
     current = objects.find_condition(found["conditions"], PROGRESSING)
     settled = (

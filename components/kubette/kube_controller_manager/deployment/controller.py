@@ -37,7 +37,7 @@ class DeploymentController(QueueController):
             self._controller.enqueue(deployment)
 
     def _pod_changed(self, pod: k8s.Pod) -> None:
-        """Only a Recreate rollout waits for pods themselves: for the old ones to end."""
+        """Queue the pod's Deployment if its strategy is Recreate, which waits for the old pods to end."""
         ref = meta.controller_of(pod)
         if ref is None or ref.get("kind") != "ReplicaSet":
             return
@@ -140,9 +140,7 @@ class DeploymentController(QueueController):
             decided.status["conditions"] = objects.set_condition(decided.status["conditions"], created)
 
     async def _resolve_collision(self, deployment: k8s.Deployment, rs: k8s.ReplicaSet) -> None:
-        """The name is taken: by our own earlier attempt that the cache does not show yet, or by a stranger (then
-        another hash).
-        """
+        """Count a collision, which changes the hash, unless our own earlier attempt has taken the name."""
         existing = await self._client.get(resources.REPLICASETS, meta.namespace(rs), meta.name(rs))
         same = replica_sets.same_template(existing["spec"]["template"], deployment["spec"]["template"])
         if meta.is_controlled_by(existing, deployment) and same:

@@ -112,9 +112,7 @@ def _create_new(plan: Plan, deployment: k8s.Deployment, old: list[k8s.ReplicaSet
 
 
 def _refresh_new(plan: Plan, deployment: k8s.Deployment, new: k8s.ReplicaSet | None, old: list[k8s.ReplicaSet]) -> None:
-    """Revision, annotations and minReadySeconds of the new ReplicaSet follow the Deployment; a rolled-back one gets a
-    new revision.
-    """
+    """Copy the annotations and minReadySeconds to the new ReplicaSet. After a rollback it gets a new revision."""
     if new is None:
         return
     annotations = replica_sets.annotations_of_new(
@@ -166,9 +164,7 @@ def _with_conditions(deployment: k8s.Deployment, found: list[k8s.DeploymentCondi
 
 
 def _with_pause_condition(deployment: k8s.Deployment, now: float) -> k8s.Deployment:
-    """Pausing and resuming touch the progress condition,
-    so that time spent paused does not count against the deadline.
-    """
+    """Note a pause or its end in the progress condition, so that paused time does not count against the deadline."""
     if not conditions.has_deadline(deployment):
         return deployment
     known = list(status(deployment).get("conditions") or [])
@@ -187,7 +183,7 @@ def _with_pause_condition(deployment: k8s.Deployment, now: float) -> k8s.Deploym
 
 
 def _note_found(deployment: k8s.Deployment, new: k8s.ReplicaSet | None, now: float) -> k8s.Deployment:
-    """A Deployment that meets its ReplicaSet without any progress noted begins to count from here."""
+    """Start the progress deadline of a Deployment that has its ReplicaSet but no progress condition."""
     known = list(status(deployment).get("conditions") or [])
     if (
         new is None

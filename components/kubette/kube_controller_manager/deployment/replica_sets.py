@@ -1,6 +1,4 @@
-"""Pure: a Deployment's ReplicaSets: which is new, their names, hashes, revisions and annotations
-(deployment_util.go).
-"""
+"""Pure: the names, hashes, revisions and annotations of a Deployment's ReplicaSets (deployment_util.go)."""
 
 from collections.abc import Sequence
 
@@ -32,8 +30,8 @@ _NAME_LENGTH_MAX = 253
 
 
 def replicas(obj: k8s.Deployment | k8s.ReplicaSet) -> int:
-    """`spec.replicas`, 1 when unset."""
-    value = (obj.get("spec") or {}).get("replicas")
+    """Return `spec.replicas`, which defaults to 1."""
+    value = get_in(obj, "spec", "replicas")
     return 1 if value is None else int(value)
 
 
@@ -46,7 +44,7 @@ def available(rs: k8s.ReplicaSet) -> int:
 
 
 def resolve_fenceposts(deployment: k8s.Deployment) -> tuple[int, int]:
-    """`(max_surge, max_unavailable)` as numbers of pods; never both zero, or nothing could ever move."""
+    """Return maxSurge and maxUnavailable as numbers of pods. They are never both zero, or no rollout could start."""
     strategy = spec(deployment).get("strategy") or {}
     if strategy.get("type") == "Recreate":
         return 0, 0
@@ -62,17 +60,14 @@ def max_surge(deployment: k8s.Deployment) -> int:
 
 
 def max_unavailable(deployment: k8s.Deployment) -> int:
-    """At most all of them."""
+    """Return how many pods may be unavailable, which is at most all of them."""
     if get_in(spec(deployment), "strategy", "type") == "Recreate" or replicas(deployment) == 0:
         return 0
     return min(resolve_fenceposts(deployment)[1], replicas(deployment))
 
 
 def template_hash(template: k8s.PodTemplateSpec, collision_count: int | None) -> str:
-    """The `pod-template-hash`: FNV-1a over the template, salted when a name was taken by a stranger.
-
-    Opaque, as upstream's.
-    """
+    """Return the opaque `pod-template-hash`. The collision count changes it when another object has the name."""
     return revisions.hash_data(template, collision_count)
 
 
@@ -83,7 +78,7 @@ def _without_hash(template: k8s.PodTemplateSpec) -> k8s.PodTemplateSpec:
 
 
 def same_template(one: k8s.PodTemplateSpec, other: k8s.PodTemplateSpec) -> bool:
-    """Equal but for the hash label."""
+    """Whether the templates are equal apart from the hash label."""
     return _without_hash(one) == _without_hash(other)
 
 
@@ -92,7 +87,7 @@ def sort_oldest_first(replica_sets: Sequence[k8s.ReplicaSet]) -> list[k8s.Replic
 
 
 def find_new(deployment: k8s.Deployment, replica_sets: Sequence[k8s.ReplicaSet]) -> k8s.ReplicaSet | None:
-    """The ReplicaSet of the current template; the oldest if there were ever several."""
+    """Return the ReplicaSet of the current template; the oldest if there were ever several."""
     template = spec(deployment).get("template") or {}
     return next(
         (rs for rs in sort_oldest_first(replica_sets) if same_template(spec(rs).get("template") or {}, template)), None
@@ -108,7 +103,7 @@ def active(replica_sets: Sequence[k8s.ReplicaSet]) -> list[k8s.ReplicaSet]:
 
 
 def revision(obj: k8s.KubeObject) -> int:
-    """0 when it has none (or a broken one)."""
+    """Return the revision annotation, or 0 if it is missing or invalid."""
     try:
         return int(meta.annotations(obj).get(REVISION, "0"))
     except ValueError:
@@ -122,9 +117,7 @@ def max_revision(replica_sets: Sequence[k8s.ReplicaSet]) -> int:
 def annotations_of_new(
     deployment: k8s.Deployment, existing: dict[str, str], new_revision: int, exists: bool
 ) -> dict[str, str]:
-    """The annotations the new ReplicaSet should have:
-    the Deployment's, its revision, and the revisions it had before.
-    """
+    """Return the new ReplicaSet's annotations: those of the Deployment, its revision and its earlier revisions."""
     found = dict(existing)
     # On an existing ReplicaSet what the Deployment lost stays; it may be a user's.
     found.update({k: v for k, v in meta.annotations(deployment).items() if k not in OWN_ANNOTATIONS})
@@ -145,13 +138,13 @@ def annotations_of_new(
 
 
 def size_annotations(deployment: k8s.Deployment) -> dict[str, str]:
-    """What size the Deployment had when this ReplicaSet was last sized: the base of proportional scaling."""
+    """Return the annotations that record the Deployment's size. Proportional scaling starts from them."""
     desired = replicas(deployment)
     return {DESIRED_REPLICAS: str(desired), MAX_REPLICAS: str(desired + max_surge(deployment))}
 
 
 def new_replica_set(deployment: k8s.Deployment, count: int, annotations: dict[str, str]) -> k8s.ReplicaSet:
-    """The ReplicaSet of the current template."""
+    """Return the ReplicaSet of the current template."""
     found = spec(deployment)
     collision_count = status(deployment).get("collisionCount")
     hash_value = template_hash(found["template"], collision_count)

@@ -34,10 +34,7 @@ def wanted_revision(deployment: k8s.Deployment) -> int | None:
 
 
 def plan_rollback(deployment: k8s.Deployment, sets: Sequence[k8s.ReplicaSet]) -> Rollback | None:
-    """Return None if no rollback is due.
-
-    It waits while the Deployment is paused or its template has no ReplicaSet yet.
-    """
+    """Return the rollback that is due, if any. It waits for a pause to end, and for the current ReplicaSet to exist."""
     revision = wanted_revision(deployment)
     if revision is None or spec(deployment).get("paused") or meta.is_being_deleted(deployment):
         return None

@@ -29,7 +29,7 @@ def is_rolling(deployment: k8s.Deployment) -> bool:
 
 
 def new_replicas(deployment: k8s.Deployment, all_sets: Sequence[k8s.ReplicaSet], current: int) -> int:
-    """How large the new ReplicaSet may be now, without exceeding the surge."""
+    """Return how large the new ReplicaSet may be now, without exceeding the surge."""
     if not is_rolling(deployment):
         return replicas(deployment)
     allowed = replicas(deployment) + max_surge(deployment)
@@ -40,7 +40,7 @@ def new_replicas(deployment: k8s.Deployment, all_sets: Sequence[k8s.ReplicaSet],
 
 
 def grow_new(deployment: k8s.Deployment, new: k8s.ReplicaSet, all_sets: Sequence[k8s.ReplicaSet]) -> Sizes:
-    """The first step of a rolling update."""
+    """Scale the new ReplicaSet, which is the first step of a rolling update."""
     current = replicas(new)
     if current == replicas(deployment):
         return {}
@@ -53,7 +53,7 @@ def grow_new(deployment: k8s.Deployment, new: k8s.ReplicaSet, all_sets: Sequence
 def shrink_old(
     deployment: k8s.Deployment, new: k8s.ReplicaSet, old: Sequence[k8s.ReplicaSet], all_sets: Sequence[k8s.ReplicaSet]
 ) -> Sizes:
-    """The second step: first old pods that are not available anyway, then as many as availability allows."""
+    """Scale down the old ReplicaSets: first their unavailable pods, then as many as availability allows."""
     if total_replicas(old) == 0:
         return {}
     min_available = replicas(deployment) - max_unavailable(deployment)
@@ -88,7 +88,7 @@ def _shrink_available(old: Sequence[k8s.ReplicaSet], sizes: Sizes, budget: int) 
 
 
 def is_scaling_event(deployment: k8s.Deployment, all_sets: Sequence[k8s.ReplicaSet]) -> bool:
-    """The Deployment's size changed since its ReplicaSets were last sized."""
+    """Whether the Deployment's size has changed since its ReplicaSets were last scaled."""
     for rs in active(all_sets):
         desired = _annotation(rs, DESIRED_REPLICAS)
         if desired is not None and desired != replicas(deployment):
@@ -104,7 +104,7 @@ def _annotation(rs: k8s.ReplicaSet, name: str) -> int | None:
 
 
 def is_saturated(deployment: k8s.Deployment, new: k8s.ReplicaSet | None) -> bool:
-    """The new ReplicaSet alone carries the whole Deployment."""
+    """Whether the new ReplicaSet alone has all of the Deployment's replicas available."""
     if new is None:
         return False
     wanted = replicas(deployment)
@@ -112,9 +112,7 @@ def is_saturated(deployment: k8s.Deployment, new: k8s.ReplicaSet | None) -> bool
 
 
 def scale(deployment: k8s.Deployment, new: k8s.ReplicaSet | None, old: Sequence[k8s.ReplicaSet]) -> Sizes:
-    """Sizes after the Deployment itself was scaled (or paused): one ReplicaSet takes it all, several share in
-    proportion.
-    """
+    """Return the sizes for a Deployment that was scaled or paused. Several active ReplicaSets share in proportion."""
     wanted = replicas(deployment)
     all_sets = [*old, *([new] if new is not None else [])]
     single = _active_or_latest(new, old)
@@ -163,7 +161,7 @@ def _proportion(deployment: k8s.Deployment, rs: k8s.ReplicaSet, to_add: int, add
 
 
 def _fraction(deployment: k8s.Deployment, rs: k8s.ReplicaSet) -> int:
-    """The replicas by which this ReplicaSet would change if all grew alike."""
+    """Return the replicas by which this ReplicaSet would change if all grew alike."""
     if replicas(deployment) == 0:
         return -replicas(rs)
     base = _annotation(rs, MAX_REPLICAS)

@@ -25,7 +25,7 @@ def taints_of(
 
 
 def eviction_time(taint: k8s.DeviceTaint, tolerations: list[k8s.DeviceToleration]) -> float:
-    """Infinite if the taint never evicts."""
+    """Return when the taint evicts, or infinity if it never does."""
     if taint.get("effect") != "NoExecute":
         return math.inf
     added = timestamps.parse_time(taint["timeAdded"]) if taint.get("timeAdded") else 0.0

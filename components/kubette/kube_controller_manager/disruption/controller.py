@@ -1,8 +1,11 @@
 """Keeps the status of PodDisruptionBudgets: what the eviction API grants by."""
 
+from typing import Any
+
 from kubette.apimachinery import k8s, meta, selectors
 from kubette.client import events, resources
 from kubette.client.controller import DONE, Result
+from kubette.client.informer import Informer
 from kubette.client.store import by_namespace
 from kubette.kube_controller_manager import objects
 from kubette.kube_controller_manager.context import Context
@@ -23,7 +26,7 @@ class DisruptionController:
         self._pods = context.informer(resources.PODS, {NAMESPACE: by_namespace})
         self._scales = Scales(context, self._client)
         self._stale_conditions = StaleConditions(context, self._client, self._pods)
-        caches = (self._budgets, self._pods, *self._scales.caches)
+        caches: list[Informer[Any]] = [self._budgets, self._pods, *self._scales.caches]
         self._controller = context.controller("disruption", self.reconcile, caches, workers=2)
         self._budgets.on_change(self._controller.enqueue)
         self._pods.on_change(self._pod_changed)

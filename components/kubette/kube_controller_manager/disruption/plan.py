@@ -10,7 +10,7 @@ DELETION_TIMEOUT_S = 120.0  # an eviction that was granted and did not happen is
 
 
 def expected_and_desired(budget: k8s.PodDisruptionBudget, members: Sequence[k8s.Pod], scale: int) -> tuple[int, int]:
-    """(pods there should be, pods that must stay healthy). `scale` is what their controllers ask for together."""
+    """Return how many pods there should be, and how many must stay healthy. `scale` is their controllers' total."""
     if spec(budget).get("maxUnavailable") is not None:
         return scale, max(0, scale - objects.scaled(spec(budget)["maxUnavailable"], scale))
     minimum = spec(budget).get("minAvailable")
@@ -29,7 +29,7 @@ def needs_scale(budget: k8s.PodDisruptionBudget) -> bool:
 def still_disrupted(
     budget: k8s.PodDisruptionBudget, members: Sequence[k8s.Pod], now: float
 ) -> tuple[dict[str, str], float | None]:
-    """Evictions granted whose pods are not yet going, and when the first of them is forgotten."""
+    """Return the granted evictions whose pods are not yet being deleted, and when the first of them expires."""
     known: Mapping[str, str] = status(budget).get("disruptedPods") or {}
     by_name = {meta.name(p): p for p in members}
     found = {}
@@ -80,7 +80,7 @@ def failed_status(budget: k8s.PodDisruptionBudget, message: str, now: float) -> 
 def new_status(
     budget: k8s.PodDisruptionBudget, members: Sequence[k8s.Pod], scale: int, now: float
 ) -> tuple[k8s.PodDisruptionBudgetStatus, float | None]:
-    """The status, and when to look again."""
+    """Return the status, and when to look again."""
     expected, desired = expected_and_desired(budget, members, scale)
     disrupted, recheck = still_disrupted(budget, members, now)
     healthy = sum(

@@ -44,7 +44,7 @@ class Scales:
         return sum(replicas.values())
 
     def _cached_owner(self, pod: k8s.Pod) -> _Workload | None:
-        """For the pod of a Deployment's ReplicaSet it is the Deployment."""
+        """Return the pod's controller from a cache. A Deployment stands in for its ReplicaSets."""
         for cache in self._direct:
             owner: _Workload | None = owners.controller_of(cache, pod)
             if owner is None:

@@ -13,10 +13,7 @@ STALE_AFTER_S = 120.0
 
 
 def stale_at(pod: k8s.Pod) -> float | None:
-    """Return when the pod's condition becomes stale, or None if it never does.
-
-    The kubelet ends its pods without a deletion.
-    """
+    """Return when the pod's condition becomes stale, if ever. The kubelet's never does, as it deletes no pods."""
     condition = meta.condition(pod, DISRUPTION_TARGET)
     if condition is None or condition["status"] != "True" or not pods.is_active(pod):
         return None

@@ -21,10 +21,7 @@ LEADER = "control-plane.alpha.kubernetes.io/leader"
 
 
 def subsets(service: k8s.Service, members: Sequence[k8s.Pod]) -> list[k8s.EndpointSubset]:
-    """Ports that the same pods serve share a subset (RepackSubsets).
-
-    Within it, ready and not ready addresses are apart.
-    """
+    """Return one subset for each group of ports that the same pods serve (upstream's RepackSubsets)."""
     addresses = {}
     for pod in members:
         if (address := _address(service, pod)) is not None:
@@ -107,7 +104,7 @@ def truncate(found: list[k8s.EndpointSubset]) -> bool:
 def plan_endpoints(
     service: k8s.Service, members: Sequence[k8s.Pod], existing: k8s.Endpoints | None, managed_label: bool
 ) -> k8s.Endpoints | None:
-    """The Endpoints object to write; None when the existing one is right."""
+    """Return the Endpoints object to write, or None when the existing one is right."""
     found = subsets(service, members)
     over = truncate(found)
     labels = {k: v for k, v in meta.labels(service).items() if k != service_pods.HEADLESS}
@@ -138,7 +135,7 @@ def plan_endpoints(
 
 
 def _comparable(found: list[k8s.EndpointSubset]) -> list[dict[str, object]]:
-    """Without the targets' resourceVersion, which older controllers wrote and which means nothing."""
+    """Normalize subsets for a comparison. Older controllers wrote a meaningless resourceVersion into each target."""
     result = []
     for subset in found:
         copy: dict[str, object] = {"ports": ports_key(subset.get("ports"))}

@@ -30,7 +30,7 @@ def address_types(service: k8s.Service) -> list[str]:
 
 
 def endpoint(service: k8s.Service, pod: k8s.Pod, address_type: str, zones: Mapping[str, str]) -> k8s.Endpoint | None:
-    """One endpoint; None if the pod has no address of that type. `zones` maps node to zone."""
+    """Return the pod's endpoint, or None if it has no address of that type. `zones` maps nodes to zones."""
     version = 6 if address_type == "IPv6" else 4
     addresses = [ip for ip in service_pods.pod_ips(pod) if ipaddress.ip_address(ip).version == version]
     if not addresses:
@@ -69,7 +69,7 @@ def ready_endpoints(
 
 
 def _hints(distribution: str | None, one: k8s.Endpoint) -> k8s.EndpointHints:
-    """Whom an endpoint is for (upstream: endpointslice/trafficdist)."""
+    """Return the zone and the node that should prefer this endpoint (upstream: endpointslice/trafficdist)."""
     hints: k8s.EndpointHints = {}
     if distribution in ("PreferClose", "PreferSameZone", "PreferSameNode") and one.get("zone"):
         hints["forZones"] = [{"name": one["zone"]}]
@@ -87,7 +87,7 @@ def labels(service: k8s.Service) -> dict[str, str]:
 
 
 def _identity(one: k8s.Endpoint) -> tuple[str, str]:
-    """What makes it the same endpoint: the pod, and its address."""
+    """Identify an endpoint by its pod and its address."""
     return get_in(one, "targetRef", "uid", default=""), ",".join(one["addresses"])
 
 
@@ -104,10 +104,7 @@ def plan_slices(
     per_slice_max: int,
     zone_hints: Mapping[str, str] | None = None,
 ) -> Changes:
-    """`existing` are the service's slices that we manage.
-
-    `zone_hints` maps addresses to zones, as `topology.allocate` does.
-    """
+    """Plan the writes. `existing` are the slices that we manage, and `zone_hints` come from `topology.allocate`."""
     plan = Changes()
     metadata: k8s.ObjectMeta = {"labels": labels(service)}
     if moment := service_pods.trigger_time(service, members):

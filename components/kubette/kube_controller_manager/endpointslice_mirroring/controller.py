@@ -1,6 +1,4 @@
-"""Keeps the EndpointSlices of services without a selector as their Endpoints are:
-kube-proxy and DNS read slices alone.
-"""
+"""Mirrors the Endpoints of Services without a selector, because kube-proxy and DNS read only EndpointSlices."""
 
 from kubette.apimachinery import k8s
 from kubette.client import events, resources

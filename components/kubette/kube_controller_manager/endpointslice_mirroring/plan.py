@@ -1,6 +1,4 @@
-"""Pure: the EndpointSlices that say what an Endpoints object says (upstream's endpointslicemirroring reconciler): one
-per subset's ports and address type.
-"""
+"""Pure: the slices that mirror an Endpoints object, one for each address type and ports (endpointslicemirroring)."""
 
 import ipaddress
 from collections.abc import Iterator, Sequence
@@ -34,9 +32,7 @@ class _Group:
 
 
 def is_mirrored(endpoints: k8s.Endpoints, service: k8s.Service | None) -> bool:
-    """Those of a service with a selector have slices of their own; locks of old, and what says so itself, are nobody's
-    endpoints.
-    """
+    """Whether the Service has no selector, and its Endpoints are neither a leader's lock nor labelled to be skipped."""
     if service is None or get_in(service, "spec", "selector"):
         return False
     return meta.labels(endpoints).get(SKIP) != "true" and LEADER not in meta.annotations(endpoints)

@@ -11,7 +11,7 @@ def ephemeral_volumes(pod: k8s.Pod) -> list[k8s.Volume]:
 
 
 def claim_for(pod: k8s.Pod, volume: k8s.Volume) -> k8s.PersistentVolumeClaim:
-    """By the template that the volume carries."""
+    """Make the claim from the volume's template."""
     template = volume["ephemeral"]["volumeClaimTemplate"]
     given = objects.only(template.get("metadata") or k8s.ObjectMeta(), "labels", "annotations")
     identity: k8s.ObjectMeta = {"name": volumes.ephemeral_claim(pod, volume), "namespace": meta.namespace(pod)}

@@ -30,7 +30,7 @@ IGNORED = frozenset({("", "events"), ("events.k8s.io", "events")})
 
 
 def _metadata_only(obj: k8s.KubeObject) -> k8s.KubeObject:
-    """Whatever the server answered: only what the graph needs is kept."""
+    """Keep only the metadata that the graph needs, even if the server sent the whole object."""
     kept = ("name", "namespace", "uid", "resourceVersion", "ownerReferences", "finalizers", "deletionTimestamp")
     return {"metadata": objects.only(obj["metadata"], *kept)}
 
@@ -166,7 +166,7 @@ class GarbageCollector:
         self._recorder.event(dependent, events.WARNING, "OwnerRefInvalidNamespace", message)
 
     def _is_well(self, node: graph.Node) -> bool:
-        """Nothing to do as far as the graph knows: should one of the owners go, we are called again."""
+        """Whether the graph shows nothing to do. The deletion of an owner queues the node again."""
         if node.foreground or node.orphaning:
             return False
         return self._graph.knows_owners(node) and not any(
@@ -176,7 +176,7 @@ class GarbageCollector:
     async def _classify(
         self, node: graph.Node
     ) -> tuple[list[k8s.OwnerReference], list[k8s.OwnerReference], list[k8s.OwnerReference]]:
-        """The owners that keep it, that are gone, that wait for it to go."""
+        """Split the owners into those that keep the object, those that are gone, and those that wait for it."""
         solid: list[k8s.OwnerReference] = []
         dangling: list[k8s.OwnerReference] = []
         waiting: list[k8s.OwnerReference] = []
@@ -191,7 +191,7 @@ class GarbageCollector:
         return solid, dangling, waiting
 
     async def _owner(self, node: graph.Node, owner: k8s.OwnerReference) -> k8s.KubeObject | None:
-        """The owner as the server has it; None when it surely does not exist."""
+        """Return the owner as the server has it, or None when it surely does not exist."""
         # The whole reference: one with a wrong name must not make the owner absent for those that name it well.
         meant = (node.namespace, owner["apiVersion"], owner["kind"], owner["name"], owner["uid"])
         if meant in self._absent:
@@ -238,7 +238,7 @@ class GarbageCollector:
             )
 
     async def _patch(self, node: graph.Node, live: k8s.KubeObject, changes: Mapping[str, object]) -> None:
-        """A merge patch of metadata, valid only for the version judged."""
+        """Patch the metadata, provided that the object is still at the version of `live`."""
         metadata = {"uid": node.uid, "resourceVersion": meta.resource_version(live), **changes}
         with ignoring_not_found():
             await self._client.patch(node.resource, node.namespace, node.name, {"metadata": metadata}, PatchType.MERGE)

@@ -29,9 +29,7 @@ class Node:
         return tuple(o["uid"] for o in self.owners)
 
     def is_meant_by(self, reference: k8s.OwnerReference, namespace: str) -> bool:
-        """Whether kind and name are those of the reference too: a uid alone proves nothing, it may have been copied
-        from another object.
-        """
+        """Whether the reference's kind and name match too. Its uid alone may have been copied from another object."""
         group = reference["apiVersion"].rpartition("/")[0]
         there = self.namespace in ("", namespace)
         return there and (self.resource.group, self.resource.kind, self.name) == (
@@ -77,7 +75,7 @@ class Graph:
         return [self._nodes[u] for u in self._dependents.get(uid, ())]
 
     def put(self, node: Node) -> list[str]:
-        """An object appeared or changed."""
+        """Add or update an object, and return the uids to check."""
         old = self._nodes.get(node.uid)
         self._nodes[node.uid] = node
         before = set(old.owner_uids) if old is not None else set()
@@ -112,7 +110,7 @@ class Graph:
         return any(uid in self._nodes and self._nodes[uid].foreground for uid in node.owner_uids)
 
     def remove(self, uid: str) -> list[str]:
-        """An object is gone: its dependents are to be judged, and its waiting owners."""
+        """Remove an object, and return the uids of its dependents and of the owners that waited for it."""
         node = self._nodes.pop(uid, None)
         if node is None:
             return []
@@ -129,7 +127,7 @@ class Graph:
                 del self._dependents[owner]
 
     def blocking(self, uid: str) -> list[Node]:
-        """The dependents an owner in foreground deletion waits for."""
+        """Return the dependents an owner in foreground deletion waits for."""
         return [d for d in self.dependents(uid) if d.blocks(uid)]
 
     def uids(self) -> Iterable[str]:

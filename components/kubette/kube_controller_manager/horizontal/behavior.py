@@ -1,6 +1,4 @@
-"""Pure: how fast a workload may grow and shrink: stabilization windows and policies (KEP-853; upstream: horizontal.go,
-normalizeDesiredReplicasWithBehaviors).
-"""
+"""Pure: the stabilization windows and policies that limit how fast a workload scales (KEP-853, horizontal.go)."""
 
 import math
 from collections.abc import Sequence
@@ -54,7 +52,7 @@ def normalize(
     now: float,
     downscale_stabilization_s: float,
 ) -> Outcome:
-    """The desired count after windows and policies; remembers the recommendation."""
+    """Return the desired count after windows and policies; remembers the recommendation."""
     low = hpa_spec.get("minReplicas", 1)
     high = hpa_spec["maxReplicas"]
     rules = hpa_spec.get("behavior")
@@ -85,10 +83,7 @@ def normalize(
 
 
 def _remember(history: History, desired: int, now: float, window_up: float, window_down: float) -> tuple[int, int]:
-    """Record a recommendation.
-
-    Return the lowest one within the scale-up window and the highest one within the scale-down window.
-    """
+    """Record a recommendation. Return the lowest of the scale-up window and the highest of the scale-down window."""
     least = desired
     most = desired
     keep = max(window_up, window_down)

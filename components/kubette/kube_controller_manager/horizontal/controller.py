@@ -1,6 +1,4 @@
-"""Every 15 s, for each autoscaler: ask for its metrics, propose, tame the change, write the target's scale, and say
-what was done and why.
-"""
+"""Periodically reads each autoscaler's metrics, scales its target within its limits, and reports the reasons."""
 
 from collections.abc import Sequence
 from dataclasses import replace
@@ -209,10 +207,7 @@ class _Round:
         return self._of.histories.setdefault(self._key, behavior.History())
 
     async def _desired(self, scale: k8s.Scale, current: int) -> tuple[int, str]:
-        """After all metrics, windows and policies.
-
-        Raises Failed when no metric can be had, or one is missing that might forbid to shrink.
-        """
+        """Return the replica count and its reason. Raises Failed if all metrics fail, or one fails in a scale-down."""
         self._find_pods(scale)
         best = -1
         because = ""
@@ -260,9 +255,7 @@ class _Round:
         return outcome.replicas, f"{because} above target" if best > current else "All metrics below target"
 
     def _find_pods(self, scale: k8s.Scale) -> None:
-        """Raises Failed for a target that does not say which pods are its own,
-        or shares them with another autoscaler.
-        """
+        """Select the target's pods. Raises Failed if it has no selector, or shares pods with another autoscaler."""
         self._selector = objects.status(scale).get("selector") or ""
         if not self._selector:
             said = "selector is required"
@@ -299,7 +292,7 @@ class _Round:
     async def _propose(
         self, metric: k8s.MetricSpec, current: int, scale: k8s.Scale
     ) -> tuple[Proposal, str, k8s.MetricStatus]:
-        """(proposal, what it is called in events, what the status shows). Raises Failed."""
+        """Return the metric's proposal, its name in events, and its status. Raises Failed."""
         kind = metric["type"]
         source = cast(Object, metric)[kind[0].lower() + kind[1:]]
         try:
@@ -431,10 +424,7 @@ class _Round:
 
 
 def _failure(namespace: str, kind: str, source: Object, error: str) -> Failed:
-    """Wrap the error of one metric in upstream's words.
-
-    The metric's event has the inner text, and the summary has the outer one.
-    """
+    """Wrap a metric's error in upstream's words. Its event gets the inner text, and the summary the outer one."""
     is_of_the_api = "metrics API" in error
     if kind in ("Resource", "ContainerResource"):
         name = source["name"]

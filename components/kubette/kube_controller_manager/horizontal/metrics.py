@@ -1,6 +1,4 @@
-"""The three APIs that metrics come from; none is built in, an APIService brings each (upstream:
-podautoscaler/metrics/client.go).
-"""
+"""Reads the three metrics APIs, each of which an APIService provides (upstream: podautoscaler/metrics/client.go)."""
 
 from collections.abc import Sequence
 from urllib.parse import quote
@@ -27,7 +25,7 @@ class Metrics:
         self._client = client
 
     async def of_pods(self, namespace: str, selector: str, resource: str, container: str = "") -> dict[str, Value]:
-        """What each pod uses of a resource, in one container or in all."""
+        """Return what each pod uses of a resource, in one container or in all."""
         items = await self._items(
             f"/apis/{_RESOURCES}/v1beta1/namespaces/{namespace}/pods", {"labelSelector": selector}, "resource"
         )
@@ -56,7 +54,7 @@ class Metrics:
         }
 
     async def of_object(self, namespace: str, group_resource: str, name: str, metric: k8s.MetricIdentifier) -> int:
-        """In milli-units."""
+        """Return the metric of one object, in milli-units."""
         path = (
             f"/apis/{_CUSTOM}/{_CUSTOM_VERSION}/namespaces/{namespace}/{group_resource}/{quote(name)}/"
             f"{quote(metric['name'], safe='')}"
@@ -65,7 +63,7 @@ class Metrics:
         return quantity.parse(items[0]["value"]).milli_value
 
     async def external(self, namespace: str, metric: k8s.MetricIdentifier) -> int:
-        """The sum of all series, in milli-units."""
+        """Return the sum of all series, in milli-units."""
         path = f"/apis/{_EXTERNAL}/{_EXTERNAL_VERSION}/namespaces/{namespace}/{quote(metric['name'], safe='')}"
         items = await self._items(path, _metric_selector(metric, "labelSelector"), "external")
         return sum(quantity.parse(item["value"]).milli_value for item in items)
@@ -92,7 +90,7 @@ def _seconds(window: object) -> float:
 
 
 def ready_count(pods: Sequence[k8s.Pod]) -> int:
-    """Pure: what a metric of the whole is shared by."""
+    """Pure: count the ready pods, which share an object metric or an external metric."""
     return sum(
         get_in(pod, "status", "phase") == "Running" and meta.is_condition_true(pod, "Ready") and bool(spec(pod))
         for pod in pods

@@ -50,9 +50,7 @@ def tolerance_of(hpa_spec: k8s.HorizontalPodAutoscalerSpec, default: float) -> T
 
 @dataclass(frozen=True, slots=True)
 class Settings:
-    """What the flags --horizontal-pod-autoscaler-cpu-initialization-period, -initial-readiness-delay and -tolerance
-    say, and now.
-    """
+    """These are the current time and the values of three `--horizontal-pod-autoscaler-*` flags."""
 
     now: float = 0.0
     cpu_initialization_s: float = 300.0
@@ -98,7 +96,7 @@ def group(pods: Iterable[k8s.Pod], values: Mapping[str, Value], resource: str, s
 
 
 def _starts(pod: k8s.Pod, value: Value, settings: Settings) -> bool:
-    """CPU while a program starts says nothing about its load."""
+    """Whether the pod was still starting when it was measured. Its CPU usage then says nothing about its load."""
     condition = meta.condition(pod, "Ready")
     started = status(pod).get("startTime")
     if condition is None or started is None:
@@ -153,7 +151,7 @@ def by_utilization(
     settings: Settings,
     container: str = "",
 ) -> Proposal:
-    """Raises NoMetrics."""
+    """Propose a count from the pods' usage as a percentage of their requests. Raises NoMetrics."""
     pods = list(pods)
     groups = group(pods, values, resource, settings)
     usable = _usable(pods, values, groups)
@@ -177,7 +175,7 @@ def by_average(
     resource: str,
     settings: Settings,
 ) -> Proposal:
-    """Raises NoMetrics."""
+    """Propose a count from the average value of the pods. Raises NoMetrics."""
     pods = list(pods)
     groups = group(pods, values, resource, settings)
     usable = _usable(pods, values, groups)
@@ -192,7 +190,7 @@ def by_average(
 
 
 def by_total(current: int, ready: int, value_milli: int, target_milli: int, tolerance: float | Tolerance) -> Proposal:
-    """One value for the whole target: of an object, or from outside."""
+    """Propose a count from one value for the whole target, which is an object metric or an external one."""
     ratio = value_milli / target_milli
     if current == 0:
         return Proposal(math.ceil(ratio), average_milli=value_milli)
@@ -200,7 +198,7 @@ def by_total(current: int, ready: int, value_milli: int, target_milli: int, tole
 
 
 def by_total_average(current: int, value_milli: int, target_milli: int, tolerance: float | Tolerance) -> Proposal:
-    """One value, of which each replica is to have its share."""
+    """Propose a count from one value that the replicas share equally."""
     share = value_milli / max(current, 1)
     replicas = (
         current if current and _is_close(share / target_milli, tolerance) else math.ceil(value_milli / target_milli)
@@ -227,7 +225,7 @@ def _is_close(ratio: float, tolerance: float | Tolerance) -> bool:
 
 
 def _utilization(values: Mapping[str, int], requests: Mapping[str, int]) -> tuple[int, int]:
-    """(percent of what was requested, average in milli-units)."""
+    """Return the usage as a percentage of the requests, and the average in milli-units."""
     known = {name: milli for name, milli in values.items() if name in requests}
     requested = sum(requests[name] for name in known)
     if not requested:

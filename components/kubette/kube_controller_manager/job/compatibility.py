@@ -13,10 +13,7 @@ BACKOFF_CAP_S = backoff.CAP_S
 
 @dataclass(slots=True)
 class Counts:
-    """A `tracking.Counts` and its `tracking.Ledger` in one.
-
-    `succeeded` and `failed` leave out the pods that are still uncounted.
-    """
+    """This joins a `tracking.Counts` and its `tracking.Ledger`. `succeeded` and `failed` leave out uncounted pods."""
 
     active: list[k8s.Pod]
     succeeded: int

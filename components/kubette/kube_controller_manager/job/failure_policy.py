@@ -11,7 +11,7 @@ FAIL_INDEX = "FailIndex"
 
 
 def _matches_exit_code(rule: k8s.PodFailurePolicyOnExitCodesRequirement, pod: k8s.Pod) -> tuple[str, int] | None:
-    """(container, exit code) of a terminated container that the rule names."""
+    """Return the name and the exit code of a terminated container that the rule matches."""
     for statuses in (status(pod).get("containerStatuses"), status(pod).get("initContainerStatuses")):
         for container in statuses or ():
             terminated = get_in(container, "state", "terminated")
@@ -46,7 +46,7 @@ def action(job: k8s.Job, pod: k8s.Pod) -> str:
 
 
 def failure_message(job: k8s.Job, pod: k8s.Pod) -> str:
-    """Upstream's text when the pod fails the whole job, else empty."""
+    """Return upstream's text when the pod fails the whole job, else empty."""
     found = _first_match(job, pod)
     if found is None or found[1]["action"] != FAIL_JOB:
         return ""

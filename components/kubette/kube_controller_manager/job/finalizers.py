@@ -1,6 +1,4 @@
-"""Removing the tracking finalizer from pods, also from those that no running Job will ever count (upstream's orphan
-queue).
-"""
+"""Removes the tracking finalizer from pods, also from those that no Job will count (upstream's orphan queue)."""
 
 from kubette.apimachinery import k8s, meta
 from kubette.client import resources

@@ -9,9 +9,7 @@ ANNOTATION = "batch.kubernetes.io/job-completion-index"
 
 
 def parse(text: str, completions: int) -> set[int]:
-    """Indexes beyond the completions (the job was made smaller) do not count,
-    nor does what is no index, as upstream.
-    """
+    """Read the indexes. As upstream, skip invalid ones, and those beyond the completions of a Job that has shrunk."""
     found: set[int] = set()
     for part in text.split(","):
         if span := re.fullmatch(r"([0-9]{1,18})(?:-([0-9]{1,18}))?", part):
@@ -20,7 +18,7 @@ def parse(text: str, completions: int) -> set[int]:
 
 
 def show(indexes: Iterable[int]) -> str:
-    """Runs of three and more as a range, as upstream writes them."""
+    """Format the indexes as upstream does, with a range for each run of three or more."""
     parts: list[str] = []
     run: list[int] = []
     for index in [*sorted(indexes), -1]:
@@ -39,7 +37,7 @@ def of(pod: k8s.Pod) -> int | None:
 
 
 def missing(completions: int, succeeded: set[int], active: Iterable[int | None], count: int) -> list[int]:
-    """The first `count` indexes nobody works on."""
+    """Return the first `count` indexes nobody works on."""
     busy = {i for i in active if i is not None} | succeeded
     found: list[int] = []
     for index in range(completions):

@@ -38,12 +38,12 @@ def _number(pod: k8s.Pod, annotation: str) -> int:
 
 
 def failures(pod: k8s.Pod) -> int:
-    """How many pods of this index had failed when this one was made, whether they count or not."""
+    """Return how many pods of this index had failed when this one was made, whether they count or not."""
     return _number(pod, FAILURES) + _number(pod, IGNORED_FAILURES)
 
 
 def next_counts(job: k8s.Job, replaced: k8s.Pod | None) -> tuple[int, int]:
-    """(failures, ignored failures) for the annotations of the next pod of an index."""
+    """Return the counted and the ignored failures, for the annotations of an index's next pod."""
     if replaced is None:
         return 0, 0
     counted = _number(replaced, FAILURES)
@@ -63,7 +63,7 @@ def _ends_its_index(job: k8s.Job, pod: k8s.Pod) -> bool:
 
 
 def failed_indexes(job: k8s.Job, owned: Sequence[k8s.Pod]) -> set[int]:
-    """Those that are not tried again."""
+    """Return the indexes that are not tried again."""
     completions = spec(job).get("completions") or 0
     found = indexes.parse(status(job).get("failedIndexes") or "", completions)
     for pod in owned:
@@ -74,7 +74,7 @@ def failed_indexes(job: k8s.Job, owned: Sequence[k8s.Pod]) -> set[int]:
 
 
 def last_failed(job: k8s.Job, owned: Sequence[k8s.Pod], settled: set[int]) -> dict[int, k8s.Pod]:
-    """By index the newest failed pod that nothing has replaced yet; `settled` indexes need no replacement."""
+    """Return each index's newest failed pod that has no replacement yet. `settled` indexes need none."""
     busy = settled | {index for p in owned if pods.is_active(p) and (index := indexes.of(p)) is not None}
     found: dict[int, k8s.Pod] = {}
     for pod in owned:

@@ -7,7 +7,7 @@ from kubette.stdx.mappings import get_in
 
 
 def met(job: k8s.Job, succeeded: set[int]) -> str:
-    """Upstream's text for the first rule that is met, else empty."""
+    """Return upstream's text for the first rule that is met, else empty."""
     completions = spec(job).get("completions") or 0
     for number, rule in enumerate(get_in(spec(job), "successPolicy", "rules") or []):
         wanted = rule.get("succeededCount")

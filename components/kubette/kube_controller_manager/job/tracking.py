@@ -101,10 +101,7 @@ def count_pods(job: k8s.Job, owned: Sequence[k8s.Pod]) -> Counts:
 
 
 def ledger(job: k8s.Job, owned: Sequence[k8s.Pod], counts: Counts, is_ending: bool, is_failing: bool) -> Ledger:
-    """`is_ending` says that no pod is tracked any longer.
-
-    `is_failing` says that those which still run count as failed.
-    """
+    """Compute the next counters. `is_ending` releases all pods, and `is_failing` counts running ones as failed."""
     held = {meta.uid(pod): pod for pod in owned if has_finalizer(pod)}
     noted_succeeded = _noted(job, "succeeded")
     noted_failed = _noted(job, "failed")

@@ -1,7 +1,4 @@
-"""Looks once a day for tokens in Secrets that are not used any more.
-
-The API server notes their use, and since when it does.
-"""
+"""Looks once a day for token Secrets that are no longer used, according to the API server's tracking labels."""
 
 from kubette.api.pod_references import references
 from kubette.apimachinery import k8s, meta, status

@@ -27,7 +27,7 @@ def day(wall: float) -> str:
 
 
 def time_of(text: str) -> float | None:
-    """When a day began; None when the text is none."""
+    """Return when a day began, or None if the text is not a date."""
     try:
         return timestamps.parse_time(f"{text}T00:00:00Z")
     except ValueError:
@@ -37,9 +37,7 @@ def time_of(text: str) -> float | None:
 def step(
     secret: k8s.Secret, account: k8s.ServiceAccount | None, mounted: Collection[str], now: float, period_s: float
 ) -> Step:
-    """`mounted` are the Secrets that pods of the namespace use; `account` is the one that the Secret names, if it is
-    still the same.
-    """
+    """Decide about one Secret. `account` is its unchanged account, and `mounted` are the Secrets that pods use."""
     created = timestamps.parse_time(meta.creation_timestamp(secret))
     if secret.get("type") != TYPE or meta.is_being_deleted(secret) or created >= now - period_s:
         return Step.KEEP

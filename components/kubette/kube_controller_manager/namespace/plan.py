@@ -1,6 +1,4 @@
-"""Pure: what is said about a namespace that goes away, and in which order its content goes
-(pkg/controller/namespace/deletion).
-"""
+"""Pure: the conditions of a terminating namespace, and the order in which it is emptied (namespace/deletion)."""
 
 from collections.abc import Mapping, Sequence
 from dataclasses import dataclass, field
@@ -27,17 +25,14 @@ class Remains:
 
 
 def hindrances(failed: Mapping[str, str]) -> dict[str, str]:
-    """The group-versions that cannot be asked and may have objects.
-
-    Upstream waits for the resource metrics too, of which none can be deleted.
-    """
+    """Return the failed group-versions that may hold objects. Upstream also waits for the metrics, which hold none."""
     return {
         group_version: why for group_version, why in failed.items() if not group_version.startswith("metrics.k8s.io/")
     }
 
 
 def order(found: Sequence[Discovered], pods_first: bool = True) -> list[list[Discovered]]:
-    """Pods first and alone: nothing they rely on (network policies, secrets) may vanish under running pods."""
+    """Group the kinds to delete. Pods go first, so that running pods do not lose their policies or secrets."""
     deletable = [
         d
         for d in found
@@ -111,7 +106,7 @@ def _problems(remains: Remains) -> list[tuple[str, str, str, str, str]]:
 
 
 def conditions(current: list[k8s.NamespaceCondition], remains: Remains, now: float) -> list[k8s.NamespaceCondition]:
-    """The five conditions of a terminating namespace."""
+    """Return the five conditions of a terminating namespace."""
     stamp = timestamps.format_time(now)
     found = list(current)
     for name, reason, problem, fine_reason, fine in _problems(remains):

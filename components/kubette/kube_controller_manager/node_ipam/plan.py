@@ -16,10 +16,7 @@ class CIDRError(ValueError):
 
 
 class CIDRSet:
-    """The subnets of one range: which are taken.
-
-    Allocation goes round, so that a freed subnet is not reused at once.
-    """
+    """Tracks the subnets of one range. It allocates them in turn, so that a freed subnet is not reused at once."""
 
     def __init__(self, cluster: Network, mask_size: int) -> None:
         if mask_size < cluster.prefixlen:
@@ -38,7 +35,7 @@ class CIDRSet:
         return kind((base, self.mask_size))
 
     def allocate(self) -> Network | None:
-        """The next free subnet; None when all are taken."""
+        """Return the next free subnet, or None when all are taken."""
         if len(self._used) >= self._count:
             return None
         index = self._next
@@ -49,7 +46,7 @@ class CIDRSet:
         return self._network(index)
 
     def _indexes(self, network: Network) -> range:
-        """The subnets a network overlaps; it may be larger or smaller than one."""
+        """Return the subnets a network overlaps; it may be larger or smaller than one."""
         if network.version != self.cluster.version or not network.overlaps(self.cluster):
             return range(0)
         shift = self.cluster.max_prefixlen - self.mask_size
@@ -98,7 +95,7 @@ def cidr_sets(cluster_cidr: str, service_ranges: str, mask_sizes: dict[int, int]
 
 
 def pod_cidrs(node_spec: k8s.NodeSpec) -> list[str]:
-    """What a node has already."""
+    """Return the ranges that a node already has."""
     several = node_spec.get("podCIDRs")
     if isinstance(several, list):
         return list(several)

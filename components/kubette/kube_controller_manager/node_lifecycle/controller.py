@@ -74,7 +74,7 @@ class NodeLifecycleController:
         self._leases.add_handler(Handler(on_update=lambda _, new: self._renewed(new)))
 
     def _renewed(self, lease: k8s.Lease) -> None:
-        """At once: seen only in the next round, a heartbeat from before a step would pass for one after it."""
+        """Note the heartbeat at once. In the next round, one from before a clock step would pass for a later one."""
         node = self._nodes.get(meta.name(lease))
         if node is not None:
             self._observe(node)
@@ -170,9 +170,7 @@ class NodeLifecycleController:
         return await self._taint(node)
 
     def _is_silent(self, node: k8s.Node) -> bool:
-        """Look for signs of life; whether the last one was too long ago when the round began: of a node and of its zone
-        the same is said.
-        """
+        """Whether the node's grace period was over when this round began. Its zone is judged at that same moment."""
         health = self._observe(node)
         options = self._options
         graces = options.node_monitor_grace_period, options.node_startup_grace_period
@@ -187,9 +185,7 @@ class NodeLifecycleController:
         return self._health[name]
 
     def _skipped_s(self, health: plan.Health) -> float:
-        """What the cluster's clock has gained since the last sign of life; nothing while the next one may still be on
-        its way.
-        """
+        """Return the time that the cluster's clock has skipped since the last heartbeat, once the next is overdue."""
         has_missed_heartbeat = self._round_began - health.probed_at > cluster_time.SILENCE_S_MIN
         return max(0.0, self._round_lead_s - health.lead_s) if has_missed_heartbeat else 0.0
 
@@ -204,10 +200,7 @@ class NodeLifecycleController:
         )
 
     async def _note_transition(self, node: k8s.Node) -> None:
-        """A node that falls silent takes its pods out of service at once.
-
-        A kubelet that reports NotReady itself still speaks for its pods.
-        """
+        """Mark the pods of a silent node as not ready. A kubelet that reports NotReady still reports its own pods."""
         name = meta.name(node)
         ready = plan.ready_status(node)
         if ready == "True":

@@ -1,6 +1,4 @@
-"""Pure: the health of nodes: when one counts as silent, which taints its conditions mean, how fast a zone may be
-evicted.
-"""
+"""Pure: when a node counts as silent, which taints its conditions cause, and how fast a zone may be evicted."""
 
 from collections.abc import Sequence
 from dataclasses import dataclass, field
@@ -64,7 +62,7 @@ def observe(
 
 
 def silent_conditions(node: k8s.Node, wall: float) -> list[k8s.NodeCondition]:
-    """The conditions of a node that went silent: Unknown, all that the kubelet would have to say."""
+    """Return the conditions of a silent node. All that the kubelet reports become Unknown."""
     stamp = timestamps.format_time(wall)
     found = {c["type"]: c for c in get_in(node, "status", "conditions") or []}
     for kind in _MONITORED:
@@ -90,9 +88,7 @@ def silent_conditions(node: k8s.Node, wall: float) -> list[k8s.NodeCondition]:
 
 
 def stale_beta_labels(node: k8s.Node) -> dict[str, str]:
-    """Return the beta labels for the operating system and the architecture that must be set to follow their stable
-    counterparts.
-    """
+    """Return the beta labels for operating system and architecture that differ from their stable counterparts."""
     labels = meta.labels(node)
     return {
         beta: labels[stable]
@@ -116,7 +112,7 @@ def ready_status(node: k8s.Node) -> str:
 
 
 def no_schedule_keys(node: k8s.Node) -> list[str]:
-    """The NoSchedule taints the node should have of us."""
+    """Return the keys of the NoSchedule taints that this controller should give the node."""
     keys = [
         CONDITION_TAINTS[c["type"], c["status"]]
         for c in get_in(node, "status", "conditions") or []
@@ -128,10 +124,7 @@ def no_schedule_keys(node: k8s.Node) -> list[str]:
 
 
 def no_execute_key(node: k8s.Node) -> str | None:
-    """The NoExecute taint it should have.
-
-    A node that has not reported yet gets none during its startup grace period.
-    """
+    """Return the key of the NoExecute taint that the node should have. It gets none in its startup grace period."""
     if meta.condition(node, "Ready") is None:
         return None
     return {"False": NOT_READY, "Unknown": UNREACHABLE}.get(ready_status(node))
@@ -140,7 +133,7 @@ def no_execute_key(node: k8s.Node) -> str | None:
 def with_taints(
     node: k8s.Node, no_schedule: Sequence[str], no_execute: str | None, wall: float
 ) -> list[k8s.Taint] | None:
-    """The node's taints with ours brought up to date; None when they are already. Taints of others stay as they are."""
+    """Return the node's taints with this controller's updated, or None if they need no change."""
     stamp = timestamps.format_time(wall)
     current = spec(node).get("taints") or []
     wanted = {(key, "NoSchedule") for key in no_schedule} | ({(no_execute, "NoExecute")} if no_execute else set())
@@ -196,7 +189,7 @@ class Rates:
     large_cluster_size: int
 
     def of(self, state: ZoneState, size: int, all_full: bool) -> float:
-        """The rate for a zone of `size` nodes. When every zone is down, it is us who are cut off: nobody is evicted."""
+        """Return the rate for a zone. If all zones are down, the control plane is probably cut off, so it is zero."""
         if all_full:
             return 0.0
         if state is ZoneState.PARTIAL:
@@ -212,7 +205,7 @@ class Limiter:
     ready_at: float = field(default=float("-inf"))
 
     def try_take(self, now: float) -> float:
-        """0 when taken, else the seconds to wait."""
+        """Take the token and return 0, or return the seconds to wait for it."""
         if self.rate <= 0:
             return 10.0
         if now >= self.ready_at:

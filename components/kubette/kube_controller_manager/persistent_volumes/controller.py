@@ -1,6 +1,4 @@
-"""The binder: does what `plan.py` decides, for claims and volumes by one worker, so that two claims never reach for one
-volume at once.
-"""
+"""Carries out the binder's plans. It has one worker, so that two claims never take the same volume at once."""
 
 import asyncio
 import shutil
@@ -115,9 +113,7 @@ class PersistentVolumeBinder(QueueController):
         return DONE if step.phase == "Lost" else Result(self._sync_period_s)
 
     async def _bind(self, claim: k8s.PersistentVolumeClaim, volume: k8s.PersistentVolume) -> None:
-        """In the order that survives a crash between any two writes:
-        the volume first, which then waits for its claim.
-        """
+        """Bind both objects. The volume is written first, so that it waits for its claim after a crash."""
         if get_in(volume["spec"], "claimRef", "uid") != meta.uid(claim):
             volume = await self._client.update(resources.PERSISTENTVOLUMES, volumes.reserved_for(volume, claim))
         await self._set_volume_phase(volume, "Bound")
@@ -163,7 +159,7 @@ class PersistentVolumeBinder(QueueController):
         return DONE
 
     async def _is_gone(self, reference: k8s.ObjectReference) -> bool:
-        """Data hangs on it: the cache may be behind, so the server is asked."""
+        """Ask the server whether the claim is gone, because a stale cache would cost the volume's data."""
         found = await get_if_present(
             self._client, resources.PERSISTENTVOLUMECLAIMS, reference["namespace"], reference["name"]
         )

@@ -1,6 +1,4 @@
-"""Pure: what is to be done about one claim, and about one volume (upstream:
-pkg/controller/volume/persistentvolume/pv_controller.go).
-"""
+"""Pure: the next step for one claim, and for one volume (upstream: persistentvolume/pv_controller.go)."""
 
 from collections.abc import Iterable, Sequence
 from dataclasses import dataclass, field
@@ -91,9 +89,7 @@ def for_claim(claim: k8s.PersistentVolumeClaim, world: World) -> ClaimStep:
 def _closest_match(
     claim: k8s.PersistentVolumeClaim, candidates: Iterable[k8s.PersistentVolume], waits: bool
 ) -> k8s.PersistentVolume | None:
-    """Volumes with the fewest access modes are tried first, whatever their size, so that versatile ones are left for
-    claims that need them.
-    """
+    """Find a volume. The fewest access modes win over size, so that versatile volumes are left for other claims."""
     by_modes: dict[frozenset[str], list[k8s.PersistentVolume]] = {}
     for volume in candidates:
         if volumes.has_access_modes_of(volume, claim):
@@ -121,9 +117,7 @@ def _waiting(consumers: Sequence[k8s.Pod]) -> Told:
 
 
 def _provision(name: str, storage_class: k8s.StorageClass | None) -> ClaimStep:
-    """No provisioner is built in, as upstream's were all moved out of the tree: who has one of his own is called by an
-    annotation.
-    """
+    """Hand the claim to its class's external provisioner. As upstream, none is built in."""
     if storage_class is None:
         return ClaimStep(told=Told("Warning", "ProvisioningFailed", f'storageclass.storage.k8s.io "{name}" not found'))
     provisioner = str(storage_class.get("provisioner"))
@@ -139,7 +133,7 @@ def _provision(name: str, storage_class: k8s.StorageClass | None) -> ClaimStep:
 
 
 def _claim_that_names(claim: k8s.PersistentVolumeClaim, named: str, world: World) -> ClaimStep:
-    """Somebody, or an earlier and unfinished step, has put the volume's name into the claim."""
+    """Plan for a claim whose volume was named by a user, or by an earlier step that did not finish."""
     volume = _volume(named, world)
     if volume is None:
         return ClaimStep()
@@ -173,9 +167,7 @@ def _volume(name: str, world: World) -> k8s.PersistentVolume | None:
 
 @dataclass(frozen=True, slots=True)
 class VolumeStep:
-    """The phase of a volume; `reclaims` when its claim is gone for good, `unreserved` when it waits for one that chose
-    another.
-    """
+    """`reclaims` says that the claim is gone. `unreserved` is the volume to write if its claim chose another one."""
 
     phase: str
     reclaims: bool = False
@@ -212,7 +204,7 @@ def for_volume(volume: k8s.PersistentVolume, claim: k8s.PersistentVolumeClaim | 
 
 
 def unreserved(volume: k8s.PersistentVolume) -> k8s.PersistentVolume:
-    """Without the binder's own reference; somebody else's stays, for whichever claim of that name comes."""
+    """Return the volume without the binder's claimRef. A user's claimRef stays for the next claim of that name."""
     metadata = volume["metadata"].copy()
     if volumes.BOUND_BY_CONTROLLER in meta.annotations(volume):
         metadata["annotations"] = objects.without(meta.annotations(volume), volumes.BOUND_BY_CONTROLLER)
@@ -229,7 +221,7 @@ def claim_bound_to(claim: k8s.PersistentVolumeClaim, volume: k8s.PersistentVolum
 
 
 def claim_status(claim: k8s.PersistentVolumeClaim, volume: k8s.PersistentVolume) -> k8s.PersistentVolumeClaimStatus:
-    """What a bound claim shows of its volume."""
+    """Return the status of a claim that is bound to this volume."""
     found = status(claim) | {"phase": "Bound", "accessModes": volume["spec"]["accessModes"]}
     previous_phase = status(claim).get("phase") or "Pending"
     # Once the claim is bound, its capacity and its attributes class are the resizer's to change.
@@ -255,7 +247,7 @@ def unbound_status(claim: k8s.PersistentVolumeClaim, phase: str) -> k8s.Persiste
 
 
 def disposal(volume: k8s.PersistentVolume) -> str:
-    """The directory that `Delete` removes. Raises ValueError, in upstream's words, where no plugin of ours can."""
+    """Return the directory that `Delete` removes. Raises ValueError with upstream's message if there is none."""
     source = spec(volume).get("hostPath")
     if source is None:
         raise ValueError(

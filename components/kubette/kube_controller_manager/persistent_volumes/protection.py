@@ -1,6 +1,4 @@
-"""A claim in use by a pod, and a volume bound to a claim, are deleted only after that: their finalizer is taken away
-here (KEP-498, KEP-499).
-"""
+"""Keeps a finalizer on a claim while a pod uses it, and on a volume while it is bound (KEP-498, KEP-499)."""
 
 from kubette.api import volumes
 from kubette.apimachinery import k8s, meta
@@ -73,9 +71,9 @@ class ClaimProtection(QueueController):
         return DONE
 
     async def _is_used(self, claim: k8s.PersistentVolumeClaim) -> bool:
-        """By a pod that has a node: no kubelet starts one with a claim that is going.
+        """Whether a scheduled pod uses the claim. The cache may be behind, so the server has the last word.
 
-        The server is asked when the cache knows of none.
+        Other pods do not count, because no kubelet starts a pod whose claim is being deleted.
         """
         key = meta.key(claim)
         if any(keeps(pod, claim) for pod in self._pods.store.by_index("claim", key)):

@@ -1,6 +1,4 @@
-"""The reclaim policy `Recycle`: a pod that empties the volume (upstream: pkg/volume/util/recyclerclient; deprecated
-there, and still what it does).
-"""
+"""Empties a volume with a pod, for the deprecated reclaim policy `Recycle` (upstream: volume/util/recyclerclient)."""
 
 from kubette.apimachinery import k8s, meta
 from kubette.client import resources
@@ -44,7 +42,7 @@ def pod_for(volume: k8s.PersistentVolume) -> k8s.Pod:
 
 
 async def step(client: Client, volume: k8s.PersistentVolume) -> str:
-    """RUNNING, DONE, or what went wrong."""
+    """Advance the recycling, and return RUNNING, DONE or an error message."""
     try:
         wanted = pod_for(volume)
     except ValueError as error:

@@ -82,7 +82,7 @@ class PodGCController:
                 log.error(plan.FAILURE_MESSAGES[removal.why], err=error, pod=meta.key(pod))
 
     async def _fail(self, pod: k8s.Pod, removal: plan.Removal) -> None:
-        """What counts pods (a Job) must see how this one ended."""
+        """Mark the pod as failed, so that a Job which counts it sees how it ended."""
         change: k8s.PodStatus = {"phase": "Failed"}
         if self._tracks_generation:
             change["observedGeneration"] = meta.generation(pod)

@@ -34,10 +34,7 @@ class Removal:
 
 
 def surplus_terminated(all_pods: Sequence[k8s.Pod], threshold: int) -> list[Removal]:
-    """The finished pods beyond the threshold: evicted ones first, then the oldest.
-
-    A threshold of 0 or less keeps all.
-    """
+    """Return the finished pods beyond the threshold, evicted and old ones first. A threshold below 1 keeps all."""
     finished = [p for p in all_pods if pods.is_terminal(p)]
     surplus = len(finished) - threshold
     if threshold <= 0 or surplus <= 0:
@@ -63,7 +60,7 @@ def orphaned(pod: k8s.Pod) -> Removal:
 
 
 def unscheduled_terminating(all_pods: Sequence[k8s.Pod]) -> list[Removal]:
-    """Deleted before any kubelet had them: no one will confirm their end."""
+    """Return the pods that were deleted before they got a node. No kubelet will confirm their end."""
     return [
         Removal(p, "terminating and unscheduled")
         for p in all_pods

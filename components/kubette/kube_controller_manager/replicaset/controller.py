@@ -52,7 +52,7 @@ class ReplicaSetController(QueueController):
         self._controller.enqueue(rs)
 
     def _owner_key(self, pod: k8s.Pod) -> str | None:
-        """The key of the owning set, if the reference's uid is that of the set of that name."""
+        """Return the key of the owning set, if the reference's uid is that of the set of that name."""
         rs = owners.controller_of(self._sets, pod)
         return None if rs is None else key_of(rs)
 
@@ -126,7 +126,7 @@ class ReplicaSetController(QueueController):
         return Result(plan.next_availability_check_s(rs, active, now))
 
     def _terminating(self, rs: k8s.ReplicaSet, siblings: list[k8s.Pod]) -> int | None:
-        """None where the release does not count them; ReplicationControllers never have."""
+        """Count the terminating pods. Return None for older releases and for ReplicationControllers, which do not."""
         if self.resource is not resources.REPLICASETS or not self._features["DeploymentReplicaSetTerminatingReplicas"]:
             return None
         selector = self.selector(rs)
@@ -138,7 +138,7 @@ class ReplicaSetController(QueueController):
         return [p for p in self._pods.store.by_index(OWNER, meta.uid(rs)) if meta.namespace(p) == namespace]
 
     def _related(self, rs: k8s.ReplicaSet) -> list[k8s.Pod]:
-        """The pods of all sets with the same owner."""
+        """Return the pods of all sets with the same owner."""
         owner = by_controller_uid(rs)
         if not owner:
             return []

@@ -1,6 +1,4 @@
-"""Pure: how many pods a ReplicaSet creates or which it deletes, and its status
-(replica_set.go, replica_set_utils.go).
-"""
+"""Pure: the pods that a ReplicaSet creates or deletes, and its status (replica_set.go, replica_set_utils.go)."""
 
 from collections import Counter
 from collections.abc import Sequence
@@ -27,9 +25,7 @@ def replicas(rs: k8s.ReplicaSet) -> int:
 
 
 def plan_replicas(rs: k8s.ReplicaSet, active: Sequence[k8s.Pod], related: Sequence[k8s.Pod], now: float) -> Plan:
-    """`active` are the pods it owns, `related` all pods of its siblings (same Deployment): crowded nodes are relieved
-    first.
-    """
+    """Plan creations or deletions. `related` are all pods of the Deployment, which show the crowded nodes."""
     difference = len(active) - replicas(rs)
     if difference < 0:
         return Plan(create=min(-difference, BURST_REPLICAS))
@@ -48,9 +44,7 @@ def new_status(
     now: float,
     terminating: int | None = None,
 ) -> k8s.ReplicaSetStatus:
-    """`failure` is (reason, message) of an attempt to create or delete that failed just now; `terminating` how many
-    pods are on their way out.
-    """
+    """Compute the status. `failure` is the reason and message of a creation or deletion that has just failed."""
     template_labels = get_in(spec(rs), "template", "metadata", "labels") or {}
     template = Selector(tuple(Requirement(k, EQUALS, (v,)) for k, v in template_labels.items()))
     min_ready_s = spec(rs).get("minReadySeconds") or 0
@@ -93,5 +87,5 @@ def same_status(rs: k8s.ReplicaSet, found: k8s.ReplicaSetStatus) -> bool:
 
 
 def next_availability_check_s(rs: k8s.ReplicaSet, active: Sequence[k8s.Pod], now: float) -> float | None:
-    """When the next ready pod will have been ready long enough."""
+    """Return when the next ready pod will have been ready long enough."""
     return pods.next_available_in_s(active, spec(rs).get("minReadySeconds") or 0, now)

@@ -112,7 +112,7 @@ class ResourceQuotaController:
         return self._served(CLAIMS) is not None and self._served(usage.DEVICE_CLASSES) is not None
 
     def _follow(self, group_resource: str) -> Informer[Any] | None:
-        """A cache of a kind that a quota counts for the first time; None when there is no such kind."""
+        """Start to cache a kind that a quota counts for the first time. Return None if the server lacks the kind."""
         resource = self._served(group_resource)
         if resource is None:
             return None

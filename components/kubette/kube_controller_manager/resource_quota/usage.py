@@ -1,6 +1,4 @@
-"""Pure: what a quota's `status.used` is, summed over a namespace (pkg/quota/v1; each object counts as `api.quota` says,
-in admission too).
-"""
+"""Pure: a quota's `status.used` (pkg/quota/v1). Objects are counted by `api.quota`, as they are in admission."""
 
 from collections.abc import Iterable, Mapping, Sequence
 from typing import Any, cast
@@ -36,7 +34,7 @@ def counted_part(obj: Object) -> list[object]:
 
 
 def needed_resources(hard: Iterable[str]) -> set[str]:
-    """The group-resources whose objects must be looked at for these limits."""
+    """Return the group-resources whose objects must be looked at for these limits."""
     found = set()
     for name in hard:
         if name.startswith("count/"):
@@ -55,10 +53,7 @@ def needed_resources(hard: Iterable[str]) -> set[str]:
 
 
 def is_counted(name: str) -> bool:
-    """Whether any kind counts towards a limit of this name.
-
-    A limit such as `limits.example.com/gpu` is valid, but nothing does.
-    """
+    """Whether any kind counts towards this limit. `limits.example.com/gpu` is valid, for example, but none does."""
     if needed_resources([name]) != {"pods"} or name in _OF_PODS:
         return True
     if name.startswith(("hugepages-", "requests.hugepages-", "requests.deviceclass.resource.kubernetes.io/")):

@@ -1,7 +1,4 @@
-"""Makes a new range usable, and keeps one that is being deleted until no Service needs it.
-
-The API server takes addresses from ranges that are Ready.
-"""
+"""Marks a new range as Ready for the API server to use, and keeps a deleted one until no Service needs it."""
 
 from kubette.apimachinery import k8s, meta, timestamps
 from kubette.client import resources
@@ -24,7 +21,7 @@ class ServiceCIDRController(QueueController):
         self._addresses.on_change(lambda _: self._look_at_going())
 
     def _look_at_all(self) -> None:
-        """One range may have been what another waits for; there are few."""
+        """Queue all ranges. There are few, and the deletion of one may depend on another."""
         for one in self._ranges.list():
             self._controller.enqueue(one)
 

@@ -26,7 +26,7 @@ LEGACY_ISSUER = "kubernetes/serviceaccount"
 
 
 def claims(account: k8s.ServiceAccount, secret: k8s.Secret) -> dict[str, str]:
-    """Pure: what a token bound to nothing but its Secret says."""
+    """Pure: return the claims of a token that is bound only to its Secret."""
     namespace = meta.namespace(account)
     name = meta.name(account)
     prefix = "kubernetes.io/serviceaccount/"

@@ -15,7 +15,7 @@ _POD = ("v1", "Pod")
 
 
 def goes(stateful_set: k8s.StatefulSet, when: str) -> bool:
-    """`when` is `whenDeleted` or `whenScaled`."""
+    """Whether the retention policy deletes claims. `when` is `whenDeleted` or `whenScaled`."""
     policy: str | None = get_in(spec(stateful_set), "persistentVolumeClaimRetentionPolicy", when)
     return policy == "Delete"
 
@@ -38,7 +38,7 @@ def has_other_controller(claim: k8s.PersistentVolumeClaim, stateful_set: k8s.Sta
 
 
 def owners(claim: k8s.PersistentVolumeClaim, stateful_set: k8s.StatefulSet, pod: k8s.Pod) -> list[k8s.OwnerReference]:
-    """The owner references that the claim shall have while `pod` exists."""
+    """Return the owner references that the claim shall have while `pod` exists."""
     has = meta.owner_references(claim)
     ours = ((_SET, stateful_set), (_POD, pod))
     if any(_names(ref, kind, meta.name(one)) and ref["uid"] != meta.uid(one) for ref in has for kind, one in ours):

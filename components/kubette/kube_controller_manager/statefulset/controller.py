@@ -33,7 +33,7 @@ class StatefulSetController(QueueController):
         claims.add_handler(Handler(on_delete=self._claim_gone))
 
     def _claim_gone(self, claim: k8s.PersistentVolumeClaim) -> None:
-        """A pod may wait for it to go, or miss it."""
+        """Queue the claim's set, because a pod may have waited for the deletion or may need a new claim."""
         for found in self._sets.store.by_index(NAMESPACE, meta.namespace(claim)):
             if pods_of.is_claim_of(found, claim):
                 self._controller.enqueue(found)

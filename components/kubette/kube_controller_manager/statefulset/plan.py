@@ -1,12 +1,12 @@
 """Pure: what to do next about one StatefulSet (stateful_set_control.go).
 
 A sync has three parts: the pods that the set should have, from the lowest ordinal; the pods that it should not have,
-import itertools
 from the highest; and the rolling update. With OrderedReady, the first pod that is not available ends the sync. With
 Parallel, only an error does. A name is never reused before its pod object is gone, so a pod on a lost node is waited
 for and not replaced.
 """
 
+import itertools
 from collections.abc import Sequence
 from dataclasses import dataclass
 from typing import NamedTuple
@@ -96,7 +96,7 @@ class _Members:
 
 
 def template_data(stateful_set: k8s.StatefulSet) -> dict[str, object]:
-    """What a ControllerRevision remembers."""
+    """Return the data of a ControllerRevision, which is a patch that replaces the template."""
     return {"spec": {"template": {**objects.copy(spec(stateful_set)["template"]), "$patch": "replace"}}}
 
 

@@ -13,7 +13,7 @@ _NAME = re.compile(r"(.*)-([0-9]+)")
 
 
 def ordinal(pod: k8s.Pod) -> int:
-    """The number at the end of the name; -1 if it has none."""
+    """Return the number at the end of the name, or -1 if it has none."""
     found = _NAME.fullmatch(meta.name(pod))
     return int(found[2]) if found else -1
 
@@ -33,7 +33,7 @@ def replicas(stateful_set: k8s.StatefulSet) -> int:
 
 
 def ordinals(stateful_set: k8s.StatefulSet) -> range:
-    """Those that the set is to have."""
+    """Return the ordinals that the set should have."""
     first = start_ordinal(stateful_set)
     return range(first, first + replicas(stateful_set))
 
@@ -43,7 +43,7 @@ def claim_name(template: k8s.PersistentVolumeClaim, stateful_set: k8s.StatefulSe
 
 
 def is_claim_of(stateful_set: k8s.StatefulSet, claim: k8s.PersistentVolumeClaim) -> bool:
-    """Judged by the name alone: a claim has no other mark of its set."""
+    """Whether the claim belongs to the set. Only its name shows that."""
     base, _, number = meta.name(claim).rpartition("-")
     templates = spec(stateful_set).get("volumeClaimTemplates") or []
     return number.isdecimal() and any(
@@ -52,7 +52,7 @@ def is_claim_of(stateful_set: k8s.StatefulSet, claim: k8s.PersistentVolumeClaim)
 
 
 def claims(stateful_set: k8s.StatefulSet, number: int) -> list[k8s.PersistentVolumeClaim]:
-    """The PersistentVolumeClaims of one ordinal; they outlive the pod, that is the point."""
+    """Return the PersistentVolumeClaims of one ordinal, which outlive its pod."""
     labels = get_in(spec(stateful_set), "selector", "matchLabels") or {}
     found: list[k8s.PersistentVolumeClaim] = []
     for template in spec(stateful_set).get("volumeClaimTemplates") or []:
@@ -115,5 +115,5 @@ def revision_of(pod: k8s.Pod) -> str:
 
 
 def is_healthy(pod: k8s.Pod) -> bool:
-    """Running, ready, and not going."""
+    """Whether the pod is running and ready, and is not being deleted."""
     return pods.phase(pod) == "Running" and pods.is_ready(pod) and not meta.is_being_deleted(pod)

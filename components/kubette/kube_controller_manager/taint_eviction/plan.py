@@ -21,9 +21,7 @@ def tolerates(toleration: k8s.Toleration, taint: k8s.Taint) -> bool:
 
 
 def stay_s(taints: Sequence[k8s.Taint], tolerations: Sequence[k8s.Toleration]) -> float | None:
-    """Seconds the pod may stay: 0 when a taint is not tolerated, None for ever, else the shortest tolerationSeconds
-    used.
-    """
+    """Return the shortest tolerationSeconds that applies: 0 if a taint is not tolerated, and None for no limit."""
     used: list[k8s.Toleration] = []
     for taint in taints:
         # Only the first toleration that matches counts, even if a later one is shorter.
@@ -36,16 +34,14 @@ def stay_s(taints: Sequence[k8s.Taint], tolerations: Sequence[k8s.Toleration]) -
 
 
 def unwelcome_since(pod: k8s.Pod, taints: Sequence[k8s.Taint], wall: float) -> float:
-    """When the pod met the first of the taints, by the objects' own stamps; `wall` where they do not tell."""
+    """Return when the pod met the first of the taints, by the objects' own stamps; `wall` where they do not tell."""
     added = min((timestamps.parse_time(t["timeAdded"]) for t in taints if t.get("timeAdded")), default=wall)
     placed = (meta.condition(pod, "PodScheduled") or {}).get("lastTransitionTime") or meta.creation_timestamp(pod)
     return min(wall, max(added, timestamps.parse_time(placed))) if placed else wall
 
 
 def with_timeout(tolerations: Sequence[k8s.Toleration], timeout_s: float) -> Sequence[k8s.Toleration]:
-    """What --pod-eviction-timeout meant before pods had tolerations: how long those that say nothing themselves stay on
-    a lost node.
-    """
+    """Apply --pod-eviction-timeout, which is older than tolerations, to the default tolerations for lost nodes."""
     if timeout_s == DEFAULT_TOLERATION_S:
         return tolerations
     seconds = cast(int, timeout_s)  # These copies are never stored, so the flag keeps its fraction.

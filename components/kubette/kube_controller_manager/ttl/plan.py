@@ -1,7 +1,4 @@
-"""Pure: the more nodes there are, the longer each may remember.
-
-Ranges overlap, so that one node that comes and goes changes nothing.
-"""
+"""Pure: how long nodes may cache objects. The ranges overlap, so that one node more or less changes nothing."""
 
 ANNOTATION = "node.alpha.kubernetes.io/ttl"
 # (fewest nodes, most nodes, seconds)
@@ -9,7 +6,7 @@ STEPS = ((0, 100, 0), (90, 500, 15), (450, 1000, 30), (900, 2000, 60), (1800, 2*
 
 
 def next_step(step: int, nodes: int) -> int:
-    """The index into STEPS for a cluster that was at `step` and now has so many nodes."""
+    """Return the index into STEPS for a cluster that was at `step` and now has so many nodes."""
     while nodes > STEPS[step][1]:
         step += 1
     while nodes < STEPS[step][0]:

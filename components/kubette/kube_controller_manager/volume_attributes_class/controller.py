@@ -1,6 +1,4 @@
-"""Puts a finalizer on every VolumeAttributesClass, and takes it away from one that is being deleted when nobody names
-it any more.
-"""
+"""Keeps a finalizer on each VolumeAttributesClass until it is being deleted and nothing refers to it."""
 
 from kubette.apimachinery import k8s, meta
 from kubette.client import resources

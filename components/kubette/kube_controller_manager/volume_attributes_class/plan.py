@@ -7,5 +7,5 @@ FINALIZER = "kubernetes.io/vac-protection"
 
 
 def classes_of(obj: k8s.PersistentVolumeClaim) -> tuple[str, ...]:
-    """What it wishes for, what it has, and what it is changing to: the last two are a claim's."""
+    """Return the class that the object wants, and for a claim also those that it has and is changing to."""
     return tuple(sorted(quota.attributes_classes(obj)))

@@ -1,7 +1,4 @@
-"""Says whose turn it is when a claim grows.
-
-No volume plugin that could expand one is left in upstream's tree: a driver's resizer does it.
-"""
+"""Records that a claim which has grown waits for its driver's resizer. As upstream, no plugin here can expand it."""
 
 from kubette.apimachinery import k8s
 from kubette.client import events, resources

@@ -27,7 +27,7 @@ def _remembered(
 
 
 def filter_by_state(plugin: Plugin, cycle: Cycle) -> Refusals:
-    """For a plugin whose state is all that it reads of the pod."""
+    """Filter with a plugin whose state holds all that it reads of the pod."""
     if (state := plugin.pre_filter(cycle.pod, cycle.snapshot)) is not SKIP:
         yield from _remembered(
             cycle.table, (plugin, state), lambda node: plugin.filter(state, cycle.pod, node), reads_pods=True
@@ -57,7 +57,7 @@ def score_affinity(plugin: NodeAffinity, cycle: Cycle, rows: Array) -> Array | N
 
 
 def selected(pod: k8s.Pod, table: Table) -> Array:
-    """The nodes that satisfy the pod's nodeSelector and required node affinity."""
+    """Return the nodes that satisfy the pod's nodeSelector and required node affinity."""
     mask = table.everywhere(True)
     for key, value in (pod["spec"].get("nodeSelector") or {}).items():
         mask &= table.has_label_value(key, value)

@@ -75,7 +75,7 @@ class ArrayProfile(Profile):
         return totals
 
     def winner(self, pod: k8s.Pod, snapshot: Snapshot, refused: dict[str, Rejection], lot: float) -> NodeInfo:
-        """Without a list of the nodes that fit: to walk over thousands of them takes longer than all the arithmetic."""
+        """Pick the node without listing those that fit. A list of thousands costs more than all the arithmetic."""
         table = self.table
         fits = self.table.everywhere(True)
         fits[[table.rows[name] for name in refused]] = False

@@ -86,16 +86,13 @@ class Table:
         return np.full(len(self.nodes), value)
 
     def numbers(self, question: Hashable, answer: Callable[[NodeInfo], int], *, reads_pods: bool = False) -> Array:
-        """`answer` of every node.
-
-        It may depend on nothing but `question` and the node, and on the node's pods if it says so.
-        """
+        """Return every node's `answer`. It may depend only on `question`, the node and, with `reads_pods`, its pods."""
         return self._fill(self._column(question), answer, reads_pods)
 
     def coded(
         self, question: Hashable, answer: Callable[[NodeInfo], Key], *, reads_pods: bool = False
     ) -> tuple[Array, dict[Key, int]]:
-        """The same for answers that are no numbers: a code for each node, and the code of each answer."""
+        """Do the same for answers that are not numbers. Return each node's code, and the code of each answer."""
         column = self._column(question)
         if len(column.codes) > 2 * len(self.nodes):  # most are of nodes that are gone
             column.codes = {}
@@ -154,9 +151,7 @@ class Table:
         return np.bincount(domains, counts).astype(np.int64).take(domains)
 
     def pod_counts(self, question: Hashable, selector: selectors.Selector, count: Callable[[NodeInfo], int]) -> Array:
-        """`count` of every node, which counts only pods that `selector` matches: nodes without its rarest label are not
-        asked.
-        """
+        """Return every node's `count` of pods that match `selector`. Nodes without its rarest label are skipped."""
         needed = [
             (one.key, one.values[0])
             for one in selector.requirements

@@ -119,13 +119,13 @@ def score_affinity(plugin: InterPodAffinity, cycle: Cycle, rows: Array) -> Array
 
 
 def _around(term: Term, pods: Array, table: Table) -> Array:
-    """How many of `pods` are in each node's domain. A node without the label is in none."""
+    """Return how many of `pods` are in each node's domain. A node without the label is in none."""
     labelled = table.has_label(term.topology_key)
     return np.where(labelled, table.sum_in_domain(term.topology_key, pods * labelled), 0)
 
 
 def _matched(terms: tuple[Term, ...], cycle: Cycle) -> Array:
-    """How many pods of each node match all of the terms."""
+    """Return how many pods of each node match all of the terms."""
     _, snapshot, table = cycle
     # A namespace that gets other labels changes no row, so it has to change the question.
     scopes = tuple(

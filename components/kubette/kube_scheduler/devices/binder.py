@@ -231,10 +231,7 @@ class ClaimBinder:
 
 @contextlib.contextmanager
 def _logged(message: str, claim: k8s.ResourceClaim) -> Iterator[None]:
-    """What fails here is repeated at the pod's next attempt, or by the claim controller.
-
-    The messages are upstream's.
-    """
+    """Log a failure with upstream's message. The pod's next attempt, or the claim controller, repeats the work."""
     try:
         yield
     except (*FAILURES, SchedulingError) as error:

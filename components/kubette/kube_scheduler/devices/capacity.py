@@ -9,7 +9,7 @@ from kubette.apimachinery.quantity import Quantity
 def consumption(
     requested: Mapping[str, str], capacities: Mapping[str, k8s.DeviceCapacity]
 ) -> dict[str, Quantity] | None:
-    """By the name of the capacity. None if the device lacks a capacity, or its policy forbids the amount."""
+    """Return the amount of each capacity, or None if the device lacks one or its policy forbids the amount."""
     if not requested.keys() <= capacities.keys():
         return None
     consumed = {}

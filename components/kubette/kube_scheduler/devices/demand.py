@@ -31,7 +31,7 @@ class Offer:
 
 
 def claims_of(pod: k8s.Pod, inventory: Inventory) -> list[k8s.ResourceClaim]:
-    """The claims that the pod's spec names. Raises ClaimError if one cannot be used yet."""
+    """Return the claims that the pod's spec names. Raises ClaimError if one cannot be used yet."""
     claims = {}
     for entry in device_claims.entries(pod):
         name = device_claims.name_of(pod, entry)
@@ -88,7 +88,7 @@ class Demand:
         return any(len(options) > 1 for options in self._requests)
 
     def offer(self, node: NodeInfo) -> Offer | Rejection:
-        """Raises SchedulingError."""
+        """Return the devices that the node would give, or why it cannot. Raises SchedulingError."""
         if self.leftovers:
             return unresolvable("cannot schedule extended resource claim")
         if rejection := self._check_counted_resources(node):
@@ -126,7 +126,7 @@ class Demand:
         return self._plans.get(claimed)
 
     def unavailable(self, node: NodeInfo) -> list[k8s.ResourceClaim]:
-        """The claims whose existing allocation keeps the pod off the node."""
+        """Return the claims whose existing allocation keeps the pod off the node."""
         return [claim for claim in self._allocated if not self._is_available(claim, node)]
 
     def _is_available(self, claim: k8s.ResourceClaim, node: NodeInfo) -> bool:
@@ -142,7 +142,7 @@ class Demand:
         return timestamps.parse_time(allocated["allocationTimestamp"]) >= self._binding_deadline
 
     def to_deallocate(self, nodes: list[NodeInfo]) -> k8s.ResourceClaim | None:
-        """A claim that keeps the pod off one of the nodes, and that no other pod uses."""
+        """Return a claim that keeps the pod off one of the nodes, and that no other pod uses."""
         for node in nodes:
             for claim in self.unavailable(node):
                 if all(one["uid"] == meta.uid(self._pod) for one in device_claims.reservations(claim)):

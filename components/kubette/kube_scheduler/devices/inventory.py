@@ -2,18 +2,20 @@
 
 from collections import Counter, defaultdict
 from collections.abc import Mapping
+from typing import TypeVar
 
 from kubette.api import device_claims
 from kubette.apimachinery import k8s, meta, quantity
 from kubette.apimachinery.objects import Kind
+from kubette.kube_scheduler import node_info
 from kubette.kube_scheduler.devices import pools
 from kubette.kube_scheduler.devices.pools import DeviceId, Pool
-from kubette.kube_scheduler.node_info import tally
 
 IMPLICIT_RESOURCE_PREFIX = "deviceclass.resource.kubernetes.io/"
 _SEVERAL_NODES = ""
 
 PoolId = tuple[str, str]
+Key = TypeVar("Key")  # A former name.
 
 
 class Inventory:
@@ -89,12 +91,12 @@ class Inventory:
 
     def _count(self, result: k8s.DeviceRequestAllocationResult, sign: int) -> None:
         device = (result["driver"], result["pool"], result["device"])
-        tally(self.shares if result.get("shareID") else self.exclusive, device, sign)
+        node_info.tally(self.shares if result.get("shareID") else self.exclusive, device, sign)
         for name, amount in (result.get("consumedCapacity") or {}).items():
-            tally(self.consumed, (device, name), sign * quantity.parse(amount).nanos)
+            node_info.tally(self.consumed, (device, name), sign * quantity.parse(amount).nanos)
 
     def class_of_resource(self, resource: str) -> k8s.DeviceClass | None:
-        """The class whose devices serve an extended resource. Of several classes, the newest wins."""
+        """Return the class whose devices serve an extended resource. Of several classes, the newest wins."""
         if not self._serves_extended_resources:
             return None
         if resource.startswith(IMPLICIT_RESOURCE_PREFIX):
@@ -103,7 +105,7 @@ class Inventory:
         return max(sorted(serving, key=meta.name), key=meta.creation_timestamp, default=None)
 
     def pools_of(self, node: str, labels: Mapping[str, str]) -> list[Pool]:
-        """The pools that the node reaches, in the order in which they are tried."""
+        """Return the pools that the node reaches, in the order in which they are tried."""
         while self._changed_pools:
             self._rebuild(self._changed_pools.pop())
         found = list(self._pools_by_node.get(node, {}).values())

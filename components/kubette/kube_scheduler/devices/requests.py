@@ -36,7 +36,7 @@ class Option:
     constraints: list[k8s.DeviceConstraint]
 
     def selects(self, device: Device) -> bool:
-        """Raises SchedulingError."""
+        """Whether all selectors match the device. Raises SchedulingError."""
         for selector in self.selectors:
             verdict = device.verdicts.get(selector.expression)
             if verdict is None:
@@ -55,7 +55,7 @@ class Option:
 
 def _evaluate(selector: Selector, device: Device) -> bool:
     try:
-        verdict = cel.matches(selector.expression, device.id[0], dict(device.spec))
+        verdict = cel.matches(selector.expression, device.id[0], device.spec)
     except cel.SelectorError as error:
         raise SchedulingError(f"{selector.origin}: {error}") from error
     if len(device.verdicts) >= _VERDICTS_MAX:
@@ -65,7 +65,7 @@ def _evaluate(selector: Selector, device: Device) -> bool:
 
 
 def of_claim(claim: k8s.ResourceClaim, classes: dict[str, k8s.DeviceClass]) -> list[list[Option]]:
-    """The options of each request, best first. Raises ClaimError."""
+    """Return the options of each request, best first. Raises ClaimError."""
     found = []
     for request in get_in(claim, "spec", "devices", "requests") or ():
         name = request["name"]

@@ -80,7 +80,7 @@ class DynamicResources(Plugin):
         return scaled(scores)
 
     def demand(self, pod: k8s.Pod, snapshot: Snapshot) -> "Demand | None":
-        """None if the pod needs no device, or is refused on every node."""
+        """Return the pod's demand, or None if it needs no device or is refused on every node."""
         state = self.pre_filter(pod, snapshot)
         return None if state is SKIP or isinstance(state, Rejection) else state
 

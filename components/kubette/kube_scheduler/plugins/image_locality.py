@@ -11,7 +11,7 @@ BYTES_PER_CONTAINER_MAX = 1000 * 2**20
 
 
 def images_of(pod: k8s.Pod) -> list[str]:
-    """One for each container, with a tag."""
+    """Return the image of each container, always with a tag."""
     containers = [*(pod["spec"].get("containers") or ()), *(pod["spec"].get("initContainers") or ())]
     named = (one.get("image", "") for one in containers)
     return [image if ":" in image.rsplit("/", 1)[-1] else f"{image}:latest" for image in named]

@@ -1,6 +1,4 @@
-"""Pure: NodeDeclaredFeatures: a pod that needs a newer kubelet feature goes to a node that declares it (upstream:
-plugins/nodedeclaredfeatures).
-"""
+"""Pure: NodeDeclaredFeatures: a pod that needs a newer kubelet feature goes to a node that declares it."""
 
 from kubette.apimachinery import k8s
 from kubette.kube_scheduler.framework import SKIP, Plugin, Rejection, Skip, Snapshot, unresolvable

@@ -58,7 +58,7 @@ class NodePorts(Plugin):
 
 class NodeAffinity(Plugin):
     def enforce(self, node: NodeInfo) -> Rejection | None:
-        """What the profile asks of the nodes of all its pods."""
+        """Check the affinity that the profile adds to all its pods."""
         if node_selectors.required_matches(
             {"spec": {"affinity": {"nodeAffinity": self.args.get("addedAffinity", {})}}}, node.labels, node.name
         ):

@@ -31,7 +31,7 @@ class _Weight(TypedDict, total=False):
 
 
 def _weights(configured: list[_Weight] | None, wanted: Amounts) -> dict[str, int]:
-    """The resources that are scored. One that only some nodes have counts only for pods that ask for it."""
+    """Return the resources that are scored. One that only some nodes have counts only for pods that ask for it."""
     weights = {one["name"]: one.get("weight") or 1 for one in configured} if configured else {"cpu": 1, "memory": 1}
     return {name: weight for name, weight in weights.items() if name in _NATIVE or wanted.get(name)}
 
@@ -86,7 +86,7 @@ class NodeResourcesFit(Plugin):
         )
 
     def pre_score(self, pod: k8s.Pod, snapshot: Snapshot, nodes: Sequence[NodeInfo]) -> list[tuple[str, int, int]]:
-        """Resource, what the pod wants of it, weight."""
+        """Return the name, the requested amount and the weight of each resource that is scored."""
         wanted = ranked_requests(pod)
         return [
             (name, wanted.get(name, 0), weight)
@@ -94,7 +94,7 @@ class NodeResourcesFit(Plugin):
         ]
 
     def score(self, state: list[tuple[str, int, int]], pod: k8s.Pod, node: NodeInfo) -> int:
-        """The weighted mean over the resources that the node has."""
+        """Return the weighted mean over the resources that the node has."""
         total = weights = 0
         for name, wanted, weight in state:
             if have := node.allocatable.get(name, 0):
@@ -110,10 +110,7 @@ class NodeResourcesFit(Plugin):
 
 class NodeResourcesBalancedAllocation(Plugin):
     def __init__(self, args: Object | None = None, scores_the_change: bool = False) -> None:
-        """Since 1.36 the score says how much the pod improves a node's balance.
-
-        Before, it said how balanced the node is with the pod.
-        """
+        """Since 1.36 the score is how much the pod improves a node's balance. Before, it was the resulting balance."""
         super().__init__(args)
         self.scores_the_change = scores_the_change
 
@@ -132,7 +129,7 @@ class NodeResourcesBalancedAllocation(Plugin):
 
 
 def _balance(added: Amounts, node: NodeInfo) -> int:
-    """One less the standard deviation of the shares that would be used."""
+    """Score the node as one minus the standard deviation of the shares that would be used."""
     shares = [
         min(1.0, (node.requested.get(name, 0) + wanted) / have)
         for name, wanted in added.items()

@@ -1,6 +1,4 @@
-"""Pure: NodeVolumeLimits: a node takes no more volumes of a CSI driver than its CSINode allows (upstream:
-plugins/nodevolumelimits).
-"""
+"""Pure: NodeVolumeLimits: a node takes no more volumes of a CSI driver than its CSINode allows."""
 
 from collections import defaultdict
 from collections.abc import Iterator

@@ -105,10 +105,7 @@ class PodTopologySpread(Plugin):
         return Selector(selector.requirements + alike, selector.matches_nothing)
 
     def needed_keys(self, pod: k8s.Pod, constraints: list[Constraint]) -> set[str]:
-        """A node without one of these labels takes no part.
-
-        The system's defaults need none: a cluster without zones is spread over too.
-        """
+        """Return the labels that a node needs to take part. The system's defaults need none, as zones are optional."""
         is_system = self._defaults is _SYSTEM_DEFAULTS and not pod["spec"].get("topologySpreadConstraints")
         return set() if is_system else {each.topology_key for each in constraints}
 
@@ -132,10 +129,7 @@ class PodTopologySpread(Plugin):
         return None
 
     def pre_score(self, pod: k8s.Pod, snapshot: Snapshot, nodes: Sequence[NodeInfo]) -> dict[NodeInfo, float] | Skip:
-        """By node: matching pods in its domains, which weigh more where there are many domains.
-
-        The fewer the better.
-        """
+        """Count the matching pods in each node's domains, weighted by the number of domains. Fewer is better."""
         constraints = self.constraints(pod, snapshot, SOFT)
         needed = self.needed_keys(pod, constraints)
         crowding = {node: 0.0 for node in nodes if needed <= node.labels.keys()}

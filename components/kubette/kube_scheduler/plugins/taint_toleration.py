@@ -21,7 +21,7 @@ class TaintToleration(Plugin):
         return None
 
     def score(self, state: object, pod: k8s.Pod, node: NodeInfo) -> int:
-        """How many soft taints the pod does not tolerate: the fewer the better."""
+        """Return how many soft taints the pod does not tolerate: the fewer the better."""
         return sum(taint["effect"] == "PreferNoSchedule" and not tolerates(pod, taint) for taint in node.taints)
 
     def normalize(self, state: object, scores: dict[str, int]) -> dict[str, int]:

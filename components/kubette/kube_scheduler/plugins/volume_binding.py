@@ -123,7 +123,7 @@ def _demand(claim: k8s.PersistentVolumeClaim, capacity: str) -> storage_scores.D
 
 
 def chosen(pod: k8s.Pod, node: str, snapshot: Snapshot) -> Choice | None:
-    """What the pod's waiting claims get on the node that was chosen; None when none waits."""
+    """Return what the pod's waiting claims get on the node that was chosen, or None when none waits."""
     if not volumes.claims_of(pod):
         return None
     state = VolumeBinding().pre_filter(pod, snapshot)
@@ -141,10 +141,7 @@ def reaches(node: NodeInfo, volume: k8s.PersistentVolume) -> bool:
 
 
 def choice(state: Wanted, node: NodeInfo) -> Choice | None:
-    """None when a claim finds nothing on this node.
-
-    The smallest wish goes first, so that it does not take what only a larger one needs.
-    """
+    """Find a volume or a provisioner for each claim, or None. Small claims go first and leave the large volumes."""
     reserve: list[tuple[k8s.PersistentVolumeClaim, k8s.PersistentVolume]] = []
     provision = []
     for claim in sorted(state.waiting, key=volumes.requested):
@@ -178,7 +175,7 @@ def _publishes_capacity(claim: k8s.PersistentVolumeClaim, storage: Storage) -> b
 
 
 def _room_for(claim: k8s.PersistentVolumeClaim, storage: Storage, node: NodeInfo) -> k8s.CSIStorageCapacity | None:
-    """The first CSIStorageCapacity from which the claim's volume can be provisioned on this node."""
+    """Return the first CSIStorageCapacity from which the claim's volume can be provisioned on this node."""
     if not _publishes_capacity(claim, storage):
         return None
     class_name = volumes.class_of(claim)
