@@ -8,6 +8,7 @@ that was asked for. A name without targets can still exist, such as `default.svc
 from collections.abc import Iterable
 from dataclasses import dataclass, field, replace
 
+from kubette.apimachinery import k8s
 from kubette.apimachinery.objects import Object
 from kubette.cluster_dns import names
 from kubette.cluster_dns.directory import SERVICE_NAME, Directory, Endpoint, Key, Port, Service
@@ -89,26 +90,26 @@ class Zone:
         self.own_addresses: list[str] = []
         self.serial = 1  # of the SOA record
 
-    def set_service(self, service: Object) -> None:
+    def set_service(self, service: k8s.Service) -> None:
         self.directory.set_service(service)
 
-    def remove_service(self, service: Object) -> None:
+    def remove_service(self, service: k8s.Service) -> None:
         self.directory.remove_service(service)
 
-    def set_slice(self, each: Object) -> None:
+    def set_slice(self, each: k8s.EndpointSlice) -> None:
         self.directory.set_slice(each)
 
-    def remove_slice(self, each: Object) -> None:
+    def remove_slice(self, each: k8s.EndpointSlice) -> None:
         self.directory.remove_slice(each)
 
-    def set_namespace(self, namespace: Object) -> None:
+    def set_namespace(self, namespace: k8s.Namespace) -> None:
         self.namespaces.add(namespace["metadata"]["name"])
 
-    def remove_namespace(self, namespace: Object) -> None:
+    def remove_namespace(self, namespace: k8s.Namespace) -> None:
         self.namespaces.discard(namespace["metadata"]["name"])
 
     def origin(self, name: str) -> str | None:
-        """The plugin's zone that contains the name."""
+        """Return the plugin's zone that contains the name."""
         return names.closest_zone(name, (self.domain, *self.options.other_zones))
 
     def covers(self, name: str) -> bool:
@@ -120,7 +121,7 @@ class Zone:
         return names.closest_zone(name, self.options.fallthrough) is not None
 
     def lookup(self, name: str, kind: str) -> Answer:
-        """The records of a name. An alias is followed as long as it stays in the name's zone."""
+        """Return the records of a name. An alias is followed as long as it stays in the name's zone."""
         origin = self.origin(name)
         if origin is None:
             return MISSING
@@ -145,7 +146,7 @@ class Zone:
         return Answer(True, self._address_records(name, kind, origin) if kind in ("A", "AAAA") else [])
 
     def reverse(self, address: str) -> list[str]:
-        """The names of an address: its Service's, or else one for each Service of which it is an endpoint."""
+        """Return the names of an address: its Service's, or else one for each Service of which it is an endpoint."""
         service = self.directory.service_by_address.get(address)
         if service is not None and self._is_configured(service.namespace):
             return [_service_name(service, self.domain)]
@@ -174,7 +175,7 @@ class Zone:
         return []
 
     def _targets(self, name: str, origin: str) -> list[_Target] | None:
-        """None if the name does not exist."""
+        """Return the targets of a name, or None if the name does not exist."""
         if name in (origin, f"svc.{origin}", f"pod.{origin}"):
             return []
         *labels, kind = name.removesuffix(origin).rstrip(".").split(".")
@@ -231,7 +232,7 @@ class Zone:
         return targets
 
     def _label(self, endpoint: Endpoint) -> str:
-        """The first label of an endpoint's own name."""
+        """Return the first label of an endpoint's own name."""
         if endpoint.hostname:
             return endpoint.hostname
         if self.options.endpoint_pod_names and endpoint.pod_name:
@@ -240,7 +241,7 @@ class Zone:
         return f"{label}0" if label.endswith("-") else label
 
     def _servers(self, origin: str) -> list[_Target]:
-        """How clients reach this server: by the Services that select it, or else by its own addresses."""
+        """Return how clients reach this server: by the Services that select it, or else by its own addresses."""
         servers = []
         for address in self.own_addresses:
             for endpoint in self.directory.endpoints_at(address):
@@ -297,5 +298,5 @@ def _family(address: str) -> str:
 
 
 def addresses(name: str, addresses: Iterable[str], kind: str) -> list[Record]:
-    """The A or AAAA records among some addresses, each once."""
+    """Return the A or AAAA records among some addresses, each once."""
     return [Record(name, kind, address) for address in dict.fromkeys(addresses) if _family(address) == kind]

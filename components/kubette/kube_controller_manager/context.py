@@ -5,6 +5,7 @@ from collections.abc import Callable, Iterable
 from dataclasses import dataclass, field
 from typing import Any
 
+from kubette.apimachinery.objects import Kind
 from kubette.client.controller import Controller, Reconcile
 from kubette.client.events import Recorder
 from kubette.client.informer import Informer, InformerFactory
@@ -22,10 +23,7 @@ from kubette.stdx.tasks import Scope
 
 @dataclass(slots=True)
 class Context:
-    """One for the process.
-
-    `client_of` answers the client of a controller's service account, `root` is the process's own.
-    """
+    """All controllers share this. `client_of` returns a service account's client, and `root` is the process's own."""
 
     options: Options
     root: Client
@@ -41,28 +39,39 @@ class Context:
     _served_kinds: ServedKinds | None = None
 
     def served_kinds(self) -> ServedKinds:
-        """They are followed from the moment they are asked for."""
+        """Return the server's kinds. The first call starts to follow them."""
         if self._served_kinds is None:
             self._served_kinds = ServedKinds(self.root)
             self.scope.start(self._served_kinds.run(), "served kinds")
         return self._served_kinds
 
     def informer(
-        self, resource: Resource, indexers: dict[str, IndexFunction] | None = None, **selection: Any
-    ) -> Informer:
+        self, resource: Resource[Kind], indexers: dict[str, IndexFunction[Kind]] | None = None, **selection: Any
+    ) -> Informer[Kind]:
         return self.informers.informer(resource, indexers=indexers, **selection)
 
     def recorder(self, component: str, client: Client) -> Recorder:
-        """The event recorder of a component; it sends from the moment it is asked for."""
+        """Return the event recorder of a component. The first call starts it."""
         found = self._recorders.get(component)
         if found is None:
             found = self._recorders[component] = Recorder(client, component, clock=self.clock)
             self.scope.start(found.run(), f"events of {component}")
         return found
 
-    def controller(self, name: str, reconcile: Reconcile, caches: Iterable[Informer], workers: int = 5) -> Controller:
+    def controller(
+        self, name: str, reconcile: Reconcile, caches: Iterable[Informer[Any]], workers: int = 5
+    ) -> Controller:
         if self._queues is None:
             self._queues = QueueMetrics(self.registry, self.clock.monotonic)
         return Controller(
             name, reconcile, caches, workers, clock=self.clock, metrics=self._queues, on_cluster_time=True
         )
+
+
+class QueueController:
+    """The base of a controller whose only task is to work through one queue."""
+
+    _controller: Controller
+
+    async def run(self) -> None:
+        await self._controller.run()

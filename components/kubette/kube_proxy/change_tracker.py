@@ -1,12 +1,10 @@
-"""Pure: Services and EndpointSlices as the ports to be proxied (upstream: pkg/proxy/servicechangetracker.go,
-endpointschangetracker.go, topology.go).
-"""
+"""Pure: turns Services and EndpointSlices into the ports to proxy (upstream's change trackers and topology.go)."""
 
 import ipaddress
 from collections.abc import Iterable, Sequence
 from dataclasses import dataclass
 
-from kubette.apimachinery.objects import Object
+from kubette.apimachinery import k8s
 from kubette.stdx.mappings import get_in
 
 SERVICE_NAME = "kubernetes.io/service-name"
@@ -65,8 +63,8 @@ class ServicePort:
         return self.local_endpoints if self.external_local else self.cluster_endpoints
 
 
-def _source_ranges(service: Object) -> tuple[str, ...]:
-    """Of a load balancer; an annotation is the older way to write them."""
+def _source_ranges(service: k8s.Service) -> tuple[str, ...]:
+    """Return the networks that may use a load balancer. The annotation is the older way to list them."""
     if service["spec"].get("type") != "LoadBalancer":
         return ()
     annotation = get_in(service["metadata"], "annotations", _SOURCE_RANGES, default="")
@@ -75,16 +73,14 @@ def _source_ranges(service: Object) -> tuple[str, ...]:
 
 
 def usable(endpoints: Iterable[Endpoint]) -> tuple[Endpoint, ...]:
-    """Ready ones; if none is ready, those that terminate but still serve (KEP-1669)."""
+    """Return the ready endpoints, or else those that are terminating but still serve (KEP-1669)."""
     found = sorted(set(endpoints))
     ready = tuple(e for e in found if e.ready)
     return ready or tuple(e for e in found if e.serving and e.terminating)
 
 
 def near(endpoints: Sequence[Endpoint], here: tuple[str, str]) -> Sequence[Endpoint]:
-    """Those that are meant for this node, else those for this zone; all of them unless every ready one says whom it is
-    for.
-    """
+    """Prefer the endpoints hinted for this node, then for this zone. Hints count only if every ready one has them."""
     ready = [e for e in endpoints if e.ready]
     for own, hints in zip(here, zip(*(e.hints for e in ready), strict=True), strict=False):
         if all(hints) and any(own in each for each in hints):
@@ -92,7 +88,7 @@ def near(endpoints: Sequence[Endpoint], here: tuple[str, str]) -> Sequence[Endpo
     return endpoints
 
 
-def is_proxied(service: Object) -> bool:
+def is_proxied(service: k8s.Service) -> bool:
     spec = service["spec"]
     if _PROXY_NAME in (service["metadata"].get("labels") or {}):
         return False
@@ -100,13 +96,10 @@ def is_proxied(service: Object) -> bool:
 
 
 def service_ports(
-    services: Iterable[Object], slices: Sequence[Object], node: str, here: tuple[str, str] = ("", "")
+    services: Iterable[k8s.Service], slices: Sequence[k8s.EndpointSlice], node: str, here: tuple[str, str] = ("", "")
 ) -> list[ServicePort]:
-    """Every port to be proxied on `node`, sorted by name so that equal clusters give equal rules.
-
-    `here` is the node and the zone whose hints count.
-    """
-    by_service: dict[tuple[str, str], list[Object]] = {}
+    """Return the ports to proxy, sorted so that the rules are stable. `here` is the node and zone whose hints count."""
+    by_service: dict[tuple[str, str], list[k8s.EndpointSlice]] = {}
     for each in slices:
         name = get_in(each["metadata"], "labels", SERVICE_NAME)
         if name and each.get("addressType", "IPv4") == "IPv4":
@@ -121,7 +114,7 @@ def service_ports(
 
 
 def _service_port(
-    service: Object, port: Object, slices: Sequence[Object], node: str, here: tuple[str, str]
+    service: k8s.Service, port: k8s.ServicePort, slices: Sequence[k8s.EndpointSlice], node: str, here: tuple[str, str]
 ) -> ServicePort:
     spec = service["spec"]
     metadata = service["metadata"]
@@ -152,7 +145,7 @@ def _service_port(
     )
 
 
-def _endpoints(each: Object, port: Object, node: str) -> Iterable[Endpoint]:
+def _endpoints(each: k8s.EndpointSlice, port: k8s.ServicePort, node: str) -> Iterable[Endpoint]:
     numbers = [
         p["port"]
         for p in each.get("ports") or ()
@@ -178,8 +171,8 @@ def _endpoints(each: Object, port: Object, node: str) -> Iterable[Endpoint]:
                 )
 
 
-def _protocol(port: Object) -> str:
-    return str(port.get("protocol") or "TCP")
+def _protocol(port: k8s.ServicePort | k8s.EndpointPort) -> str:
+    return port.get("protocol") or "TCP"
 
 
 def _is_ipv4(text: str) -> bool:
@@ -190,7 +183,7 @@ def _is_ipv4(text: str) -> bool:
 
 
 def _ipv4_network(text: str) -> str:
-    """As iptables takes it; nothing for what is none."""
+    """Normalize an IPv4 network for iptables, or return "" for anything else."""
     try:
         network = ipaddress.ip_network(text.strip(), strict=False)
     except ValueError:

@@ -1,13 +1,11 @@
-"""The loop: whenever Services, EndpointSlices or the node change,
-compute the ports and bring the back-end up to date.
-"""
+"""Computes the ports and updates the back-end whenever Services, EndpointSlices or the node change."""
 
 import asyncio
 import socket
 from collections.abc import Iterator, Sequence
 from typing import Protocol
 
-from kubette.apimachinery.objects import Object
+from kubette.apimachinery import k8s
 from kubette.client import resources
 from kubette.client.informer import Informer
 from kubette.client.rest import Client
@@ -71,7 +69,7 @@ class Proxier:
         self.last_queued = 0.0
         self.last_updated = 0.0
 
-    def _node_changed(self, node: Object) -> None:
+    def _node_changed(self, node: k8s.Node) -> None:
         here = (self._here[0], get_in(node["metadata"], "labels", "topology.kubernetes.io/zone", default=""))
         network = (self.pod_network(), self._node_port_ips())
         if (here, network) != (self._here, self._known_network):
@@ -95,9 +93,9 @@ class Proxier:
         )
 
     def pod_network(self) -> str:
-        """The addresses of this node's pods, nothing while they are not known."""
+        """Return the addresses of this node's pods, nothing while they are not known."""
         node = self._nodes.get(self._node) or {}
-        return str(get_in(node, "spec", "podCIDR") or "")
+        return get_in(node, "spec", "podCIDR") or ""
 
     def _node_port_ips(self) -> tuple[str, ...]:
         return node_port_addresses.choose(
@@ -157,7 +155,7 @@ class Proxier:
 
 
 def _addresses_of_machine() -> Iterator[str]:
-    """Without those of Services, which the userspace mode puts on the loopback interface."""
+    """Yield the machine's IPv4 addresses, except the Service addresses that the userspace mode puts on loopback."""
     import psutil
 
     for interface, addresses in psutil.net_if_addrs().items():

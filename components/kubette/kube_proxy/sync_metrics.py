@@ -1,11 +1,8 @@
-"""What upstream's dashboards ask a kube-proxy: how long a change takes until it is in the rules, what waits, and what
-leads nowhere (pkg/proxy/metrics).
-"""
+"""Measures the latency of rule changes, pending changes and Services without local endpoints (pkg/proxy/metrics)."""
 
 from collections.abc import Sequence
 
-from kubette.apimachinery import meta, timestamps
-from kubette.apimachinery.objects import Object
+from kubette.apimachinery import k8s, meta, timestamps
 from kubette.component_base.monitoring.metrics import Registry
 from kubette.kube_proxy.change_tracker import ServicePort
 from kubette.stdx.clock import Clock
@@ -54,10 +51,10 @@ class SyncMetrics:
         self._triggered: list[float] = []
         self._seen: dict[str, str] = {}  # by slice, its last trigger: not every update of a slice is a change
 
-    def service_changed(self, _: Object) -> None:
+    def service_changed(self, _: k8s.Service) -> None:
         self._count("service")
 
-    def endpoints_changed(self, each: Object) -> None:
+    def endpoints_changed(self, each: k8s.EndpointSlice) -> None:
         self._count("endpoint")
         moment = get_in(each["metadata"], "annotations", _TRIGGER_TIME, default="")
         key = meta.key(each)
@@ -74,7 +71,7 @@ class SyncMetrics:
         self._queued.set(self._clock.wall(), _FAMILY)
 
     def synced(self, duration_s: float, ports: Sequence[ServicePort], is_first: bool) -> None:
-        """What was changed before this process followed is no measure of it."""
+        """Record a sync. The first has no programming latency, because its changes are older than this process."""
         now = self._clock.wall()
         self._duration.observe(duration_s, _FAMILY)
         self._last.set(now, _FAMILY)

@@ -6,20 +6,17 @@ it.
 
 from dataclasses import dataclass, field
 
+from kubette.apimachinery import k8s
 from kubette.apimachinery.meta import key as key_of
-from kubette.apimachinery.objects import Object
 from kubette.kube_scheduler.node_info import NodeInfo, Observer, is_terminal
 
 
 @dataclass(slots=True)
 class Cache:
-    """The scheduler's picture of the cluster.
-
-    Nodes keep the order of their names, so that equal clusters decide equally.
-    """
+    """Holds the nodes and their pods. Nodes are ordered by name, so that equal clusters give equal decisions."""
 
     _nodes: dict[str, NodeInfo] = field(default_factory=dict)
-    _homeless: dict[str, dict[str, Object]] = field(default_factory=dict)  # pods of nodes not (or no longer) known
+    _homeless: dict[str, dict[str, k8s.Pod]] = field(default_factory=dict)  # pods of nodes not (or no longer) known
     _places: dict[str, str] = field(default_factory=dict)  # pod key -> node
     _assumed: set[str] = field(default_factory=set)
     _ordered: list[NodeInfo] | None = None
@@ -42,7 +39,7 @@ class Cache:
             for pod in info.pods.values():
                 observer.pod_counted(info, pod, 1)
 
-    def set_node(self, node: Object) -> None:
+    def set_node(self, node: k8s.Node) -> None:
         name = node["metadata"]["name"]
         info = self._nodes.get(name)
         if info is not None:
@@ -63,8 +60,8 @@ class Cache:
         if info.pods:
             self._homeless[name] = dict(info.pods)
 
-    def set_pod(self, pod: Object) -> None:
-        """A pod that is bound, as the API server has it."""
+    def set_pod(self, pod: k8s.Pod) -> None:
+        """Add or update a pod that the API server shows as bound."""
         key = key_of(pod)
         node = pod["spec"]["nodeName"]
         self._assumed.discard(key)
@@ -73,7 +70,7 @@ class Cache:
         if not is_terminal(pod):
             self._place(pod, key, node)
 
-    def _place(self, pod: Object, key: str, node: str) -> None:
+    def _place(self, pod: k8s.Pod, key: str, node: str) -> None:
         self._places[key] = node
         info = self._nodes.get(node)
         if info is not None:
@@ -92,7 +89,7 @@ class Cache:
         if self._homeless.get(node, {}).pop(key, None) and not self._homeless[node]:
             del self._homeless[node]
 
-    def assume_pod(self, pod: Object, node: str) -> None:
+    def assume_pod(self, pod: k8s.Pod, node: str) -> None:
         key = key_of(pod)
         self._place({**pod, "spec": {**pod["spec"], "nodeName": node}}, key, node)
         self._assumed.add(key)

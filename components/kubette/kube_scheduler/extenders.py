@@ -1,14 +1,13 @@
-"""Extenders: HTTP servers that are asked after the plugins, to filter, to score, to agree to a preemption or to bind
-(kube-scheduler/extender/v1).
-"""
+"""Calls extenders, the HTTP servers that filter, score, preempt or bind after the plugins (extender/v1)."""
 
 import contextlib
-from collections.abc import AsyncIterator, Sequence
+from collections.abc import AsyncIterator, Mapping, Sequence
 from typing import Any
 
 import orjson
 
-from kubette.apimachinery import meta
+from kubette.api import pod_containers
+from kubette.apimachinery import k8s, meta
 from kubette.apimachinery.objects import Object
 from kubette.apimachinery.status import ApiError
 from kubette.client.kubeconfig import ClientConfig
@@ -39,8 +38,8 @@ class Extender:
         self._managed = {one["name"] for one in config.get("managedResources", ())}
         self._knows_nodes = config.get("nodeCacheCapable")
 
-    def is_asked(self, pod: Object, verb: str) -> bool:
-        containers = (one for group in ("containers", "initContainers") for one in pod["spec"].get(group) or ())
+    def is_asked(self, pod: k8s.Pod, verb: str) -> bool:
+        containers = pod_containers.without_ephemeral(pod["spec"])
         named = (
             name
             for one in containers
@@ -49,7 +48,7 @@ class Extender:
         )
         return bool(self._config.get(verb)) and (not self._managed or not self._managed.isdisjoint(named))
 
-    async def filter(self, pod: Object, nodes: Sequence[NodeInfo]) -> dict[str, Rejection]:
+    async def filter(self, pod: k8s.Pod, nodes: Sequence[NodeInfo]) -> dict[str, Rejection]:
         async with self._asking("filterVerb", self._about(pod, nodes)) as answer:
             result = _struct(answer)
             if self._knows_nodes and "nodenames" in result:
@@ -65,14 +64,16 @@ class Extender:
                 }
             return refused
 
-    async def prioritize(self, pod: Object, nodes: Sequence[NodeInfo]) -> list[int]:
-        """Weighted, on the plugins' scale, in the order of `nodes`."""
+    async def prioritize(self, pod: k8s.Pod, nodes: Sequence[NodeInfo]) -> list[int]:
+        """Return the weighted scores on the plugins' scale, in the order of `nodes`."""
         async with self._asking("prioritizeVerb", self._about(pod, nodes)) as answer:
             scores = {one["host"]: int(one.get("score", 0)) for one in map(_struct, answer or ())}
             return [scores.get(node.name, 0) * self._config["weight"] * MAX_SCORE // _SCORE_MAX for node in nodes]
 
-    async def preempt(self, pod: Object, candidates: Sequence[Candidate], nodes: Sequence[NodeInfo]) -> list[Candidate]:
-        """The candidates that it agrees to, with the victims that it wants."""
+    async def preempt(
+        self, pod: k8s.Pod, candidates: Sequence[Candidate], nodes: Sequence[NodeInfo]
+    ) -> list[Candidate]:
+        """Return the candidates that it agrees to, with the victims that it wants."""
         offered = {}
         for one in candidates:
             victim_pods = [{"UID": meta.uid(victim)} if self._knows_nodes else victim for victim in one.victims]
@@ -91,21 +92,21 @@ class Extender:
                     kept.append(Candidate(node, evicted, int(victims.get("numpdbviolations", 0))))
             return kept
 
-    async def bind(self, pod: Object, node: str) -> None:
+    async def bind(self, pod: k8s.Pod, node: str) -> None:
         async with self._asking(
             "bindVerb",
             {"PodName": meta.name(pod), "PodNamespace": meta.namespace(pod), "PodUID": meta.uid(pod), "Node": node},
         ) as answer:
             _struct(answer or {})
 
-    def _about(self, pod: Object, nodes: Sequence[NodeInfo]) -> Object:
+    def _about(self, pod: k8s.Pod, nodes: Sequence[NodeInfo]) -> dict[str, object]:
         if self._knows_nodes:
             return {"Pod": pod, "Nodes": None, "NodeNames": [node.name for node in nodes]}
         return {"Pod": pod, "Nodes": {"metadata": {}, "items": [node.node for node in nodes]}, "NodeNames": None}
 
     @contextlib.asynccontextmanager
-    async def _asking(self, verb: str, arguments: Object) -> AsyncIterator[Any]:
-        """Yields the answer; what the block stumbles over in it is the extender's error."""
+    async def _asking(self, verb: str, arguments: Mapping[str, object]) -> AsyncIterator[Any]:
+        """Yield the response. If the block cannot read it, that is raised as the extender's error."""
         action = self._config[verb]
         failed = f"failed {action} with extender at URL {self._client.config.server}/{action}"
         try:
@@ -119,10 +120,7 @@ class Extender:
 
 
 def _struct(value: Any) -> Object:
-    """Go reads the names of fields in any case, and extenders count on it.
-
-    Raises the SchedulingError that a result carries.
-    """
+    """Lower-case a result's field names, since Go reads them in any case. Raises the SchedulingError that it holds."""
     fields = {name.lower(): inner for name, inner in value.items() if inner is not None}
     if fields.get("error"):
         raise SchedulingError(str(fields["error"]))
@@ -131,7 +129,7 @@ def _struct(value: Any) -> Object:
 
 @contextlib.asynccontextmanager
 async def connected(configs: Sequence[Object]) -> AsyncIterator[list[Extender]]:
-    """Those that may be ignored come last."""
+    """Yield the extenders with their clients. Ignorable ones come last."""
     async with contextlib.AsyncExitStack() as stack:
         extenders = []
         for config in configs:

@@ -8,8 +8,8 @@ import contextlib
 from collections.abc import Callable, Iterator
 from dataclasses import dataclass, field
 
+from kubette.apimachinery import k8s
 from kubette.apimachinery.meta import key as key_of
-from kubette.apimachinery.objects import Object
 from kubette.kube_scheduler.node_info import NodeInfo, priority
 from kubette.stdx.mappings import get_in
 
@@ -18,10 +18,10 @@ from kubette.stdx.mappings import get_in
 class Nominations:
     """Pods by the node that was promised to them."""
 
-    _pods: dict[str, Object] = field(default_factory=dict)
+    _pods: dict[str, k8s.Pod] = field(default_factory=dict)
     _nodes: dict[str, str] = field(default_factory=dict)
 
-    def add(self, pod: Object, node: str) -> None:
+    def add(self, pod: k8s.Pod, node: str) -> None:
         key = key_of(pod)
         self._pods[key], self._nodes[key] = pod, node
 
@@ -29,11 +29,8 @@ class Nominations:
         self._pods.pop(key, None)
         self._nodes.pop(key, None)
 
-    def follow(self, old: Object | None, pod: Object) -> None:
-        """What the API server says of a pod without a node.
-
-        Its silence counts only once it had spoken: our own word may be on its way there.
-        """
+    def follow(self, old: k8s.Pod | None, pod: k8s.Pod) -> None:
+        """Follow nominatedNodeName. Only its removal ends a nomination, as our own write may still be on its way."""
         previous_node = _nominated_node(old or {})
         current_node = _nominated_node(pod)
         if current_node:
@@ -44,17 +41,17 @@ class Nominations:
     def node_of(self, key: str) -> str:
         return self._nodes.get(key, "")
 
-    def less_important(self, pod: Object, node: str) -> list[Object]:
-        """Those who lose their promise on this node to a more important pod."""
+    def less_important(self, pod: k8s.Pod, node: str) -> list[k8s.Pod]:
+        """Return the pods that lose their nomination for this node to `pod`."""
         return [
             other for key, other in self._pods.items() if self._nodes[key] == node and priority(other) < priority(pod)
         ]
 
     @contextlib.contextmanager
-    def seen_by(self, pod: Object, node_named: Callable[[str], NodeInfo | None]) -> Iterator[bool]:
-        """While the block lasts, which must not wait, everyone as important as this pod is in the promised place.
+    def seen_by(self, pod: k8s.Pod, node_named: Callable[[str], NodeInfo | None]) -> Iterator[bool]:
+        """Put the nominated pods of at least this priority on their nodes, and yield whether there are any.
 
-        Yields whether there is anyone.
+        The block must not await, or other code would see them there.
         """
         guests = [
             (node, other)
@@ -73,5 +70,5 @@ class Nominations:
                 node.remove_pod(other)
 
 
-def _nominated_node(pod: Object) -> str:
+def _nominated_node(pod: k8s.Pod) -> str:
     return get_in(pod, "status", "nominatedNodeName") or ""

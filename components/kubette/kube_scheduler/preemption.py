@@ -1,12 +1,10 @@
-"""Pure: DefaultPreemption: which pods must go so that a more important one fits (upstream:
-framework/plugins/defaultpreemption).
-"""
+"""Pure: DefaultPreemption: which pods must be evicted so that a more important one fits."""
 
 import math
 from collections.abc import Sequence
 from dataclasses import dataclass, replace
 
-from kubette.apimachinery import meta, selectors, timestamps
+from kubette.apimachinery import k8s, meta, selectors, timestamps
 from kubette.apimachinery.objects import Object
 from kubette.kube_scheduler.framework import FitError, Profile, Rejection, Snapshot, explain, unresolvable
 from kubette.kube_scheduler.node_info import NodeInfo, priority
@@ -22,7 +20,7 @@ class Candidate:
     """A node, and the pods whose eviction makes room on it."""
 
     node: str
-    victims: tuple[Object, ...]
+    victims: tuple[k8s.Pod, ...]
     violations: int  # victims whose eviction breaks a disruption budget
 
 
@@ -37,10 +35,10 @@ class Verdict:
 
 def preempt(
     profile: Profile,
-    pod: Object,
+    pod: k8s.Pod,
     snapshot: Snapshot,
     failure: FitError,
-    budgets: Sequence[Object],
+    budgets: Sequence[k8s.PodDisruptionBudget],
     promised: str = "",
     args: Object | None = None,
 ) -> Verdict:
@@ -70,10 +68,10 @@ def preempt(
 
 def _verdict(
     profile: Profile,
-    pod: Object,
+    pod: k8s.Pod,
     snapshot: Snapshot,
     failure: FitError,
-    budgets: Sequence[Object],
+    budgets: Sequence[k8s.PodDisruptionBudget],
     promised: str,
     enough: int,
 ) -> Verdict:
@@ -106,12 +104,9 @@ def _verdict(
 
 
 def _victims_on(
-    profile: Profile, pod: Object, node: NodeInfo, snapshot: Snapshot, budgets: Sequence[Object]
+    profile: Profile, pod: k8s.Pod, node: NodeInfo, snapshot: Snapshot, budgets: Sequence[k8s.PodDisruptionBudget]
 ) -> Candidate | Rejection:
-    """Take away every less important pod, then put back as many as possible, the most important first.
-
-    In the end the node is as it was.
-    """
+    """Remove all less important pods, and put back as many as fit, the most important first. The node is restored."""
     if not node.priorities or min(node.priorities) >= priority(pod):
         return _NO_VICTIMS
     lower = [p for p in node.pods.values() if priority(p) < priority(pod)]
@@ -135,11 +130,13 @@ def _victims_on(
     return Candidate(node.name, tuple(victims), violations) if victims else _NO_VICTIMS
 
 
-def _split_by_budget(pods: Sequence[Object], budgets: Sequence[Object]) -> tuple[list[Object], list[Object]]:
-    """(pods whose eviction would break a budget, the others); each budget is spent as pods are counted."""
+def _split_by_budget(
+    pods: Sequence[k8s.Pod], budgets: Sequence[k8s.PodDisruptionBudget]
+) -> tuple[list[k8s.Pod], list[k8s.Pod]]:
+    """Return the pods whose eviction would break a budget, and the others. Each pod uses up some of its budgets."""
     left = {id(b): int(get_in(b, "status", "disruptionsAllowed") or 0) for b in budgets}
-    broken: list[Object] = []
-    fine: list[Object] = []
+    broken: list[k8s.Pod] = []
+    fine: list[k8s.Pod] = []
     for pod in sorted(pods, key=_importance):
         covering = [budget for budget in budgets if _spends(pod, budget)]
         for budget in covering:
@@ -148,11 +145,8 @@ def _split_by_budget(pods: Sequence[Object], budgets: Sequence[Object]) -> tuple
     return broken, fine
 
 
-def _spends(pod: Object, budget: Object) -> bool:
-    """Whether evicting the pod takes from the budget.
-
-    A pod that the budget lists as disrupted has been taken from it already.
-    """
+def _spends(pod: k8s.Pod, budget: k8s.PodDisruptionBudget) -> bool:
+    """Whether evicting the pod takes from the budget. A pod that it lists as disrupted was already counted."""
     selector = get_in(budget, "spec", "selector")
     if not selector or not meta.labels(pod) or meta.namespace(budget) != meta.namespace(pod):
         return False
@@ -161,7 +155,7 @@ def _spends(pod: Object, budget: Object) -> bool:
     return selectors.from_label_selector(selector).matches(meta.labels(pod))
 
 
-def _is_being_preempted(pod: Object) -> bool:
+def _is_being_preempted(pod: k8s.Pod) -> bool:
     condition = meta.condition(pod, "DisruptionTarget") or {}
     return (
         meta.is_being_deleted(pod)
@@ -170,22 +164,19 @@ def _is_being_preempted(pod: Object) -> bool:
     )
 
 
-def _started_at(pod: Object) -> float:
+def _started_at(pod: k8s.Pod) -> float:
     """A pod that has not started is the youngest."""
     start_time = get_in(pod, "status", "startTime")
     return timestamps.parse_time(start_time) if start_time else math.inf
 
 
-def _importance(pod: Object) -> tuple[int, float, str]:
-    """The sort key that puts the highest priority first, and among equals the pod that has run longest."""
+def _importance(pod: k8s.Pod) -> tuple[int, float, str]:
+    """Return the sort key that puts the highest priority first, and among equals the pod that has run longest."""
     return -priority(pod), _started_at(pod), meta.name(pod)
 
 
 def cost(candidate: Candidate) -> tuple[int, int, int, int, float, str]:
-    """The sort key of candidates.
-
-    Among otherwise equal nodes, the one whose most important victim started last loses the least work.
-    """
+    """Sort candidates. Among equals, the one whose most important victim started last loses the least work."""
     priorities = [priority(victim) for victim in candidate.victims]
     highest = max(priorities, default=-(2**31))
     # Shifted above zero, so that one more victim always costs more.

@@ -10,8 +10,8 @@ import math
 from collections.abc import Iterable
 from dataclasses import dataclass, field
 
+from kubette.apimachinery import k8s
 from kubette.apimachinery.meta import key as key_of
-from kubette.apimachinery.objects import Object
 from kubette.kube_scheduler.node_info import has_pod_affinity, priority
 
 INITIAL_BACKOFF_S = 1.0
@@ -23,7 +23,7 @@ UNSCHEDULABLE_MAX_S = 300.0  # a pod is tried again after this time even if noth
 class Waiting:
     """One pod and its history of attempts."""
 
-    pod: Object
+    pod: k8s.Pod
     since: float
     attempts: int = 0
     failed_at: float = 0.0
@@ -46,14 +46,14 @@ class SchedulingQueue:
     _gated: set[str] = field(default_factory=set)
     _sequence: int = 0
 
-    def add(self, pod: Object, now: float) -> None:
+    def add(self, pod: k8s.Pod, now: float) -> None:
         """A pod without a node appeared."""
         key = key_of(pod)
         self._gated.discard(key)
         self._known[key] = Waiting(pod, now)
         self._activate(key)
 
-    def update(self, pod: Object, now: float) -> None:
+    def update(self, pod: k8s.Pod, now: float) -> None:
         """A waiting pod changed: if its spec or labels did, it may fit now."""
         key = key_of(pod)
         waiting = self._known.get(key)
@@ -74,7 +74,7 @@ class SchedulingQueue:
             keys.discard(key)
 
     def gate(self, key: str) -> None:
-        """It has `schedulingGates`: none may try it before they are gone."""
+        """Keep a pod out of the queue until its scheduling gates are removed."""
         self.delete(key)
         self._gated.add(key)
 
@@ -89,7 +89,7 @@ class SchedulingQueue:
         heapq.heappush(self._active, (-priority(waiting.pod), waiting.since, self._sequence, key))
 
     def pop_nowait(self) -> Waiting | None:
-        """The most important pod, or None; it is in flight until `done` or `failed`."""
+        """Return the most important pod, or None; it is in flight until `done` or `failed`."""
         while self._active:
             *_, key = heapq.heappop(self._active)
             if key in self._active_keys and key in self._known:
@@ -107,11 +107,11 @@ class SchedulingQueue:
         return self._known.get(key_of(waiting.pod)) is waiting
 
     def done(self, key: str) -> None:
-        """It was bound (or is gone)."""
+        """Forget a pod that was bound or deleted."""
         self.delete(key)
 
     def failed(self, key: str, now: float, *, error: bool = False) -> None:
-        """No node fits, or an error came between. What changed meanwhile makes it only back off."""
+        """Put back a pod that got no node. After an error, or a change during its attempt, it only backs off."""
         changed = key not in self._in_flight
         self._in_flight.discard(key)
         waiting = self._known.get(key)
@@ -164,11 +164,11 @@ class SchedulingQueue:
                 self._due = min(self._due, due)
 
     def next_due(self) -> float | None:
-        """When `advance` may have something to do; None if nothing waits for time."""
+        """Return when `advance` may have something to do, or None if nothing waits for time."""
         return self._due if self._backoff or self._unschedulable else None
 
     def pending(self) -> dict[str, int]:
-        """For the metric scheduler_pending_pods."""
+        """Count the pods in each queue, for the metric scheduler_pending_pods."""
         return {
             "active": len(self._active_keys),
             "backoff": len(self._backoff),

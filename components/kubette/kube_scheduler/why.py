@@ -14,7 +14,7 @@ from typing import Any
 
 import psutil
 
-from kubette.apimachinery import meta
+from kubette.apimachinery import k8s, meta
 from kubette.apimachinery.objects import Object
 from kubette.client import kubeconfig, resources
 from kubette.client.informer import InformerFactory
@@ -60,7 +60,7 @@ def main(argv: Sequence[str]) -> int:
 
 
 def _schedulers() -> Iterator[tuple[str, list[str]]]:
-    """Where each one's files are, and its arguments. While it is looked at, this process is of its release."""
+    """Yield each running scheduler's root directory and arguments. Meanwhile this process takes on its release."""
     for process in psutil.process_iter(["cmdline", "environ"]):
         words = process.info["cmdline"]
         if words and os.path.basename(words[0]) == "kube-scheduler":
@@ -68,7 +68,7 @@ def _schedulers() -> Iterator[tuple[str, list[str]]]:
             yield f"/proc/{process.pid}/root/", words[1:]
 
 
-async def _ask(connection: kubeconfig.ClientConfig, settings: config.Config, pod: Object) -> Object:
+async def _ask(connection: kubeconfig.ClientConfig, settings: config.Config, pod: k8s.Pod) -> Object:
     async with (
         Client(connection, "kubette") as client,
         extenders.connected(settings.extenders) as asked,
@@ -85,11 +85,8 @@ async def _ask(connection: kubeconfig.ClientConfig, settings: config.Config, pod
         return await explain(decider, settings.policies[pod["spec"]["schedulerName"]], pod)
 
 
-async def explain(decider: Decider, policy: Policy, pod: Object) -> Object:
-    """Of the cluster as it is, but without the pod.
-
-    The best node comes first, those that refuse last. Raises SchedulingError.
-    """
+async def explain(decider: Decider, policy: Policy, pod: k8s.Pod) -> Object:
+    """Rank the nodes as if the pod had none yet, with those that refuse it last. Raises SchedulingError."""
     decider.cache.remove_pod(meta.key(pod))
     pod = {**pod, "spec": {**pod["spec"], "nodeName": ""}}
     answer: dict[str, Any] = {"nodes": []}

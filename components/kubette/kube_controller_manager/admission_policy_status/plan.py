@@ -5,24 +5,28 @@ When a policy is written `object` may be anything; here it is each kind that the
 
 from collections.abc import Mapping
 from itertools import product
+from typing import Literal
 
 from kubette.api.cel import schemas
 from kubette.api.cel.admission import Compiler
 from kubette.api.cel.types import Type
+from kubette.apimachinery import k8s
 from kubette.apimachinery.gvk import GroupVersionKind, GroupVersionResource
 from kubette.apimachinery.objects import Object
 from kubette.stdx.mappings import get_in
 
+_EXPRESSIONS: tuple[Literal["expression", "messageExpression"], ...] = ("expression", "messageExpression")
 
-def named_resources(spec: Object) -> list[GroupVersionResource]:
-    """Wildcards and subresources are not checked."""
+
+def named_resources(spec: k8s.ValidatingAdmissionPolicySpec) -> list[GroupVersionResource]:
+    """Return the resources that the policy's rules name. Wildcards and subresources are not checked."""
     rules = spec["matchConstraints"]["resourceRules"]
     named = {parts for rule in rules for parts in product(rule["apiGroups"], rule["apiVersions"], rule["resources"])}
     return [GroupVersionResource(*parts) for parts in sorted(named) if not {"*", "/"} & set("".join(parts))]
 
 
 def type_in(document: Object, kind: GroupVersionKind) -> Type | None:
-    """From the OpenAPI v3 document of its group and version."""
+    """Return the CEL type of a kind from the OpenAPI v3 document of its group and version."""
     definitions = get_in(document, "components", "schemas") or {}
     for schema in definitions.values():
         if kind._asdict() in schema.get("x-kubernetes-group-version-kind", ()):
@@ -49,17 +53,17 @@ def _without_references(schema: Object, definitions: Object, within: tuple[str, 
     return {**schema, **below, "properties": fields}
 
 
-def compute_warnings(spec: Object, kinds: Mapping[GroupVersionKind, Type], params: Type | None) -> list[Object]:
+def compute_warnings(
+    spec: k8s.ValidatingAdmissionPolicySpec, kinds: Mapping[GroupVersionKind, Type], params: Type | None
+) -> list[k8s.ExpressionWarning]:
     compilers = {kind: Compiler(params, has_variables=True, object=kinds[kind]) for kind in sorted(kinds)}
     for compiler, variable in product(compilers.values(), spec.get("variables", ())):
         compiler.define(variable["name"], variable["expression"])
-    warnings = []
-    for (at, validation), name in product(enumerate(spec.get("validations", ())), ("expression", "messageExpression")):
-        problems = {
-            kind: compiler.compile(validation[name]).problem
-            for kind, compiler in compilers.items()
-            if name in validation
-        }
+    warnings: list[k8s.ExpressionWarning] = []
+    for (at, validation), name in product(enumerate(spec.get("validations", ())), _EXPRESSIONS):
+        if name not in validation:
+            continue
+        problems = {kind: compiler.compile(validation[name]).problem for kind, compiler in compilers.items()}
         texts = [
             "{}/{}, Kind={}: {}\n".format(*kind, problem.removeprefix("compilation failed: "))
             for kind, problem in problems.items()

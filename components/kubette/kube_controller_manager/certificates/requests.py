@@ -9,8 +9,7 @@ import binascii
 from dataclasses import dataclass
 from typing import Any
 
-from kubette.apimachinery import meta
-from kubette.apimachinery.objects import Object
+from kubette.apimachinery import k8s, meta
 from kubette.kube_controller_manager import objects
 from kubette.stdx.mappings import get_in
 
@@ -40,8 +39,10 @@ class Request:
     uris: tuple[str, ...] = ()
 
 
-def with_condition(csr: Object, type: str, reason: str, message: str, stamp: str) -> Object:
-    """The request with one more condition, true from `stamp` on."""
+def with_condition(
+    csr: k8s.CertificateSigningRequest, type: str, reason: str, message: str, stamp: str
+) -> k8s.CertificateSigningRequest:
+    """Return the request with one more condition, true from `stamp` on."""
     condition = {
         "type": type,
         "status": "True",
@@ -54,15 +55,15 @@ def with_condition(csr: Object, type: str, reason: str, message: str, stamp: str
     return objects.with_status(csr, {**objects.status(csr), "conditions": conditions})
 
 
-def has_condition(csr: Object, type: str) -> bool:
+def has_condition(csr: k8s.CertificateSigningRequest, type: str) -> bool:
     return meta.condition(csr, type) is not None
 
 
-def is_decided(csr: Object) -> bool:
+def is_decided(csr: k8s.CertificateSigningRequest) -> bool:
     return has_condition(csr, "Approved") or has_condition(csr, "Denied")
 
 
-def waits_for_signature(csr: Object) -> bool:
+def waits_for_signature(csr: k8s.CertificateSigningRequest) -> bool:
     signed = get_in(csr, "status", "certificate")
     return (
         has_condition(csr, "Approved")
@@ -72,16 +73,16 @@ def waits_for_signature(csr: Object) -> bool:
     )
 
 
-def pem_of(csr: Object) -> bytes:
-    """Raises RequestError."""
+def pem_of(csr: k8s.CertificateSigningRequest) -> bytes:
+    """Decode the X.509 request. Raises RequestError."""
     try:
         return base64.b64decode(csr["spec"]["request"], validate=True)
     except (binascii.Error, KeyError, ValueError) as error:
         raise RequestError(f"unable to parse csr {meta.name(csr)!r}: {error}") from error
 
 
-def parse(csr: Object) -> Request:
-    """The request inside, its self-signature checked. Raises RequestError."""
+def parse(csr: k8s.CertificateSigningRequest) -> Request:
+    """Read the X.509 request and verify its signature. Raises RequestError."""
     from cryptography import x509
     from cryptography.x509.oid import NameOID
 
@@ -98,7 +99,7 @@ def parse(csr: Object) -> Request:
     except x509.ExtensionNotFound:
         pass
 
-    def of(kind: Any) -> tuple[str, ...]:
+    def of(kind: type[x509.GeneralName]) -> tuple[str, ...]:
         return tuple(str(v) for v in names.get_values_for_type(kind)) if names else ()
 
     subject = request.subject
@@ -113,7 +114,7 @@ def parse(csr: Object) -> Request:
 
 
 def validate_kubelet_client(request: Request, usages: set[str]) -> None:
-    """What kube-apiserver-client-kubelet signs: a node's identity and nothing else. Raises RequestError."""
+    """Raise RequestError unless the request is for a node's client identity and nothing else."""
     if request.organizations != (_NODES_GROUP,):
         raise RequestError(f"subject organization is not {_NODES_GROUP}")
     if not request.common_name.startswith(_NODE_PREFIX) or request.common_name == _NODE_PREFIX:
@@ -125,7 +126,7 @@ def validate_kubelet_client(request: Request, usages: set[str]) -> None:
 
 
 def validate_kubelet_serving(request: Request, usages: set[str]) -> None:
-    """Raises RequestError."""
+    """Raise RequestError unless the request is for a node's serving certificate."""
     if request.organizations != (_NODES_GROUP,):
         raise RequestError(f"subject organization is not {_NODES_GROUP}")
     if not request.common_name.startswith(_NODE_PREFIX):
@@ -139,7 +140,7 @@ def validate_kubelet_serving(request: Request, usages: set[str]) -> None:
 
 
 def validate_client(usages: set[str]) -> None:
-    """Raises RequestError."""
+    """Raise RequestError unless the usages are those of a client certificate."""
     allowed = {"key encipherment", "digital signature", "client auth"}
     if not usages <= allowed:
         raise RequestError("usages are not allowed for client certificates")
@@ -157,7 +158,7 @@ def validate_for_signer(signer: str, request: Request, usages: set[str]) -> None
         validate_client(usages)
 
 
-def is_node_client(csr: Object, request: Request) -> bool:
+def is_node_client(csr: k8s.CertificateSigningRequest, request: Request) -> bool:
     """Whether this is a kubelet asking for its client certificate."""
     if csr["spec"].get("signerName") != KUBE_APISERVER_CLIENT_KUBELET:
         return False
@@ -168,6 +169,6 @@ def is_node_client(csr: Object, request: Request) -> bool:
     return True
 
 
-def is_self_node_client(csr: Object, request: Request) -> bool:
-    """A kubelet renewing the identity it asks with."""
+def is_self_node_client(csr: k8s.CertificateSigningRequest, request: Request) -> bool:
+    """Whether a kubelet renews the identity with which it made the request."""
     return is_node_client(csr, request) and csr["spec"].get("username") == request.common_name

@@ -1,14 +1,9 @@
-"""Pure: a Deployment's ReplicaSets: which is new, their names, hashes, revisions and annotations
-(deployment_util.go).
-"""
+"""Pure: the names, hashes, revisions and annotations of a Deployment's ReplicaSets (deployment_util.go)."""
 
 from collections.abc import Sequence
 
-import orjson
-
-from kubette.apimachinery import meta, names
-from kubette.apimachinery.objects import Object
-from kubette.kube_controller_manager import objects
+from kubette.apimachinery import k8s, meta
+from kubette.kube_controller_manager import objects, revisions
 from kubette.kube_controller_manager.objects import spec, status
 from kubette.stdx.mappings import get_in
 
@@ -34,113 +29,95 @@ _REVISION_HISTORY_BYTES_MAX = 2000
 _NAME_LENGTH_MAX = 253
 
 
-def replicas(obj: Object) -> int:
-    """`spec.replicas`, 1 when unset."""
-    value = spec(obj).get("replicas")
+def replicas(obj: k8s.Deployment | k8s.ReplicaSet) -> int:
+    """Return `spec.replicas`, which defaults to 1."""
+    value = get_in(obj, "spec", "replicas")
     return 1 if value is None else int(value)
 
 
-def total_replicas(replica_sets: Sequence[Object]) -> int:
+def total_replicas(replica_sets: Sequence[k8s.ReplicaSet]) -> int:
     return sum(replicas(rs) for rs in replica_sets)
 
 
-def available(rs: Object) -> int:
-    return int(status(rs).get("availableReplicas") or 0)
+def available(rs: k8s.ReplicaSet) -> int:
+    return status(rs).get("availableReplicas") or 0
 
 
-def resolve_fenceposts(deployment: Object) -> tuple[int, int]:
-    """`(max_surge, max_unavailable)` as numbers of pods; never both zero, or nothing could ever move."""
+def resolve_fenceposts(deployment: k8s.Deployment) -> tuple[int, int]:
+    """Return maxSurge and maxUnavailable as numbers of pods. They are never both zero, or no rollout could start."""
     strategy = spec(deployment).get("strategy") or {}
     if strategy.get("type") == "Recreate":
         return 0, 0
     rolling = strategy.get("rollingUpdate") or {}
     desired = replicas(deployment)
-    surge = _scaled(rolling.get("maxSurge", "25%"), desired, round_up=True)
-    unavailable = _scaled(rolling.get("maxUnavailable", "25%"), desired, round_up=False)
+    surge = objects.scaled(rolling.get("maxSurge", "25%"), desired, round_up=True)
+    unavailable = objects.scaled(rolling.get("maxUnavailable", "25%"), desired, round_up=False)
     return (surge, 1) if surge == 0 and unavailable == 0 else (surge, unavailable)
 
 
-def max_surge(deployment: Object) -> int:
+def max_surge(deployment: k8s.Deployment) -> int:
     return resolve_fenceposts(deployment)[0]
 
 
-def max_unavailable(deployment: Object) -> int:
-    """At most all of them."""
+def max_unavailable(deployment: k8s.Deployment) -> int:
+    """Return how many pods may be unavailable, which is at most all of them."""
     if get_in(spec(deployment), "strategy", "type") == "Recreate" or replicas(deployment) == 0:
         return 0
     return min(resolve_fenceposts(deployment)[1], replicas(deployment))
 
 
-def _scaled(value: int | str, total: int, round_up: bool) -> int:
-    if isinstance(value, int):
-        return value
-    percent = int(value.rstrip("%"))
-    return -(-percent * total // 100) if round_up else percent * total // 100
+def template_hash(template: k8s.PodTemplateSpec, collision_count: int | None) -> str:
+    """Return the opaque `pod-template-hash`. The collision count changes it when another object has the name."""
+    return revisions.hash_data(template, collision_count)
 
 
-def template_hash(template: Object, collision_count: int | None) -> str:
-    """The `pod-template-hash`: FNV-1a over the template, salted when a name was taken by a stranger.
-
-    Opaque, as upstream's.
-    """
-    data = orjson.dumps(template, option=orjson.OPT_SORT_KEYS)
-    if collision_count is not None:
-        data += collision_count.to_bytes(8, "little")
-    value = 0x811C9DC5
-    for byte in data:
-        value = ((value ^ byte) * 0x01000193) & 0xFFFFFFFF
-    return names.safe_suffix(str(value))
-
-
-def _without_hash(template: Object) -> Object:
-    metadata = dict(template.get("metadata") or {})
-    labels = {k: v for k, v in (metadata.get("labels") or {}).items() if k != POD_TEMPLATE_HASH}
-    metadata["labels"] = labels
-    metadata.pop("creationTimestamp", None)
+def _without_hash(template: k8s.PodTemplateSpec) -> k8s.PodTemplateSpec:
+    metadata = objects.without(template.get("metadata") or k8s.ObjectMeta(), "creationTimestamp")
+    metadata["labels"] = objects.without(meta.labels(template), POD_TEMPLATE_HASH)
     return {**template, "metadata": metadata}
 
 
-def same_template(one: Object, other: Object) -> bool:
-    """Equal but for the hash label."""
+def same_template(one: k8s.PodTemplateSpec, other: k8s.PodTemplateSpec) -> bool:
+    """Whether the templates are equal apart from the hash label."""
     return _without_hash(one) == _without_hash(other)
 
 
-def sort_oldest_first(replica_sets: Sequence[Object]) -> list[Object]:
+def sort_oldest_first(replica_sets: Sequence[k8s.ReplicaSet]) -> list[k8s.ReplicaSet]:
     return sorted(replica_sets, key=lambda rs: (meta.creation_timestamp(rs), meta.name(rs)))
 
 
-def find_new(deployment: Object, replica_sets: Sequence[Object]) -> Object | None:
-    """The ReplicaSet of the current template; the oldest if there were ever several."""
+def find_new(deployment: k8s.Deployment, replica_sets: Sequence[k8s.ReplicaSet]) -> k8s.ReplicaSet | None:
+    """Return the ReplicaSet of the current template; the oldest if there were ever several."""
     template = spec(deployment).get("template") or {}
     return next(
         (rs for rs in sort_oldest_first(replica_sets) if same_template(spec(rs).get("template") or {}, template)), None
     )
 
 
-def find_old(new: Object | None, replica_sets: Sequence[Object]) -> list[Object]:
+def find_old(new: k8s.ReplicaSet | None, replica_sets: Sequence[k8s.ReplicaSet]) -> list[k8s.ReplicaSet]:
     return [rs for rs in replica_sets if new is None or meta.uid(rs) != meta.uid(new)]
 
 
-def active(replica_sets: Sequence[Object]) -> list[Object]:
+def active(replica_sets: Sequence[k8s.ReplicaSet]) -> list[k8s.ReplicaSet]:
     return [rs for rs in replica_sets if replicas(rs) > 0]
 
 
-def revision(obj: Object) -> int:
-    """0 when it has none (or a broken one)."""
+def revision(obj: k8s.KubeObject) -> int:
+    """Return the revision annotation, or 0 if it is missing or invalid."""
     try:
         return int(meta.annotations(obj).get(REVISION, "0"))
     except ValueError:
         return 0
 
 
-def max_revision(replica_sets: Sequence[Object]) -> int:
+def max_revision(replica_sets: Sequence[k8s.ReplicaSet]) -> int:
     return max((revision(rs) for rs in replica_sets), default=0)
 
 
-def annotations_of_new(deployment: Object, existing: dict[str, str], new_revision: int, exists: bool) -> dict[str, str]:
-    """The annotations the new ReplicaSet should have:
-    the Deployment's, its revision, and the revisions it had before.
-    """
+def annotations_of_new(
+    deployment: k8s.Deployment, existing: dict[str, str], new_revision: int, exists: bool
+) -> dict[str, str]:
+    """Return the new ReplicaSet's annotations: those of the Deployment, its revision and its earlier revisions."""
     found = dict(existing)
     # On an existing ReplicaSet what the Deployment lost stays; it may be a user's.
     found.update({k: v for k, v in meta.annotations(deployment).items() if k not in OWN_ANNOTATIONS})
@@ -160,14 +137,14 @@ def annotations_of_new(deployment: Object, existing: dict[str, str], new_revisio
     return found
 
 
-def size_annotations(deployment: Object) -> dict[str, str]:
-    """What size the Deployment had when this ReplicaSet was last sized: the base of proportional scaling."""
+def size_annotations(deployment: k8s.Deployment) -> dict[str, str]:
+    """Return the annotations that record the Deployment's size. Proportional scaling starts from them."""
     desired = replicas(deployment)
     return {DESIRED_REPLICAS: str(desired), MAX_REPLICAS: str(desired + max_surge(deployment))}
 
 
-def new_replica_set(deployment: Object, count: int, annotations: dict[str, str]) -> Object:
-    """The ReplicaSet of the current template."""
+def new_replica_set(deployment: k8s.Deployment, count: int, annotations: dict[str, str]) -> k8s.ReplicaSet:
+    """Return the ReplicaSet of the current template."""
     found = spec(deployment)
     collision_count = status(deployment).get("collisionCount")
     hash_value = template_hash(found["template"], collision_count)
@@ -177,7 +154,7 @@ def new_replica_set(deployment: Object, count: int, annotations: dict[str, str])
     selector = objects.copy(found["selector"])
     selector["matchLabels"] = {**(selector.get("matchLabels") or {}), POD_TEMPLATE_HASH: hash_value}
     prefix = meta.name(deployment)[: _NAME_LENGTH_MAX - len(hash_value) - 1]
-    new_spec: Object = {"replicas": count, "selector": selector, "template": template}
+    new_spec: k8s.ReplicaSetSpec = {"replicas": count, "selector": selector, "template": template}
     if found.get("minReadySeconds"):
         new_spec["minReadySeconds"] = found["minReadySeconds"]
     return {

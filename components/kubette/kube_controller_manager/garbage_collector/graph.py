@@ -7,8 +7,7 @@ of the server, for a reference may point to what the monitors have not told yet.
 from collections.abc import Iterable
 from dataclasses import dataclass
 
-from kubette.apimachinery import meta
-from kubette.apimachinery.objects import Object
+from kubette.apimachinery import k8s, meta
 from kubette.client.resources import Resource
 
 
@@ -20,7 +19,7 @@ class Node:
     namespace: str
     name: str
     uid: str
-    owners: tuple[Object, ...]
+    owners: tuple[k8s.OwnerReference, ...]
     deleting: bool
     foreground: bool  # waits for its dependents
     orphaning: bool  # will let its dependents go free
@@ -29,10 +28,8 @@ class Node:
     def owner_uids(self) -> tuple[str, ...]:
         return tuple(o["uid"] for o in self.owners)
 
-    def is_meant_by(self, reference: Object, namespace: str) -> bool:
-        """Whether kind and name are those of the reference too: a uid alone proves nothing, it may have been copied
-        from another object.
-        """
+    def is_meant_by(self, reference: k8s.OwnerReference, namespace: str) -> bool:
+        """Whether the reference's kind and name match too. Its uid alone may have been copied from another object."""
         group = reference["apiVersion"].rpartition("/")[0]
         there = self.namespace in ("", namespace)
         return there and (self.resource.group, self.resource.kind, self.name) == (
@@ -46,7 +43,7 @@ class Node:
         return any(o["uid"] == owner_uid and o.get("blockOwnerDeletion") for o in self.owners)
 
 
-def node_of(resource: Resource, obj: Object) -> Node:
+def node_of(resource: Resource, obj: k8s.KubeObject) -> Node:
     deleting = meta.is_being_deleted(obj)
     finalizers = meta.finalizers(obj)
     return Node(
@@ -78,7 +75,7 @@ class Graph:
         return [self._nodes[u] for u in self._dependents.get(uid, ())]
 
     def put(self, node: Node) -> list[str]:
-        """An object appeared or changed."""
+        """Add or update an object, and return the uids to check."""
         old = self._nodes.get(node.uid)
         self._nodes[node.uid] = node
         before = set(old.owner_uids) if old is not None else set()
@@ -102,7 +99,7 @@ class Graph:
         owners = [(reference, self._nodes.get(reference["uid"])) for reference in node.owners]
         return all(owner is not None and owner.is_meant_by(reference, node.namespace) for reference, owner in owners)
 
-    def misplaced_owners(self, node: Node) -> list[Object]:
+    def misplaced_owners(self, node: Node) -> list[k8s.OwnerReference]:
         """Return its references to owners that exist, but in a namespace that it cannot refer to."""
         known = [(reference, self._nodes.get(reference["uid"])) for reference in node.owners]
         return [
@@ -113,7 +110,7 @@ class Graph:
         return any(uid in self._nodes and self._nodes[uid].foreground for uid in node.owner_uids)
 
     def remove(self, uid: str) -> list[str]:
-        """An object is gone: its dependents are to be judged, and its waiting owners."""
+        """Remove an object, and return the uids of its dependents and of the owners that waited for it."""
         node = self._nodes.pop(uid, None)
         if node is None:
             return []
@@ -130,7 +127,7 @@ class Graph:
                 del self._dependents[owner]
 
     def blocking(self, uid: str) -> list[Node]:
-        """The dependents an owner in foreground deletion waits for."""
+        """Return the dependents an owner in foreground deletion waits for."""
         return [d for d in self.dependents(uid) if d.blocks(uid)]
 
     def uids(self) -> Iterable[str]:

@@ -9,9 +9,9 @@ from collections.abc import Iterable, Mapping, Sequence
 from dataclasses import dataclass, field
 
 from kubette.api import pod_resources
-from kubette.apimachinery import meta, quantity, timestamps
-from kubette.apimachinery.objects import Object
+from kubette.apimachinery import k8s, meta, quantity, timestamps
 from kubette.kube_controller_manager.objects import spec, status
+from kubette.kube_controller_manager.pods import sidecars
 from kubette.stdx.mappings import get_in
 
 NO_PODS = "no pods returned by selector while calculating replica count"
@@ -38,7 +38,7 @@ class Tolerance:
     up: float
 
 
-def tolerance_of(hpa_spec: Object, default: float) -> Tolerance:
+def tolerance_of(hpa_spec: k8s.HorizontalPodAutoscalerSpec, default: float) -> Tolerance:
     rules = hpa_spec.get("behavior") or {}
 
     def of(direction: str) -> float:
@@ -50,9 +50,7 @@ def tolerance_of(hpa_spec: Object, default: float) -> Tolerance:
 
 @dataclass(frozen=True, slots=True)
 class Settings:
-    """What the flags --horizontal-pod-autoscaler-cpu-initialization-period, -initial-readiness-delay and -tolerance
-    say, and now.
-    """
+    """These are the current time and the values of three `--horizontal-pod-autoscaler-*` flags."""
 
     now: float = 0.0
     cpu_initialization_s: float = 300.0
@@ -79,7 +77,7 @@ class Proposal:
     average_milli: int = 0
 
 
-def group(pods: Iterable[Object], values: Mapping[str, Value], resource: str, settings: Settings) -> Groups:
+def group(pods: Iterable[k8s.Pod], values: Mapping[str, Value], resource: str, settings: Settings) -> Groups:
     found = Groups()
     for pod in pods:
         name = meta.name(pod)
@@ -97,8 +95,8 @@ def group(pods: Iterable[Object], values: Mapping[str, Value], resource: str, se
     return found
 
 
-def _starts(pod: Object, value: Value, settings: Settings) -> bool:
-    """CPU while a program starts says nothing about its load."""
+def _starts(pod: k8s.Pod, value: Value, settings: Settings) -> bool:
+    """Whether the pod was still starting when it was measured. Its CPU usage then says nothing about its load."""
     condition = meta.condition(pod, "Ready")
     started = status(pod).get("startTime")
     if condition is None or started is None:
@@ -110,19 +108,18 @@ def _starts(pod: Object, value: Value, settings: Settings) -> bool:
     return condition.get("status") == "False" and began + settings.initial_readiness_s > changed
 
 
-def requests_of(pods: Iterable[Object], resource: str, container: str = "") -> dict[str, int]:
+def requests_of(pods: Iterable[k8s.Pod], resource: str, container: str = "") -> dict[str, int]:
     """Milli-units each pod requests. Raises NoMetrics for one without a request."""
     return {meta.name(pod): _request(pod, resource, container) for pod in pods}
 
 
-def _request(pod: Object, resource: str, container: str) -> int:
+def _request(pod: k8s.Pod, resource: str, container: str) -> int:
     if not container and get_in(spec(pod), "resources", "requests"):
         whole = pod_resources.total(spec(pod), "requests").get(resource)
         if whole is None:
             raise NoMetrics(f"missing pod-level request for {resource} in Pod {meta.name(pod)}")
         return whole.milli_value
-    sidecars = [one for one in spec(pod).get("initContainers") or () if one.get("restartPolicy") == "Always"]
-    counted = [one for one in [*spec(pod)["containers"], *sidecars] if container in ("", one["name"])]
+    counted = [one for one in [*spec(pod)["containers"], *sidecars(pod)] if container in ("", one["name"])]
     if not counted:
         raise NoMetrics(f"container {container} not found in Pod {meta.name(pod)}")
     total = 0
@@ -134,7 +131,7 @@ def _request(pod: Object, resource: str, container: str) -> int:
     return total
 
 
-def _usable(pods: Sequence[Object], values: Mapping[str, Value], groups: Groups) -> dict[str, int]:
+def _usable(pods: Sequence[k8s.Pod], values: Mapping[str, Value], groups: Groups) -> dict[str, int]:
     """Return the values of the pods that are neither starting nor ending. Raises NoMetrics if there is none."""
     if not pods:
         raise NoMetrics(NO_PODS)
@@ -148,13 +145,13 @@ def _usable(pods: Sequence[Object], values: Mapping[str, Value], groups: Groups)
 def by_utilization(
     current: int,
     target_percent: int,
-    pods: Iterable[Object],
+    pods: Iterable[k8s.Pod],
     values: Mapping[str, Value],
     resource: str,
     settings: Settings,
     container: str = "",
 ) -> Proposal:
-    """Raises NoMetrics."""
+    """Propose a count from the pods' usage as a percentage of their requests. Raises NoMetrics."""
     pods = list(pods)
     groups = group(pods, values, resource, settings)
     usable = _usable(pods, values, groups)
@@ -173,12 +170,12 @@ def by_utilization(
 def by_average(
     current: int,
     target_milli: int,
-    pods: Iterable[Object],
+    pods: Iterable[k8s.Pod],
     values: Mapping[str, Value],
     resource: str,
     settings: Settings,
 ) -> Proposal:
-    """Raises NoMetrics."""
+    """Propose a count from the average value of the pods. Raises NoMetrics."""
     pods = list(pods)
     groups = group(pods, values, resource, settings)
     usable = _usable(pods, values, groups)
@@ -193,7 +190,7 @@ def by_average(
 
 
 def by_total(current: int, ready: int, value_milli: int, target_milli: int, tolerance: float | Tolerance) -> Proposal:
-    """One value for the whole target: of an object, or from outside."""
+    """Propose a count from one value for the whole target, which is an object metric or an external one."""
     ratio = value_milli / target_milli
     if current == 0:
         return Proposal(math.ceil(ratio), average_milli=value_milli)
@@ -201,7 +198,7 @@ def by_total(current: int, ready: int, value_milli: int, target_milli: int, tole
 
 
 def by_total_average(current: int, value_milli: int, target_milli: int, tolerance: float | Tolerance) -> Proposal:
-    """One value, of which each replica is to have its share."""
+    """Propose a count from one value that the replicas share equally."""
     share = value_milli / max(current, 1)
     replicas = (
         current if current and _is_close(share / target_milli, tolerance) else math.ceil(value_milli / target_milli)
@@ -228,7 +225,7 @@ def _is_close(ratio: float, tolerance: float | Tolerance) -> bool:
 
 
 def _utilization(values: Mapping[str, int], requests: Mapping[str, int]) -> tuple[int, int]:
-    """(percent of what was requested, average in milli-units)."""
+    """Return the usage as a percentage of the requests, and the average in milli-units."""
     known = {name: milli for name, milli in values.items() if name in requests}
     requested = sum(requests[name] for name in known)
     if not requested:

@@ -8,8 +8,7 @@ alone.
 from collections.abc import Collection
 from enum import StrEnum
 
-from kubette.apimachinery import meta, timestamps
-from kubette.apimachinery.objects import Object
+from kubette.apimachinery import k8s, meta, timestamps
 
 TYPE = "kubernetes.io/service-account-token"
 LAST_USED = "kubernetes.io/legacy-token-last-used"
@@ -28,17 +27,17 @@ def day(wall: float) -> str:
 
 
 def time_of(text: str) -> float | None:
-    """When a day began; None when the text is none."""
+    """Return when a day began, or None if the text is not a date."""
     try:
         return timestamps.parse_time(f"{text}T00:00:00Z")
     except ValueError:
         return None
 
 
-def step(secret: Object, account: Object | None, mounted: Collection[str], now: float, period_s: float) -> Step:
-    """`mounted` are the Secrets that pods of the namespace use; `account` is the one that the Secret names, if it is
-    still the same.
-    """
+def step(
+    secret: k8s.Secret, account: k8s.ServiceAccount | None, mounted: Collection[str], now: float, period_s: float
+) -> Step:
+    """Decide about one Secret. `account` is its unchanged account, and `mounted` are the Secrets that pods use."""
     created = timestamps.parse_time(meta.creation_timestamp(secret))
     if secret.get("type") != TYPE or meta.is_being_deleted(secret) or created >= now - period_s:
         return Step.KEEP

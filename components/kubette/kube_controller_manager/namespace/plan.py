@@ -1,13 +1,9 @@
-"""Pure: what is said about a namespace that goes away, and in which order its content goes
-(pkg/controller/namespace/deletion).
-"""
+"""Pure: the conditions of a terminating namespace, and the order in which it is emptied (namespace/deletion)."""
 
 from collections.abc import Mapping, Sequence
 from dataclasses import dataclass, field
-from typing import Any
 
-from kubette.apimachinery import timestamps
-from kubette.apimachinery.objects import Object
+from kubette.apimachinery import k8s, timestamps
 from kubette.client.resources import Discovered
 from kubette.kube_controller_manager import objects
 
@@ -29,17 +25,14 @@ class Remains:
 
 
 def hindrances(failed: Mapping[str, str]) -> dict[str, str]:
-    """The group-versions that cannot be asked and may have objects.
-
-    Upstream waits for the resource metrics too, of which none can be deleted.
-    """
+    """Return the failed group-versions that may hold objects. Upstream also waits for the metrics, which hold none."""
     return {
         group_version: why for group_version, why in failed.items() if not group_version.startswith("metrics.k8s.io/")
     }
 
 
 def order(found: Sequence[Discovered], pods_first: bool = True) -> list[list[Discovered]]:
-    """Pods first and alone: nothing they rely on (network policies, secrets) may vanish under running pods."""
+    """Group the kinds to delete. Pods go first, so that running pods do not lose their policies or secrets."""
     deletable = [
         d
         for d in found
@@ -51,7 +44,7 @@ def order(found: Sequence[Discovered], pods_first: bool = True) -> list[list[Dis
     return [pods, [d for d in deletable if d not in pods]]
 
 
-def _listed(pairs: Mapping[str, Any], joint: str, ending: str = "") -> str:
+def _listed(pairs: Mapping[str, object], joint: str, ending: str = "") -> str:
     return ", ".join(f"{key}{joint}{value}{ending}" for key, value in sorted(pairs.items()))
 
 
@@ -112,24 +105,17 @@ def _problems(remains: Remains) -> list[tuple[str, str, str, str, str]]:
     ]
 
 
-def conditions(current: list[Object], remains: Remains, now: float) -> list[Object]:
-    """The five conditions of a terminating namespace."""
+def conditions(current: list[k8s.NamespaceCondition], remains: Remains, now: float) -> list[k8s.NamespaceCondition]:
+    """Return the five conditions of a terminating namespace."""
     stamp = timestamps.format_time(now)
     found = list(current)
     for name, reason, problem, fine_reason, fine in _problems(remains):
-        condition = {
+        condition: k8s.NamespaceCondition = {
             "type": name,
             "status": "True" if problem else "False",
             "reason": reason if problem else fine_reason,
             "message": problem or fine,
+            "lastTransitionTime": stamp,
         }
-        existing = objects.find_condition(found, name)
-        unchanged = existing is not None and existing["status"] == condition["status"]
-        condition["lastTransitionTime"] = (
-            existing.get("lastTransitionTime", stamp) if existing is not None and unchanged else stamp
-        )
-        if existing is None:
-            found.append(condition)
-        else:
-            found[found.index(existing)] = condition
+        found = objects.replace_condition(found, condition)
     return found

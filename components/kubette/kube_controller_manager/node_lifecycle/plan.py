@@ -1,13 +1,10 @@
-"""Pure: the health of nodes: when one counts as silent, which taints its conditions mean, how fast a zone may be
-evicted.
-"""
+"""Pure: when a node counts as silent, which taints its conditions cause, and how fast a zone may be evicted."""
 
 from collections.abc import Sequence
 from dataclasses import dataclass, field
 from enum import StrEnum
 
-from kubette.apimachinery import meta, timestamps
-from kubette.apimachinery.objects import Object
+from kubette.apimachinery import k8s, meta, timestamps
 from kubette.kube_controller_manager.objects import spec
 from kubette.stdx.mappings import get_in
 
@@ -46,12 +43,12 @@ class Health:
 
 
 def observe(
-    health: Health | None, node: Object, lease: Object | None, now: float, wall: float, lead_s: float = 0.0
+    health: Health | None, node: k8s.Node, lease: k8s.Lease | None, now: float, wall: float, lead_s: float = 0.0
 ) -> Health:
     """Any change of the lease, or of what the node says of its readiness, is a sign of life. `now` is monotonic."""
     ready = meta.condition(node, "Ready")
     heartbeat = (ready.get("lastHeartbeatTime") or "") + str(ready.get("status")) if ready else ""
-    renewed = str(get_in(lease, "spec", "renewTime") or "")
+    renewed = get_in(lease, "spec", "renewTime") or ""
     if health is None:
         # A node that never posted anything has its grace from its creation, one we do not know yet from now.
         created = meta.creation_timestamp(node)
@@ -64,8 +61,8 @@ def observe(
     return health
 
 
-def silent_conditions(node: Object, wall: float) -> list[Object]:
-    """The conditions of a node that went silent: Unknown, all that the kubelet would have to say."""
+def silent_conditions(node: k8s.Node, wall: float) -> list[k8s.NodeCondition]:
+    """Return the conditions of a silent node. All that the kubelet reports become Unknown."""
     stamp = timestamps.format_time(wall)
     found = {c["type"]: c for c in get_in(node, "status", "conditions") or []}
     for kind in _MONITORED:
@@ -90,10 +87,8 @@ def silent_conditions(node: Object, wall: float) -> list[Object]:
     return list(found.values())
 
 
-def stale_beta_labels(node: Object) -> dict[str, str]:
-    """Return the beta labels for the operating system and the architecture that must be set to follow their stable
-    counterparts.
-    """
+def stale_beta_labels(node: k8s.Node) -> dict[str, str]:
+    """Return the beta labels for operating system and architecture that differ from their stable counterparts."""
     labels = meta.labels(node)
     return {
         beta: labels[stable]
@@ -103,21 +98,21 @@ def stale_beta_labels(node: Object) -> dict[str, str]:
 
 
 def is_silent(
-    node: Object, health: Health, grace_s: float, startup_grace_s: float, now: float, skipped_s: float = 0.0
+    node: k8s.Node, health: Health, grace_s: float, startup_grace_s: float, now: float, skipped_s: float = 0.0
 ) -> bool:
     """`skipped_s` is time of the cluster that counts as silence too."""
     grace = grace_s if meta.condition(node, "Ready") is not None else startup_grace_s
     return now + skipped_s > health.probed_at + grace
 
 
-def ready_status(node: Object) -> str:
+def ready_status(node: k8s.Node) -> str:
     """True, False or Unknown; a node without the condition is Unknown."""
     ready = meta.condition(node, "Ready")
     return str(ready.get("status")) if ready else "Unknown"
 
 
-def no_schedule_keys(node: Object) -> list[str]:
-    """The NoSchedule taints the node should have of us."""
+def no_schedule_keys(node: k8s.Node) -> list[str]:
+    """Return the keys of the NoSchedule taints that this controller should give the node."""
     keys = [
         CONDITION_TAINTS[c["type"], c["status"]]
         for c in get_in(node, "status", "conditions") or []
@@ -128,32 +123,31 @@ def no_schedule_keys(node: Object) -> list[str]:
     return keys
 
 
-def no_execute_key(node: Object) -> str | None:
-    """The NoExecute taint it should have.
-
-    A node that has not reported yet gets none during its startup grace period.
-    """
+def no_execute_key(node: k8s.Node) -> str | None:
+    """Return the key of the NoExecute taint that the node should have. It gets none in its startup grace period."""
     if meta.condition(node, "Ready") is None:
         return None
     return {"False": NOT_READY, "Unknown": UNREACHABLE}.get(ready_status(node))
 
 
-def with_taints(node: Object, no_schedule: Sequence[str], no_execute: str | None, wall: float) -> list[Object] | None:
-    """The node's taints with ours brought up to date; None when they are already. Taints of others stay as they are."""
+def with_taints(
+    node: k8s.Node, no_schedule: Sequence[str], no_execute: str | None, wall: float
+) -> list[k8s.Taint] | None:
+    """Return the node's taints with this controller's updated, or None if they need no change."""
     stamp = timestamps.format_time(wall)
     current = spec(node).get("taints") or []
     wanted = {(key, "NoSchedule") for key in no_schedule} | ({(no_execute, "NoExecute")} if no_execute else set())
     kept = [t for t in current if not _is_ours(t) or (t["key"], t["effect"]) in wanted]
     present = {(t["key"], t["effect"]) for t in kept}
-    added = [{"key": k, "effect": e, "timeAdded": stamp} for k, e in sorted(wanted - present)]
+    added: list[k8s.Taint] = [{"key": k, "effect": e, "timeAdded": stamp} for k, e in sorted(wanted - present)]
     return [*kept, *added] if added or len(kept) != len(current) else None
 
 
-def has_no_execute(node: Object, key: str) -> bool:
+def has_no_execute(node: k8s.Node, key: str) -> bool:
     return any(t["key"] == key and t.get("effect") == "NoExecute" for t in spec(node).get("taints") or [])
 
 
-def _is_ours(taint: Object) -> bool:
+def _is_ours(taint: k8s.Taint) -> bool:
     effect = taint.get("effect")
     return (effect == "NoSchedule" and taint["key"] in _NO_SCHEDULE_KEYS) or (
         effect == "NoExecute" and taint["key"] in _NO_EXECUTE_KEYS
@@ -169,7 +163,7 @@ class ZoneState(StrEnum):
     FULL = "FullDisruption"
 
 
-def zone_of(node: Object) -> str:
+def zone_of(node: k8s.Node) -> str:
     labels = meta.labels(node)
     region = labels.get("topology.kubernetes.io/region") or labels.get("failure-domain.beta.kubernetes.io/region") or ""
     zone = labels.get("topology.kubernetes.io/zone") or labels.get("failure-domain.beta.kubernetes.io/zone") or ""
@@ -195,7 +189,7 @@ class Rates:
     large_cluster_size: int
 
     def of(self, state: ZoneState, size: int, all_full: bool) -> float:
-        """The rate for a zone of `size` nodes. When every zone is down, it is us who are cut off: nobody is evicted."""
+        """Return the rate for a zone. If all zones are down, the control plane is probably cut off, so it is zero."""
         if all_full:
             return 0.0
         if state is ZoneState.PARTIAL:
@@ -211,7 +205,7 @@ class Limiter:
     ready_at: float = field(default=float("-inf"))
 
     def try_take(self, now: float) -> float:
-        """0 when taken, else the seconds to wait."""
+        """Take the token and return 0, or return the seconds to wait for it."""
         if self.rate <= 0:
             return 10.0
         if now >= self.ready_at:

@@ -1,12 +1,11 @@
-"""Pure: what a quota's `status.used` is, summed over a namespace (pkg/quota/v1; each object counts as `api.quota` says,
-in admission too).
-"""
+"""Pure: a quota's `status.used` (pkg/quota/v1). Objects are counted by `api.quota`, as they are in admission."""
 
 from collections.abc import Iterable, Mapping, Sequence
+from typing import Any, cast
 
 from kubette.api import device_quota, pod_resources
 from kubette.api import quota as counting
-from kubette.apimachinery import meta, quantity
+from kubette.apimachinery import k8s, meta, quantity
 from kubette.apimachinery.objects import Object
 from kubette.kube_controller_manager.objects import spec, status
 
@@ -23,19 +22,19 @@ _OF_PODS = frozenset(
 
 def counted_part(obj: Object) -> list[object]:
     """Return what the usage and the scopes of an object depend on. Changes of anything else need no new sum."""
-    found = status(obj)
+    found = obj.get("status") or {}
     return [
-        spec(obj),
+        obj.get("spec") or {},
         found.get("phase") in ("Succeeded", "Failed"),
         found.get("allocatedResources"),
         found.get("extendedResourceClaimStatus"),
-        pod_resources.reported(obj),
-        counting.attributes_classes(obj),
+        pod_resources.reported(cast(k8s.Pod, obj)),
+        counting.attributes_classes(cast(k8s.PersistentVolumeClaim, obj)),
     ]
 
 
 def needed_resources(hard: Iterable[str]) -> set[str]:
-    """The group-resources whose objects must be looked at for these limits."""
+    """Return the group-resources whose objects must be looked at for these limits."""
     found = set()
     for name in hard:
         if name.startswith("count/"):
@@ -54,10 +53,7 @@ def needed_resources(hard: Iterable[str]) -> set[str]:
 
 
 def is_counted(name: str) -> bool:
-    """Whether any kind counts towards a limit of this name.
-
-    A limit such as `limits.example.com/gpu` is valid, but nothing does.
-    """
+    """Whether any kind counts towards this limit. `limits.example.com/gpu` is valid, for example, but none does."""
     if needed_resources([name]) != {"pods"} or name in _OF_PODS:
         return True
     if name.startswith(("hugepages-", "requests.hugepages-", "requests.deviceclass.resource.kubernetes.io/")):
@@ -66,11 +62,11 @@ def is_counted(name: str) -> bool:
 
 
 def used(
-    quota: Object,
-    contents: Mapping[str, Sequence[Object]],
+    quota: k8s.ResourceQuota,
+    contents: Mapping[str, Sequence[Any]],
     unknown: Sequence[str] = (),
     now: float | None = None,
-    device_classes: Sequence[Object] | None = None,
+    device_classes: Sequence[k8s.DeviceClass] | None = None,
 ) -> dict[str, str]:
     """The `status.used` of a quota; `contents` are the namespace's objects by group-resource.
 

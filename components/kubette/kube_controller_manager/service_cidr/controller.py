@@ -1,20 +1,16 @@
-"""Makes a new range usable, and keeps one that is being deleted until no Service needs it.
+"""Marks a new range as Ready for the API server to use, and keeps a deleted one until no Service needs it."""
 
-The API server takes addresses from ranges that are Ready.
-"""
-
-from kubette.apimachinery import meta, timestamps
-from kubette.apimachinery.objects import Object
+from kubette.apimachinery import k8s, meta, timestamps
 from kubette.client import resources
 from kubette.client.controller import DONE, Result
-from kubette.kube_controller_manager.context import Context
+from kubette.kube_controller_manager.context import Context, QueueController
 from kubette.kube_controller_manager.persistent_volumes.protection import with_finalizer
 from kubette.kube_controller_manager.service_cidr import plan
 
 GRACE_S = 10.0  # until every API server knows that it takes no more addresses from it
 
 
-class ServiceCIDRController:
+class ServiceCIDRController(QueueController):
     def __init__(self, context: Context) -> None:
         self._client = context.client_of("service-cidrs-controller")
         self._clock = context.clock
@@ -25,7 +21,7 @@ class ServiceCIDRController:
         self._addresses.on_change(lambda _: self._look_at_going())
 
     def _look_at_all(self) -> None:
-        """One range may have been what another waits for; there are few."""
+        """Queue all ranges. There are few, and the deletion of one may depend on another."""
         for one in self._ranges.list():
             self._controller.enqueue(one)
 
@@ -33,9 +29,6 @@ class ServiceCIDRController:
         for one in self._ranges.list():
             if meta.is_being_deleted(one):
                 self._controller.enqueue(one)
-
-    async def run(self) -> None:
-        await self._controller.run()
 
     async def reconcile(self, name: str) -> Result:
         found = self._ranges.get(name)
@@ -48,7 +41,7 @@ class ServiceCIDRController:
         await self._set_condition(found, plan.READY)
         return DONE
 
-    async def _let_go(self, going: Object) -> Result:
+    async def _let_go(self, going: k8s.ServiceCIDR) -> Result:
         others = [one for one in self._ranges.list() if not meta.is_being_deleted(one)]
         if not plan.is_free(going, others, self._addresses.list()):
             await self._set_condition(going, plan.TERMINATING)
@@ -60,12 +53,12 @@ class ServiceCIDRController:
             await self._client.update(resources.SERVICECIDRS, with_finalizer(going, plan.FINALIZER, False))
         return DONE
 
-    async def _set_condition(self, one: Object, wanted: Object) -> None:
+    async def _set_condition(self, one: k8s.ServiceCIDR, wanted: k8s.Condition) -> None:
         current = meta.condition(one, "Ready")
         if current is not None and current.get("status") == wanted["status"]:
             return
-        condition = {**wanted, "lastTransitionTime": timestamps.format_time(self._clock.wall())}
-        body = {"metadata": {"name": meta.name(one)}, "status": {"conditions": [condition]}}
+        condition: k8s.Condition = {**wanted, "lastTransitionTime": timestamps.format_time(self._clock.wall())}
+        body: k8s.ServiceCIDR = {"metadata": {"name": meta.name(one)}, "status": {"conditions": [condition]}}
         await self._client.apply(
             resources.SERVICECIDRS, body, field_manager="service-cidr-controller", force=True, subresource="status"
         )
