@@ -37,6 +37,7 @@ LESS = (
     (re.compile(r"^scripts/judge-controllers\b.*"), "scripts/judge-controllers --help"),
     (re.compile(r"^scripts/ui\b.*"), "scripts/ui --help"),  # one needs a registry, and both write into the checkout
     (re.compile(r"^scripts/docs\b.*"), "scripts/docs --help"),  # The linters build the site.
+    (re.compile(r"^scripts/object-types\b"), "scripts/object-types /dev/null"),
     (re.compile(r"^scripts/protos\b"), "scripts/protos $(mktemp -d)"),  # others read the modules meanwhile
     (
         re.compile(r"^(\(.*harness\.apiserver .*\)).*"),

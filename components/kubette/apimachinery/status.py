@@ -261,3 +261,9 @@ def is_already_exists(error: BaseException) -> bool:
 
 def is_conflict(error: BaseException) -> bool:
     return isinstance(error, ApiError) and error.reason == "Conflict"
+
+
+def is_namespace_terminating(error: BaseException) -> bool:
+    if not isinstance(error, ApiError):
+        return False
+    return any(cause.get("reason") == "NamespaceTerminating" for cause in error.details.get("causes") or ())

@@ -10,7 +10,7 @@ from collections.abc import Awaitable, Callable, Iterable, Mapping
 from dataclasses import dataclass
 from typing import Any
 
-from kubette.apimachinery.status import ApiError
+from kubette.apimachinery.status import ApiError, is_namespace_terminating
 from kubette.client import informer as informers
 from kubette.client.queue_metrics import QueueMetrics
 from kubette.client.store import key_of
@@ -160,13 +160,9 @@ class Controller:
             log.v(
                 4, "Reconcile has to wait", controller=self.name, key=key, reason=error, retry_after_s=round(delay_s, 3)
             )
-        elif isinstance(error, ApiError) and (error.code in (404, 409) or _is_namespace_terminating(error)):
+        elif isinstance(error, ApiError) and (error.code in (404, 409) or is_namespace_terminating(error)):
             log.v(2, "Reconcile met a newer object", controller=self.name, key=key, err=error)
         else:
             log.error("Unhandled Error", err=error, controller=self.name, key=key, retry_after_s=round(delay_s, 3))
             if not isinstance(error, (ApiError, TransportError)):
                 traceback.print_exception(error)
-
-
-def _is_namespace_terminating(error: ApiError) -> bool:
-    return any(cause.get("reason") == "NamespaceTerminating" for cause in error.details.get("causes") or ())

@@ -7,6 +7,7 @@ from typing import TypeVar
 from kubette.apimachinery import k8s, meta, status
 from kubette.apimachinery.objects import Kind
 from kubette.apimachinery.selectors import Selector
+from kubette.apimachinery.status import is_namespace_terminating as is_namespace_terminating
 from kubette.client import events, resources
 from kubette.client.controller import NotYetError
 from kubette.client.resources import Resource
@@ -58,12 +59,6 @@ class PodControl:
             raise
         self._recorder.event(owner, events.NORMAL, "SuccessfulDelete", f"Deleted pod: {meta.name(pod)}")
         return True
-
-
-def is_namespace_terminating(error: BaseException) -> bool:
-    if not isinstance(error, status.ApiError):
-        return False
-    return any(cause.get("reason") == "NamespaceTerminating" for cause in error.details.get("causes") or ())
 
 
 async def claim(

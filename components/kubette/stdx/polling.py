@@ -1,6 +1,7 @@
 """The one way to try again, for what sends no event: /proc, a port that is not open yet, or a peer that is away."""
 
 import math
+import random
 import time
 from collections.abc import Callable, Iterator
 from typing import Self, TypeVar
@@ -33,7 +34,7 @@ class Attempts:
         """Return the pause before the next turn, or None if there is no further turn."""
         if waited_s >= self._timeout_s or self._number + 1 >= self._count_max:
             return None
-        return self._backoff.delay(self._number)
+        return self._backoff.delay(self._number, random.Random() if self._backoff.jitter else None)
 
     def __iter__(self) -> Iterator[int]:
         self._started_at = time.monotonic()

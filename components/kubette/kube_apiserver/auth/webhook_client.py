@@ -1,8 +1,7 @@
 """The client for webhooks that a kubeconfig file names: those for tokens, for authorization and for auditing."""
 
-import asyncio
 import base64
-import random
+import math
 import urllib.parse
 from collections.abc import Callable, Mapping
 from dataclasses import replace
@@ -17,6 +16,8 @@ from kubette.component_base import version
 from kubette.component_base.cli import flags
 from kubette.component_base.configuration.versioned_config import ConfigError
 from kubette.kube_apiserver.connections import BadCredentials, Connections, Reply, Unreachable, refusal
+from kubette.stdx import polling
+from kubette.stdx.backoff import Backoff
 from kubette.stdx.clock import SYSTEM_CLOCK
 
 TIMEOUT_S = 30.0
@@ -67,22 +68,20 @@ class Webhook:
 
         `observe` is told the outcome and the duration of each attempt.
         """
-        delay_s = first_retry_delay_s
-        attempts_left = _ATTEMPTS
-        while True:
+        backoff = Backoff(first_retry_delay_s, math.inf, _DELAY_FACTOR, _DELAY_JITTER)
+        async for _ in polling.Attempts(pause=backoff, count_max=_ATTEMPTS):
             started = SYSTEM_CLOCK.monotonic()
             try:
                 reply = await self._post(body)
             except WebhookError as error:
                 observe(error, SYSTEM_CLOCK.monotonic() - started)
-                attempts_left -= 1
-                if not attempts_left or not (error.is_transient or retries_any_error):
+                failure = error
+                if not (error.is_transient or retries_any_error):
                     raise
             else:
                 observe(None, SYSTEM_CLOCK.monotonic() - started)
                 return reply
-            await asyncio.sleep(delay_s * (1 + random.random() * _DELAY_JITTER))
-            delay_s *= _DELAY_FACTOR
+        raise failure
 
     async def _post(self, body: bytes) -> Reply:
         headers = {"Accept": "application/json, */*", "Content-Type": "application/json", **self._headers}
