@@ -184,7 +184,7 @@ def as_pairs(nodes: Nodes) -> list[KeyValue]:
     ]
 
 
-def node_json(node: dict[str, Any]) -> bytes:
+def node_json(node: Mapping[str, object]) -> bytes:
     """A node as a transformer reads it."""
     return json.dumps(node, separators=(",", ":"), ensure_ascii=False).encode()
 

@@ -7,7 +7,8 @@ import contextlib
 import json
 import sys
 import time
-from typing import Any, TextIO
+from collections.abc import Mapping
+from typing import TextIO
 
 from kubette.component_base import logs
 from kubette.component_base.run import StartupError
@@ -27,7 +28,7 @@ class ZapSink:
         self._form = form
         self._outputs = outputs
 
-    def write(self, severity: str, name: str, message: str, pairs: dict[str, Any], depth: int) -> None:
+    def write(self, severity: str, name: str, message: str, pairs: Mapping[str, object], depth: int) -> None:
         level = _NAMES[severity]
         if _LEVELS[level] < self._threshold:
             return
@@ -48,7 +49,7 @@ class ZapSink:
                 output.flush()
 
 
-def _value(value: Any) -> Any:
+def _value(value: object) -> object:
     return value if isinstance(value, (bool, int, float, str, list, tuple)) else str(value)
 
 

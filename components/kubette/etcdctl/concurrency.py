@@ -8,14 +8,16 @@ import contextlib
 import os
 import signal
 import threading
-from typing import Any, NoReturn
+from typing import NoReturn
+
+from google.protobuf.message import Message
 
 from kubette.component_base.cli.flags import FlagSet
 from kubette.etcd_api import kv_pb2
 from kubette.etcd_api import rpc_pb2 as pb
 from kubette.etcdctl import exec_command, leases, printers, versions, watches
 from kubette.etcdctl.cobra import Command
-from kubette.etcdctl.connection import Connection
+from kubette.etcdctl.connection import Connection, Response
 from kubette.etcdctl.context import Context
 from kubette.etcdctl.errors import CommandError, Exit, bad_args
 from kubette.etcdctl.keys import encoded
@@ -52,7 +54,7 @@ class _Claim:
         self.key = self._prefix + f"{session.lease:x}".encode()
         self.revision = self._put(value)
 
-    def _call(self, method: str, request: Any, response: Any) -> Any:
+    def _call(self, method: str, request: Message, response: type[Response]) -> Response:
         return self._session.connection.call(method, request, response)
 
     def _put(self, value: bytes) -> int:

@@ -9,14 +9,21 @@ import os
 import re
 import ssl
 import time
-from collections.abc import Callable, Iterator, Sequence
+from collections.abc import Iterator, Sequence
 from dataclasses import dataclass, replace
 from pathlib import Path
-from typing import Any
+from typing import TYPE_CHECKING, TypeVar
 from urllib.parse import urlsplit
+
+from google.protobuf.message import Message
 
 from kubette.etcd_api import rpc_pb2 as pb
 from kubette.etcdctl.errors import CommandError, Exit, bad_args
+
+if TYPE_CHECKING:
+    from grpc import Channel, RpcError
+
+Response = TypeVar("Response", bound=Message)
 
 PAUSE_S = 0.1  # after every endpoint has refused
 _NEVER_SENT = (
@@ -121,7 +128,7 @@ class Connection:
 
         self._grpc = grpc
         self.settings = settings
-        self._channels: dict[str, Any] = {}
+        self._channels: Channel = {}
         self._current = 0
         self._token: str | None = None  # empty if the server wants none
         self.is_reached = False  # some endpoint was there, if only once
@@ -142,12 +149,12 @@ class Connection:
     def call(
         self,
         method: str,
-        request: Any,
-        response: Callable[..., Any],
+        request: Message,
+        response: type[Response],
         *,
         timeout_s: float | None = None,
         endpoint: str = "",
-    ) -> Any:
+    ) -> Response:
         """A unary call, at any endpoint or at this one.
 
         Raises RpcFailure, CommandError("context deadline exceeded").
@@ -176,29 +183,23 @@ class Connection:
                 if failures % len(endpoints) == 0:
                     time.sleep(min(PAUSE_S, max(0.0, deadline - time.monotonic())))
 
-    def _unary(self, endpoint: str, method: str, request: Any, response: Callable[..., Any], timeout_s: float) -> Any:
-        stub = self._channel(endpoint).unary_unary(
-            f"/{_service(method)}",
-            request_serializer=lambda each: each.SerializeToString(),
-            response_deserializer=_parser(response),
-        )
+    def _unary(
+        self, endpoint: str, method: str, request: Message, response: type[Response], timeout_s: float
+    ) -> Response:
+        stub = self._channel(endpoint).unary_unary(_path(method), _serialized, response.FromString)
         try:
-            answer = stub(request, timeout=timeout_s, metadata=self._metadata())
+            answer: Response = stub(request, timeout=timeout_s, metadata=self._metadata())
         except self._grpc.RpcError as error:
             raise self._failure(error) from error
         self.is_reached = True
         return answer
 
     def server_stream(
-        self, method: str, request: Any, response: Callable[..., Any], timeout_s: float | None = None
-    ) -> Iterator[Any]:
+        self, method: str, request: Message, response: type[Response], timeout_s: float | None = None
+    ) -> Iterator[Response]:
         """A call that is answered by many messages, at the first endpoint."""
         self._authenticate(self.settings.command_timeout_s)
-        stub = self._channel(self.settings.endpoints[0]).unary_stream(
-            f"/{_service(method)}",
-            request_serializer=lambda each: each.SerializeToString(),
-            response_deserializer=_parser(response),
-        )
+        stub = self._channel(self.settings.endpoints[0]).unary_stream(_path(method), _serialized, response.FromString)
         try:
             yield from stub(request, timeout=timeout_s, metadata=self._metadata())
         except self._grpc.RpcError as error:
@@ -207,12 +208,12 @@ class Connection:
     def stream(
         self,
         method: str,
-        requests: Iterator[Any],
-        response: Callable[..., Any],
+        requests: Iterator[Message],
+        response: type[Response],
         *,
         timeout_s: float | None = None,
         require_leader: bool = False,
-    ) -> Iterator[Any]:
+    ) -> Iterator[Response]:
         """Messages in both directions, at an endpoint that can be reached. After a failure the next stream tries the
         next endpoint first.
 
@@ -220,11 +221,7 @@ class Connection:
         """
         endpoint = self._reachable()
         self._authenticate(self.settings.command_timeout_s)
-        stub = self._channel(endpoint).stream_stream(
-            f"/{_service(method)}",
-            request_serializer=lambda each: each.SerializeToString(),
-            response_deserializer=_parser(response),
-        )
+        stub = self._channel(endpoint).stream_stream(_path(method), _serialized, response.FromString)
         call = stub(
             requests,
             timeout=timeout_s,
@@ -253,7 +250,7 @@ class Connection:
                 self._current += 1
         raise deadline_exceeded()
 
-    def _failure(self, error: Any) -> CommandError:
+    def _failure(self, error: "RpcError") -> CommandError:
         status = error.code().name
         details = error.details() or ""
         if status == "DEADLINE_EXCEEDED" and not details.startswith(_SERVER_TEXTS):
@@ -282,18 +279,18 @@ class Connection:
 
     # Channels
 
-    def _channel(self, endpoint: str) -> Any:
+    def _channel(self, endpoint: str) -> "Channel":
         found = self._channels.get(endpoint)
         if found is None:
             found = self._channels[endpoint] = self._open(endpoint)
         return found
 
-    def _open(self, endpoint: str) -> Any:
+    def _open(self, endpoint: str) -> "Channel":
         settings = self.settings
         endpoint = without_brackets(endpoint)
         parts = urlsplit(endpoint if "://" in endpoint else f"//{endpoint}")
         target = f"unix:{parts.netloc}{parts.path}" if parts.scheme in ("unix", "unixs") else parts.netloc or parts.path
-        options: list[tuple[str, Any]] = [
+        options: list[tuple[str, object]] = [
             ("grpc.max_receive_message_length", settings.max_response_bytes or -1),
             ("grpc.max_send_message_length", settings.max_request_bytes or -1),
             ("grpc.use_local_subchannel_pool", 1),
@@ -318,13 +315,12 @@ class Connection:
         return self._grpc.secure_channel(target, credentials, options=options)
 
 
-def _service(method: str) -> str:
-    return f"etcdserverpb.{method}"
+def _path(method: str) -> str:
+    return f"/etcdserverpb.{method}"
 
 
-def _parser(response: Callable[..., Any]) -> Callable[[bytes], Any]:
-    parse: Callable[[bytes], Any] = response.FromString  # type: ignore[attr-defined]
-    return parse
+def _serialized(request: Message) -> bytes:
+    return request.SerializeToString()
 
 
 def _reads(method: str) -> bool:

@@ -7,11 +7,13 @@ from collections.abc import Mapping
 from dataclasses import dataclass, field
 from typing import Any
 
+from google.protobuf.message import Message
+
 from kubette.component_base.cli.flags import FlagError, FlagSet, format_duration
 from kubette.etcd import version
 from kubette.etcdctl import printers
 from kubette.etcdctl.cobra import Invocation
-from kubette.etcdctl.connection import Connection, Settings
+from kubette.etcdctl.connection import Connection, Response, Settings
 from kubette.etcdctl.errors import CommandError, Exit, bad_args
 from kubette.etcdctl.options import Options
 from kubette.etcdctl.printers import Answer, Style
@@ -115,11 +117,11 @@ class Context:
             raise CommandError("unsupported output format", Exit.BAD_FEATURE)
         return Style(options.write_out, getattr(options, "hex", False))  # etcdutl has no such flag: it prints no keys
 
-    def show(self, kind: str, message: Any, **more: Any) -> None:
+    def show(self, kind: str, message: object, **more: object) -> None:
         """Print a response in the format asked for."""
         self.show_as(self.style, kind, message, **more)
 
-    def show_as(self, style: Style, kind: str, message: Any, **more: Any) -> None:
+    def show_as(self, style: Style, kind: str, message: object, **more: object) -> None:
         sys.stdout.flush()
         sys.stdout.buffer.write(printers.render(Answer(kind, message, more), style))
         sys.stdout.buffer.flush()
@@ -139,8 +141,16 @@ class Context:
             self._connections.append(Connection(self.settings))
         return self._connections[0]
 
-    def call(self, method: str, request: Any, response: Any, **more: Any) -> Any:
-        return self.connect().call(method, request, response, **more)
+    def call(
+        self,
+        method: str,
+        request: Message,
+        response: type[Response],
+        *,
+        timeout_s: float | None = None,
+        endpoint: str = "",
+    ) -> Response:
+        return self.connect().call(method, request, response, timeout_s=timeout_s, endpoint=endpoint)
 
     def close(self) -> None:
         for connection in self._connections:

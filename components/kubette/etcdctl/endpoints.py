@@ -11,9 +11,10 @@ from kubette.component_base.cli.flags import FlagSet, format_duration
 from kubette.etcd_api import rpc_pb2 as pb
 from kubette.etcdctl import versions
 from kubette.etcdctl.cobra import Command
-from kubette.etcdctl.connection import Connection, RpcFailure, all_endpoints
+from kubette.etcdctl.connection import Connection, Response, RpcFailure, all_endpoints
 from kubette.etcdctl.context import Context
 from kubette.etcdctl.errors import CommandError, bad_args
+from kubette.stdx import polling
 
 _AT_ONCE = 16  # endpoints asked in parallel
 
@@ -77,11 +78,11 @@ def _active_alarms(connection: Connection) -> str:
 
 
 def _each(
-    context: Context, what: str, ask: Callable[[Connection, str], Any]
-) -> tuple[list[tuple[str, Any]], CommandError | None]:
+    context: Context, what: str, ask: Callable[[Connection, str], Response]
+) -> tuple[list[tuple[str, Response]], CommandError | None]:
     """The responses of all endpoints; failures are told on standard error, the last one is returned."""
     connection = context.connect()
-    answers: list[tuple[str, Any]] = []
+    answers: list[tuple[str, Response]] = []
     last: CommandError | None = None
     for endpoint in all_endpoints(context.settings, context.options.cluster):
         try:
@@ -140,21 +141,18 @@ def defragment_offline(data_dir: str) -> None:
     """The database of a member that does not run; waits for one that is about to end."""
     from kubette.etcd.storage import snapshot_files
 
-    told = False
-    while True:
+    for failures in polling.Attempts(pause=0.2):
         try:
             snapshot_files.defragment(Path(data_dir))
             return
         except BlockingIOError:
-            if not told:
+            if not failures:
                 path = Path(data_dir) / "member" / "snap" / "db"
                 text = (
                     f'waiting for etcd to close and release its lock on "{path}". To defrag a running etcd instance, '
                     "omit --data-dir."
                 )
                 print(text, file=sys.stderr, flush=True)
-            told = True
-            time.sleep(0.2)
         except (snapshot_files.SnapshotFileError, OSError) as error:
             why = (
                 f"stat {error.filename}: {(error.strerror or '').lower()}" if isinstance(error, OSError) else str(error)

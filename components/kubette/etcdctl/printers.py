@@ -564,7 +564,7 @@ def message_json(message: Any, newer: bool = False) -> dict[str, Any]:
     return document
 
 
-def _plain(value: Any) -> Any:
+def _plain(value: object) -> object:
     if isinstance(value, bytes):
         return base64.b64encode(value).decode()
     return message_json(value) if hasattr(value, "DESCRIPTOR") else value
@@ -578,7 +578,7 @@ def _with_header(**members: Callable[[Any], Any]) -> Callable[[Answer], dict[str
     }
 
 
-def _watch_json(answer: Answer) -> dict[str, Any]:
+def _watch_json(answer: Answer) -> dict[str, object]:
     response = answer.message
     return {
         "Header": message_json(response.header),

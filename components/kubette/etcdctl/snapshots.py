@@ -6,7 +6,6 @@ import sys
 import time
 from collections.abc import Callable
 from pathlib import Path
-from typing import Any
 
 from kubette.component_base.cli.flags import FlagSet
 from kubette.etcd_api import rpc_pb2 as pb
@@ -23,7 +22,7 @@ _SECTOR_BYTES = 512
 _NO_LIMIT_S = 24 * 3600.0  # a save has no timeout of its own unless one is given
 
 
-def log_line(message: str, level: str = "info", **values: Any) -> None:
+def log_line(message: str, level: str = "info", **values: object) -> None:
     """A line as upstream's zap logger writes it."""
     print(
         json.dumps(

@@ -11,7 +11,6 @@ import signal
 import sys
 from collections.abc import Callable, Sequence
 from pathlib import Path
-from typing import Any
 
 from kubette.component_base import logs
 from kubette.component_base.installation import programs
@@ -98,7 +97,7 @@ def base_environment() -> dict[str, str]:
     return {"PATH": os.environ.get("PATH", spawn.DEFAULT_PATH), "LANG": "C.UTF-8", **inherited}
 
 
-def _report(loop: asyncio.AbstractEventLoop, context: dict[str, Any]) -> None:
+def _report(loop: asyncio.AbstractEventLoop, context: dict[str, object]) -> None:
     """An exception in a callback: PID 1 says so and goes on."""
     error = context.get("exception")
     log.error("Callback failed", err=error if isinstance(error, BaseException) else context.get("message", ""))

@@ -14,15 +14,15 @@ import os
 import signal
 from collections.abc import Awaitable, Callable
 from pathlib import Path
-from typing import Any
+from typing import TypedDict, TypeVar
 
 from kubette.component_base import logs
 from kubette.component_base.node.init_client import LINE_BYTES_MAX, SOCKET_PATH
 from kubette.init.execution import service_directories
-from kubette.init.manager import Inhibitor, Manager, MethodError
+from kubette.init.manager import Inhibitor, Manager
+from kubette.init.method_error import MethodError
 from kubette.init.output.streams import CHUNK_BYTES
 from kubette.init.unit_files import install, settings_reader
-from kubette.init.unit_files.install import InstallError
 from kubette.init.unit_files.loader import CONFIG_DIRECTORY, NAME_PATTERN, RUNTIME_DIRECTORY
 from kubette.init.units import properties, unit_events
 from kubette.init.units.service_runner import ServiceRunner
@@ -39,6 +39,32 @@ QUEUE_BYTES_MAX = 16 << 20
 ATTACHED_BYTES_MAX = 1 << 20
 ATTACHED_WAIT_S = 60.0
 CALLS_MAX = 200
+_INVALID_ARGS = "org.freedesktop.DBus.Error.InvalidArgs"
+_Item = TypeVar("_Item")
+
+
+class Params(TypedDict, total=False):
+    """The parameters of all methods. A missing one, or one of the wrong type, ends a call with InvalidArgs."""
+
+    name: str
+    names: list[str]
+    patterns: list[str]
+    mode: str
+    wait: bool
+    force: bool
+    runtime: bool
+    properties: dict[str, object]
+    assignments: list[str]
+    mask: list[str]
+    pid: int
+    signal: int | str
+    whom: str
+    who: str
+    delay: float
+    data: str
+    eof: bool
+    width: int
+    height: int
 
 
 class Connection:
@@ -70,7 +96,7 @@ class Connection:
             self._writer.close()
 
     async def _call(self, line: bytes) -> None:
-        answer: dict[str, Any] = {"id": None}
+        answer: dict[str, object] = {"id": None}
         try:
             request = json.loads(line)
             answer["id"] = request["id"]
@@ -78,16 +104,11 @@ class Connection:
             if method is None:
                 raise MethodError("org.freedesktop.DBus.Error.UnknownMethod", f"Unknown method {request['method']}.")
             answer["result"] = await method(self, request.get("params") or {})
-        except (MethodError, InstallError) as error:
+        except MethodError as error:
             answer["error"] = {"name": error.name, "message": error.message}
         except (KeyError, TypeError, ValueError, AttributeError) as error:
             text = f"missing parameter {error}" if isinstance(error, KeyError) else str(error)
-            answer["error"] = {
-                "name": "org.freedesktop.DBus.Error.InvalidArgs",
-                "message": f"Invalid arguments: {text}",
-            }
-        except asyncio.CancelledError:
-            raise
+            answer["error"] = {"name": _INVALID_ARGS, "message": f"Invalid arguments: {text}"}
         except Exception as error:  # the top of a task of PID 1
             log.error("Method failed", err=error, line=line[:200].decode(errors="replace"))
             answer["error"] = {
@@ -98,7 +119,7 @@ class Connection:
             self._calls -= 1
         self.send(answer)
 
-    def send(self, message: dict[str, Any]) -> None:
+    def send(self, message: dict[str, object]) -> None:
         """Queue a line; a client that lets them pile up loses its connection."""
         transport = self._writer.transport
         if transport.is_closing():
@@ -112,7 +133,7 @@ class Connection:
         self._writer.write(json.dumps(message).encode() + b"\n")
 
     # ---- what makes a connection more than a caller
-    async def subscribe(self, params: dict[str, Any]) -> None:
+    async def subscribe(self, params: Params) -> None:
         if self._subscribed:
             return
         self._subscribed = True
@@ -122,7 +143,7 @@ class Connection:
     def _changed(self, event: str, unit: Unit) -> None:
         self.send({"event": event, "params": properties.of_unit(self.manager, unit)})
 
-    async def inhibit(self, params: dict[str, Any]) -> None:
+    async def inhibit(self, params: Params) -> None:
         """Hear of a shutdown before it begins, and delay it until the connection is closed, as with the descriptor of a
         logind inhibitor.
         """
@@ -131,7 +152,7 @@ class Connection:
         self.manager.inhibitors.append(inhibitor)
         self._closers.append(functools.partial(self.manager.release, inhibitor))
 
-    async def attach(self, params: dict[str, Any]) -> None:
+    async def attach(self, params: Params) -> None:
         runner = _runner(self.manager, params["name"])
         name = params["name"]
         behind = asyncio.Event()
@@ -172,15 +193,15 @@ class Connection:
             behind.clear()
 
 
-def _discard(items: list[Any], item: Any) -> None:
+def _discard(items: list[_Item], item: _Item) -> None:
     if item in items:
         items.remove(item)
 
 
-def _name(params: dict[str, Any]) -> str:
+def _name(params: Params) -> str:
     name = params["name"]
     if not isinstance(name, str) or not NAME_PATTERN.fullmatch(name):
-        raise MethodError("org.freedesktop.DBus.Error.InvalidArgs", f"Unit name {name} is not valid.")
+        raise MethodError(_INVALID_ARGS, f"Unit name {name} is not valid.")
     return name
 
 
@@ -195,11 +216,11 @@ def _loaded(manager: Manager, name: str) -> Unit:
 def _runner(manager: Manager, name: str) -> ServiceRunner:
     runner = _loaded(manager, name).runner
     if runner is None:
-        raise MethodError("org.freedesktop.DBus.Error.InvalidArgs", f"Unit {name} is not a service.")
+        raise MethodError(_INVALID_ARGS, f"Unit {name} is not a service.")
     return runner
 
 
-async def _job(connection: Connection, params: dict[str, Any], job_type: str) -> dict[str, Any]:
+async def _job(connection: Connection, params: Params, job_type: str) -> dict[str, str]:
     """Run a job to its end.
 
     Returns `{"job": "done" | "skipped"}`; any other outcome is an error `…JobFailed`, `…JobTimeout`, `…JobDependency`,
@@ -208,7 +229,7 @@ async def _job(connection: Connection, params: dict[str, Any], job_type: str) ->
     name = _name(params)
     manager = connection.manager
     if "@." in name:
-        raise MethodError("org.freedesktop.DBus.Error.InvalidArgs", f"Unit name {name} is missing the instance name.")
+        raise MethodError(_INVALID_ARGS, f"Unit name {name} is missing the instance name.")
     if job_type == STOP and name not in manager.units and manager.unit(name).loaded.load_state == "not-found":
         raise MethodError("NoSuchUnit", f"Unit {name} not loaded.")
     unit = manager.unit(name)
@@ -249,30 +270,18 @@ def _job_error(manager: Manager, name: str, outcome: str) -> MethodError:
     return MethodError("JobTimeout" if result == "timeout" else "JobFailed", f"Job for {name} failed{because}.\n{see}")
 
 
-async def _start(connection: Connection, params: dict[str, Any]) -> Any:
+async def _start(connection: Connection, params: Params) -> object:
     return await _job(connection, params, ISOLATE if params.get("mode") == "isolate" else START)
 
 
-async def _stop(connection: Connection, params: dict[str, Any]) -> Any:
-    return await _job(connection, params, STOP)
-
-
-async def _restart(connection: Connection, params: dict[str, Any]) -> Any:
-    return await _job(connection, params, RESTART)
-
-
-async def _try_restart(connection: Connection, params: dict[str, Any]) -> Any:
+async def _try_restart(connection: Connection, params: Params) -> object:
     if not connection.manager.is_up(_name(params)):
         _loaded(connection.manager, _name(params))
         return {"job": "done"}
     return await _job(connection, params, RESTART)
 
 
-async def _reload(connection: Connection, params: dict[str, Any]) -> Any:
-    return await _job(connection, params, RELOAD)
-
-
-async def _reload_or_restart(connection: Connection, params: dict[str, Any]) -> Any:
+async def _reload_or_restart(connection: Connection, params: Params) -> object:
     runner = connection.manager.unit(_name(params)).runner
     can_reload = (
         runner is not None and bool(runner.spec.commands.get("ExecReload")) and connection.manager.is_up(_name(params))
@@ -280,23 +289,21 @@ async def _reload_or_restart(connection: Connection, params: dict[str, Any]) -> 
     return await _job(connection, params, RELOAD if can_reload else RESTART)
 
 
-async def _try_reload_or_restart(connection: Connection, params: dict[str, Any]) -> Any:
+async def _try_reload_or_restart(connection: Connection, params: Params) -> object:
     if not connection.manager.is_up(_name(params)):
         _loaded(connection.manager, _name(params))
         return {"job": "done"}
     return await _reload_or_restart(connection, params)
 
 
-async def _kill(connection: Connection, params: dict[str, Any]) -> Any:
+async def _kill(connection: Connection, params: Params) -> object:
     runner = _runner(connection.manager, _name(params))
-    number = params.get("signal", int(signal.SIGTERM))
+    number: int | str | None = params.get("signal", int(signal.SIGTERM))
     if isinstance(number, str):
         number = settings_reader.signal_number(number)
     whom = params.get("whom", "all")
     if not isinstance(number, int) or not 0 < number <= signal.SIGRTMAX or whom not in ("main", "control", "all"):
-        raise MethodError(
-            "org.freedesktop.DBus.Error.InvalidArgs", f"Signal number or whom is invalid: {params.get('signal')} {whom}"
-        )
+        raise MethodError(_INVALID_ARGS, f"Signal number or whom is invalid: {params.get('signal')} {whom}")
     if whom == "main" and not runner.main_pid:
         raise MethodError("NoSuchProcess", "No main process to kill")
     if whom == "all":
@@ -310,7 +317,7 @@ async def _kill(connection: Connection, params: dict[str, Any]) -> Any:
     return {}
 
 
-async def _clean(connection: Connection, params: dict[str, Any]) -> Any:
+async def _clean(connection: Connection, params: Params) -> object:
     unit = _loaded(connection.manager, _name(params))
     if unit.active_state not in ("inactive", "failed"):
         raise MethodError("UnitBusy", "Unit is not inactive or has pending job.")
@@ -319,12 +326,12 @@ async def _clean(connection: Connection, params: dict[str, Any]) -> Any:
     return {}
 
 
-async def _rotate_journal(connection: Connection, params: dict[str, Any]) -> Any:
+async def _rotate_journal(connection: Connection, params: Params) -> object:
     connection.manager.journal.rotate()
     return {}
 
 
-async def _reset_failed(connection: Connection, params: dict[str, Any]) -> Any:
+async def _reset_failed(connection: Connection, params: Params) -> object:
     manager = connection.manager
     # without a name also what was only started often
     for name in [_name(params)] if "name" in params else list(manager.units):
@@ -332,40 +339,40 @@ async def _reset_failed(connection: Connection, params: dict[str, Any]) -> Any:
     return {}
 
 
-async def _enable(connection: Connection, params: dict[str, Any]) -> Any:
+async def _enable(connection: Connection, params: Params) -> object:
     carries, changes = install.enable(connection.manager.loader, params["names"])
     connection.manager.reload()
     return {"carriesInstallInfo": carries, "changes": changes}
 
 
-async def _disable(connection: Connection, params: dict[str, Any]) -> Any:
+async def _disable(connection: Connection, params: Params) -> object:
     changes = install.disable(connection.manager.loader, params["names"])
     connection.manager.reload()
     return {"changes": changes}
 
 
-def _directory(params: dict[str, Any]) -> str:
+def _directory(params: Params) -> str:
     return RUNTIME_DIRECTORY if params.get("runtime") else CONFIG_DIRECTORY
 
 
-async def _mask(connection: Connection, params: dict[str, Any]) -> Any:
+async def _mask(connection: Connection, params: Params) -> object:
     changes = install.mask(params["names"], _directory(params))
     connection.manager.reload()
     return {"changes": changes}
 
 
-async def _unmask(connection: Connection, params: dict[str, Any]) -> Any:
+async def _unmask(connection: Connection, params: Params) -> object:
     changes = install.unmask(params["names"], _directory(params))
     connection.manager.reload()
     return {"changes": changes}
 
 
-async def _daemon_reload(connection: Connection, params: dict[str, Any]) -> Any:
+async def _daemon_reload(connection: Connection, params: Params) -> object:
     connection.manager.reload()
     return {}
 
 
-async def _list_units(connection: Connection, params: dict[str, Any]) -> Any:
+async def _list_units(connection: Connection, params: Params) -> object:
     patterns = params.get("patterns") or ["*"]
     manager = connection.manager
     chosen = [
@@ -376,7 +383,7 @@ async def _list_units(connection: Connection, params: dict[str, Any]) -> Any:
     return [properties.of_unit(manager, unit) for unit in chosen]
 
 
-async def _list_unit_files(connection: Connection, params: dict[str, Any]) -> Any:
+async def _list_unit_files(connection: Connection, params: Params) -> object:
     manager = connection.manager
     found = {name: str(path) for name, path in manager.loader.all_files().items()}
     return [
@@ -385,21 +392,21 @@ async def _list_unit_files(connection: Connection, params: dict[str, Any]) -> An
     ]
 
 
-async def _get_unit(connection: Connection, params: dict[str, Any]) -> Any:
+async def _get_unit(connection: Connection, params: Params) -> object:
     """Properties of a unit; one that does not exist has LoadState not-found
     (and is no error, as in `systemctl show`).
     """
     return properties.details(connection.manager, connection.manager.unit(_name(params)))
 
 
-async def _get_unit_by_pid(connection: Connection, params: dict[str, Any]) -> Any:
+async def _get_unit_by_pid(connection: Connection, params: Params) -> object:
     runner = connection.manager.unit_of_pid(int(params["pid"]))
     if runner is None:
         raise MethodError("NoUnitForPID", f"PID {params['pid']} does not belong to any loaded unit.")
     return properties.of_unit(connection.manager, connection.manager.units[runner.name])
 
 
-async def _start_transient(connection: Connection, params: dict[str, Any]) -> Any:
+async def _start_transient(connection: Connection, params: Params) -> object:
     """Make and start a unit; returns its properties.
 
     When the start fails the error is that of StartUnit, and the unit stays listed.
@@ -415,7 +422,7 @@ async def _start_transient(connection: Connection, params: dict[str, Any]) -> An
     return properties.of_unit(manager, unit)
 
 
-async def _reopen_log(connection: Connection, params: dict[str, Any]) -> Any:
+async def _reopen_log(connection: Connection, params: Params) -> object:
     try:
         _runner(connection.manager, _name(params)).reopen_log()
     except OSError as error:
@@ -425,10 +432,10 @@ async def _reopen_log(connection: Connection, params: dict[str, Any]) -> Any:
     return {}
 
 
-async def _write_input(connection: Connection, params: dict[str, Any]) -> Any:
+async def _write_input(connection: Connection, params: Params) -> object:
     runner = _runner(connection.manager, _name(params))
     if runner.input is None:
-        raise MethodError("org.freedesktop.DBus.Error.InvalidArgs", f"Unit {params['name']} has no standard input.")
+        raise MethodError(_INVALID_ARGS, f"Unit {params['name']} has no standard input.")
     try:
         await runner.input.write(base64.b64decode(params["data"]))
     except OSError as error:
@@ -440,13 +447,13 @@ async def _write_input(connection: Connection, params: dict[str, Any]) -> Any:
     return {}
 
 
-async def _resize(connection: Connection, params: dict[str, Any]) -> Any:
+async def _resize(connection: Connection, params: Params) -> object:
     if not _runner(connection.manager, _name(params)).resize(int(params["width"]), int(params["height"])):
-        raise MethodError("org.freedesktop.DBus.Error.InvalidArgs", f"Unit {params['name']} has no terminal.")
+        raise MethodError(_INVALID_ARGS, f"Unit {params['name']} has no terminal.")
     return {}
 
 
-async def _system_state(connection: Connection, params: dict[str, Any]) -> Any:
+async def _system_state(connection: Connection, params: Params) -> object:
     manager = connection.manager
     failed = sum(1 for unit in manager.units.values() if unit.active_state == "failed")
     return {
@@ -456,14 +463,14 @@ async def _system_state(connection: Connection, params: dict[str, Any]) -> Any:
     }
 
 
-async def _list_jobs(connection: Connection, params: dict[str, Any]) -> Any:
+async def _list_jobs(connection: Connection, params: Params) -> object:
     return [
         {"unit": job.unit, "type": job.type, "state": "running" if job.running else "waiting"}
         for job in connection.manager.jobs()
     ]
 
 
-async def _list_timers(connection: Connection, params: dict[str, Any]) -> Any:
+async def _list_timers(connection: Connection, params: Params) -> object:
     timers = [(unit, unit.timer) for _, unit in sorted(connection.manager.units.items()) if unit.timer is not None]
     return [
         {"name": unit.name, "unit": timer.spec.unit, "next": timer.next, "last": timer.last, "active": unit.reached}
@@ -471,23 +478,23 @@ async def _list_timers(connection: Connection, params: dict[str, Any]) -> Any:
     ]
 
 
-async def _set_environment(connection: Connection, params: dict[str, Any]) -> Any:
+async def _set_environment(connection: Connection, params: Params) -> object:
     connection.manager.base_environment |= dict(each.split("=", 1) for each in params["assignments"])
     return {}
 
 
-async def _unset_environment(connection: Connection, params: dict[str, Any]) -> Any:
+async def _unset_environment(connection: Connection, params: Params) -> object:
     for name in params["names"]:
         connection.manager.base_environment.pop(name, None)
     return {}
 
 
-async def _environment(connection: Connection, params: dict[str, Any]) -> Any:
+async def _environment(connection: Connection, params: Params) -> object:
     return connection.manager.base_environment
 
 
-def _power(verb: str) -> Callable[[Connection, dict[str, Any]], Awaitable[Any]]:
-    async def go_down(connection: Connection, params: dict[str, Any]) -> Any:
+def _power(verb: str) -> Callable[[Connection, Params], Awaitable[object]]:
+    async def go_down(connection: Connection, params: Params) -> object:
         connection.manager.begin_shutdown(verb, force=bool(params.get("force")))
         return {}
 
@@ -495,12 +502,12 @@ def _power(verb: str) -> Callable[[Connection, dict[str, Any]], Awaitable[Any]]:
 
 
 # The interface: systemd's method names.
-METHODS: dict[str, Callable[[Connection, dict[str, Any]], Awaitable[Any]]] = {
+METHODS: dict[str, Callable[[Connection, Params], Awaitable[object]]] = {
     "StartUnit": _start,
-    "StopUnit": _stop,
-    "RestartUnit": _restart,
+    "StopUnit": functools.partial(_job, job_type=STOP),
+    "RestartUnit": functools.partial(_job, job_type=RESTART),
     "TryRestartUnit": _try_restart,
-    "ReloadUnit": _reload,
+    "ReloadUnit": functools.partial(_job, job_type=RELOAD),
     "ReloadOrRestartUnit": _reload_or_restart,
     "TryReloadOrRestartUnit": _try_reload_or_restart,
     "KillUnit": _kill,

@@ -12,9 +12,9 @@ import signal
 from collections.abc import Callable, Collection, Mapping
 from dataclasses import dataclass, field, replace
 from pathlib import Path
-from typing import Any
 
 from kubette.init.execution import processes
+from kubette.init.method_error import MethodError
 from kubette.init.output.journal import Journal
 from kubette.init.unit_files import install, transient_properties
 from kubette.init.unit_files.loader import LoadedUnit, Loader, specifiers
@@ -28,6 +28,7 @@ from kubette.init.units.unit import Unit
 from kubette.init.units.unit_graph import RELOAD, RESTART, START, STOP, TransactionError
 from kubette.stdx import control_groups
 from kubette.stdx.clock import Clock
+from kubette.init import method_error
 
 UNITS_MAX = 5000  # containers included; a machine runs 110 pods
 # Exits of children nobody has claimed yet (a daemon may die before its launcher's PIDFile is read).
@@ -36,16 +37,7 @@ UNCLAIMED_EXITS_MAX = 4096
 SHUTDOWN_S = 2.5
 # Of which the last part is for what SIGKILL must end.
 SHUTDOWN_KILL_S = 0.3
-ERROR = "org.freedesktop.systemd1."
-
-
-class MethodError(Exception):
-    """A refused request: D-Bus error name and text."""
-
-    def __init__(self, name: str, message: str) -> None:
-        super().__init__(message)
-        self.name = name if "." in name else ERROR + name
-        self.message = message
+ERROR = method_error.ERROR  # A former name.
 
 
 @dataclass(slots=True, eq=False)
@@ -519,7 +511,7 @@ class Manager:
         return next((runner for runner in runners if invocation and runner.invocation_id == invocation), None)
 
     # ---- transient units
-    def add_transient(self, name: str, properties: Mapping[str, Any]) -> Unit:
+    def add_transient(self, name: str, properties: Mapping[str, object]) -> Unit:
         """Make a unit from properties. Raises MethodError."""
         present = self.units.get(name)
         if present is not None and (present.is_up or present.active_state == "deactivating" or not present.transient):

@@ -7,9 +7,8 @@ needed after a crash; containers, their labels and the API server hold everythin
 
 import asyncio
 from collections.abc import Callable
-from typing import Any
 
-from kubette.apimachinery import timestamps
+from kubette.apimachinery import k8s, timestamps
 from kubette.client.rest import Client
 from kubette.component_base import logs
 from kubette.component_base.feature_gates import FeatureGates
@@ -28,7 +27,6 @@ from kubette.kubelet.node.allocations import Allocations
 from kubette.kubelet.node.node_state import NodeState
 from kubette.kubelet.pods import pod_spec
 from kubette.kubelet.pods.pod_manager import PodManager
-from kubette.kubelet.pods.pod_spec import Pod
 from kubette.kubelet.pods.pod_workers import PodWorkers, SyncOutcome, Termination
 from kubette.kubelet.pods.recorder import NORMAL, WARNING, EventRecorder
 from kubette.kubelet.pods.start_error import StartError
@@ -37,6 +35,7 @@ from kubette.kubelet.status import container_statuses, pod_status, status_patch
 from kubette.kubelet.status.status_manager import StatusManager
 from kubette.kubelet.volumes.csi_volumes import AttachLimitError
 from kubette.kubelet.volumes.manager import VolumeManager
+from kubette.kubelet.volumes.stats import VolumeStats
 from kubette.stdx.backoff import Backoff
 from kubette.stdx.clock import Clock
 from kubette.stdx.cluster_time import ClusterClock
@@ -110,7 +109,7 @@ class Agent:
 
     # In and out
 
-    def put_pod(self, pod: Pod) -> None:
+    def put_pod(self, pod: k8s.Pod) -> None:
         """A source has this pod, new or changed."""
         uid = pod_spec.uid(pod)
         if pod_spec.is_mirror(pod):
@@ -140,7 +139,7 @@ class Agent:
             # It ended before this kubelet began.
             self.workers.terminate(uid, Termination())
 
-    def remove_pod(self, pod: Pod) -> None:
+    def remove_pod(self, pod: k8s.Pod) -> None:
         """A source no longer has this pod."""
         self._pods.remove(pod)
         if pod_spec.is_mirror(pod):
@@ -159,7 +158,7 @@ class Agent:
             self._runtime.pop(uid, None)
         self.housekeeping_wake.set()
 
-    def active(self) -> list[Pod]:
+    def active(self) -> list[k8s.Pod]:
         """The pods that are admitted and not finished, with what is allocated to them."""
         return [
             self._allocations.applied(p)
@@ -169,7 +168,7 @@ class Agent:
             and not self._has_finished(p)
         ]
 
-    def _maybe_admit(self, pod: Pod) -> bool:
+    def _maybe_admit(self, pod: k8s.Pod) -> bool:
         """Admit a pod that is new to this kubelet, or reject it. A critical pod that does not fit preempts others."""
         verdict = admitter.judge(self._node, resize.allocated(pod), self.active(), self._cluster_clock.monotonic())
         if verdict.rejection is not None:
@@ -186,7 +185,7 @@ class Agent:
         self._allocations.admit(pod)
         return True
 
-    def _reject(self, pod: Pod, rejection: admission.Rejection) -> None:
+    def _reject(self, pod: k8s.Pod, rejection: admission.Rejection) -> None:
         uid = pod_spec.uid(pod)
         self._rejected.add(uid)
         self.measures.rejections.inc("OutOfExtendedResources" if "/" in rejection.reason else rejection.reason)
@@ -204,7 +203,9 @@ class Agent:
         for uid in self._allocations.retry(self.active, self._node.allocatable):
             self.workers.wake(uid)
 
-    def evict(self, pod: Pod, signal: str, termination: Termination, annotations: dict[str, str] | None = None) -> None:
+    def evict(
+        self, pod: k8s.Pod, signal: str, termination: Termination, annotations: dict[str, str] | None = None
+    ) -> None:
         """End the pod for the node's sake. Its status says why, and `annotations` go onto the event."""
         self.measures.evictions.inc(signal)
         if termination.reason is not None:
@@ -215,7 +216,7 @@ class Agent:
         """Whether a source has the pod, or something of it may still run."""
         return self._pods.get(uid) is not None or self.workers.knows(uid) or uid in self._orphans
 
-    def _has_finished(self, pod: Pod) -> bool:
+    def _has_finished(self, pod: k8s.Pod) -> bool:
         return pod_spec.is_finished(self.statuses.get(pod_spec.uid(pod)) or pod.get("status") or {})
 
     def changed(self, uid: str) -> None:
@@ -235,7 +236,7 @@ class Agent:
             self._set_status(pod, runtime)
         self.workers.wake(uid)
 
-    def sandbox_ready(self, pod: Pod) -> None:
+    def sandbox_ready(self, pod: k8s.Pod) -> None:
         """Since 1.36 the pod shows that it has a sandbox while its images are still being pulled."""
         known = self.statuses.get(pod_spec.uid(pod))
         if known is not None and self._release >= (1, 36):
@@ -256,7 +257,7 @@ class Agent:
 
     # Status
 
-    def shown(self, pod: Pod) -> Pod:
+    def shown(self, pod: k8s.Pod) -> k8s.Pod:
         """The pod with the newest status known, and others' conditions as the API server has them."""
         known = self.statuses.get(pod_spec.uid(pod))
         if known is None:
@@ -267,7 +268,7 @@ class Agent:
         others = [c for c in get_in(api, "status", "conditions") or () if c["type"] not in own_types]
         return {**pod, "status": {**known, "conditions": own + others}}
 
-    def _inputs_of(self, pod: Pod, termination: Termination, *, is_terminal: bool) -> container_statuses.Inputs:
+    def _inputs_of(self, pod: k8s.Pod, termination: Termination, *, is_terminal: bool) -> container_statuses.Inputs:
         uid = pod_spec.uid(pod)
         ready, started = self.prober.readiness(uid)
         # After a restart of the kubelet a container stays as ready as it was until its first probe says otherwise.
@@ -300,15 +301,15 @@ class Agent:
         )
 
     def _set_status(
-        self, pod: Pod, runtime: PodRuntime, termination: Termination | None = None, *, is_terminal: bool = False
-    ) -> dict[str, Any]:
+        self, pod: k8s.Pod, runtime: PodRuntime, termination: Termination | None = None, *, is_terminal: bool = False
+    ) -> k8s.PodStatus:
         # A step may have taken long, and the pod's newest generation is the one to report on.
         pod = self._allocations.applied(self.shown(self._pods.get(pod_spec.uid(pod)) or pod))
         old = pod.get("status") or {}
         if pod_spec.is_finished(old) and not runtime.containers:
             # It ended before (or was rejected and never began) and left no trace here: what is known of it stays.
             self.statuses.set(pod, old)
-            return dict(old)
+            return old.copy()
         status = pod_status.compute_status(
             pod, runtime, self._inputs_of(pod, termination or Termination(), is_terminal=is_terminal)
         )
@@ -333,7 +334,7 @@ class Agent:
 
     # The steps of a stream
 
-    async def sync_pod(self, pod: Pod) -> SyncOutcome:
+    async def sync_pod(self, pod: k8s.Pod) -> SyncOutcome:
         """Bring the pod nearer to its spec."""
         uid = pod_spec.uid(pod)
         runtime = await self._look(uid)
@@ -379,7 +380,7 @@ class Agent:
         outcome = await self._act(pod, runtime)
         return SyncOutcome(outcome.is_terminal, _soonest(outcome.after_s, mount_retry_s, deadline_s))
 
-    async def _maybe_assign_devices(self, pod: Pod, runtime: PodRuntime) -> bool:
+    async def _maybe_assign_devices(self, pod: k8s.Pod, runtime: PodRuntime) -> bool:
         """This part of admission waits for device plugins, so the pod's own worker does it."""
         refusal = await self._devices.admit(pod, runtime.ready_sandbox is not None) if self._devices else ""
         if refusal:
@@ -389,7 +390,7 @@ class Agent:
             self.workers.terminate(pod_spec.uid(pod), Termination(reason=(reason, f"Pod was rejected: {refusal}")))
         return not refusal
 
-    async def _act(self, pod: Pod, runtime: PodRuntime) -> SyncOutcome:
+    async def _act(self, pod: k8s.Pod, runtime: PodRuntime) -> SyncOutcome:
         """Stop, start and resize the pod's containers."""
         uid = pod_spec.uid(pod)
         actions = pod_actions.compute_pod_actions(pod, runtime, self.prober.results(uid))
@@ -417,13 +418,13 @@ class Agent:
             retry_after_s = 0.0
         return SyncOutcome(after_s=retry_after_s)
 
-    def _past_deadline(self, pod: Pod, status: dict[str, Any]) -> float | None:
+    def _past_deadline(self, pod: k8s.Pod, status: k8s.PodStatus) -> float | None:
         deadline = pod["spec"].get("activeDeadlineSeconds")
         if deadline is None or not status.get("startTime"):
             return None
         return float(timestamps.parse_time(status["startTime"]) + int(deadline) - self._clock.wall())
 
-    async def _mount(self, pod: Pod) -> tuple[bool, float | None]:
+    async def _mount(self, pod: k8s.Pod) -> tuple[bool, float | None]:
         """Set the volumes up. Return whether containers can use them all, and when to try again what failed."""
         uid = pod_spec.uid(pod)
         volumes = [volume for volume in pod_spec.used_volumes(pod) if "image" not in volume]
@@ -438,7 +439,7 @@ class Agent:
         self._mount_failures[uid] = count + 1
         return all(volume["name"] in paths for volume in volumes), MOUNT_BACKOFF.delay(count)
 
-    async def sync_terminating_pod(self, pod: Pod, termination: Termination) -> None:
+    async def sync_terminating_pod(self, pod: k8s.Pod, termination: Termination) -> None:
         """Stop everything the pod runs."""
         uid = pod_spec.uid(pod)
         self.prober.stop_liveness(uid)
@@ -462,7 +463,7 @@ class Agent:
             await self._devices.release(pod)
         self._set_status(pod, runtime, termination, is_terminal=True)
 
-    async def sync_terminated_pod(self, pod: Pod, termination: Termination) -> None:
+    async def sync_terminated_pod(self, pod: k8s.Pod, termination: Termination) -> None:
         """Give back what the pod held."""
         uid = pod_spec.uid(pod)
         if not self.statuses.get(uid):
@@ -478,7 +479,7 @@ class Agent:
         for table in (self._inputs.volume_paths, self._mount_failures):
             table.pop(uid, None)
 
-    def pod_finished(self, pod: Pod) -> None:
+    def pod_finished(self, pod: k8s.Pod) -> None:
         """The stream has ended: the API object may go."""
         uid = pod_spec.uid(pod)
         self.statuses.mark(uid)
@@ -492,7 +493,7 @@ class Agent:
             self._runtime.pop(uid, None)
             self.housekeeping_wake.set()
 
-    async def volume_stats(self, uid: str) -> list[dict[str, Any]]:
+    async def volume_stats(self, uid: str) -> list[VolumeStats]:
         """What the volumes of a pod take, for /stats/summary."""
         pod = self._pods.get(uid)
         return await self._volumes.stats(pod) if pod is not None else []
@@ -555,7 +556,7 @@ def _soonest(*delays_s: float | None) -> float | None:
     return min((delay_s for delay_s in delays_s if delay_s is not None), default=None)
 
 
-def meaningful_change(old: Pod, new: Pod) -> bool:
+def meaningful_change(old: k8s.Pod, new: k8s.Pod) -> bool:
     """Whether more changed than the status and the bookkeeping of the API server."""
     if old.get("spec") != new.get("spec"):
         return True
@@ -565,7 +566,7 @@ def meaningful_change(old: Pod, new: Pod) -> bool:
     return before != after or _gates(old) != _gates(new)
 
 
-def _gates(pod: Pod) -> list[tuple[str, str]]:
+def _gates(pod: k8s.Pod) -> list[tuple[str, str]]:
     """Conditions of others that readiness depends on."""
     wanted = {g["conditionType"] for g in pod["spec"].get("readinessGates") or []}
     return [(c["type"], c.get("status", "")) for c in get_in(pod, "status", "conditions") or [] if c["type"] in wanted]

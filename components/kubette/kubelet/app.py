@@ -1,8 +1,6 @@
 """Builds the kubelet and runs it: the one place where all parts meet."""
 
-import asyncio
 import contextlib
-from collections.abc import Callable
 from pathlib import Path
 
 from kubette.client import kubeconfig, resources
@@ -30,10 +28,6 @@ from kubette.kubelet.csi.support import CsiSupport
 from kubette.kubelet.devices.manager import DeviceManager
 from kubette.kubelet.devices.node_services import NodeServices
 from kubette.kubelet.measures import Measures
-from kubette.kubelet.node import iptables_chains
-from kubette.kubelet.node.node_agent import NodeAgent
-from kubette.kubelet.node.node_state import NodeState
-from kubette.kubelet.plugins.handler import Handler
 from kubette.kubelet.plugins.manager import PluginManager
 from kubette.kubelet.pods.pod_manager import PodManager
 from kubette.kubelet.pods.recorder import EventRecorder
@@ -49,6 +43,10 @@ from kubette.kubelet.upkeep.node_shutdown import NodeShutdown
 from kubette.kubelet.volumes.claims import ClaimReader
 from kubette.kubelet.volumes.manager import VolumeManager
 from kubette.kubelet.volumes.tokens import TokenManager
+from kubette.node import iptables_chains
+from kubette.node.node_agent import NodeAgent
+from kubette.node.node_state import NodeState
+from kubette.stdx import polling
 from kubette.stdx.clock import SYSTEM_CLOCK
 from kubette.stdx.cluster_time import ClusterClock
 from kubette.stdx.control_groups import Tree
@@ -121,58 +119,220 @@ def _provided_credentials(
 async def _run(
     settings: config.Config, client: Client | None, cri: CriClient, scope: Scope, stack: contextlib.AsyncExitStack
 ) -> None:
-    release = version.major_minor()
-    clock = SYSTEM_CLOCK
     metrics = Registry()
-    cluster_clock = ClusterClock(clock)
     settings.features.show(metrics)
     process_metrics.register_component(metrics)
-    measures = cri.measures = Measures(metrics, clock.monotonic)
+    measures = cri.measures = Measures(metrics, SYSTEM_CLOCK.monotonic)
     if client is not None:
         client.measured(RequestMetrics(metrics))
     node = NodeState(settings, client)
-    events = Recorder(client, "kubelet", settings.node_name) if client else None
-    recorder = EventRecorder(events, settings.node_name)
-    pods = PodManager()
-    services = Informer(client, resources.SERVICES) if client else None
+    tokens = TokenManager(client, SYSTEM_CLOCK)
+    # A wrong configuration of the providers must end the kubelet at once, and not after the wait for the runtime.
+    provided = _provided_credentials(settings, client, tokens, metrics)
+    cgroup_driver = await _cgroup_driver(cri, settings)
+    kubelet = _Kubelet(settings, client, cri, scope, metrics, measures, node, tokens, provided, cgroup_driver)
+    kubelet.start()
+    from kubette.kubelet.serving import server
 
-    # The lambdas below call `agent`, which is created after the parts that it needs. Nothing runs before that.
-    objects = ObjectCache(client, scope, lambda uid: agent.changed(uid))
-    tokens = TokenManager(client, clock)
-    csi = None
-    if client is not None:
-        csi = CsiSupport(
-            settings.root_dir,
+    await server.start(stack, settings, client, cri, kubelet.agent, kubelet.pods, node, metrics, kubelet.pleg)
+    log.info("Started kubelet")
+    await scope.wait()
+
+
+class _Kubelet:
+    """Builds the parts of the kubelet. Some call back into parts that are built later, so none runs before `start`."""
+
+    def __init__(
+        self,
+        settings: config.Config,
+        client: Client | None,
+        cri: CriClient,
+        scope: Scope,
+        metrics: Registry,
+        measures: Measures,
+        node: NodeState,
+        tokens: TokenManager,
+        provided: ProvidedCredentials | None,
+        cgroup_driver: str,
+    ) -> None:
+        self.settings = settings
+        self.client = client
+        self.cri = cri
+        self.scope = scope
+        self.node = node
+        self.events = Recorder(client, "kubelet", settings.node_name) if client else None
+        self.recorder = EventRecorder(self.events, settings.node_name)
+        self.pods = PodManager()
+        self.services = Informer(client, resources.SERVICES) if client else None
+        self.objects = ObjectCache(client, scope, self._wake)
+        self.csi = self._csi(client, tokens, metrics) if client else None
+        claims = ClaimReader(client)
+        self.volumes = VolumeManager(
+            settings.root_dir, tokens, self.objects.of_pod, claims, self.node, metrics, self.recorder, self.csi
+        )
+        self.devices = self._devices(metrics)
+        self.mirrors = MirrorPods(client, self.pods, self.node.registered, self._sources_ready) if client else None
+        self.agent: Agent = self._agent(self._images(provided), cgroup_driver, measures)
+        self.pleg = Pleg(cri, SYSTEM_CLOCK, self._wake, measures)
+        self.files, self.web, self.api = _sources(settings, client, self.agent)
+
+    def _wake(self, uid: str) -> None:
+        self.agent.changed(uid)
+
+    def _sources_ready(self) -> bool:
+        return all(source is None or source.has_synced for source in (self.files, self.web, self.api))
+
+    def _csi(self, client: Client, tokens: TokenManager, metrics: Registry) -> CsiSupport:
+        return CsiSupport(
+            self.settings.root_dir,
             client,
-            node,
+            self.node,
             tokens,
-            recorder,
-            scope,
-            lambda uid: agent.changed(uid),
-            updates_limits=settings.features["MutableCSINodeAllocatableCount"],
+            self.recorder,
+            self.scope,
+            self._wake,
+            updates_limits=self.settings.features["MutableCSINodeAllocatableCount"],
             registry=metrics,
         )
-    claims = ClaimReader(client)
-    volumes = VolumeManager(settings.root_dir, tokens, objects.of_pod, claims, node, metrics, recorder, csi)
-    inputs = ContainerInputs(settings, objects, services, recorder, node)
-    limit = TokenBucket(settings.pulls_per_s, settings.pulls_burst, clock.monotonic())
-    images = ImageManager(
-        cri,
-        recorder,
-        clock,
-        release,
-        settings.pulls_max,
-        limit,
-        lambda pod, name: objects.of_pod(pod, "secrets", name),
-        _provided_credentials(settings, client, tokens, metrics),
-    )
-    cgroups = Tree.of_machine()
-    node_facts = NodeFacts(
+
+    def _devices(self, metrics: Registry) -> DeviceManager:
+        services = NodeServices(
+            Path(self.settings.root_dir),
+            self.client,
+            self.settings.features,
+            self.node,
+            self.recorder,
+            self.scope,
+            active=lambda: self.agent.active(),
+            sources_ready=self._sources_ready,
+            wake=self._wake,
+            metrics=metrics,
+        )
+        return DeviceManager(services)
+
+    def _images(self, provided: ProvidedCredentials | None) -> ImageManager:
+        return ImageManager(
+            self.cri,
+            self.recorder,
+            SYSTEM_CLOCK,
+            version.major_minor(),
+            self.settings.pulls_max,
+            TokenBucket(self.settings.pulls_per_s, self.settings.pulls_burst, SYSTEM_CLOCK.monotonic()),
+            lambda pod, name: self.objects.of_pod(pod, "secrets", name),
+            provided,
+        )
+
+    def _agent(self, images: ImageManager, cgroup_driver: str, measures: Measures) -> Agent:
+        settings = self.settings
+        release = version.major_minor()
+        cgroups = Tree.of_machine()
+        facts = _node_facts(settings, self.node, cgroups, cgroup_driver)
+        inputs = ContainerInputs(settings, self.objects, self.services, self.recorder, self.node)
+        runner = PodRunner(
+            self.cri,
+            images,
+            self.recorder,
+            SYSTEM_CLOCK,
+            release,
+            facts,
+            _crash_loop_backoff(settings),
+            inputs.dns_of,
+            inputs.environment_of,
+            inputs.mounts_of,
+            RuntimeClasses(self.client).handler_of,
+            lambda uid: self.agent.workers.uninterrupted(uid),
+            lambda pod: self.agent.sandbox_ready(pod),
+            self.devices.configure,
+        )
+        return Agent(
+            self.cri,
+            self.pods,
+            runner,
+            self.volumes,
+            self.objects,
+            inputs,
+            self.recorder,
+            SYSTEM_CLOCK,
+            release,
+            settings.features,
+            self.node,
+            PodGroups(cgroups, facts, settings.pod_pids_limit, measures),
+            self.mirrors.poke if self.mirrors else lambda: None,
+            scope=self.scope,
+            client=self.client,
+            measures=measures,
+            resync_s=settings.sync_frequency_s,
+            devices=self.devices,
+        )
+
+    def start(self) -> None:
+        settings = self.settings
+        scope = self.scope
+        agent = self.agent
+        clock = ClusterClock(SYSTEM_CLOCK)
+        reporter = NodeAgent(
+            settings, self.client, self.cri, self.recorder, clock, self.node, self.pleg.healthy, agent.wake_all
+        )
+        collector = GarbageCollector(settings, self.cri, agent, clock)
+        evictions = EvictionManager(
+            settings,
+            self.cri,
+            agent,
+            self.pods,
+            self.node,
+            clock,
+            self.volumes.usage,
+            self.recorder,
+            collector.free_all,
+        )
+        if self.web is not None:
+            scope.start(self.web.run(), name="url source")
+        self._start_plugins()
+        if settings.shutdown_periods:
+            shutdown = NodeShutdown(settings.shutdown_periods, agent, self.pods, self.node)
+            scope.start(shutdown.run(), name="node shutdown")
+        scope.start(evictions.run(), name="eviction")
+        scope.start(reporter.watch_runtime(), name="runtime status")
+        scope.start(self.pleg.run(), name="pleg")
+        if self.files is not None:
+            scope.start(self.files.run(), name="file source")
+        scope.start(agent.housekeep(self._sources_ready), name="housekeeping")
+        scope.start(collector.run(), name="garbage collection")
+        scope.start(LogRotation(settings, self.cri).run(), name="log rotation")
+        if self.api is not None and self.mirrors is not None:
+            self._start_api_clients(self.api, self.mirrors, reporter)
+            scope.start(_api_pods(self.api, self.node, agent, self.mirrors, evictions), name="pods informer")
+
+    def _start_plugins(self) -> None:
+        handlers = self.devices.plugin_handlers()
+        if self.csi is not None:
+            handlers["CSIPlugin"] = self.csi.drivers
+            self.scope.start(self.csi.start(), name="csi")
+        self.scope.start(PluginManager(self.settings.root_dir, handlers, self.recorder).run(), name="plugin manager")
+        self.scope.start(self.devices.run(self.agent.knows), name="devices")
+
+    def _start_api_clients(self, api: ApiSource, mirrors: MirrorPods, reporter: NodeAgent) -> None:
+        assert self.services is not None
+        assert self.events is not None
+        assert self.node.informer is not None
+        api.informer.on_change(lambda _: mirrors.poke())
+        self.node.informer.on_change(lambda _: mirrors.poke())
+        self.scope.start(self.node.informer.run(), name="node informer")
+        self.scope.start(self.services.run(), name="services informer")
+        self.scope.start(self.events.run(), name="events")
+        self.scope.start(reporter.run(), name="node status")
+        self.scope.start(reporter.heartbeat(), name="lease")
+        self.scope.start(self.agent.statuses.run(), name="status manager")
+        self.scope.start(mirrors.run(), name="mirror pods")
+
+
+def _node_facts(settings: config.Config, node: NodeState, cgroups: Tree, cgroup_driver: str) -> NodeFacts:
+    return NodeFacts(
         settings.cluster_domain,
         settings.pod_logs_dir,
         settings.hostname,
         node.machine.memory_bytes,
-        await _cgroup_driver(cri, settings),
+        cgroup_driver,
         settings.cgroup_root,
         settings.cpu_quota_period_s,
         cgroups.version == 2 and not settings.single_process_oom_kill,
@@ -182,144 +342,27 @@ async def _run(
         ids_per_pod=settings.ids_per_pod,
         max_pods=settings.max_pods,
     )
+
+
+def _crash_loop_backoff(settings: config.Config) -> KeyedBackoff:
     first_s, longest_s = REDUCED if settings.features["ReduceDefaultCrashLoopBackOffDecay"] else (INITIAL_S, MAX_S)
     longest_s = settings.crash_loop_s_max or longest_s
-    backoff = KeyedBackoff(min(first_s, longest_s), longest_s)
-    classes = RuntimeClasses(client)
-    devices = DeviceManager(
-        NodeServices(
-            Path(settings.root_dir),
-            client,
-            settings.features,
-            node,
-            recorder,
-            scope,
-            active=lambda: agent.active(),
-            sources_ready=lambda: sources_ready(),
-            wake=lambda uid: agent.changed(uid),
-            metrics=metrics,
-        )
-    )
-    runner = PodRunner(
-        cri,
-        images,
-        recorder,
-        clock,
-        release,
-        node_facts,
-        backoff,
-        inputs.dns_of,
-        inputs.environment_of,
-        inputs.mounts_of,
-        classes.handler_of,
-        lambda uid: agent.workers.uninterrupted(uid),
-        lambda pod: agent.sandbox_ready(pod),
-        devices.configure,
-    )
-    groups = PodGroups(cgroups, node_facts, settings.pod_pids_limit, measures)
-    agent: Agent = Agent(
-        cri,
-        pods,
-        runner,
-        volumes,
-        objects,
-        inputs,
-        recorder,
-        clock,
-        release,
-        settings.features,
-        node,
-        groups,
-        lambda: mirrors.poke() if mirrors else None,
-        scope=scope,
-        client=client,
-        measures=measures,
-        resync_s=settings.sync_frequency_s,
-        devices=devices,
-    )
-    pleg = Pleg(cri, clock, agent.changed, measures)
-    reporter = NodeAgent(settings, client, cri, recorder, cluster_clock, node, pleg.healthy, agent.wake_all)
+    return KeyedBackoff(min(first_s, longest_s), longest_s)
+
+
+def _sources(
+    settings: config.Config, client: Client | None, agent: Agent
+) -> tuple[FileSource | None, UrlSource | None, ApiSource | None]:
+    name = settings.node_name
+    handlers = (agent.put_pod, agent.remove_pod)
     may_reference = static_pods.may_reference(settings.features)
-    files = FileSource(
-        settings.static_pod_path,
-        settings.node_name,
-        clock,
-        settings.file_check_frequency_s,
-        agent.put_pod,
-        agent.remove_pod,
-        may_reference,
-    )
-    web = None
-    if settings.static_pod_url:
+    files = web = None
+    if path := settings.static_pod_path:
+        files = FileSource(path, name, SYSTEM_CLOCK, settings.file_check_frequency_s, *handlers, may_reference)
+    if url := settings.static_pod_url:
         headers = settings.static_pod_url_header
-        period_s = settings.http_check_frequency_s
-        web = UrlSource(
-            settings.static_pod_url,
-            headers,
-            settings.node_name,
-            clock,
-            period_s,
-            agent.put_pod,
-            agent.remove_pod,
-            may_reference,
-        )
-        scope.start(web.run(), name="url source")
-    api = ApiSource(client, settings.node_name, agent.put_pod, agent.remove_pod) if client else None
-
-    def sources_ready() -> bool:
-        return (not settings.static_pod_path or files.has_synced) and all(
-            source is None or source.has_synced for source in (web, api)
-        )
-
-    mirrors = MirrorPods(client, pods, node.registered, sources_ready) if client else None
-    collector = GarbageCollector(settings, cri, agent, cluster_clock)
-    rotation = LogRotation(settings, cri)
-
-    evictions = EvictionManager(
-        settings, cri, agent, pods, node, cluster_clock, volumes.usage, recorder, collector.free_all
-    )
-
-    plugin_handlers: dict[str, Callable[[], Handler]] = {}
-    if csi is not None:
-        plugin_handlers["CSIPlugin"] = csi.drivers
-        scope.start(csi.start(), name="csi")
-    plugin_handlers.update(devices.plugin_handlers())
-    scope.start(PluginManager(settings.root_dir, plugin_handlers, recorder).run(), name="plugin manager")
-    scope.start(devices.run(agent.knows), name="devices")
-    if settings.shutdown_periods:
-        scope.start(NodeShutdown(settings.shutdown_periods, agent, pods, node).run(), name="node shutdown")
-    scope.start(evictions.run(), name="eviction")
-    scope.start(reporter.watch_runtime(), name="runtime status")
-    scope.start(pleg.run(), name="pleg")
-    if settings.static_pod_path:
-        scope.start(files.run(), name="file source")
-    scope.start(agent.housekeep(sources_ready), name="housekeeping")
-    scope.start(collector.run(), name="garbage collection")
-    scope.start(rotation.run(), name="log rotation")
-    if client is not None:
-        assert api is not None
-        assert services is not None
-        assert events is not None
-        assert mirrors is not None
-        assert node.informer is not None
-        for informer in (api.informer, node.informer):
-            informer.on_change(lambda _: mirrors.poke())
-        for work, name in (
-            (node.informer.run(), "node informer"),
-            (services.run(), "services informer"),
-            (events.run(), "events"),
-            (reporter.run(), "node status"),
-            (reporter.heartbeat(), "lease"),
-            (agent.statuses.run(), "status manager"),
-            (mirrors.run(), "mirror pods"),
-        ):
-            scope.start(work, name=name)
-        scope.start(_api_pods(api, node, agent, mirrors, evictions), name="pods informer")
-    from kubette.kubelet.serving import server
-
-    await server.start(stack, settings, client, cri, agent, pods, node, metrics, pleg)
-    log.info("Started kubelet")
-    await scope.wait()
+        web = UrlSource(url, headers, name, SYSTEM_CLOCK, settings.http_check_frequency_s, *handlers, may_reference)
+    return files, web, ApiSource(client, name, *handlers) if client else None
 
 
 async def _api_pods(
@@ -343,12 +386,11 @@ async def _cgroup_driver(cri: CriClient, settings: config.Config) -> str:
     """How pods' groups are named: as the runtime says, else as configured; none without cgroupsPerQOS."""
     if not settings.cgroups_per_qos:
         return ""
-    waited = False
-    while True:
+    async for failures in polling.Attempts(pause=RUNTIME_WAIT_S):
         try:
-            return await cri.cgroup_driver() or settings.cgroup_driver
+            driver = await cri.cgroup_driver()
+            break
         except CriError as error:
-            if not waited:
+            if not failures:
                 log.info("Waiting for the container runtime", endpoint=settings.runtime_endpoint, err=str(error))
-                waited = True
-            await asyncio.sleep(RUNTIME_WAIT_S)
+    return driver or settings.cgroup_driver

@@ -10,34 +10,9 @@ from kubette.component_base import version
 from kubette.component_base.monitoring.metrics import DEFAULT_BUCKETS, Registry
 from kubette.stdx.clock import SYSTEM_CLOCK
 
-_START_BUCKETS = (
-    0.5,
-    1,
-    2,
-    3,
-    4,
-    5,
-    6,
-    8,
-    10,
-    20,
-    30,
-    45,
-    60,
-    120,
-    180,
-    240,
-    300,
-    360,
-    480,
-    600,
-    900,
-    1200,
-    1800,
-    2700,
-    3600,
-)
-_PULL_BUCKETS = (1, 5, 10, 20, 30, 60, 120, 180, 240, 300, 360, 480, 600, 900, 1200, 1800, 2700, 3600)
+_MINUTE_BUCKETS = (60, 120, 180, 240, 300, 360, 480, 600, 900, 1200, 1800, 2700, 3600)
+_START_BUCKETS = (0.5, 1, 2, 3, 4, 5, 6, 8, 10, 20, 30, 45, *_MINUTE_BUCKETS)
+_PULL_BUCKETS = (1, 5, 10, 20, 30, *_MINUTE_BUCKETS)
 # The label of an image's size, by the mebibytes up to which it holds.
 _IMAGE_SIZES = {
     0: "N/A",
@@ -60,6 +35,12 @@ class Measures:
 
     def __init__(self, registry: Registry, now: Callable[[], float]) -> None:
         self._now = now
+        self._seen: dict[str, float] = {}
+        self._relisted_at: float | None = None
+        self._register_operations(registry)
+        self._register_outcomes(registry)
+
+    def _register_operations(self, registry: Registry) -> None:
         kind = ("operation_type",)
         self._calls = registry.counter(
             "kubelet_runtime_operations_total",
@@ -123,6 +104,8 @@ class Measures:
         self._last_relist = registry.gauge(
             "kubelet_pleg_last_seen_seconds", "[ALPHA] Timestamp in seconds when PLEG was last seen active."
         )
+
+    def _register_outcomes(self, registry: Registry) -> None:
         self.started_pods = registry.counter("kubelet_started_pods_total", "[ALPHA] Cumulative number of pods started")
         self.pod_errors = registry.counter(
             "kubelet_started_pods_errors_total", "[ALPHA] Cumulative number of errors when starting pods"
@@ -160,8 +143,6 @@ class Measures:
             "[ALPHA] Cumulative number of pod preemptions by preemption resource",
             ("preemption_signal",),
         )
-        self._seen: dict[str, float] = {}
-        self._relisted_at: float | None = None
 
     def called(self, request: str, seconds: float, failed: bool) -> None:
         """The runtime answered: `RunPodSandboxRequest` is counted as run_podsandbox."""

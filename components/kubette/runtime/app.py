@@ -2,13 +2,17 @@
 it is cancelled.
 """
 
+import asyncio
 import contextlib
 import os
 import shutil
 import socket
-from collections.abc import AsyncIterator
+from collections.abc import AsyncIterator, Callable
 from pathlib import Path
-from typing import Any
+from types import ModuleType
+from typing import TYPE_CHECKING, Any
+
+from google.protobuf.message import Message
 
 from kubette.component_base import logs
 from kubette.component_base.installation import programs
@@ -25,6 +29,9 @@ from kubette.runtime.pods import containers, events, executions, sandboxes
 from kubette.runtime.pods import units as init_units
 from kubette.runtime.streams import sessions, streaming
 from kubette.stdx import clock, control_groups, tasks
+
+if TYPE_CHECKING:
+    from grpc.aio import Server, ServicerContext
 
 log = logs.logger(__name__)
 
@@ -72,21 +79,21 @@ class _Backend(streaming.Backend):
         except (init_client.InitError, init_client.InitUnavailable) as error:
             raise CriError("UNKNOWN", f"failed to attach to container: {error}") from error
 
-    async def dial(self, sandbox_id: str, port: int) -> Any:
+    async def dial(self, sandbox_id: str, port: int) -> tuple[asyncio.StreamReader, asyncio.StreamWriter]:
         sandbox = self._sandboxes.store.require(sandbox_id, "failed to find sandbox")
         if not sandbox.status.ready:
             raise CriError("UNKNOWN", "sandbox container is not running")
         return await port_dialer.dial(sandbox.status.network_namespace, port)
 
 
-def _handler(grpc: Any, method: services.Method, implementation: Any) -> Any:
+def _handler(grpc: ModuleType, method: services.Method, implementation: Callable[[Message], Any]) -> object:
     """A gRPC handler that turns CriError into its status and logs the call's failure once."""
 
-    async def fail(context: Any, error: CriError) -> None:
+    async def fail(context: "ServicerContext", error: CriError) -> None:
         log.error(f"{method.name} failed", err=error)
         await context.abort(grpc.StatusCode[error.code], error.message)
 
-    async def unary(request: Any, context: Any) -> Any:
+    async def unary(request: Message, context: "ServicerContext") -> object:
         try:
             return await implementation(request)
         except CriError as error:
@@ -95,8 +102,9 @@ def _handler(grpc: Any, method: services.Method, implementation: Any) -> Any:
             await fail(context, CriError("DEADLINE_EXCEEDED", f"{error or 'context deadline exceeded'}"))
         except (OSError, init_client.InitError) as error:
             await fail(context, CriError("UNKNOWN", str(error)))
+        return None
 
-    async def stream(request: Any, context: Any) -> AsyncIterator[Any]:
+    async def stream(request: Message, context: "ServicerContext") -> AsyncIterator[Message]:
         async for response in implementation(request):
             yield response
 
@@ -109,7 +117,7 @@ def _handler(grpc: Any, method: services.Method, implementation: Any) -> Any:
     return grpc.unary_unary_rpc_method_handler(unary, **options)
 
 
-def _grpc_server(implementations: dict[str, Any]) -> Any:
+def _grpc_server(implementations: dict[str, object]) -> "Server":
     # Children of this process execute at once; gRPC's fork handlers would only slow them and log.
     os.environ.setdefault("GRPC_ENABLE_FORK_SUPPORT", "false")
     import grpc

@@ -21,13 +21,16 @@ import select
 import signal
 import socket
 import termios
-from typing import Any, NamedTuple, NoReturn
+from typing import TYPE_CHECKING, NamedTuple, NoReturn
 
 from kubette.kernel import descriptors, process_title, syscalls
 from kubette.runtime import launcher
 from kubette.runtime.one_id import interception
 from kubette.runtime.user_namespaces import membership
 from kubette.stdx import forking
+
+if TYPE_CHECKING:
+    from kubette.runtime.launch import specs
 
 TERMINAL = b"t"
 FAILURE = b"E"
@@ -118,7 +121,7 @@ def _words(error: Exception) -> bytes:
 
 def _fork(order: Order, own_pids: int) -> int:
     request = json.loads(os.pread(order.request, os.fstat(order.request).st_size, 0))
-    _join(request["pid"], "pid")  # it holds for children alone
+    _join(request["pid"], "pid")  # Only children are born into a PID namespace, so the helper stays outside.
     try:
         return forking.fork() or _further_process(order, request)
     finally:
@@ -156,7 +159,7 @@ def _join_cgroup_of(pid: int) -> None:
         os.close(procs)
 
 
-def _further_process(order: Order, request: dict[str, Any]) -> NoReturn:
+def _further_process(order: Order, request: "specs.Spec") -> NoReturn:
     """Enter the container and become the requested program. This runs in the forked child."""
     try:
         process = request["process"]
@@ -168,7 +171,7 @@ def _further_process(order: Order, request: dict[str, Any]) -> NoReturn:
         agent = interception.connect(process.get("agent", ""))
         users = membership.of_process(process)
         user_namespace = users.open() if users else -1
-        for namespace in ("net", "ipc", "uts", "mnt"):  # the last one takes the machine's /proc away
+        for namespace in ("net", "ipc", "uts", "mnt"):  # The last one hides the machine's /proc, which names them.
             _join(request["pid"], namespace)
         if process["tty"]:
             _open_terminal(order.start)

@@ -18,7 +18,7 @@ import socket
 import stat
 import sys
 from collections.abc import Callable, Sequence
-from typing import TYPE_CHECKING, Any, NoReturn
+from typing import TYPE_CHECKING, NoReturn
 
 from kubette.kernel import process_title, syscalls
 from kubette.runtime.launch import identity, namespaces, seccomp, sysctls
@@ -27,6 +27,7 @@ from kubette.runtime.user_namespaces import membership
 from kubette.stdx import forking, interpreter_signals
 
 if TYPE_CHECKING:
+    from kubette.runtime.launch import specs
     from kubette.runtime.launch.hooks import Launch
 
 EXEC_FAILED = 128  # what containerd reports for a container whose first process could not be executed
@@ -54,12 +55,6 @@ class ExecError(LaunchError):
 def _describe(error: OSError) -> str:
     cause = error.strerror or str(error)
     return f"{error.filename}: {cause.lower()}" if error.filename else cause
-
-
-def _read(path: str) -> dict[str, Any]:
-    with open(path) as file:
-        value: dict[str, Any] = json.load(file)
-        return value
 
 
 def _write(path: str, text: str) -> None:
@@ -107,10 +102,10 @@ def _find(program: str, path: str) -> str:
     raise LaunchError(f'exec: "{program}": executable file not found in $PATH')
 
 
-def run(process: dict[str, Any], programs: dict[str, str], ready: Callable[[], None]) -> NoReturn:
+def run(process: "specs.Process", programs: dict[str, str], ready: Callable[[], None]) -> NoReturn:
     """Become the program: our own without exec (their imports are shared pages already), any other by exec."""
-    environment: dict[str, str] = process["env"]
-    argv: list[str] = process["argv"]
+    environment = process["env"]
+    argv = process["argv"]
     # A C string ends at a NUL. Python's own error for one would come too late for a program of ours, which has been
     # reported as started by then.
     for name, value in environment.items():
@@ -151,7 +146,7 @@ def _run_warm(target: str, argv: list[str], environment: dict[str, str]) -> NoRe
     process_title.set_command_line(argv, environment, os.path.basename(argv[0]))
     sys.stdout.reconfigure(line_buffering=True)  # type: ignore[union-attr]
     forking.forget_event_loop()
-    code: Any = 1
+    code: object = 1
     try:
         module, _, function = target.partition(":")
         code = getattr(importlib.import_module(module), function)(argv[1:])
@@ -172,7 +167,7 @@ def _controlling_terminal(fd: int) -> None:
     fcntl.ioctl(fd, termios.TIOCSCTTY, 0)
 
 
-def _chdir(process: dict[str, Any], create: bool) -> None:
+def _chdir(process: "specs.Process", create: bool) -> None:
     directory = process["cwd"] or "/"
     try:
         if create:
@@ -184,7 +179,7 @@ def _chdir(process: dict[str, Any], create: bool) -> None:
         ) from error
 
 
-def set_limits(process: dict[str, Any]) -> None:
+def set_limits(process: "specs.Process") -> None:
     """Set the OOM score and the resource limits. This must come before the process enters a user namespace."""
     if process["oom_score_adj"] is not None:
         with contextlib.suppress(OSError):  # lowering it needs a right that a user namespace does not have
@@ -194,7 +189,7 @@ def set_limits(process: dict[str, Any]) -> None:
             resource.setrlimit(kind, (soft, hard))
 
 
-def prepare(process: dict[str, Any], create_cwd: bool, agent: socket.socket | None) -> None:
+def prepare(process: "specs.Process", create_cwd: bool, agent: socket.socket | None) -> None:
     """Everything between the namespaces and the program: user, directory, environment, limits."""
     set_limits(process)
     if not process["env"].get("HOME"):
@@ -213,7 +208,7 @@ def prepare(process: dict[str, Any], create_cwd: bool, agent: socket.socket | No
         ) from error
 
 
-def _filter_calls(process: dict[str, Any]) -> None:
+def _filter_calls(process: "specs.Process") -> None:
     if program := process.get("seccomp"):
         try:
             seccomp.install(bytes.fromhex(program), process.get("seccomp_logs", False))
@@ -230,7 +225,7 @@ def _failure_text(error: Exception) -> bytes:
     return f"{type(error).__name__}: {error}".encode()
 
 
-def _run_sandbox(spec: dict[str, Any], report: int, proc: int | None = None) -> NoReturn:
+def _run_sandbox(spec: "specs.Spec", report: int, proc: int | None = None) -> NoReturn:
     """In the forked child: become the pause process. Whatever fails is written to `report`."""
     try:
         forking.reset_signals()
@@ -245,7 +240,7 @@ def _run_sandbox(spec: dict[str, Any], report: int, proc: int | None = None) -> 
 
 
 def _run_container(
-    spec: dict[str, Any],
+    spec: "specs.Spec",
     report: int,
     agent: socket.socket | None,
     enter_root: Callable[[], None],
@@ -272,14 +267,14 @@ def _run_container(
     os._exit(EXEC_FAILED)
 
 
-def _build_root(spec: dict[str, Any], hooks: "Launch | None") -> None:
+def _build_root(spec: "specs.Spec", hooks: "Launch | None") -> None:
     from kubette.runtime.launch import rootfs
 
     syscalls.unshare(syscalls.CLONE_NEWNS)
     rootfs.build(spec, hooks.root_mounted if hooks is not None else None)
 
 
-def _hooks(spec: dict[str, Any]) -> "Launch | None":
+def _hooks(spec: "specs.Spec") -> "Launch | None":
     if "hooks" not in spec:
         return None
     from kubette.runtime.launch.hooks import Launch
@@ -287,7 +282,7 @@ def _hooks(spec: dict[str, Any]) -> "Launch | None":
     return Launch(spec)
 
 
-def _fork_first_process(spec: dict[str, Any], report: int, agent: socket.socket | None, hooks: "Launch | None") -> int:
+def _fork_first_process(spec: "specs.Spec", report: int, agent: socket.socket | None, hooks: "Launch | None") -> int:
     if users := membership.of_process(spec["process"]):
         from kubette.runtime.user_namespaces import launch
 
@@ -299,6 +294,7 @@ def _fork_first_process(spec: dict[str, Any], report: int, agent: socket.socket 
         return start.container(lambda enter_root: _run_container(spec, report, agent, enter_root))
     namespaces.join(spec["namespaces"])
     namespaces.create(spec["namespaces"])
+    # A process cannot change its own PID namespace. Only its next child is born in the one that it has chosen.
     pid = forking.fork()
     if pid:
         if hooks is not None:
@@ -309,7 +305,7 @@ def _fork_first_process(spec: dict[str, Any], report: int, agent: socket.socket 
     _run_container(spec, report, agent, lambda: _build_root(spec, hooks), hooks)
 
 
-def _pause(spec: dict[str, Any], report: int) -> NoReturn:
+def _pause(spec: "specs.Spec", report: int) -> NoReturn:
     """Become the program that holds the sandbox's namespaces.
 
     SIGCHLD stays ignored across exec, so that as PID 1 of a shared PID namespace it reaps orphans, as upstream's pause
@@ -363,13 +359,15 @@ def _start_agent(path: str) -> socket.socket | None:
 
 def create(spec_path: str) -> int:
     """Make the container of a spec. Exit code 0 once its first process runs."""
-    spec = _read(spec_path)
+    with open(spec_path) as file:
+        spec: specs.Spec = json.load(file)
     if spec["process"]["tty"]:
         _release_terminal()
+    # A successful exec closes the pipe, so an end of file without any text means that the program runs.
     read, report = os.pipe2(os.O_CLOEXEC)
     try:
         agent = _start_agent(spec["process"].get("agent", ""))
-        join_cgroups(spec["cgroups"])
+        join_cgroups(spec["cgroups"])  # This comes before the fork, so that the container never runs without limits.
         hooks = _hooks(spec)
         pid = _fork_first_process(spec, report, agent, hooks)
     except OSError as error:

@@ -5,8 +5,7 @@ only hand out addresses of the streaming server.
 """
 
 import json
-from collections.abc import AsyncIterator, Callable
-from typing import Any
+from collections.abc import AsyncIterator, Callable, Mapping
 
 from kubette.cri import api_pb2
 from kubette.runtime import config as settings_module
@@ -14,12 +13,13 @@ from kubette.runtime.errors import CriError
 from kubette.runtime.launch import seccomp
 from kubette.runtime.network import pod_network
 from kubette.runtime.pods import containers, events, executions, records, sandboxes, stats
+from kubette.runtime.pods.units import Unit
 from kubette.runtime.streams import sessions, streaming
 from kubette.runtime.user_namespaces import requests as user_namespaces
 from kubette.stdx import clock, id_maps, tasks
 
 
-def _selected(labels: dict[str, str], selector: Any) -> bool:
+def _selected(labels: dict[str, str], selector: Mapping[str, str]) -> bool:
     return all(labels.get(key) == value for key, value in selector.items())
 
 
@@ -348,9 +348,9 @@ class RuntimeService:
 
     # -- what init tells
 
-    def unit_changed(self, unit: dict[str, Any]) -> None:
+    def unit_changed(self, unit: Unit) -> None:
         """A unit of ours changed its state."""
-        name = str(unit.get("Id") or unit.get("name") or "")
+        name = unit.get("Id", "")
         if not (name.startswith("cri-") and name.endswith(".scope")):
             return
         record_id = name.removeprefix("cri-").removesuffix(".scope")
@@ -367,7 +367,7 @@ class RuntimeService:
             if was_ready:
                 self._publish(sandbox.id, sandbox.id, api_pb2.CONTAINER_STOPPED_EVENT)
 
-    def units_listed(self, units: dict[str, dict[str, Any]]) -> None:
+    def units_listed(self, units: dict[str, Unit]) -> None:
         """All units of ours, at (re)connection: catch up with what was not seen."""
         for sandbox in self._sandboxes.store:
             unit = units.get(sandbox.unit)

@@ -12,6 +12,8 @@ from collections.abc import Callable
 from dataclasses import dataclass
 from typing import Any, Protocol, TypeVar
 
+from kubette.etcd.member import futures
+
 Result = TypeVar("Result")
 
 
@@ -66,10 +68,10 @@ class DiskThread:
                 job.future.get_loop().call_soon_threadsafe(_finish, job.future, result, error)
 
 
-def _finish(future: "asyncio.Future[Any]", result: object, error: BaseException | None) -> None:
+def _finish(future: "asyncio.Future[object]", result: object, error: BaseException | None) -> None:
     if future.cancelled():
         return
     if error is None:
         future.set_result(result)
     else:
-        future.set_exception(error)
+        futures.fail(future, error)

@@ -6,6 +6,7 @@ import asyncio
 import heapq
 from collections.abc import Callable, Sequence
 
+from kubette.etcd.member import futures
 from kubette.etcd.member.measures import Measures
 from kubette.etcd.state.apply import State
 from kubette.etcd_api import errors
@@ -76,7 +77,7 @@ class LinearizableReads:
         self._measures.counts["slow_read_indexes"] += 1
         overdue = [future for came, future in reads + self._queue if now - came > self._timeout_s and not future.done()]
         for future in overdue:
-            future.set_exception(errors.error(errors.TIMEOUT if has_leader else errors.NO_LEADER))
+            futures.fail(future, errors.error(errors.TIMEOUT if has_leader else errors.NO_LEADER))
         self.failed += bool(overdue)
         if all(future.done() for _, future in reads):
             self._begin()

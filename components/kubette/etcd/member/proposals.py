@@ -7,6 +7,7 @@ from collections.abc import Callable, Sequence
 
 from google.protobuf.message import Message
 
+from kubette.etcd.member import futures
 from kubette.etcd.member.callers import Callers
 from kubette.etcd.member.limits import Limits
 from kubette.etcd.member.raft_loop import RaftLoop
@@ -118,7 +119,7 @@ class Proposals:
         if future is None or future.done():
             return False
         if isinstance(result, RpcError):
-            future.set_exception(result)
+            futures.fail(future, result)
         else:
             future.set_result(result)
         return True

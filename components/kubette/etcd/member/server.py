@@ -35,6 +35,7 @@ from kubette.etcd_api.raft_internal_pb2 import InternalRaftRequest
 from kubette.raft.confchange import ConfChangeError
 from kubette.raft.messages import NO_NODE, Entry, EntryType, ReadState, Snapshot
 from kubette.raft.node import Node
+from kubette.stdx import polling
 from kubette.stdx.clock import Clock
 
 log = logs.logger(__name__)
@@ -238,11 +239,9 @@ class Server:
         log.info("leadership transfer starting", **who)
         self.node.transfer_leadership(target)
         self.raft.nudge()
-        deadline = self.clock.monotonic() + self.limits.request_timeout_s
-        while self.lead != target:
-            if self.clock.monotonic() > deadline or is_in_vain():
-                raise errors.error(errors.TIMEOUT)
-            await asyncio.sleep(LEADER_LOOK_S)
+        await polling.until(lambda: self.lead == target or is_in_vain(), self.limits.request_timeout_s, LEADER_LOOK_S)
+        if self.lead != target:
+            raise errors.error(errors.TIMEOUT)
         log.info("leadership transfer finished", **who)
 
     # Watchers that lag
@@ -265,7 +264,7 @@ class Server:
         """
         value = json.dumps({"name": name, "clientURLs": list(client_urls)}, separators=(",", ":"))
         request = V2Request(Method="PUT", Path=f"/0/members/{self.member_id:x}/attributes", Val=value)
-        while True:
+        async for _ in polling.Attempts(pause=self._election_s):
             try:
                 await self.proposals.propose(2, request.SerializeToString())
                 attributes = f"{{Name:{name} ClientURLs:[{' '.join(client_urls)}]}}"
@@ -278,7 +277,6 @@ class Server:
                 return
             except RpcError as error:
                 log.v(1, "Could not publish the member's attributes yet", err=error)
-                await asyncio.sleep(self._election_s)
 
     async def set_downgrade(self, target: str) -> None:
         """Begin the way down to that version; without one, end it. Raises RpcError."""

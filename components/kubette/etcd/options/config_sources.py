@@ -3,7 +3,6 @@ complete it.
 """
 
 from collections.abc import Callable, Mapping
-from typing import Any
 
 from kubette.apimachinery import go_values
 from kubette.component_base.cli.flags import Flag, FlagError, FlagSet
@@ -60,7 +59,7 @@ def apply_environment(
             warn(f"unrecognized environment variable {key}={value}")
 
 
-def from_file(flags: FlagSet, document: Any) -> Options:
+def from_file(flags: FlagSet, document: object) -> Options:
     """The options a configuration file says, and defaults for the rest. Raises FlagError."""
     if document is None:
         document = {}
@@ -78,7 +77,7 @@ def from_file(flags: FlagSet, document: Any) -> Options:
     return options
 
 
-def _take_security(flags: FlagSet, options: Options, section: str, value: Any) -> None:
+def _take_security(flags: FlagSet, options: Options, section: str, value: object) -> None:
     if value is None:
         return
     if not isinstance(value, dict):
@@ -94,7 +93,7 @@ def _take_security(flags: FlagSet, options: Options, section: str, value: Any) -
             raise FlagError(f'unknown field "{section}.{key}" in the configuration file')
 
 
-def _take(flags: FlagSet, options: Options, name: str, value: Any, shown: str = "") -> None:
+def _take(flags: FlagSet, options: Options, name: str, value: object, shown: str = "") -> None:
     flag = flags.flags.get(name)
     if flag is None or name == "config-file":
         # Upstream passes over what it does not know; a setting that nobody reads is a mistake nobody hears of.
@@ -109,7 +108,7 @@ def _take(flags: FlagSet, options: Options, name: str, value: Any, shown: str = 
     options.changed.add(flag.name)
 
 
-def _parsed(flag: Flag, value: Any) -> Any:
+def _parsed(flag: Flag, value: object) -> object:
     """Read a YAML value, which must have the type that upstream's reader wants. Raises ValueError."""
     field = f"configYAML.{flag.name}"
     if flag.kind == "bool":

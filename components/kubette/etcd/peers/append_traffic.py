@@ -3,7 +3,6 @@
 import math
 from collections import defaultdict, deque
 from dataclasses import dataclass, field
-from typing import Any
 
 RECENT = 200  # appends that rates are made of
 QUIET_S = 1.0  # without one, there is no rate
@@ -50,7 +49,7 @@ class Follower:
         self.maximum = max(self.maximum, took)
 
     @property
-    def document(self) -> dict[str, Any]:
+    def document(self) -> dict[str, object]:
         average = self.total / max(self.successes, 1)
         latency = {
             "current": self.current,

@@ -4,7 +4,6 @@ import asyncio
 import base64
 import secrets
 from collections.abc import Callable
-from typing import Any
 
 from kubette.etcd import version
 from kubette.etcd.member import passwords
@@ -84,7 +83,7 @@ class Auth:
         await self._hash(request)
         return await self._server.proposals.propose(USER_CHANGE_PASSWORD, request.SerializeToString())
 
-    async def _hash(self, request: Any) -> None:
+    async def _hash(self, request: pb.AuthUserAddRequest | pb.AuthUserChangePasswordRequest) -> None:
         """Here, once: neither the log nor another member shall see the password, and all shall hold the same hash."""
         hashed = await asyncio.to_thread(passwords.hash_password, request.password, self._bcrypt_cost)
         request.hashedPassword = base64.b64encode(hashed).decode()

@@ -1,6 +1,5 @@
 """The Cluster service: who is a member, and changes of that, one at a time."""
 
-import asyncio
 import math
 from collections.abc import Awaitable, Callable, Sequence
 
@@ -13,6 +12,7 @@ from kubette.etcd.wire import bytes_field
 from kubette.etcd_api import errors, raft_pb2
 from kubette.etcd_api import rpc_pb2 as pb
 from kubette.raft.messages import ConfChangeType
+from kubette.stdx import polling
 
 LEARNER_READY = 0.9  # of the leader's log must have arrived (upstream's readyPercentThreshold)
 
@@ -113,11 +113,11 @@ class Cluster:
                 await self._forward(f"/members/promote/{node}", b"")
             except (OSError, TimeoutError) as error:
                 raise errors.error(errors.TIMEOUT) from error
-            for _ in range(100):
+            async for _ in polling.Attempts(pause=0.02, count_max=100):
                 known = self._server.state.membership.members.get(node)
                 if known is not None and not known.is_learner:
                     break
-                await asyncio.sleep(0.02)
+
             return self._with_members()
         await self.promote_as_leader(node)
         return self._with_members()

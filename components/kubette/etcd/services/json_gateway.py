@@ -164,7 +164,7 @@ def _error(error: RpcError) -> bytes:
     return _dump({"error": error.message, "message": error.message, "code": int(error.code)})
 
 
-def _dump(document: Any) -> bytes:
+def _dump(document: object) -> bytes:
     return json.dumps(document, separators=(",", ":"), ensure_ascii=False).encode()
 
 
@@ -195,7 +195,7 @@ class _Codec:
         except RecursionError:
             raise RpcError(Code.INVALID_ARGUMENT, _TOO_DEEP) from None
 
-    def pack(self, document: Any) -> bytes:
+    def pack(self, document: object) -> bytes:
         with contextlib.suppress(self._json.ParseError, ValueError, RecursionError):
             if isinstance(document, dict):
                 packed: bytes = self._json.ParseDict(
@@ -206,7 +206,7 @@ class _Codec:
 
         raise RpcError(Code.INVALID_ARGUMENT, json_faults.fault(document, self._request.DESCRIPTOR))
 
-    def document(self, answer: bytes) -> Any:
+    def document(self, answer: bytes) -> object:
         return self._json.MessageToDict(self._answer.FromString(answer), preserving_proto_field_name=True)
 
     def encode(self, answer: bytes) -> bytes:
@@ -354,7 +354,7 @@ class _HttpStream:
             self.finish()
 
 
-async def _documents(request: Request, reader: asyncio.StreamReader) -> AsyncIterator[Any]:
+async def _documents(request: Request, reader: asyncio.StreamReader) -> AsyncIterator[object]:
     """The JSON documents of a body, each as soon as it is complete. Raises ValueError."""
     decoder = json.JSONDecoder()
     buffer = b""

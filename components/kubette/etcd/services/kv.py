@@ -2,7 +2,6 @@
 
 import asyncio
 from collections.abc import Coroutine, Iterable, Sequence
-from typing import Any
 
 from kubette.component_base import logs
 from kubette.etcd.member.server import Server
@@ -37,7 +36,7 @@ class KV:
             b"/etcdserverpb.KV/Compact": Method(self.compact),
         }
 
-    def range(self, body: bytes) -> "bytes | Coroutine[Any, Any, bytes]":
+    def range(self, body: bytes) -> "bytes | Coroutine[object, object, bytes]":
         request = pb.RangeRequest.FromString(body)
         if not request.serializable:
             self._refuse_learner()
@@ -88,7 +87,7 @@ class KV:
             raise errors.error(errors.EMPTY_KEY)
         return self._server.proposals.propose(DELETE_RANGE, body)
 
-    def txn(self, body: bytes) -> "asyncio.Future[bytes] | Coroutine[Any, Any, bytes]":
+    def txn(self, body: bytes) -> "asyncio.Future[bytes] | Coroutine[object, object, bytes]":
         self._refuse_learner()
         request = pb.TxnRequest.FromString(body)
         _check_txn(request, self._server.limits.max_txn_ops, 1)

@@ -15,7 +15,9 @@ _BETA = frozenset({"AllBeta", "TxnModeWriteWithSharedBuffer"})
 
 def register(registry: Registry, server: Server, version: str, watches: Callable[[], Mapping[str, int]]) -> None:
     """Everything but what belongs to the network (see network_metrics)."""
-    _register_server(registry, server, version)
+    _register_server_tables(registry, server, version)
+    _register_server_gauges(registry, server)
+    _register_server_counters(registry, server)
     _register_store(registry, server, watches)
     _register_v2(registry, server)
     _register_process(registry)
@@ -37,68 +39,44 @@ def register_features(registry: Registry, features: Mapping[str, bool]) -> None:
         gauge.set(float(is_on), name, "BETA" if name in _BETA else "ALPHA")
 
 
-def _register_server(registry: Registry, server: Server, version: str) -> None:
-    def one(*labels: str) -> Callable[[], Mapping[tuple[str, ...], float]]:
-        return lambda: {labels: 1.0}
+def _register_server_tables(registry: Registry, server: Server, version: str) -> None:
+    state = server.state
+    for label, value, meaning, what in (
+        ("server_version", version, "Which version is running", "version"),
+        ("server_id", f"{server.member_id:x}", "Server or member ID in hexadecimal format", "ID"),
+        ("server_go_version", f"python{sys.version.split()[0]}", "Which Go version server is running with", "version"),
+    ):
+        help_text = f"{meaning}. 1 for '{label}' label with current {what}."
+        registry.gauge(f"etcd_{label}", help_text, (label,)).set(1.0, value)
+    alarms = Table(
+        "etcd_debugging_server_alarms",
+        "Alarms for every member in cluster. 1 for 'server_id' label with current ID. 2 for 'alarm_type' label "
+        "with type of this alarm",
+        ("server_id", "alarm_type"),
+        "gauge",
+        lambda: {(f"{member:x}", pb.AlarmType.Name(kind)): 1.0 for kind, member in state.alarms},
+    )
+    promotions = Table(
+        "etcd_server_learner_promote_failures",
+        "The total number of failed learner promotions (likely learner not ready) while this member is leader.",
+        ("Reason",),
+        "counter",
+        lambda: {(reason,): float(count) for reason, count in server.measures.failed_promotions.items()},
+    )
+    cluster_version = Table(
+        "etcd_cluster_version",
+        "Which version is running. 1 for 'cluster_version' label with current cluster version",
+        ("cluster_version",),
+        "gauge",
+        lambda: {(state.membership.version.rpartition(".")[0],): 1.0} if state.membership.version else {},
+    )
+    for table in (alarms, promotions, cluster_version):
+        registry.add(table)
 
+
+def _register_server_gauges(registry: Registry, server: Server) -> None:
     state = server.state
     node = server.node
-    tables = (
-        (
-            "etcd_server_version",
-            "server_version",
-            "Which version is running. 1 for 'server_version' label with current version.",
-            one(version),
-        ),
-        (
-            "etcd_server_id",
-            "server_id",
-            "Server or member ID in hexadecimal format. 1 for 'server_id' label with current ID.",
-            one(f"{server.member_id:x}"),
-        ),
-    )
-    go_version = f"python{sys.version.split()[0]}"
-    registry.add(
-        Table(
-            "etcd_server_go_version",
-            "Which Go version server is running with. 1 for 'server_go_version' label with current version.",
-            ("server_go_version",),
-            "gauge",
-            one(go_version),
-        )
-    )
-    for name, label, help_text, read in tables:
-        registry.add(Table(name, help_text, (label,), "gauge", read))
-    registry.add(
-        Table(
-            "etcd_debugging_server_alarms",
-            (
-                "Alarms for every member in cluster. 1 for 'server_id' label with current ID. 2 for 'alarm_type' label "
-                "with type of this alarm"
-            ),
-            ("server_id", "alarm_type"),
-            "gauge",
-            lambda: {(f"{member:x}", pb.AlarmType.Name(kind)): 1.0 for kind, member in state.alarms},  # type: ignore[arg-type]
-        )
-    )
-    registry.add(
-        Table(
-            "etcd_server_learner_promote_failures",
-            "The total number of failed learner promotions (likely learner not ready) while this member is leader.",
-            ("Reason",),
-            "counter",
-            lambda: {(reason,): float(count) for reason, count in server.measures.failed_promotions.items()},
-        )
-    )
-    registry.add(
-        Table(
-            "etcd_cluster_version",
-            "Which version is running. 1 for 'cluster_version' label with current cluster version",
-            ("cluster_version",),
-            "gauge",
-            lambda: {(state.membership.version.rpartition(".")[0],): 1.0} if state.membership.version else {},
-        )
-    )
     gauges: tuple[tuple[str, str, Callable[[], float]], ...] = (
         (
             "etcd_server_has_leader",
@@ -144,6 +122,9 @@ def _register_server(registry: Registry, server: Server, version: str) -> None:
         ("etcd_debugging_auth_revision", "The current revision of auth store.", lambda: state.auth.revision),
     )
     _functions(registry, gauges, "gauge")
+
+
+def _register_server_counters(registry: Registry, server: Server) -> None:
     counters: tuple[tuple[str, str, Callable[[], float]], ...] = (
         ("etcd_server_leader_changes_seen_total", "The number of leader changes seen.", lambda: server.leader_changes),
         (
@@ -207,7 +188,7 @@ def _register_store(registry: Registry, server: Server, watches: Callable[[], Ma
         (
             "etcd_debugging_mvcc_pending_events_total",
             "Total number of pending events to be sent.",
-            lambda: _pending_events(server),
+            lambda: state.hub.backlog(),
         ),
         (
             "etcd_mvcc_db_total_size_in_use_in_bytes",
@@ -263,11 +244,6 @@ def _register_store(registry: Registry, server: Server, watches: Callable[[], Ma
         ),
     )
     _functions(registry, counters, "counter")
-
-
-def _pending_events(server: Server) -> int:
-    """Changes that unsynced watchers have yet to be given."""
-    return server.state.hub.backlog()
 
 
 def _register_v2(registry: Registry, server: Server) -> None:

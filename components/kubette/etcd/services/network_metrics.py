@@ -108,7 +108,7 @@ def register_grpc(registry: Registry, handler: GrpcHandler, slow_call_s: float =
 
     def observe(call: Call, code: int, took: float) -> None:
         if extensive:
-            seconds.observe(took, *labels(call.path))
+            seconds.observe(took, *_labels(call.path))
         if took > slow_call_s and call.method.unary is not None:
             size = sum(map(len, call.messages))
             log.warning(
@@ -122,19 +122,31 @@ def register_grpc(registry: Registry, handler: GrpcHandler, slow_call_s: float =
     if extensive or slow_call_s > 0:
         handler.observe = observe
 
-    def labels(path: bytes) -> tuple[str, str, str]:
-        service, _, method = path.strip(b"/").rpartition(b"/")
-        return method.decode(), service.decode(), _kind(path)
+    _register_call_counts(registry, handler)
 
-    registry.add(
-        Table(
-            "grpc_server_started_total",
-            "Total number of RPCs started on the server.",
-            ("grpc_method", "grpc_service", "grpc_type"),
-            "counter",
-            lambda: {labels(path): float(count) for path, count in handler.started.items()},
-        )
-    )
+
+def _labels(path: bytes) -> tuple[str, str, str]:
+    service, _, method = path.strip(b"/").rpartition(b"/")
+    return method.decode(), service.decode(), _kind(path)
+
+
+def _register_call_counts(registry: Registry, handler: GrpcHandler) -> None:
+    def by_method(name: str, help_text: str, count: Callable[[bytes], int]) -> None:
+        def read() -> dict[tuple[str, ...], float]:
+            return {_labels(path): float(count(path)) for path in handler.started}
+
+        registry.add(Table(name, help_text, ("grpc_method", "grpc_service", "grpc_type"), "counter", read))
+
+    # Only the messages of streams are counted. A unary call has one request, and one response if it succeeds.
+    def requests(path: bytes) -> int:
+        return handler.started[path] if _kind(path) == "unary" else handler.received_messages.get(path, 0)
+
+    def responses(path: bytes) -> int:
+        return handler.handled.get((path, 0), 0) if _kind(path) == "unary" else handler.sent_messages.get(path, 0)
+
+    by_method("grpc_server_started_total", "Total number of RPCs started on the server.", handler.started.__getitem__)
+    by_method("grpc_server_msg_received_total", "Total number of RPC stream messages received on the server.", requests)
+    by_method("grpc_server_msg_sent_total", "Total number of gRPC stream messages sent by the server.", responses)
     registry.add(
         Table(
             "grpc_server_handled_total",
@@ -142,34 +154,8 @@ def register_grpc(registry: Registry, handler: GrpcHandler, slow_call_s: float =
             ("grpc_code", "grpc_method", "grpc_service", "grpc_type"),
             "counter",
             lambda: {
-                (_code_name(code), *labels(path)): float(count) for (path, code), count in handler.handled.items()
+                (_code_name(code), *_labels(path)): float(count) for (path, code), count in handler.handled.items()
             },
-        )
-    )
-
-    def streamed(counts: Mapping[bytes, int], unary: Callable[[bytes], int]) -> dict[tuple[str, ...], float]:
-        """Messages: of streams as they were counted, of unary calls as many as there were calls."""
-        return {
-            labels(path): float(counts.get(path, 0) if _kind(path) != "unary" else unary(path))
-            for path in handler.started
-        }
-
-    registry.add(
-        Table(
-            "grpc_server_msg_received_total",
-            "Total number of RPC stream messages received on the server.",
-            ("grpc_method", "grpc_service", "grpc_type"),
-            "counter",
-            lambda: streamed(handler.received_messages, lambda path: handler.started[path]),
-        )
-    )
-    registry.add(
-        Table(
-            "grpc_server_msg_sent_total",
-            "Total number of gRPC stream messages sent by the server.",
-            ("grpc_method", "grpc_service", "grpc_type"),
-            "counter",
-            lambda: streamed(handler.sent_messages, lambda path: handler.handled.get((path, 0), 0)),
         )
     )
     registry.add(

@@ -12,7 +12,7 @@ from kubette.etcd_api import rpc_pb2 as pb
 MESSAGE = "apply request took too long"
 
 
-def fields(request: pb.RangeRequest, answer: bytes | None, took_s: float, expected_s: float) -> dict[str, Any]:
+def fields(request: pb.RangeRequest, answer: bytes | None, took_s: float, expected_s: float) -> dict[str, str]:
     """Of the line; without a response the read has failed."""
     told = (
         ""

@@ -1,7 +1,7 @@
 """`/v2/auth/users`, `/v2/auth/roles` and `/v2/auth/enable`: who may use the v2 API's keys."""
 
 from collections.abc import Callable
-from typing import Any, TypeVar
+from typing import TypeVar
 from urllib.parse import unquote
 
 from kubette.etcd.member.server import Server
@@ -79,7 +79,7 @@ class V2Auth:
         found = [await self._show_user(name, is_strict=False) for name in await self._users.user_names()]
         return answer(200, {"users": found or None})
 
-    async def _show_user(self, name: str, is_strict: bool = True) -> dict[str, Any]:
+    async def _show_user(self, name: str, is_strict: bool = True) -> dict[str, object]:
         """The user with his roles in full. One that is gone is an error only when `is_strict`."""
         user = await self._users.user(name)
         roles = []
@@ -127,7 +127,7 @@ class V2Auth:
 
 
 def _body(
-    request: Request, name: str, kind: str, parse: Callable[[Any], tuple[Named, Changes]]
+    request: Request, name: str, kind: str, parse: Callable[[object], tuple[Named, Changes]]
 ) -> tuple[Named, Changes]:
     """Whom or what the request is about, and what shall change. Raises _BadRequest."""
     try:

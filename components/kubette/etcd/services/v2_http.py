@@ -42,7 +42,7 @@ async def ask(server: Server, message: V2Request) -> dict[str, Any]:
         raise V2Error(RAFT_INTERNAL, error.message) from None
 
 
-def line(document: Any) -> bytes:
+def line(document: object) -> bytes:
     """JSON as Go's encoder writes it: it escapes three characters, so that it may stand in HTML."""
     text = json.dumps(document, separators=(",", ":"), ensure_ascii=False)
     for character in "<>&":
@@ -50,7 +50,7 @@ def line(document: Any) -> bytes:
     return text.encode(errors="surrogateescape") + b"\n"
 
 
-def answer(status: int, document: Any, newline: bool = True) -> Response:
+def answer(status: int, document: object, newline: bool = True) -> Response:
     """Upstream has two ways of writing JSON: one ends the line."""
     body = line(document)
     return Response(status, body if newline else body[:-1], dict(JSON))

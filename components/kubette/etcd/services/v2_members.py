@@ -1,7 +1,5 @@
 """`/v2/members`, `/v2/machines`, `/v2/stats/*`: what the v2 client asks about the cluster."""
 
-from typing import Any
-
 from kubette.etcd import url_rules
 from kubette.etcd.member.server import Server
 from kubette.etcd.peers.append_traffic import AppendTraffic
@@ -119,10 +117,10 @@ class V2Members:
         followers = {f"{member:x}": self._appends.followers[member].document for member in others}
         return answer(200, {"leader": f"{server.member_id:x}", "followers": followers}, newline=False)
 
-    def _own_statistics(self) -> dict[str, Any]:
+    def _own_statistics(self) -> dict[str, object]:
         server = self._server
         now = self._server.clock.monotonic()
-        document: dict[str, Any] = {
+        document: dict[str, object] = {
             "name": self._name,
             "id": f"{server.member_id:x}",
             "state": "StateLeader" if server.is_leader else "StateFollower",
@@ -145,7 +143,7 @@ def _time(seconds: float) -> str:
     return time_text(int(seconds * 1e6) * 1000)
 
 
-def _document(member: Member) -> dict[str, Any]:
+def _document(member: Member) -> dict[str, object]:
     return {
         "id": f"{member.id:x}",
         "name": member.name,

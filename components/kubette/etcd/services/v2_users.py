@@ -184,7 +184,7 @@ class V2Users:
 
     # The store
 
-    async def _ask(self, method: str, path: str, value: Any = None, **more: Any) -> dict[str, Any]:
+    async def _ask(self, method: str, path: str, value: object = None, **more: Any) -> dict[str, Any]:
         text = "" if value is None else v2_http.line(value).decode().strip()
         message = V2Request(Method=method, Path=f"{_FOLDER}/{path}".rstrip("/"), Val=text, **more)
         return (await v2_http.ask(self._server, message))["event"]["node"]  # type: ignore[no-any-return]
@@ -201,11 +201,11 @@ class V2Users:
             return []
         return sorted(each["key"].rpartition("/")[2] for each in node.get("nodes", ()))
 
-    async def _write(self, path: str, value: Any, exists: bool) -> None:
+    async def _write(self, path: str, value: object, exists: bool) -> None:
         await self._prepare()
         await self._ask("PUT", path, value, PrevExist=exists)
 
-    async def _create(self, path: str, value: Any, taken: str) -> None:
+    async def _create(self, path: str, value: object, taken: str) -> None:
         try:
             await self._write(path, value, exists=False)
         except V2Error as error:

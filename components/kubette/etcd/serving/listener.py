@@ -10,7 +10,7 @@ import os
 import socket
 import ssl
 from collections.abc import Callable, Coroutine
-from typing import Any, Protocol
+from typing import Protocol
 from urllib.parse import urlsplit
 
 from kubette.component_base.crypto import tls_port
@@ -31,7 +31,7 @@ class Gatekeeper(Protocol):
     def refusal(self, transport: asyncio.BaseTransport) -> str | None:
         """Why not; empty to let in, None when `looked_up` must be asked."""
 
-    def looked_up(self, transport: asyncio.BaseTransport) -> Coroutine[Any, Any, str]: ...
+    def looked_up(self, transport: asyncio.BaseTransport) -> Coroutine[object, object, str]: ...
 
     def refuse(self, transport: asyncio.BaseTransport, reason: str) -> None: ...
 

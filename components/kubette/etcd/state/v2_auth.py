@@ -52,7 +52,7 @@ class Paths:
         return Paths(_without(self.read, less.read), _without(self.write, less.write))
 
     @property
-    def document(self) -> dict[str, Any]:
+    def document(self) -> dict[str, object]:
         return {"kv": {"read": self.read, "write": self.write}}
 
 
@@ -78,7 +78,7 @@ class Role:
         return replace(self, paths=paths)
 
     @property
-    def document(self) -> dict[str, Any]:
+    def document(self) -> dict[str, object]:
         return {"role": self.name, "permissions": self.paths.document}
 
 
@@ -107,7 +107,7 @@ class User:
         return changed
 
     @property
-    def document(self) -> dict[str, Any]:
+    def document(self) -> dict[str, object]:
         return {"user": self.name, **({"password": self.password} if self.password else {}), "roles": self.roles}
 
 
@@ -129,37 +129,37 @@ def with_root_role(user: User) -> User:
 # From JSON, of requests and of the store. All raise ValueError.
 
 
-def user_from(document: Any) -> tuple[User, Changes]:
+def user_from(document: object) -> tuple[User, Changes]:
     fields = _object(document)
     user = User(_text(fields.get("user")), _text(fields.get("password")), _names(fields.get("roles")))
     return user, Changes(_names(fields.get("grant")), _names(fields.get("revoke")))
 
 
-def role_from(document: Any) -> tuple[Role, Changes]:
+def role_from(document: object) -> tuple[Role, Changes]:
     fields = _object(document)
     grant = None if fields.get("grant") is None else _paths(fields["grant"])
     revoke = None if fields.get("revoke") is None else _paths(fields["revoke"])
     return Role(_text(fields.get("role")), _paths(fields.get("permissions"))), Changes(grant, revoke)
 
 
-def _paths(document: Any) -> Paths:
+def _paths(document: object) -> Paths:
     kv = _object(_object(document).get("kv"))
     return Paths(_names(kv.get("read")), _names(kv.get("write")))
 
 
-def _object(value: Any) -> Mapping[str, Any]:
+def _object(value: object) -> Mapping[str, object]:
     if value is not None and not isinstance(value, dict):
         raise ValueError("not an object")
     return value or {}
 
 
-def _text(value: Any) -> str:
+def _text(value: object) -> str:
     if value is not None and not isinstance(value, str):
         raise ValueError("not a string")
     return value or ""
 
 
-def _names(value: Any) -> Names:
+def _names(value: object) -> Names:
     if value is not None and not (isinstance(value, list) and all(isinstance(each, str) for each in value)):
         raise ValueError("not a list of strings")
     return value

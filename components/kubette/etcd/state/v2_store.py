@@ -71,7 +71,7 @@ class V2Error(RpcError):
         self.index = index
 
     @property
-    def document(self) -> dict[str, Any]:
+    def document(self) -> dict[str, object]:
         cause = {"cause": self.cause} if self.cause else {}
         return {"errorCode": self.v2_code, "message": _MESSAGES[self.v2_code], **cause, "index": self.index}
 
@@ -119,7 +119,7 @@ class Event:
         return self.action == "create" or (self.action == "set" and self.previous is None)
 
     @property
-    def document(self) -> dict[str, Any]:
+    def document(self) -> dict[str, object]:
         previous = {"prevNode": self.previous} if self.previous is not None else {}
         return {"action": self.action, "node": self.node, **previous}
 
@@ -205,9 +205,9 @@ class V2Store:
 
     def _show(
         self, node: Node, recursive: bool = False, children: bool = False, ordered: bool = False
-    ) -> dict[str, Any]:
+    ) -> dict[str, object]:
         """The node as the API shows it; children below the first level only when `recursive`, hidden ones never."""
-        document: dict[str, Any] = {"key": node.path}
+        document: dict[str, object] = {"key": node.path}
         if node.is_dir:
             document["dir"] = True
         else:
@@ -221,7 +221,7 @@ class V2Store:
                 document["nodes"] = sorted(shown, key=lambda each: str(each["key"])) if ordered else shown
         return _indexed(document, node.modified, node.created)
 
-    def _remaining(self, node: Node) -> dict[str, Any]:
+    def _remaining(self, node: Node) -> dict[str, object]:
         if not node.expiration:
             return {}
         left = -((self.now - node.expiration) // 1_000_000_000)  # rounded up
@@ -563,7 +563,7 @@ def _below(node: Node) -> Iterator[Node]:
     yield node
 
 
-def _indexed(document: dict[str, Any], modified: int, created: int) -> dict[str, Any]:
+def _indexed(document: dict[str, object], modified: int, created: int) -> dict[str, object]:
     indexes = {"modifiedIndex": modified, "createdIndex": created}
     return {**document, **{name: index for name, index in indexes.items() if index}}
 
@@ -573,7 +573,7 @@ def _is_hidden(watched: str, key: str) -> bool:
     return len(watched) <= len(key) and "/_" in clean("/" + key[len(watched) :])
 
 
-def _node_to_json(node: Node) -> dict[str, Any]:
+def _node_to_json(node: Node) -> dict[str, object]:
     return {
         "Path": node.path,
         "CreatedIndex": node.created,
@@ -595,7 +595,7 @@ def _node_from_json(document: dict[str, Any]) -> Node:
     return node
 
 
-def _event_to_json(event: Event) -> dict[str, Any]:
+def _event_to_json(event: Event) -> dict[str, object]:
     return {**event.document, **({"refresh": True} if event.refresh else {})}
 
 

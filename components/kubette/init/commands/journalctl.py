@@ -12,7 +12,7 @@ from collections.abc import Iterable, Iterator, Sequence
 from pathlib import Path
 
 from kubette.init.commands import bus, catalog
-from kubette.init.commands.systemctl_options import mangle
+from kubette.init.commands.systemctl_options import UsageError, mangle
 from kubette.init.output import journal, journal_text
 from kubette.init.output.journal_text import Filter, Record
 from kubette.init.unit_files import unit_file
@@ -86,10 +86,6 @@ _OPTIONS = {
     "--sync": ("", "sync"),
     "--flush": ("", "sync"),
 }
-
-
-class UsageError(Exception):
-    """The text is journalctl's."""
 
 
 def parse_options(argv: Sequence[str]) -> tuple[dict[str, list[str]], list[str]]:

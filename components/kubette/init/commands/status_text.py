@@ -2,13 +2,49 @@
 
 import datetime
 from collections.abc import Mapping, Sequence
-from typing import Any
+from typing import Any, TypedDict
 
 from kubette.init.units import exit_status
 
 DOTS = {"active": "●", "reloading": "●", "activating": "●", "deactivating": "●", "failed": "×", "inactive": "○"}
 COLORS = {"active": "32", "reloading": "32", "failed": "31"}
 _TREE_WIDTH = 120
+
+
+class Unit(TypedDict, total=False):
+    """The properties of a unit that the commands read by name."""
+
+    Id: str
+    Description: str
+    Documentation: list[str]
+    LoadState: str
+    ActiveState: str
+    SubState: str
+    Result: str
+    FragmentPath: str
+    DropInPaths: list[str]
+    UnitFileState: str
+    UnitFilePreset: str
+    Transient: bool
+    ConditionResult: bool
+    ActiveEnterTimestamp: float
+    ActiveExitTimestamp: float
+    InactiveEnterTimestamp: float
+    InactiveExitTimestamp: float
+    NextElapseUSecRealtime: float
+    Unit: str
+    MainPID: int
+    ControlPID: int
+    ExecMainPID: int
+    ExecMainCode: str
+    ExecMainStatus: int
+    ExecStart: list[dict[str, Any]]
+    StatusText: str
+    Processes: list[dict[str, Any]]
+    TasksCurrent: int
+    MemoryCurrent: int
+    CPUUsageNSec: int
+    ControlGroup: str
 
 
 def format_bytes(count: int) -> str:
@@ -68,7 +104,7 @@ def _color(text: str, code: str, colored: bool) -> str:
 
 
 def status(
-    unit: Mapping[str, Any],
+    unit: Unit,
     logs: Sequence[str],
     now: float,
     zone: datetime.tzinfo | None = None,
@@ -97,7 +133,7 @@ def status(
     return "\n".join(lines)
 
 
-def _loaded(unit: Mapping[str, Any]) -> str:
+def _loaded(unit: Unit) -> str:
     state = unit["LoadState"]
     path = unit["FragmentPath"]
     if state == "not-found":
@@ -132,13 +168,11 @@ def _drop_ins(paths: Sequence[str]) -> list[str]:
     return lines
 
 
-def _active(unit: Mapping[str, Any], now: float, zone: datetime.tzinfo | None, color: str, colored: bool) -> str:
+def _active(unit: Unit, now: float, zone: datetime.tzinfo | None, color: str, colored: bool) -> str:
     state = unit["ActiveState"]
     sub = unit["SubState"]
     result = unit.get("Result", "success")
-    inside = (
-        f" (Result: {result})" if state == "failed" or (state == "activating" and result != "success") else f" ({sub})"
-    )
+    inside = f" (Result: {result})" if state == "failed" else f" ({sub})"
     if state == "activating" and result != "success":
         inside = f" ({sub}) (Result: {result})"
     text = _color(state + (inside if state != "inactive" else " (dead)"), color, colored)
@@ -153,7 +187,7 @@ def _active(unit: Mapping[str, Any], now: float, zone: datetime.tzinfo | None, c
     return f"{text} since {format_time(since, zone)}; {format_ago(now - since)}" if since else text
 
 
-def _service_lines(unit: Mapping[str, Any], full: bool) -> list[str]:
+def _service_lines(unit: Unit, full: bool) -> list[str]:
     lines: list[str] = []
     main = unit["MainPID"]
     processes = unit.get("Processes") or []
@@ -190,7 +224,7 @@ def _program(command: str) -> str:
     return command.split(" ")[0].rpartition("/")[2][:15] if command else "n/a"
 
 
-def _exec_start(unit: Mapping[str, Any]) -> str:
+def _exec_start(unit: Unit) -> str:
     commands = unit.get("ExecStart") or []
     return "ExecStart=" + " ".join(commands[0]["argv"]) if commands else ""
 
@@ -213,32 +247,16 @@ def list_timers(
         due = each["next"]
         last = each["last"]
         left = format_ago(due - now).replace(" ago", " left") if due else "n/a"
-        rows.append(
-            (
-                format_time(due or 0.0, zone),
-                left,
-                format_time(last, zone),
-                format_ago(now - last) if last else "n/a",
-                each["name"],
-                each["unit"],
-            )
-        )
+        passed = format_ago(now - last) if last else "n/a"
+        rows.append((format_time(due or 0.0, zone), left, format_time(last, zone), passed, each["name"], each["unit"]))
     lines = table(rows, ("NEXT", "LEFT", "LAST", "PASSED", "UNIT", "ACTIVATES")) if rows else [""]
     if not legend:
         return "\n".join(lines[1:])
-    return "\n".join(
-        [
-            *lines,
-            *([""] if rows else []),
-            f"{len(rows)} timers listed.",
-            *([] if show_all else ["Pass --all to see loaded but inactive timers, too."]),
-        ]
-    ).lstrip("\n")
+    hint = [] if show_all else ["Pass --all to see loaded but inactive timers, too."]
+    return "\n".join([*lines, "", f"{len(rows)} timers listed.", *hint]).lstrip("\n")
 
 
-def list_units(
-    units: Sequence[Mapping[str, Any]], show_all: bool, legend: bool, plain: bool, by_state: bool = False
-) -> str:
+def list_units(units: Sequence[Unit], show_all: bool, legend: bool, plain: bool, by_state: bool = False) -> str:
     """`systemctl list-units`; `by_state` when only units of some states were asked for."""
     rows = []
     for unit in units:
@@ -263,7 +281,7 @@ def list_units(
     return "\n".join([*lines, count, "To show all installed unit files use 'systemctl list-unit-files'."])
 
 
-def show(unit: Mapping[str, Any], wanted: Sequence[str], values_only: bool = False) -> str:
+def show(unit: Mapping[str, object], wanted: Sequence[str], values_only: bool = False) -> str:
     """`systemctl show`: Key=value lines."""
     names = wanted or list(unit)
     lines = [(name, _value(name, unit[name])) for name in names if name in unit and name != "Processes"]

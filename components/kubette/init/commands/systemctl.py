@@ -7,7 +7,6 @@ loaded (`stop`).
 import os
 import sys
 from collections.abc import Callable, Sequence
-from typing import Any
 
 from kubette.init.commands import status_text, unit_file_commands
 from kubette.init.commands.bus import Bus, BusError, NotBooted
@@ -208,7 +207,7 @@ def _is_enabled(bus: Bus, names: list[str], options: Options) -> int:
     return code
 
 
-def _log_lines(unit: dict[str, Any], count: int, mode: str) -> list[str]:
+def _log_lines(unit: status_text.Unit, count: int, mode: str) -> list[str]:
     from kubette.init.output import journal, journal_text
 
     if unit["LoadState"] == "not-found" or not count:

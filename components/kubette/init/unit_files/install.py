@@ -6,6 +6,7 @@ import os
 from collections.abc import Sequence
 from pathlib import Path
 
+from kubette.init.method_error import MethodError
 from kubette.init.unit_files import unit_file
 from kubette.init.unit_files.loader import CONFIG_DIRECTORY, Loader
 from kubette.init.unit_files.service_spec import UnitSpec
@@ -13,13 +14,7 @@ from kubette.init.unit_files.service_spec import UnitSpec
 Change = tuple[str, str, str]  # ("symlink", link, target) or ("unlink", link, "")
 
 
-class InstallError(Exception):
-    """Refused: D-Bus error name and systemctl's text."""
-
-    def __init__(self, name: str, message: str) -> None:
-        super().__init__(message)
-        self.name = name
-        self.message = message
+InstallError = MethodError  # A former name.
 
 
 def wanted_links(name: str, unit: UnitSpec, fragment: str, directory: str = CONFIG_DIRECTORY) -> list[tuple[str, str]]:
@@ -32,7 +27,7 @@ def wanted_links(name: str, unit: UnitSpec, fragment: str, directory: str = CONF
 
 
 def enable(loader: Loader, names: Sequence[str], directory: str = CONFIG_DIRECTORY) -> tuple[bool, list[Change]]:
-    """Make the links; returns whether the units have an [Install] section, and what changed. Raises InstallError."""
+    """Make the links; returns whether the units have an [Install] section, and what changed. Raises MethodError."""
     changes: list[Change] = []
     carries = False
     pending = list(names)
@@ -44,18 +39,18 @@ def enable(loader: Loader, names: Sequence[str], directory: str = CONFIG_DIRECTO
         seen.add(name)
         loaded = loader.load(name)
         if loaded.load_state == "not-found" and loader.find_fragment(name) is None:
-            raise InstallError(
+            raise MethodError(
                 "org.freedesktop.systemd1.NoSuchUnit", f"Failed to enable unit: Unit file {name} does not exist."
             )
         if loaded.load_state == "masked":
-            raise InstallError(
+            raise MethodError(
                 "org.freedesktop.systemd1.UnitMasked",
                 f"Failed to enable unit: Unit file {loaded.fragment_path} is masked.",
             )
         target_name = name
         if "@." in name:
             if not loaded.unit.default_instance:
-                raise InstallError(
+                raise MethodError(
                     "org.freedesktop.DBus.Error.InvalidArgs",
                     f"Failed to enable unit: Unit name {name} is missing the instance name.",
                 )
@@ -74,7 +69,7 @@ def _symlink(link: Path, target: str) -> Change | None:
     if link.is_symlink():
         link.unlink()
     elif link.exists():
-        raise InstallError(
+        raise MethodError(
             "org.freedesktop.DBus.Error.FileExists", f"Failed to enable unit: File {link} already exists."
         )
     link.symlink_to(target)
@@ -82,12 +77,12 @@ def _symlink(link: Path, target: str) -> Change | None:
 
 
 def disable(loader: Loader, names: Sequence[str], directory: str = CONFIG_DIRECTORY) -> list[Change]:
-    """Remove every link to the units in `.wants`, `.requires` and as aliases. Raises InstallError."""
+    """Remove every link to the units in `.wants`, `.requires` and as aliases. Raises MethodError."""
     changes: list[Change] = []
     for name in names:
         fragment = loader.find_fragment(name)
         if fragment is None:
-            raise InstallError(
+            raise MethodError(
                 "org.freedesktop.systemd1.NoSuchUnit", f"Failed to disable unit: Unit file {name} does not exist."
             )
         base = Path(directory)
@@ -109,14 +104,14 @@ def disable(loader: Loader, names: Sequence[str], directory: str = CONFIG_DIRECT
 
 
 def mask(names: Sequence[str], directory: str = CONFIG_DIRECTORY) -> list[Change]:
-    """Link the units to /dev/null. Raises InstallError when a real file is in the way."""
+    """Link the units to /dev/null. Raises MethodError when a real file is in the way."""
     changes: list[Change] = []
     for name in names:
         path = Path(directory, name)
         if path.is_symlink() and os.readlink(path) == "/dev/null":
             continue
         if path.exists() and not path.is_symlink():
-            raise InstallError(
+            raise MethodError(
                 "org.freedesktop.DBus.Error.FileExists", f"Failed to mask unit: File {path} already exists."
             )
         path.unlink(missing_ok=True)

@@ -7,7 +7,7 @@ sandbox that is not there.
 
 import re
 import signal
-from collections.abc import Callable, Iterator, Mapping
+from collections.abc import Callable, Iterator, Mapping, Sequence
 from dataclasses import dataclass, field
 
 from kubette.init.unit_files import sandbox_settings, unit_file, without_effect
@@ -303,11 +303,8 @@ def _conditions(unit: unit_file.UnitFile) -> list[Condition]:
     return found
 
 
-def service_spec(unit: unit_file.UnitFile, specifiers: Mapping[str, str]) -> ServiceSpec:
-    """Read [Service]. Raises UnitFileError when the unit cannot be run at all (no ExecStart, unknown Type, …)."""
-    reader = Reader(unit, "Service")
-    commands = {key: _commands(reader, key, specifiers) for key in EXEC_KEYS}
-    pid_file = unit_file.expand_specifiers(unit.value("Service", "PIDFile"), specifiers)
+def _checked_type(reader: Reader, commands: Mapping[str, Sequence[object]]) -> str:
+    """Return the service's Type=. Raises UnitFileError if its commands do not fit that type."""
     default_type = "simple" if commands["ExecStart"] else "oneshot"
     kind = reader.choice("Type", (*SERVICE_TYPES, "dbus"), default_type, "service type")
     if kind == "dbus":
@@ -315,7 +312,7 @@ def service_spec(unit: unit_file.UnitFile, specifiers: Mapping[str, str]) -> Ser
             "Type=dbus: there is no message bus on this machine, the service counts as started when it runs."
         )
         kind = "simple"
-    remain = reader.boolean("RemainAfterExit", False)
+
     if not commands["ExecStart"] and not commands["ExecStop"]:
         raise UnitFileError("Service has no ExecStart=, ExecStop=, or SuccessAction=. Refusing.")
     if kind != "oneshot" and not commands["ExecStart"]:
@@ -326,12 +323,38 @@ def service_spec(unit: unit_file.UnitFile, specifiers: Mapping[str, str]) -> Ser
         raise UnitFileError(
             "Service has more than one ExecStart= setting, which is only allowed for Type=oneshot services. Refusing."
         )
+    return kind
+
+
+def _checked_restart(reader: Reader, kind: str) -> str:
     restart = reader.choice("Restart", RESTART_MODES, "no", "service restart specifier")
     if kind == "oneshot" and restart in ("always", "on-success"):
         raise UnitFileError(
             "Service has Restart= set to either always or on-success, which isn't allowed for Type=oneshot "
             "services. Refusing."
         )
+    return restart
+
+
+def service_spec(unit: unit_file.UnitFile, specifiers: Mapping[str, str]) -> ServiceSpec:
+    """Read [Service]. Raises UnitFileError when the unit cannot be run at all, for example without ExecStart=."""
+
+    def expanded(key: str) -> str:
+        return unit_file.expand_specifiers(unit.value("Service", key), specifiers)
+
+    def timeout_s(key: str, default_s: float, what: str) -> float:
+        return _unlimited(reader.span(key, both if both >= 0 else default_s, f"Failed to parse {what}, ignoring: {{}}"))
+
+    def output(key: str, default: str) -> str:
+        complaint = "Failed to parse output specifier, ignoring: {}"
+        return reader.value(key, _stream(_OUTPUTS, specifiers), default, complaint)
+
+    reader = Reader(unit, "Service")
+    commands = {key: _commands(reader, key, specifiers) for key in EXEC_KEYS}
+    pid_file = expanded("PIDFile")
+    kind = _checked_type(reader, commands)
+    remain = reader.boolean("RemainAfterExit", False)
+    restart = _checked_restart(reader, kind)
     both = reader.span("TimeoutSec", -1.0, "Failed to parse TimeoutSec= parameter, ignoring: {}")
     start_default = unit_file.INFINITY if kind == "oneshot" else DEFAULT_TIMEOUT_START_S
     directories, modes = _directories(reader, specifiers)
@@ -346,20 +369,8 @@ def service_spec(unit: unit_file.UnitFile, specifiers: Mapping[str, str]) -> Ser
         notify_access="main" if access == "none" and (kind == "notify" or watchdog_s) else access,
         restart=restart,
         restart_s=reader.span("RestartSec", DEFAULT_RESTART_S),
-        timeout_start_s=_unlimited(
-            reader.span(
-                "TimeoutStartSec",
-                both if both >= 0 else start_default,
-                "Failed to parse TimeoutStartSec= parameter, ignoring: {}",
-            )
-        ),
-        timeout_stop_s=_unlimited(
-            reader.span(
-                "TimeoutStopSec",
-                both if both >= 0 else DEFAULT_TIMEOUT_STOP_S,
-                "Failed to parse time value, ignoring: {}",
-            )
-        ),
+        timeout_start_s=timeout_s("TimeoutStartSec", start_default, "TimeoutStartSec= parameter"),
+        timeout_stop_s=timeout_s("TimeoutStopSec", DEFAULT_TIMEOUT_STOP_S, "time value"),
         runtime_max_s=_unlimited(reader.span("RuntimeMaxSec", unit_file.INFINITY)),
         watchdog_s=watchdog_s,
         success_exit=reader.exit_statuses("SuccessExitStatus"),
@@ -374,9 +385,9 @@ def service_spec(unit: unit_file.UnitFile, specifiers: Mapping[str, str]) -> Ser
         environment_files=tuple(_environment_files(reader, specifiers)),
         pass_environment=tuple(reader.words("PassEnvironment")),
         unset_environment=tuple(reader.words("UnsetEnvironment")),
-        working_directory=unit_file.expand_specifiers(unit.value("Service", "WorkingDirectory"), specifiers),
-        user=unit_file.expand_specifiers(unit.value("Service", "User"), specifiers),
-        group=unit_file.expand_specifiers(unit.value("Service", "Group"), specifiers),
+        working_directory=expanded("WorkingDirectory"),
+        user=expanded("User"),
+        group=expanded("Group"),
         supplementary_groups=tuple(reader.words("SupplementaryGroups")),
         umask=reader.mode("UMask", 0o022),
         nice=reader.value(
@@ -392,13 +403,9 @@ def service_spec(unit: unit_file.UnitFile, specifiers: Mapping[str, str]) -> Ser
         standard_input=reader.value(
             "StandardInput", _stream(_INPUTS, specifiers), "null", "Failed to parse input specifier, ignoring: {}"
         ),
-        standard_output=reader.value(
-            "StandardOutput", _stream(_OUTPUTS, specifiers), "journal", "Failed to parse output specifier, ignoring: {}"
-        ),
-        standard_error=reader.value(
-            "StandardError", _stream(_OUTPUTS, specifiers), "inherit", "Failed to parse output specifier, ignoring: {}"
-        ),
-        syslog_identifier=unit_file.expand_specifiers(unit.value("Service", "SyslogIdentifier"), specifiers),
+        standard_output=output("StandardOutput", "journal"),
+        standard_error=output("StandardError", "inherit"),
+        syslog_identifier=expanded("SyslogIdentifier"),
         syslog_level=reader.value("SyslogLevel", _SYSLOG_LEVELS.index, 6, "Failed to parse log level, ignoring: {}"),
         directories=directories,
         directory_modes=modes,

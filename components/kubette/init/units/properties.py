@@ -4,7 +4,6 @@ Times are Unix seconds (float), 0 when it has not happened.
 """
 
 import os
-from typing import Any
 
 from kubette.init.execution import cgroup
 from kubette.init.manager import Manager
@@ -14,11 +13,11 @@ from kubette.init.units.unit import Unit
 PROCESSES_MAX = 500
 
 
-def of_unit(manager: Manager, unit: Unit) -> dict[str, Any]:
+def of_unit(manager: Manager, unit: Unit) -> dict[str, object]:
     """What every unit has; services add what they run. Cheap enough for every event."""
     loaded = unit.loaded
     times = unit.times
-    properties: dict[str, Any] = {
+    properties: dict[str, object] = {
         "Id": unit.name,
         "Description": loaded.unit.description,
         "Documentation": list(loaded.unit.documentation),
@@ -64,7 +63,7 @@ def of_unit(manager: Manager, unit: Unit) -> dict[str, Any]:
     return properties
 
 
-def details(manager: Manager, unit: Unit) -> dict[str, Any]:
+def details(manager: Manager, unit: Unit) -> dict[str, object]:
     """What only `GetUnit` and `systemctl show|status` want: dependencies, settings, processes."""
     properties = of_unit(manager, unit)
     spec = unit.loaded.unit

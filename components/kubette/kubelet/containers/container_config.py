@@ -7,17 +7,16 @@ end a container whose pod it has never seen.
 
 import json
 from dataclasses import dataclass, field
-from typing import Any
+from typing import Any, cast
 
 from kubette.api import qos
-from kubette.apimachinery import quantity
-from kubette.apimachinery.objects import Object
+from kubette.apimachinery import k8s, meta, quantity
 from kubette.cri import api_pb2, services
 from kubette.kubelet.containers import network_files
 from kubette.kubelet.cri.runtime_state import Container
 from kubette.kubelet.decisions import app_armor, environment, quality_of_service, sysctls
+from kubette.kubelet.decisions.environment import InvalidEnvironment
 from kubette.kubelet.pods import pod_spec
-from kubette.kubelet.pods.pod_spec import Pod
 from kubette.stdx.mappings import get_in
 
 MASKED_PATHS: tuple[str, ...] = (
@@ -42,8 +41,7 @@ _PROPAGATION = {
 }
 
 
-class InvalidContainer(Exception):
-    """The container cannot be configured as its security context demands (CreateContainerConfigError)."""
+InvalidContainer = InvalidEnvironment  # A former name.
 
 
 @dataclass(frozen=True, slots=True)
@@ -93,11 +91,11 @@ class ContainerInputs:
     stand_in: str = ""  # what runs instead of the real image, if anything
 
 
-def pod_log_directory(pod: Pod, root: str) -> str:
+def pod_log_directory(pod: k8s.Pod, root: str) -> str:
     return f"{root}/{pod_spec.namespace(pod)}_{pod_spec.name(pod)}_{pod_spec.uid(pod)}"
 
 
-def cgroup_parent(pod: Pod, driver: str, root: str = "") -> str:
+def cgroup_parent(pod: k8s.Pod, driver: str, root: str = "") -> str:
     """`/kubepods/burstable/pod<uid>` or systemd's slice of the same meaning."""
     return pod_cgroup(pod_spec.uid(pod), qos.qos_class(pod), driver, root) if driver else ""
 
@@ -109,7 +107,7 @@ def pod_cgroup(uid: str, qos_class: str, driver: str, root: str) -> str:
     return "-".join([*levels, f"pod{uid.replace('-', '_')}"]) + ".slice"
 
 
-def sandbox_config(pod: Pod, attempt: int, dns: network_files.Dns, node: NodeFacts) -> api_pb2.PodSandboxConfig:
+def sandbox_config(pod: k8s.Pod, attempt: int, dns: network_files.Dns, node: NodeFacts) -> api_pb2.PodSandboxConfig:
     """The sandbox of one attempt. Raises ValueError for a name that no kernel takes."""
     spec = pod["spec"]
     hostname = network_files.kernel_hostname(pod, node.cluster_domain)
@@ -120,12 +118,7 @@ def sandbox_config(pod: Pod, attempt: int, dns: network_files.Dns, node: NodeFac
         hostname="" if pod_spec.host_network(pod) else hostname,
         log_directory=pod_log_directory(pod, node.pod_logs_dir),
         dns_config=api_pb2.DNSConfig(servers=dns.servers, searches=dns.searches, options=dns.options),
-        labels={
-            **{k: str(v) for k, v in (pod["metadata"].get("labels") or {}).items()},
-            "io.kubernetes.pod.name": pod_spec.name(pod),
-            "io.kubernetes.pod.namespace": pod_spec.namespace(pod),
-            "io.kubernetes.pod.uid": pod_spec.uid(pod),
-        },
+        labels={k: str(v) for k, v in meta.labels(pod).items()} | _pod_labels(pod),
         annotations={k: str(v) for k, v in pod_spec.annotations(pod).items()},
     )
     if not pod_spec.host_network(pod):
@@ -145,9 +138,10 @@ def sandbox_config(pod: Pod, attempt: int, dns: network_files.Dns, node: NodeFac
     security = linux.security_context
     security.namespace_options.CopyFrom(_namespaces(pod))
     security.privileged = any(get_in(c, "securityContext", "privileged") for c in pod_spec.all_containers(pod))
-    for name, target in (("runAsUser", security.run_as_user), ("runAsGroup", security.run_as_group)):
-        if context.get(name) is not None and (name == "runAsUser" or context.get("runAsUser") is not None):
-            target.value = int(context[name])
+    if context.get("runAsUser") is not None:
+        security.run_as_user.value = int(context["runAsUser"])
+        if context.get("runAsGroup") is not None:
+            security.run_as_group.value = int(context["runAsGroup"])
     security.supplemental_groups.extend(_groups(context))
     security.supplemental_groups_policy = _groups_policy(pod)
     # As upstream: the pod's own profile need not allow what the pause process does.
@@ -166,18 +160,25 @@ def put_in_user_namespace(config: api_pb2.ContainerConfig, sandbox: api_pb2.PodS
         mount.gidMappings.extend(users.gids)
 
 
-def _groups(context: Object) -> list[int]:
+def _pod_labels(pod: k8s.Pod) -> dict[str, str]:
+    return {
+        "io.kubernetes.pod.name": pod_spec.name(pod),
+        "io.kubernetes.pod.namespace": pod_spec.namespace(pod),
+        "io.kubernetes.pod.uid": pod_spec.uid(pod),
+    }
+
+
+def _groups(context: k8s.PodSecurityContext) -> list[int]:
     groups = [int(g) for g in context.get("supplementalGroups") or []]
     return groups if context.get("fsGroup") is None else [int(context["fsGroup"]), *groups]
 
 
-def _groups_policy(pod: Pod) -> Any:
-    return api_pb2.SupplementalGroupsPolicy.Value(
-        get_in(pod["spec"], "securityContext", "supplementalGroupsPolicy") or "Merge"
-    )
+def _groups_policy(pod: k8s.Pod) -> "api_pb2.SupplementalGroupsPolicy":
+    name = get_in(pod["spec"], "securityContext", "supplementalGroupsPolicy") or "Merge"
+    return cast(api_pb2.SupplementalGroupsPolicy, api_pb2.SupplementalGroupsPolicy.Value(name))
 
 
-def _namespaces(pod: Pod, target_id: str = "") -> api_pb2.NamespaceOption:
+def _namespaces(pod: k8s.Pod, target_id: str = "") -> api_pb2.NamespaceOption:
     spec = pod["spec"]
     options = api_pb2.NamespaceOption(
         network=api_pb2.NODE if spec.get("hostNetwork") else api_pb2.POD,
@@ -194,7 +195,7 @@ def _namespaces(pod: Pod, target_id: str = "") -> api_pb2.NamespaceOption:
     return options
 
 
-def _profile(profile: Object | None, directory: str = "") -> api_pb2.SecurityProfile:
+def _profile(profile: k8s.SeccompProfile | k8s.AppArmorProfile | None, directory: str = "") -> api_pb2.SecurityProfile:
     kind = (profile or {}).get("type")
     if kind == "RuntimeDefault":
         return api_pb2.SecurityProfile(profile_type=api_pb2.SecurityProfile.RuntimeDefault)
@@ -204,7 +205,7 @@ def _profile(profile: Object | None, directory: str = "") -> api_pb2.SecurityPro
     return api_pb2.SecurityProfile(profile_type=api_pb2.SecurityProfile.Unconfined)
 
 
-def effective_security_context(pod: Pod, container: Object) -> Object:
+def effective_security_context(pod: k8s.Pod, container: k8s.Container) -> k8s.SecurityContext:
     """The container's security context over the pod's."""
     shared = (
         "runAsUser",
@@ -216,39 +217,39 @@ def effective_security_context(pod: Pod, container: Object) -> Object:
         "procMount",
     )
     pod_context = pod["spec"].get("securityContext") or {}
-    return {
-        **{k: pod_context[k] for k in shared if pod_context.get(k) is not None},
-        **(container.get("securityContext") or {}),
-    }
+    inherited = cast(k8s.SecurityContext, {k: v for k, v in pod_context.items() if k in shared and v is not None})
+    return inherited | (container.get("securityContext") or {})
 
 
-def without_effect(pod: Pod, container: Object) -> list[str]:
+def without_effect(pod: k8s.Pod, container: k8s.Container) -> list[str]:
     """The parts of the security context that ask for a confinement which a node may run the container without."""
     context = effective_security_context(pod, container)
     asked = ["seccompProfile"] if get_in(context, "seccompProfile", "type") == "RuntimeDefault" else []
     return [*asked, *(["seLinuxOptions"] if context.get("seLinuxOptions") else [])]
 
 
-def verify_run_as_non_root(pod: Pod, container: Object, image_uid: int | None, image_user: str) -> None:
-    """Raises InvalidContainer in upstream's words."""
+def verify_run_as_non_root(pod: k8s.Pod, container: k8s.Container, image_uid: int | None, image_user: str) -> None:
+    """Raises InvalidEnvironment in upstream's words."""
     context = effective_security_context(pod, container)
     if not context.get("runAsNonRoot"):
         return
     described = f'pod: "{pod_spec.described(pod)}", container: {container["name"]}'
     if context.get("runAsUser") is not None:
         if int(context["runAsUser"]) == 0:
-            raise InvalidContainer(f"container's runAsUser breaks non-root policy ({described})")
+            raise InvalidEnvironment(f"container's runAsUser breaks non-root policy ({described})")
         return
     if image_uid == 0 or (image_uid is None and not image_user):
-        raise InvalidContainer(f"container has runAsNonRoot and image will run as root ({described})")
+        raise InvalidEnvironment(f"container has runAsNonRoot and image will run as root ({described})")
     if image_uid is None:
-        raise InvalidContainer(
+        raise InvalidEnvironment(
             f"container has runAsNonRoot and image has non-numeric user ({image_user}), cannot verify user is "
             f"non-root ({described})"
         )
 
 
-def container_config(pod: Pod, container: Object, inputs: ContainerInputs, node: NodeFacts) -> api_pb2.ContainerConfig:
+def container_config(
+    pod: k8s.Pod, container: k8s.Container, inputs: ContainerInputs, node: NodeFacts
+) -> api_pb2.ContainerConfig:
     """One attempt of one container."""
 
     def expand(text: str) -> str:
@@ -261,12 +262,7 @@ def container_config(pod: Pod, container: Object, inputs: ContainerInputs, node:
         command=[expand(word) for word in container.get("command") or []],
         args=[expand(word) for word in container.get("args") or []],
         working_dir=container.get("workingDir") or "",
-        labels={
-            "io.kubernetes.pod.name": pod_spec.name(pod),
-            "io.kubernetes.pod.namespace": pod_spec.namespace(pod),
-            "io.kubernetes.pod.uid": pod_spec.uid(pod),
-            "io.kubernetes.container.name": name,
-        },
+        labels={**_pod_labels(pod), "io.kubernetes.container.name": name},
         annotations=_annotations(pod, container, inputs.restart_count),
         log_path=f"{name}/{inputs.restart_count}.log",
         stdin=bool(container.get("stdin")),
@@ -303,7 +299,7 @@ def container_config(pod: Pod, container: Object, inputs: ContainerInputs, node:
     return config
 
 
-def _annotations(pod: Pod, container: Object, restart_count: int) -> dict[str, str]:
+def _annotations(pod: k8s.Pod, container: k8s.Container, restart_count: int) -> dict[str, str]:
     annotations = {
         "io.kubernetes.container.hash": pod_spec.container_hash(container),
         "io.kubernetes.container.restartCount": str(restart_count),
@@ -321,9 +317,9 @@ def _annotations(pod: Pod, container: Object, restart_count: int) -> dict[str, s
     return annotations
 
 
-def restore_container(container: Container) -> Object:
+def restore_container(container: Container) -> k8s.Container:
     """As much of a container's spec as its annotations kept: enough to end it as its pod wished."""
-    spec: Object = {"name": container.name, "image": container.image}
+    spec: k8s.Container = {"name": container.name, "image": container.image}
     if pre_stop := container.annotations.get("io.kubernetes.container.preStopHandler"):
         spec["lifecycle"] = {"preStop": json.loads(pre_stop)}
     if ports := container.annotations.get("io.kubernetes.container.ports"):
@@ -331,7 +327,7 @@ def restore_container(container: Container) -> Object:
     return spec
 
 
-def linux_resources(pod: Pod, container: Object, node: NodeFacts) -> api_pb2.LinuxContainerResources:
+def linux_resources(pod: k8s.Pod, container: k8s.Container, node: NodeFacts) -> api_pb2.LinuxContainerResources:
     """CPU shares from requests, quota and memory limit from limits."""
     resources = container.get("resources") or {}
     # A container without a limit of its own may use all that the pod may.
@@ -353,11 +349,11 @@ def linux_resources(pod: Pod, container: Object, node: NodeFacts) -> api_pb2.Lin
 
 
 def _security(
-    pod: Pod, container: Object, inputs: ContainerInputs, node: NodeFacts
+    pod: k8s.Pod, container: k8s.Container, inputs: ContainerInputs, node: NodeFacts
 ) -> api_pb2.LinuxContainerSecurityContext:
     context = effective_security_context(pod, container)
     privileged = bool(context.get("privileged"))
-    default_seccomp = {"type": "RuntimeDefault"} if node.seccomp_default else None
+    default_seccomp: k8s.SeccompProfile | None = {"type": "RuntimeDefault"} if node.seccomp_default else None
     security = api_pb2.LinuxContainerSecurityContext(
         privileged=privileged,
         namespace_options=_namespaces(pod, inputs.target_id),

@@ -8,7 +8,7 @@ import secrets
 import stat
 from pathlib import Path
 
-from kubette.apimachinery.objects import Object
+from kubette.apimachinery import k8s
 from kubette.client.informer import Informer
 from kubette.kubelet.configuration.config import Config
 from kubette.kubelet.containers import env_files, network_files
@@ -34,7 +34,7 @@ class ContainerInputs:
         self,
         config: Config,
         objects: ObjectCache,
-        services: Informer | None,
+        services: Informer[k8s.Service] | None,
         recorder: EventRecorder,
         node: NodeState,
     ) -> None:
@@ -45,7 +45,7 @@ class ContainerInputs:
         self._node = node
         self.volume_paths: dict[str, dict[str, Path]] = {}
 
-    def dns_of(self, pod: Object) -> network_files.Dns:
+    def dns_of(self, pod: k8s.Pod) -> network_files.Dns:
         """The resolver configuration of the pod; a missing cluster DNS is warned about."""
         try:
             node = (
@@ -62,7 +62,7 @@ class ContainerInputs:
             self._recorder.pod(pod, WARNING, "DNSConfigForming", text)
         return dns
 
-    async def environment_of(self, pod: Object, container: Object, ips: tuple[str, ...]) -> dict[str, str]:
+    async def environment_of(self, pod: k8s.Pod, container: k8s.Container, ips: tuple[str, ...]) -> dict[str, str]:
         """The variables. Raises InvalidEnvironment, StartError."""
         services: dict[str, str] = {}
         if self._services is not None:
@@ -74,7 +74,9 @@ class ContainerInputs:
         uid = pod_spec.uid(pod)
         namespace = pod_spec.namespace(pod)
         wanted = sorted(environment.needed_objects(container))
-        objects = {(kind, name): await self._objects.get(uid, kind, namespace, name) for kind, name in wanted}
+        objects: dict[tuple[str, str], environment.Source | None] = {}
+        for kind, name in wanted:
+            objects[kind, name] = await self._objects.get(uid, kind, namespace, name)
         for volume, path in environment.needed_files(container):
             objects[f"files/{volume}", path] = self._env_file(uid, volume, path)
         return environment.make_environment(
@@ -108,11 +110,11 @@ class ContainerInputs:
                 "CreateContainerConfigError", "services have not yet been read at least once, cannot construct envvars"
             ) from None
 
-    def _with_addresses(self, pod: Object, ips: tuple[str, ...]) -> Object:
+    def _with_addresses(self, pod: k8s.Pod, ips: tuple[str, ...]) -> k8s.Pod:
         """The pod with the addresses of its new sandbox, for the downward API."""
         host_ips = self._node.addresses
         shown = host_ips if pod_spec.host_network(pod) else ips
-        status = {
+        status: k8s.PodStatus = {
             **(pod.get("status") or {}),
             "podIP": shown[0] if shown else "",
             "podIPs": [{"ip": ip} for ip in shown],
@@ -122,7 +124,7 @@ class ContainerInputs:
         return {**pod, "status": status}
 
     async def mounts_of(
-        self, pod: Object, container: Object, ips: tuple[str, ...], variables: dict[str, str], attempt: int
+        self, pod: k8s.Pod, container: k8s.Container, ips: tuple[str, ...], variables: dict[str, str], attempt: int
     ) -> list[BindMount]:
         """The mounts. Raises OSError, InvalidEnvironment and StartError."""
         uid = pod_spec.uid(pod)
@@ -157,15 +159,15 @@ class ContainerInputs:
             source = sub_path_of(volume, sub_path) if sub_path else volume
             is_read_only = bool(mount.get("readOnly")) or mount["name"] in read_only
             recursion = mount.get("recursiveReadOnly")
-            to_the_ground = recursion in ("Enabled", "IfPossible") and self._node.abilities.has_recursive_read_only
-            if recursion == "Enabled" and not to_the_ground:
+            is_recursive = recursion in ("Enabled", "IfPossible") and self._node.abilities.has_recursive_read_only
+            if recursion == "Enabled" and not is_recursive:
                 cause = (
                     f'volume "{mount["name"]}" requested recursive read-only mode, but it is not '
                     "supported by the runtime"
                 )
                 raise StartError("CreateContainerConfigError", f"failed to resolve recursive read-only mode: {cause}")
             mounts.append(
-                BindMount(str(source), target, is_read_only, mount.get("mountPropagation") or "None", to_the_ground)
+                BindMount(str(source), target, is_read_only, mount.get("mountPropagation") or "None", is_recursive)
             )
         directory = Path(self._config.root_dir) / "pods" / uid
         if not any(m.container_path.rstrip("/") == ETC_HOSTS for m in mounts):
@@ -182,7 +184,7 @@ class ContainerInputs:
             mounts.append(BindMount(str(log_path), _absolute(path)))
         return mounts
 
-    def _write_hosts(self, pod: Object, directory: Path, ips: tuple[str, ...]) -> Path:
+    def _write_hosts(self, pod: k8s.Pod, directory: Path, ips: tuple[str, ...]) -> Path:
         hostname, domain = network_files.hostname_and_domain(pod, self._config.cluster_domain)
         try:
             node_hosts = Path(ETC_HOSTS).read_text() if pod_spec.host_network(pod) else ""

@@ -7,16 +7,16 @@ regular containers and for the sidecars after it, but no longer than the grace p
 import asyncio
 import contextlib
 from collections.abc import Sequence
-from typing import Any
 
+from kubette.apimachinery import k8s
 from kubette.component_base import logs
 from kubette.kubelet.containers import container_config, lifecycle_hooks
 from kubette.kubelet.cri.cri_client import CriClient, CriError
 from kubette.kubelet.cri.runtime_state import Container, ContainerState
 from kubette.kubelet.decisions import pod_actions
 from kubette.kubelet.decisions.pod_actions import Kill
+from kubette.kubelet.decisions.probe_state import Kind
 from kubette.kubelet.pods import pod_spec
-from kubette.kubelet.pods.pod_spec import Pod
 from kubette.kubelet.pods.recorder import NORMAL, WARNING, EventRecorder
 from kubette.stdx import tasks
 from kubette.stdx.clock import Clock
@@ -26,7 +26,7 @@ log = logs.logger(__name__)
 
 MINIMUM_GRACE_S = 2  # However long its hook took, a container has this long between SIGTERM and SIGKILL.
 HOOK_END_S = 0.5  # How long the failure of a hook that was killed with its container may take to arrive.
-_PROBE_FIELDS = {"LivenessProbe": "livenessProbe", "StartupProbe": "startupProbe"}
+_PROBE_KINDS = {"LivenessProbe": Kind.LIVENESS, "StartupProbe": Kind.STARTUP}
 
 
 class ContainerStopper:
@@ -37,7 +37,7 @@ class ContainerStopper:
         self._recorder = recorder
         self._clock = clock
 
-    async def stop_all(self, pod: Pod | None, running: Sequence[Container], grace_s: int | None) -> None:
+    async def stop_all(self, pod: k8s.Pod | None, running: Sequence[Container], grace_s: int | None) -> None:
         """Stop the containers of one pod. `grace_s` overrides the pod's own period. Raises CriError."""
         stopped = {container.id: asyncio.Event() for container in running}
 
@@ -50,7 +50,7 @@ class ContainerStopper:
         await tasks.together(map(stop_in_turn, running))
 
     async def stop(
-        self, pod: Pod | None, kill: Kill, grace_s: int | None = None, after: Sequence[asyncio.Event] = ()
+        self, pod: k8s.Pod | None, kill: Kill, grace_s: int | None = None, after: Sequence[asyncio.Event] = ()
     ) -> None:
         """Stop one container. It gets its signal when the events `after` are set. Raises CriError."""
         container = kill.container
@@ -61,7 +61,7 @@ class ContainerStopper:
             grace_s = _grace_s(pod, kill, spec)
         if pod is not None:
             self._recorder.pod(pod, NORMAL, "Killing", kill.message, container.name)
-        if pod is not None and kill.reason in _PROBE_FIELDS:
+        if pod is not None and kill.reason in _PROBE_KINDS:
             # Upstream logs this only with -v=2. But the event is lost if the container is the API server or etcd.
             log.info(
                 "Message for Container of pod",
@@ -97,7 +97,7 @@ class ContainerStopper:
             if error.code != "NotFound":
                 raise
 
-    async def _pre_stop(self, pod: Pod | None, spec: dict[str, Any], container: Container) -> None:
+    async def _pre_stop(self, pod: k8s.Pod | None, spec: k8s.Container, container: Container) -> None:
         hook = get_in(spec, "lifecycle", "preStop")
         if not hook or container.state is not ContainerState.RUNNING:
             return
@@ -114,8 +114,9 @@ class ContainerStopper:
             self._recorder.pod(pod, WARNING, "LifecycleHTTPFallback", fallback)
 
 
-def _grace_s(pod: Pod | None, kill: Kill, spec: dict[str, Any]) -> int:
-    probe = spec.get(_PROBE_FIELDS.get(kill.reason, "")) or {}
+def _grace_s(pod: k8s.Pod | None, kill: Kill, spec: k8s.Container) -> int:
+    kind = _PROBE_KINDS.get(kill.reason)
+    probe = (kind.probe_of(spec) if kind else None) or {}
     if probe.get("terminationGracePeriodSeconds") is not None:
         return int(probe["terminationGracePeriodSeconds"])
     if pod is not None:

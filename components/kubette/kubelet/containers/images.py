@@ -7,8 +7,8 @@ import base64
 import json
 from collections.abc import Awaitable, Callable
 from dataclasses import asdict, dataclass
-from typing import Any
 
+from kubette.apimachinery import k8s
 from kubette.component_base import logs
 from kubette.cri import api_pb2, services
 from kubette.kubelet.containers import event_texts
@@ -25,7 +25,7 @@ from kubette.stdx.token_bucket import TokenBucket
 log = logs.logger(__name__)
 PULLS_UNLIMITED = 64  # maxParallelImagePulls unset: still a limit
 
-ProvidedCredentials = Callable[[pod_spec.Pod, str], Awaitable[list[credentials.Credentials]]]
+ProvidedCredentials = Callable[[k8s.Pod, str], Awaitable[list[credentials.Credentials]]]
 
 
 @dataclass(frozen=True, slots=True)
@@ -49,7 +49,7 @@ class ImageManager:
         release: tuple[int, int],
         pulls_max: int,
         limit: TokenBucket,
-        secret: Callable[[pod_spec.Pod, str], Awaitable[dict[str, Any] | None]],
+        secret: Callable[[k8s.Pod, str], Awaitable[k8s.ConfigMap | k8s.Secret | None]],
         provided: ProvidedCredentials | None = None,
     ) -> None:
         self._provided = provided
@@ -63,9 +63,7 @@ class ImageManager:
         self._limit = limit
         self._turn = asyncio.Semaphore(pulls_max or PULLS_UNLIMITED)
 
-    async def ensure(
-        self, pod: pod_spec.Pod, container: dict[str, Any], sandbox: api_pb2.PodSandboxConfig
-    ) -> ImageInfo:
+    async def ensure(self, pod: k8s.Pod, container: k8s.Container, sandbox: api_pb2.PodSandboxConfig) -> ImageInfo:
         """The image, pulled if its policy asks for it. Raises StartError."""
         wanted = container["image"]
         name = container["name"]
@@ -95,7 +93,7 @@ class ImageManager:
         image = await self._cri.image(ref) or await self._cri.image(with_tag(wanted))
         return _info(image, ref) if image is not None else ImageInfo(ref, None, "")
 
-    async def _pull(self, pod: pod_spec.Pod, container: dict[str, Any], sandbox: api_pb2.PodSandboxConfig) -> str:
+    async def _pull(self, pod: k8s.Pod, container: k8s.Container, sandbox: api_pb2.PodSandboxConfig) -> str:
         wanted = container["image"]
         name = container["name"]
         key = f"{pod_spec.uid(pod)}_{wanted}"
@@ -128,7 +126,7 @@ class ImageManager:
         self._recorder.pod(pod, NORMAL, "Pulled", _with_origin(text, image), name)
         return ref
 
-    async def _pull_with_secrets(self, pod: pod_spec.Pod, image: str, sandbox: api_pb2.PodSandboxConfig) -> str:
+    async def _pull_with_secrets(self, pod: k8s.Pod, image: str, sandbox: api_pb2.PodSandboxConfig) -> str:
         """Try every credential that fits the repository; the last error counts."""
         fitting: list[api_pb2.AuthConfig | None] = []
         for entry in pod["spec"].get("imagePullSecrets") or []:
@@ -184,7 +182,7 @@ def _with_origin(text: str, image: api_pb2.Image | None) -> str:
     return f"{text.removesuffix('.')}. {origin[0].upper()}{origin[1:]}." if origin else text
 
 
-def credentials_of(secret: dict[str, Any], repository: str) -> list[api_pb2.AuthConfig]:
+def credentials_of(secret: k8s.ConfigMap | k8s.Secret, repository: str) -> list[api_pb2.AuthConfig]:
     """The entries of a `kubernetes.io/dockerconfigjson` (or the older dockercfg) secret for that repository, the most
     specific first.
     """

@@ -6,9 +6,8 @@ A tcpSocket handler is refused, as upstream refuses it.
 import asyncio
 import dataclasses
 import ssl
-from typing import Any
 
-from kubette.apimachinery import go_values
+from kubette.apimachinery import go_values, k8s
 from kubette.kubelet.cri.cri_client import CriClient, CriError
 from kubette.kubelet.pods import pod_spec
 from kubette.kubelet.probes import http_probe
@@ -28,9 +27,9 @@ class HookError(Exception):
 async def run(
     cri: CriClient,
     container_id: str,
-    pod: pod_spec.Pod,
-    container: dict[str, Any],
-    handler: dict[str, Any],
+    pod: k8s.Pod,
+    container: k8s.Container,
+    handler: k8s.LifecycleHandler,
     pod_ip: str,
 ) -> str:
     """Run one handler to its end, and return the text of a LifecycleHTTPFallback event if one is due.

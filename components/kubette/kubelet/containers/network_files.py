@@ -1,8 +1,8 @@
 """Pure: names inside a pod: its hostname, /etc/hosts and DNS configuration (kubelet_pods.go and network/dns)."""
 
 from dataclasses import dataclass, field
-from typing import Any
 
+from kubette.apimachinery import k8s
 from kubette.kubelet.pods import pod_spec
 
 SEARCHES_MAX = 32
@@ -26,7 +26,7 @@ class Dns:
     warnings: tuple[str, ...] = field(default=(), compare=False)
 
 
-def hostname_and_domain(pod: pod_spec.Pod, cluster_domain: str) -> tuple[str, str]:
+def hostname_and_domain(pod: k8s.Pod, cluster_domain: str) -> tuple[str, str]:
     """The pod's hostname and, with a subdomain, its domain."""
     spec = pod["spec"]
     if spec.get("hostnameOverride"):
@@ -36,7 +36,7 @@ def hostname_and_domain(pod: pod_spec.Pod, cluster_domain: str) -> tuple[str, st
     return hostname, domain
 
 
-def kernel_hostname(pod: pod_spec.Pod, cluster_domain: str) -> str:
+def kernel_hostname(pod: k8s.Pod, cluster_domain: str) -> str:
     """What the pod's kernel calls it: with setHostnameAsFQDN its whole name, which may have 64 characters.
 
     Raises ValueError.
@@ -53,7 +53,7 @@ def kernel_hostname(pod: pod_spec.Pod, cluster_domain: str) -> str:
     return name
 
 
-def hosts_file(pod: pod_spec.Pod, ips: tuple[str, ...], hostname: str, domain: str, node_hosts: str) -> str:
+def hosts_file(pod: k8s.Pod, ips: tuple[str, ...], hostname: str, domain: str, node_hosts: str) -> str:
     """The content of /etc/hosts."""
     if pod_spec.host_network(pod):
         text = MANAGED_HOSTS_HEADER_HOST_NETWORK + node_hosts
@@ -63,8 +63,7 @@ def hosts_file(pod: pod_spec.Pod, ips: tuple[str, ...], hostname: str, domain: s
         text += "fe00::0\tip6-localnet\nfe00::0\tip6-mcastprefix\nfe00::1\tip6-allnodes\nfe00::2\tip6-allrouters\n"
         for ip in ips:
             text += f"{ip}\t{hostname}.{domain}\t{hostname}\n" if domain else f"{ip}\t{hostname}\n"
-    aliases: list[dict[str, Any]] = pod["spec"].get("hostAliases") or []
-    if aliases:
+    if aliases := pod["spec"].get("hostAliases"):
         text += "\n# Entries added by HostAliases.\n"
         for alias in aliases:
             text += "\t".join([alias["ip"], *(alias.get("hostnames") or [])]) + "\n"
@@ -89,7 +88,7 @@ def parse_resolv_conf(text: str) -> Dns:
     return Dns(tuple(servers), tuple(searches), tuple(options.values()))
 
 
-def pod_dns(pod: pod_spec.Pod, node: Dns, cluster_dns: tuple[str, ...], cluster_domain: str) -> tuple[Dns, str]:
+def pod_dns(pod: k8s.Pod, node: Dns, cluster_dns: tuple[str, ...], cluster_domain: str) -> tuple[Dns, str]:
     """The pod's DNS, and a warning (event MissingClusterDNS) when its policy could not be honoured."""
     policy = pod["spec"].get("dnsPolicy") or "ClusterFirst"
     warning = ""
@@ -119,7 +118,7 @@ def pod_dns(pod: pod_spec.Pod, node: Dns, cluster_dns: tuple[str, ...], cluster_
     return _limited(_with_config(dns, pod["spec"].get("dnsConfig") or {})), warning
 
 
-def _with_config(dns: Dns, config: dict[str, Any]) -> Dns:
+def _with_config(dns: Dns, config: k8s.PodDNSConfig) -> Dns:
     options = {o.partition(":")[0]: o for o in dns.options}
     for option in config.get("options") or []:
         value = option.get("value")

@@ -8,7 +8,7 @@ import asyncio
 from collections.abc import Callable
 from typing import Any
 
-from kubette.apimachinery.objects import Object
+from kubette.apimachinery import k8s
 from kubette.client import resources
 from kubette.client.informer import Informer
 from kubette.client.rest import Client
@@ -18,7 +18,7 @@ from kubette.stdx.tasks import Scope
 Key = tuple[str, str, str]  # configmaps|secrets, namespace, name
 
 SYNC_TIMEOUT_S = 10.0
-_RESOURCES = {"configmaps": resources.CONFIGMAPS, "secrets": resources.SECRETS}
+_RESOURCES: dict[str, resources.Resource[Any]] = {"configmaps": resources.CONFIGMAPS, "secrets": resources.SECRETS}
 
 
 class ObjectCache:
@@ -28,10 +28,10 @@ class ObjectCache:
         self._client = client
         self._scope = scope
         self._changed = changed
-        self._informers: dict[Key, tuple[Informer, asyncio.Task[Any]]] = {}
+        self._informers: dict[Key, tuple[Informer[k8s.ConfigMap | k8s.Secret], asyncio.Task[None]]] = {}
         self._users: dict[Key, set[str]] = {}
 
-    async def get(self, uid: str, kind: str, namespace: str, name: str) -> Object | None:
+    async def get(self, uid: str, kind: str, namespace: str, name: str) -> k8s.ConfigMap | k8s.Secret | None:
         """The object as the API server has it, None if it does not exist.
 
         Raises StartError when that cannot be known.
@@ -57,7 +57,7 @@ class ObjectCache:
             ) from None
         return informer.get(f"{namespace}/{name}")
 
-    async def of_pod(self, pod: Object, kind: str, name: str) -> Object | None:
+    async def of_pod(self, pod: k8s.Pod, kind: str, name: str) -> k8s.ConfigMap | k8s.Secret | None:
         """`get` in the pod's namespace."""
         metadata = pod["metadata"]
         return await self.get(metadata["uid"], kind, metadata.get("namespace") or "default", name)

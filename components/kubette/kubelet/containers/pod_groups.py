@@ -10,12 +10,11 @@ import posixpath
 from collections.abc import Collection
 
 from kubette.api import qos
-from kubette.apimachinery import quantity
+from kubette.apimachinery import k8s, quantity
 from kubette.kubelet.containers import container_config
 from kubette.kubelet.decisions import admission, quality_of_service, resize
 from kubette.kubelet.measures import Measures
 from kubette.kubelet.pods import pod_spec
-from kubette.kubelet.pods.pod_spec import Pod
 from kubette.stdx import control_groups
 from kubette.stdx.mappings import get_in
 
@@ -39,14 +38,14 @@ class PodGroups:
         # Requested millicores, by the class's cgroup and then by pod.
         self._class_members: dict[str, dict[str, int]] = {}
 
-    def _path(self, pod: Pod) -> str:
+    def _path(self, pod: k8s.Pod) -> str:
         return self._path_of(pod_spec.uid(pod), qos.qos_class(pod))
 
     def _path_of(self, uid: str, qos_class: str) -> str:
         name = container_config.pod_cgroup(uid, qos_class, self._node.cgroup_driver, self._node.cgroup_root)
         return control_groups.path_of(name)
 
-    def _limits(self, pod: Pod) -> control_groups.Limits:
+    def _limits(self, pod: k8s.Pod) -> control_groups.Limits:
         period_us = int(self._node.cpu_quota_period_s * 1_000_000)
         limits = control_groups.Limits(cpu_period_us=period_us or control_groups.CPU_PERIOD_US, tasks=self._pids_max)
         given = resize.pod_limits(pod)
@@ -58,11 +57,11 @@ class PodGroups:
             memory_bytes=given["memory"].value if "memory" in given and not _may_outgrow_limits(pod) else 0,
         )
 
-    def ensure(self, pod: Pod) -> None:
+    def ensure(self, pod: k8s.Pod) -> None:
         """Make the pod's cgroup, or give it the pod's limits. Raises OSError."""
         self._write(pod, self._limits(pod))
 
-    def widen(self, before: Pod, after: Pod) -> None:
+    def widen(self, before: k8s.Pod, after: k8s.Pod) -> None:
         """Let the cgroup hold the pod both before and after a resize.
 
         Lower limits follow when its containers have theirs. Raises OSError.
@@ -77,7 +76,7 @@ class PodGroups:
             ),
         )
 
-    def _write(self, pod: Pod, limits: control_groups.Limits) -> None:
+    def _write(self, pod: k8s.Pod, limits: control_groups.Limits) -> None:
         uid = pod_spec.uid(pod)
         if self._is_used and self._made.get(uid) != limits:
             with self._measures.managing_groups("update" if uid in self._made else "create"):
@@ -85,7 +84,7 @@ class PodGroups:
             self._made[uid] = limits
             self._weigh_class(pod)
 
-    def _weigh_class(self, pod: Pod) -> None:
+    def _weigh_class(self, pod: k8s.Pod) -> None:
         """Give the cgroup of the pod's class its weight, now that the pod has come, changed or gone."""
         if qos.qos_class(pod) == qos.GUARANTEED:
             return
@@ -99,7 +98,7 @@ class PodGroups:
         shares = max(quality_of_service.cpu_shares(sum(members.values())), CLASS_SHARES_MIN)
         self._tree.make(group, control_groups.Limits(cpu_shares=shares))
 
-    def remove(self, pod: Pod) -> None:
+    def remove(self, pod: k8s.Pod) -> None:
         self._made.pop(pod_spec.uid(pod), None)
         if self._is_used:
             with self._measures.managing_groups("destroy"):
@@ -117,7 +116,7 @@ class PodGroups:
                 self._tree.remove(f"{parent}/{name}")
 
 
-def _may_outgrow_limits(pod: Pod) -> bool:
+def _may_outgrow_limits(pod: k8s.Pod) -> bool:
     """Whether the runtime may raise a container's memory limit for a stand-in, so that the sum would be too low."""
     if "memory" in (get_in(pod["spec"], "resources", "limits") or {}):
         return False

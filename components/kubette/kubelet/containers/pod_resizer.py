@@ -1,5 +1,6 @@
 """Gives a running pod the resources that were allocated to it (kuberuntime's doPodResizeAction)."""
 
+from kubette.apimachinery import k8s
 from kubette.kubelet.containers.pod_groups import PodGroups
 from kubette.kubelet.containers.pod_runner import PodRunner
 from kubette.kubelet.cri.cri_client import POD_UID_LABEL, CriClient, CriError
@@ -7,7 +8,6 @@ from kubette.kubelet.cri.runtime_state import PodRuntime
 from kubette.kubelet.decisions import resize
 from kubette.kubelet.node.allocations import Allocations
 from kubette.kubelet.pods import pod_spec
-from kubette.kubelet.pods.pod_spec import Pod
 
 
 class PodResizer:
@@ -19,7 +19,7 @@ class PodResizer:
         self._groups = groups
         self._allocations = allocations
 
-    def changes(self, pod: Pod, runtime: PodRuntime) -> list[resize.Change] | None:
+    def changes(self, pod: k8s.Pod, runtime: PodRuntime) -> list[resize.Change] | None:
         """The running containers that need other resources, or None if no resize is under way."""
         allocation = self._allocations.get(pod_spec.uid(pod))
         if allocation is None or allocation.progress is None:
@@ -29,7 +29,7 @@ class PodResizer:
         self._allocations.actuated(pod, {container["name"] for container in pod_spec.all_containers(pod)} - running)
         return [change for change in resize.changes(allocation.actuated, pod) if change.container in running]
 
-    async def finish(self, pod: Pod, runtime: PodRuntime, changes: list[resize.Change], replaced: set[str]) -> bool:
+    async def finish(self, pod: k8s.Pod, runtime: PodRuntime, changes: list[resize.Change], replaced: set[str]) -> bool:
         """Update the containers in place, then the pod's cgroup, and return whether that worked.
 
         The containers `replaced` were just killed.
@@ -50,7 +50,7 @@ class PodResizer:
             self._allocations.actuated(pod)
         return not error
 
-    async def _update(self, pod: Pod, runtime: PodRuntime, names: list[str]) -> None:
+    async def _update(self, pod: k8s.Pod, runtime: PodRuntime, names: list[str]) -> None:
         for name in names:
             container = runtime.latest(name)
             assert container is not None, "a change names a running container"
@@ -58,7 +58,7 @@ class PodResizer:
             self._allocations.actuated(pod, [name])
         self._groups.ensure(pod)
 
-    async def _below_usage(self, pod: Pod, names: set[str]) -> str:
+    async def _below_usage(self, pod: k8s.Pod, names: set[str]) -> str:
         uid = pod_spec.uid(pod)
         allocation = self._allocations.get(uid)
         if allocation is None or not resize.lowers_memory(allocation.actuated, pod):

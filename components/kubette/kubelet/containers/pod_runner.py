@@ -11,8 +11,9 @@ import shutil
 from collections.abc import Awaitable, Callable, Collection, Iterable
 from dataclasses import dataclass, field
 from pathlib import Path
-from typing import Any
+from typing import cast
 
+from kubette.apimachinery import k8s
 from kubette.component_base import logs
 from kubette.component_base.monitoring.metrics import Registry
 from kubette.cri import api_pb2
@@ -75,15 +76,13 @@ class PodRunner:
         release: tuple[int, int],
         node: NodeFacts,
         backoff: KeyedBackoff,
-        dns_of: Callable[[pod_spec.Pod], network_files.Dns],
-        environment_of: Callable[[pod_spec.Pod, dict[str, Any], tuple[str, ...]], Awaitable[dict[str, str]]],
-        mounts_of: Callable[
-            [pod_spec.Pod, dict[str, Any], tuple[str, ...], dict[str, str], int], Awaitable[list[BindMount]]
-        ],
-        handler_of: Callable[[pod_spec.Pod], Awaitable[str]],
+        dns_of: Callable[[k8s.Pod], network_files.Dns],
+        environment_of: Callable[[k8s.Pod, k8s.Container, tuple[str, ...]], Awaitable[dict[str, str]]],
+        mounts_of: Callable[[k8s.Pod, k8s.Container, tuple[str, ...], dict[str, str], int], Awaitable[list[BindMount]]],
+        handler_of: Callable[[k8s.Pod], Awaitable[str]],
         uninterrupted: Callable[[str], contextlib.AbstractContextManager[object]] = contextlib.nullcontext,
-        sandbox_ready: Callable[[pod_spec.Pod], None] = lambda pod: None,
-        add_devices: Callable[[pod_spec.Pod, dict[str, Any], api_pb2.ContainerConfig], Awaitable[None]] | None = None,
+        sandbox_ready: Callable[[k8s.Pod], None] = lambda pod: None,
+        add_devices: Callable[[k8s.Pod, k8s.Container, api_pb2.ContainerConfig], Awaitable[None]] | None = None,
     ) -> None:
         self._add_devices = add_devices
         self._cri = cri
@@ -114,7 +113,7 @@ class PodRunner:
 
     # Bringing up
 
-    async def sync(self, pod: pod_spec.Pod, runtime: PodRuntime, actions: PodActions) -> float | None:
+    async def sync(self, pod: k8s.Pod, runtime: PodRuntime, actions: PodActions) -> float | None:
         """Do what `actions` say.
 
         Returns in how many seconds to try again what failed, or None. Raises StartError when the sandbox failed.
@@ -144,7 +143,7 @@ class PodRunner:
             self._measures.user_namespaced_pod_errors.inc()
         return retry_s
 
-    async def _bring_up(self, pod: pod_spec.Pod, runtime: PodRuntime, actions: PodActions) -> float | None:
+    async def _bring_up(self, pod: k8s.Pod, runtime: PodRuntime, actions: PodActions) -> float | None:
         """Create the sandbox if that is planned, and start the containers. The result is that of `sync`."""
         try:
             config = container_config.sandbox_config(pod, actions.attempt, self._dns_of(pod), self.node)
@@ -152,16 +151,19 @@ class PodRunner:
                 users = await self._user_namespace(pod)
                 config.linux.security_context.namespace_options.userns_options.CopyFrom(users)
         except (ValueError, CriError, RuntimeClassError) as error:
-            text = f"Failed to create pod sandbox: {error}"
-            self._recorder.pod(pod, WARNING, "FailedCreatePodSandBox", text)
-            raise StartError("CreatePodSandboxError", text) from error
+            raise self._sandbox_failed(pod, error) from error
         if actions.create_sandbox:
             sandbox = await self._create_sandbox(pod, config)
         else:
             sandbox = _Sandbox(actions.sandbox_id, config, runtime.sandboxes[0].ips if runtime.sandboxes else ())
         return await self._start_all(pod, runtime, actions, sandbox)
 
-    async def _user_namespace(self, pod: pod_spec.Pod) -> api_pb2.UserNamespace:
+    def _sandbox_failed(self, pod: k8s.Pod, error: Exception) -> StartError:
+        text = f"Failed to create pod sandbox: {error}"
+        self._recorder.pod(pod, WARNING, "FailedCreatePodSandBox", text)
+        return StartError("CreatePodSandboxError", text)
+
+    async def _user_namespace(self, pod: k8s.Pod) -> api_pb2.UserNamespace:
         from kubette.kubelet.containers import user_namespaces
 
         if not self.node.allows_user_namespaces:
@@ -174,7 +176,7 @@ class PodRunner:
         return ranges.of_pod(pod_spec.uid(pod))
 
     async def _start_all(
-        self, pod: pod_spec.Pod, runtime: PodRuntime, actions: PodActions, sandbox: _Sandbox
+        self, pod: k8s.Pod, runtime: PodRuntime, actions: PodActions, sandbox: _Sandbox
     ) -> float | None:
         """Start the planned containers in order, and return when to retry those that failed."""
         waiting = self.waiting.setdefault(pod_spec.uid(pod), {})
@@ -205,7 +207,7 @@ class PodRunner:
                     break
         return min(retries, default=None)
 
-    async def _restart_all(self, pod: pod_spec.Pod, runtime: PodRuntime, name: str) -> float:
+    async def _restart_all(self, pod: k8s.Pod, runtime: PodRuntime, name: str) -> float:
         """Take away all containers, so that the pod begins with its first one in the sandbox that it has.
 
         One that asks for it again and again waits.
@@ -229,7 +231,7 @@ class PodRunner:
         self.waiting.pop(pod_spec.uid(pod), None)
         return 0.0
 
-    async def _create_sandbox(self, pod: pod_spec.Pod, config: api_pb2.PodSandboxConfig) -> _Sandbox:
+    async def _create_sandbox(self, pod: k8s.Pod, config: api_pb2.PodSandboxConfig) -> _Sandbox:
         Path(config.log_directory).mkdir(parents=True, exist_ok=True)
         self._measures.started_pods.inc()
         try:
@@ -241,17 +243,13 @@ class PodRunner:
             status = await self._cri.sandbox_status(sandbox_id)
         except (CriError, RuntimeClassError) as error:
             self._measures.pod_errors.inc()
-            text = f"Failed to create pod sandbox: {error}"
-            self._recorder.pod(pod, WARNING, "FailedCreatePodSandBox", text)
-            raise StartError("CreatePodSandboxError", text) from error
+            raise self._sandbox_failed(pod, error) from error
         ips = tuple(ip for ip in (status.network.ip, *(e.ip for e in status.network.additional_ips)) if ip)
         log.v(2, "Created pod sandbox", pod=pod_spec.key(pod), sandbox=sandbox_id, ips=",".join(ips))
         self._sandbox_ready(pod)
         return _Sandbox(sandbox_id, config, ips)
 
-    async def _start(
-        self, pod: pod_spec.Pod, container: dict[str, Any], runtime: PodRuntime, sandbox: _Sandbox
-    ) -> None:
+    async def _start(self, pod: k8s.Pod, container: k8s.Container, runtime: PodRuntime, sandbox: _Sandbox) -> None:
         """One container from image to postStart. Raises StartError."""
         name = container["name"]
         try:
@@ -286,7 +284,7 @@ class PodRunner:
             if error.code != "NotFound":
                 raise StartError("CreateContainerError", error.message) from error
 
-    def _warn(self, pod: pod_spec.Pod, container: str, found: Iterable[shortfalls.Shortfall]) -> None:
+    def _warn(self, pod: k8s.Pod, container: str, found: Iterable[shortfalls.Shortfall]) -> None:
         """Tell each once for a pod: repeated at every restart, they would use up its share of events."""
         for shortfall in found:
             told = self._told.setdefault(pod_spec.uid(pod), set())
@@ -295,7 +293,7 @@ class PodRunner:
                 self._recorder.pod(pod, WARNING, shortfall.reason, shortfall.message, container)
 
     async def _volume_images(
-        self, pod: pod_spec.Pod, container: dict[str, Any], sandbox: _Sandbox
+        self, pod: k8s.Pod, container: k8s.Container, sandbox: _Sandbox
     ) -> dict[str, api_pb2.ImageSpec]:
         """The images of the image volumes that the container mounts, by volume name.
 
@@ -309,7 +307,8 @@ class PodRunner:
                 continue
             reference = volume["image"].get("reference") or ""
             if name not in sandbox.image_volumes:
-                wanted = {"name": "", "image": reference, "imagePullPolicy": volume["image"].get("pullPolicy")}
+                policy = volume["image"].get("pullPolicy", "")
+                wanted: k8s.Container = {"name": "", "image": reference, "imagePullPolicy": policy}
                 try:
                     sandbox.image_volumes[name] = await self._images.ensure(pod, wanted, sandbox.config)
                 except StartError as error:
@@ -323,8 +322,8 @@ class PodRunner:
 
     async def _configure(
         self,
-        pod: pod_spec.Pod,
-        container: dict[str, Any],
+        pod: k8s.Pod,
+        container: k8s.Container,
         runtime: PodRuntime,
         sandbox: _Sandbox,
         image: ImageInfo,
@@ -337,7 +336,7 @@ class PodRunner:
             latest.restart_count + 1 if latest is not None else attempts_in_logs(sandbox.config.log_directory, name)
         )
         target_id = ""
-        if target_name := container.get("targetContainerName"):
+        if target_name := cast(k8s.EphemeralContainer, container).get("targetContainerName"):
             target = runtime.latest(target_name)
             if target is None:
                 raise StartError("CreateContainerConfigError", f"unable to find target container {target_name}")
@@ -347,7 +346,7 @@ class PodRunner:
             container_config.verify_run_as_non_root(pod, container, image.uid, image.user)
             mounts = await self._mounts_of(pod, container, sandbox.ips, variables, attempt)
             (Path(sandbox.config.log_directory) / name).mkdir(parents=True, exist_ok=True)
-        except (environment.InvalidEnvironment, container_config.InvalidContainer, OSError) as error:
+        except (environment.InvalidEnvironment, OSError) as error:
             raise StartError("CreateContainerConfigError", str(error)) from error
         inputs = container_config.ContainerInputs(
             image.ref, attempt, variables, mounts, image.uid, image.user, target_id, volume_images, image.stand_in
@@ -358,7 +357,7 @@ class PodRunner:
         container_config.put_in_user_namespace(config, sandbox.config)
         return config
 
-    async def _create_and_start(self, pod: pod_spec.Pod, config: api_pb2.ContainerConfig, sandbox: _Sandbox) -> str:
+    async def _create_and_start(self, pod: k8s.Pod, config: api_pb2.ContainerConfig, sandbox: _Sandbox) -> str:
         """Return the id of the running container. Raises StartError."""
         name = config.metadata.name
         try:
@@ -375,7 +374,7 @@ class PodRunner:
         return container_id
 
     async def _post_start(
-        self, pod: pod_spec.Pod, container: dict[str, Any], container_id: str, hook: dict[str, Any], sandbox: _Sandbox
+        self, pod: k8s.Pod, container: k8s.Container, container_id: str, hook: k8s.LifecycleHandler, sandbox: _Sandbox
     ) -> None:
         """The pod's status shows the container only after this,
         because the sync looks at the runtime again only then.
@@ -392,7 +391,7 @@ class PodRunner:
         if fallback:
             self._recorder.pod(pod, WARNING, "LifecycleHTTPFallback", fallback)
 
-    def _check_backoff(self, pod: pod_spec.Pod, container: dict[str, Any], runtime: PodRuntime) -> None:
+    def _check_backoff(self, pod: k8s.Pod, container: k8s.Container, runtime: PodRuntime) -> None:
         """Raises StartError while the container has to wait."""
         name = container["name"]
         # Another image or other resources may be the cure, so they get a fresh back-off.
@@ -408,7 +407,7 @@ class PodRunner:
                 "CrashLoopBackOff", event_texts.crash_loop(self._backoff.delay_s(key), name, described), remaining_s
             )
 
-    def _link_log(self, pod: pod_spec.Pod, name: str, container_id: str, log_path: str) -> None:
+    def _link_log(self, pod: k8s.Pod, name: str, container_id: str, log_path: str) -> None:
         """/var/log/containers/<pod>_<namespace>_<container>-<id>.log, where log collectors look."""
         directory = Path(self.node.pod_logs_dir).parent / "containers"
         link = directory / f"{pod_spec.name(pod)}_{pod_spec.namespace(pod)}_{name}-{container_id}.log"
@@ -419,7 +418,7 @@ class PodRunner:
         except OSError as error:
             log.error("Failed to create legacy symbolic link", err=error, path=str(link))
 
-    async def resize(self, pod: pod_spec.Pod, name: str, running: Container) -> None:
+    async def resize(self, pod: k8s.Pod, name: str, running: Container) -> None:
         """Let a running container have what the spec says now. Raises CriError."""
         container = pod_spec.find_container(pod, name)
         assert container is not None, "a change names a container of the pod"
@@ -427,7 +426,7 @@ class PodRunner:
 
     # Taking down
 
-    async def kill(self, pod: pod_spec.Pod | None, runtime: PodRuntime, grace_s: int | None) -> None:
+    async def kill(self, pod: k8s.Pod | None, runtime: PodRuntime, grace_s: int | None) -> None:
         """Stop all containers, then the sandboxes. `grace_s` overrides the pod's own period. Raises CriError."""
         await self._stopper.stop_all(pod, runtime.running(), grace_s)
         for sandbox in runtime.sandboxes:
@@ -454,10 +453,8 @@ class PodRunner:
         """The container, its log and the link to it."""
         await self._ignore_missing(self._cri.remove_container(container.id), "Failed to remove container")
         if container.log_path:
-            for path in [
-                Path(container.log_path),
-                *Path(container.log_path).parent.glob(f"{Path(container.log_path).name}.*"),
-            ]:
+            live = Path(container.log_path)
+            for path in [live, *live.parent.glob(f"{live.name}.*")]:
                 path.unlink(missing_ok=True)
         for link in (Path(self.node.pod_logs_dir).parent / "containers").glob(f"*-{container.id}.log"):
             link.unlink(missing_ok=True)

@@ -1,10 +1,10 @@
 """Which handler of the container runtime a pod's RuntimeClass names (kubelet/runtimeclass)."""
 
+from kubette.apimachinery import k8s
 from kubette.apimachinery.status import ApiError, is_not_found
 from kubette.client import resources
 from kubette.client.rest import Client
 from kubette.client.transport import TransportError
-from kubette.kubelet.pods.pod_spec import Pod
 
 
 class RuntimeClassError(Exception):
@@ -17,7 +17,7 @@ class RuntimeClasses:
     def __init__(self, client: Client | None) -> None:
         self._client = client
 
-    async def handler_of(self, pod: Pod) -> str:
+    async def handler_of(self, pod: k8s.Pod) -> str:
         """The handler; empty for the runtime's own. Raises RuntimeClassError."""
         name = pod["spec"].get("runtimeClassName")
         if not name or self._client is None:

@@ -2,8 +2,8 @@
 
 from collections.abc import Iterator
 from dataclasses import dataclass
-from typing import Any
 
+from kubette.apimachinery import k8s
 from kubette.kubelet.containers import container_config
 from kubette.kubelet.cri.runtime_state import Abilities
 from kubette.kubelet.pods import pod_spec
@@ -24,7 +24,7 @@ def of_image(image: str, stand_in: str) -> Iterator[Shortfall]:
         yield Shortfall("StandInImage", message)
 
 
-def _mounts_disk(pod: pod_spec.Pod, container: dict[str, Any]) -> bool:
+def _mounts_disk(pod: k8s.Pod, container: k8s.Container) -> bool:
     """Whether the container mounts a volume that is neither in memory nor an image."""
     mounted = {mount["name"] for mount in container.get("volumeMounts") or ()}
     for volume in pod["spec"].get("volumes") or ():
@@ -34,7 +34,7 @@ def _mounts_disk(pod: pod_spec.Pod, container: dict[str, Any]) -> bool:
     return False
 
 
-def of_container(pod: pod_spec.Pod, container: dict[str, Any], abilities: Abilities) -> Iterator[Shortfall]:
+def of_container(pod: k8s.Pod, container: k8s.Container, abilities: Abilities) -> Iterator[Shortfall]:
     of_pod = get_in(pod["spec"], "resources", "limits") or {}
     own = get_in(container, "resources", "limits") or {}
     if names := [name for name in abilities.unenforced_limits if name in own or name in of_pod]:

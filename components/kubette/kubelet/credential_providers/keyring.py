@@ -5,6 +5,7 @@ import hashlib
 from collections.abc import Hashable, Mapping
 from dataclasses import dataclass, field
 
+from kubette.apimachinery import k8s
 from kubette.client import resources
 from kubette.client.rest import FAILURES, Client
 from kubette.component_base import logs
@@ -55,7 +56,7 @@ class Keyring:
         info = metrics.gauge(f"{prefix}_config_info", "[ALPHA] The hash of the providers' configuration.", ("hash",))
         info.set(1, configuration.digest)
 
-    async def lookup(self, pod: pod_spec.Pod, repository: str) -> list[Credentials]:
+    async def lookup(self, pod: k8s.Pod, repository: str) -> list[Credentials]:
         """Return the credentials to try, the most specific first. A provider that fails is logged and left out."""
         found: list[Credentials] = []
         for provider in self._providers:
@@ -71,7 +72,7 @@ class Keyring:
             found += credentials.matching({"auths": dict(auths)}, repository)
         return found
 
-    async def _provide(self, provider: Provider, pod: pod_spec.Pod, repository: str) -> Auths:
+    async def _provide(self, provider: Provider, pod: k8s.Pod, repository: str) -> Auths:
         account = _Account() if provider.token is None else await self._account(pod, provider.token)
         if account is None:
             return {}
@@ -106,7 +107,7 @@ class Keyring:
             )
         return response
 
-    async def _account(self, pod: pod_spec.Pod, wanted: TokenAttributes) -> _Account | None:
+    async def _account(self, pod: k8s.Pod, wanted: TokenAttributes) -> _Account | None:
         """Return None if the plugin is not to be run for this pod. Raises PluginError."""
         name = pod["spec"].get("serviceAccountName")
         if not name or self._client is None:

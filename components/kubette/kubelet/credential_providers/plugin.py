@@ -7,7 +7,6 @@ import os
 import signal
 from collections.abc import Mapping
 from dataclasses import dataclass, field
-from typing import Any
 
 from kubette.component_base.cli import flags
 from kubette.kubelet.credential_providers.configuration import Provider
@@ -38,7 +37,11 @@ class Response:
 
 async def ask(provider: Provider, image: str, token: str, annotations: Mapping[str, str]) -> Response:
     """Raises PluginError."""
-    request: dict[str, Any] = {"kind": "CredentialProviderRequest", "apiVersion": provider.api_version, "image": image}
+    request: dict[str, object] = {
+        "kind": "CredentialProviderRequest",
+        "apiVersion": provider.api_version,
+        "image": image,
+    }
     if token:
         request["serviceAccountToken"] = token
     if annotations:
@@ -113,7 +116,7 @@ def _decode(output: bytes, api_version: str) -> Response:
     return Response(key_type, cache_s, auths)
 
 
-def _is_auth(entry: Any) -> bool:
+def _is_auth(entry: object) -> bool:
     if not isinstance(entry, dict):
         return False
     return set(entry) <= {"username", "password"} and all(isinstance(value, str) for value in entry.values())

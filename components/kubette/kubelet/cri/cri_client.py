@@ -10,7 +10,7 @@ import contextlib
 import json
 from collections.abc import AsyncIterator, Awaitable, Callable
 from dataclasses import dataclass
-from typing import Any
+from typing import Any, TypeVar
 
 import grpc
 
@@ -25,6 +25,9 @@ PULL_TIMEOUT_S = 3600.0
 POD_UID_LABEL = "io.kubernetes.pod.uid"
 _CODE_NAMES = {"CANCELLED": "Canceled"}
 _STATES = (ContainerState.CREATED, ContainerState.RUNNING, ContainerState.EXITED, ContainerState.UNKNOWN)
+
+
+_Result = TypeVar("_Result")
 
 
 class CriError(Exception):
@@ -251,7 +254,7 @@ class CriClient:
         found_containers.sort(key=lambda c: (c.restart_count, c.created_at), reverse=True)
         return PodRuntime(uid, name, namespace, tuple(found_sandboxes), tuple(found_containers))
 
-    async def _or_gone(self, call: Callable[..., Awaitable[Any]], *args: object) -> Any:
+    async def _or_gone(self, call: Callable[..., Awaitable[_Result]], *args: object) -> _Result | None:
         """The call is made in here, because a task that is cancelled before its start would never await it."""
         try:
             return await call(*args)
@@ -379,7 +382,7 @@ def _container(status: api_pb2.ContainerStatus, sandbox_id: str) -> Container:
     )
 
 
-def _signal_name(number: Any) -> str:
+def _signal_name(number: int) -> str:
     """`SIGTERM`, `SIGRTMIN+3`, or nothing when the runtime says none."""
     name = api_pb2.Signal.Name(number).removeprefix("SIGNAL_")
     return "" if name == "RUNTIME_DEFAULT" else name.replace("PLUS", "+").replace("MINUS", "-")

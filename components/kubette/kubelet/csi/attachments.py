@@ -9,7 +9,7 @@ import asyncio
 from collections.abc import Callable, Mapping
 
 from kubette.api import csi
-from kubette.apimachinery.objects import Object
+from kubette.apimachinery import k8s
 from kubette.client import resources
 from kubette.client.rest import FAILURES, Client
 from kubette.component_base import logs
@@ -44,7 +44,7 @@ class Attachments:
         node.informer.on_change(self._observed)
         drivers.on_object_change(self._wake_waiters)
 
-    def _observed(self, _: Object) -> None:
+    def _observed(self, _: k8s.Node) -> None:
         self._report_due.set()
         self._wake_waiters()
 
@@ -107,7 +107,7 @@ class Attachments:
             await self._drivers.update_info(volume.driver)
             raise AttachLimitError(f"{failure.get('message', '')} (CSI driver {volume.driver})")
 
-    async def _read(self, volume: Identity) -> Object:
+    async def _read(self, volume: Identity) -> k8s.VolumeAttachment:
         name = csi.attachment_name(volume.driver, volume.handle, self._node.name)
         return await self._client.get(resources.VOLUMEATTACHMENTS, "", name)
 
@@ -129,5 +129,5 @@ class Attachments:
         return unique_name in attached & _shown_in_use(node) & self._reported
 
 
-def _shown_in_use(node: Object) -> set[str]:
+def _shown_in_use(node: k8s.Node) -> set[str]:
     return set(get_in(node, "status", "volumesInUse") or ())

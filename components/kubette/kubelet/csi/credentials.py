@@ -9,6 +9,7 @@ from kubette.kubelet.csi.volume import Volume
 from kubette.kubelet.plugins.handler import PluginError
 from kubette.kubelet.pods import pod_spec
 from kubette.kubelet.volumes.tokens import TokenManager
+_SecretField = Literal["nodeStageSecretRef", "nodePublishSecretRef", "nodeExpandSecretRef"]
 
 TOKENS_KEY = "csi.storage.k8s.io/serviceAccount.tokens"
 
@@ -18,7 +19,7 @@ class Credentials:
         self._client = client
         self._tokens = tokens
 
-    async def secret(self, volume: Volume, field: str) -> dict[str, str]:
+    async def secret(self, volume: Volume, field: _SecretField) -> dict[str, str]:
         """The data of the Secret that a field such as `nodeStageSecretRef` names. Raises PluginError."""
         reference = volume.source.get(field)
         if not reference:

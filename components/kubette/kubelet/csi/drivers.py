@@ -6,7 +6,7 @@ import re
 from collections.abc import Callable
 from dataclasses import dataclass
 
-from kubette.apimachinery.objects import Object
+from kubette.apimachinery import k8s
 from kubette.client import resources
 from kubette.client.informer import Informer
 from kubette.client.rest import FAILURES, Client
@@ -15,7 +15,7 @@ from kubette.component_base.monitoring.metrics import Registry
 from kubette.kubelet.csi.client import NodeClient, durations_in
 from kubette.kubelet.csi.node_info import NodeInfo
 from kubette.kubelet.plugins.handler import Plugin, PluginError
-from kubette.stdx import cluster_time
+from kubette.stdx import cluster_time, polling
 from kubette.stdx.backoff import Backoff
 from kubette.stdx.mappings import get_in
 from kubette.stdx.tasks import Scope
@@ -64,7 +64,7 @@ class Drivers:
         """Call the listener whenever a CSIDriver is created, changed or deleted."""
         self._objects.on_change(lambda _: listener())
 
-    async def object_of(self, name: str) -> Object | None:
+    async def object_of(self, name: str) -> k8s.CSIDriver | None:
         """The CSIDriver of this name."""
         await self._objects.wait_synced()
         return self._objects.get(name)
@@ -119,8 +119,7 @@ class Drivers:
         driver = await self.object_of(name)
         if driver is None or not self._updates_limits:
             return None
-        period_s: int | None = get_in(driver, "spec", "nodeAllocatableUpdatePeriodSeconds")
-        return period_s
+        return get_in(driver, "spec", "nodeAllocatableUpdatePeriodSeconds")
 
     async def update_info(self, name: str) -> None:
         """Ask a driver for its volume limit, and publish it. A failure is only logged."""
@@ -138,10 +137,9 @@ class Drivers:
                 await self.update_info(name)
 
     async def _withdraw(self, name: str) -> None:
-        while True:
+        async for _ in polling.Attempts(pause=REMOVAL_RETRY_S):
             try:
                 await self._node_info.put(name, None)
                 return
             except (*FAILURES, PluginError) as error:
                 log.error("Failed to remove CSI driver from the node", driver=name, err=error)
-            await asyncio.sleep(REMOVAL_RETRY_S)

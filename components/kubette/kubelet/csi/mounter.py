@@ -13,7 +13,7 @@ from collections.abc import Callable, Iterator, Mapping
 from dataclasses import dataclass
 from pathlib import Path
 
-from kubette.apimachinery.objects import Object
+from kubette.apimachinery import k8s
 from kubette.client.rest import Client
 from kubette.component_base import logs
 from kubette.kubelet.csi import client as csi_client
@@ -109,7 +109,7 @@ class Mounter:
 
     # Setting up
 
-    async def set_up(self, pod: Object, entry: Object, held: Claimed | None) -> Path:
+    async def set_up(self, pod: k8s.Pod, entry: k8s.Volume, held: Claimed | None) -> Path:
         """Return what the pod's containers mount. `entry` is one of the pod's `volumes`.
 
         Raises VolumeError and AttachLimitError.
@@ -134,7 +134,7 @@ class Mounter:
             self._attachments.changed()
         return self._records.target_path(uid, identity)
 
-    async def _describe(self, pod: Object, entry: Object, held: Claimed | None) -> Volume:
+    async def _describe(self, pod: k8s.Pod, entry: k8s.Volume, held: Claimed | None) -> Volume:
         driver = await self._drivers.object_of(csi_volume.source_of(entry, held)["driver"])
         return csi_volume.describe(pod, entry, held, driver)
 
@@ -142,7 +142,7 @@ class Mounter:
         identity = volume.identity
         with _failing_as(_wait_operation(identity)):
             publish_context = await self._attachments.publish_context(identity)
-        async with self._stages.lock(identity):
+        async with self._stages.operations.lock(identity):
             if volume.held is not None:
                 with _failing_as("MapVolume.SetUpDevice" if identity.is_block else "MountVolume.MountDevice"):
                     client = self._drivers.client(identity.driver)
@@ -216,7 +216,7 @@ class Mounter:
             if not client.expands:
                 raise GrowError(f"NodeExpand is not supported by the CSI driver {client.name}", is_supported=False)
             secrets = await self._credentials.secret(volume, "nodeExpandSecretRef")
-            async with self._stages.lock(identity):
+            async with self._stages.operations.lock(identity):
                 target = self._records.target_path(uid, identity)
                 await client.expand(volume, target, self._stages.path(identity), size_bytes, secrets)
         except PluginError as error:
@@ -229,7 +229,7 @@ class Mounter:
 
     def usage(self, uid: str, name: str) -> Usage | None:
         """What the driver last reported. It is never asked here, so it cannot delay the node's statistics."""
-        use: _Use | None = get_in(self._uses, uid, name)
+        use = get_in(self._uses, uid, name)
         return use.usage if use else None
 
     async def _measure(self, use: _Use, target: Path) -> None:
@@ -243,7 +243,7 @@ class Mounter:
 
     # Tearing down
 
-    def release(self, uid: str, pod: Object | None) -> asyncio.Task[None] | None:
+    def release(self, uid: str, pod: k8s.Pod | None) -> asyncio.Task[None] | None:
         """Begin to unpublish the volumes of a pod whose containers have stopped.
 
         Return the task, which tries until it succeeds, or None if the pod has no volume left.
@@ -252,12 +252,12 @@ class Mounter:
             self._releases[uid] = self._scope.start(self._release_all(uid, pod), name=f"unpublish {uid}")
         return self._releases.get(uid)
 
-    async def _release_all(self, uid: str, pod: Object | None) -> None:
+    async def _release_all(self, uid: str, pod: k8s.Pod | None) -> None:
         await together([self._release(uid, use, pod) for use in self._uses[uid].values()])
         del self._uses[uid]
         del self._releases[uid]
 
-    async def _release(self, uid: str, use: _Use, pod: Object | None) -> None:
+    async def _release(self, uid: str, use: _Use, pod: k8s.Pod | None) -> None:
         identity = use.identity
         use.published = None
         if use.measuring is not None:

@@ -5,8 +5,7 @@ import json
 from collections.abc import Mapping
 from dataclasses import dataclass
 
-from kubette.apimachinery import meta
-from kubette.apimachinery.objects import Object
+from kubette.apimachinery import k8s, meta
 from kubette.apimachinery.status import ApiError, is_not_found
 from kubette.client import resources
 from kubette.client.rest import Client
@@ -24,7 +23,7 @@ class DriverInfo:
     topology: Mapping[str, str]
 
 
-def compute_node_changes(node: Object, driver: str, info: DriverInfo | None) -> Object:
+def compute_node_changes(node: k8s.Node, driver: str, info: DriverInfo | None) -> dict[str, dict[str, str | None]]:
     """The merge patch for the Node's metadata. Without `info` the driver is removed, but its labels stay.
 
     Raises PluginError.
@@ -34,7 +33,7 @@ def compute_node_changes(node: Object, driver: str, info: DriverInfo | None) -> 
     except (ValueError, TypeError) as error:
         raise PluginError(f'failed to parse node\'s "{NODE_IDS}" annotation: {error}') from error
     ids = {name: node_id for name, node_id in old_ids.items() if name != driver}
-    changes: Object = {}
+    changes: dict[str, dict[str, str | None]] = {}
     if info is not None:
         ids[driver] = info.node_id
         labels = node["metadata"].get("labels") or {}
@@ -52,8 +51,8 @@ def compute_node_changes(node: Object, driver: str, info: DriverInfo | None) -> 
     return changes
 
 
-def _entry(driver: str, info: DriverInfo) -> Object:
-    entry: Object = {"name": driver, "nodeID": info.node_id, "topologyKeys": sorted(info.topology) or None}
+def _entry(driver: str, info: DriverInfo) -> k8s.CSINodeDriver:
+    entry: k8s.CSINodeDriver = {"name": driver, "nodeID": info.node_id, "topologyKeys": sorted(info.topology) or None}
     if info.volumes_max > 0:
         entry["allocatable"] = {"count": info.volumes_max}
     return entry
@@ -67,7 +66,7 @@ class NodeInfo:
         self._name = node_name
         self._lock = asyncio.Lock()
 
-    async def create(self, node: Object) -> None:
+    async def create(self, node: k8s.Node) -> None:
         """Every node has a CSINode, even without a driver."""
         async with self._lock:
             await self._csi_node(node)
@@ -98,10 +97,10 @@ class NodeInfo:
             if new is not None:
                 await self._write(csi_node, [*others, new])
 
-    async def _write(self, csi_node: Object, drivers: list[Object]) -> Object:
+    async def _write(self, csi_node: k8s.CSINode, drivers: list[k8s.CSINodeDriver]) -> k8s.CSINode:
         return await self._client.update(resources.CSINODES, {**csi_node, "spec": {"drivers": drivers}})
 
-    async def _csi_node(self, node: Object) -> Object:
+    async def _csi_node(self, node: k8s.Node) -> k8s.CSINode:
         try:
             found = await self._client.get(resources.CSINODES, "", self._name)
             if any(owner["uid"] == meta.uid(node) for owner in found["metadata"].get("ownerReferences") or ()):
@@ -111,6 +110,6 @@ class NodeInfo:
         except ApiError as error:
             if not is_not_found(error):
                 raise
-        owner = {"apiVersion": "v1", "kind": "Node", "name": self._name, "uid": meta.uid(node)}
-        body = {"metadata": {"name": self._name, "ownerReferences": [owner]}, "spec": {"drivers": None}}
+        owner: k8s.OwnerReference = {"apiVersion": "v1", "kind": "Node", "name": self._name, "uid": meta.uid(node)}
+        body: k8s.CSINode = {"metadata": {"name": self._name, "ownerReferences": [owner]}, "spec": {"drivers": None}}
         return await self._client.create(resources.CSINODES, "", body)

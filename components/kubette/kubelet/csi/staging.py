@@ -4,7 +4,6 @@ Unstaging goes on in the background, because a pod may be deleted as soon as its
 """
 
 import asyncio
-import contextlib
 import itertools
 from collections.abc import Callable, Mapping
 from dataclasses import dataclass
@@ -56,10 +55,7 @@ class Stages:
         self._changed = changed
         self._stages = {records.staging_path(volume): _Stage(volume) for volume in records.stages()}
         self.operations = PendingOperations(scope)
-
-    def lock(self, volume: Identity) -> contextlib.AbstractAsyncContextManager[None]:
-        """CSI allows one call at a time for each volume."""
-        return self.operations.lock(volume)
+        self.lock = self.operations.lock  # A former name.
 
     def volumes(self) -> list[Identity]:
         return [stage.volume for stage in self._stages.values()]
@@ -100,7 +96,7 @@ class Stages:
         volume = stage.volume
         for failures in itertools.count():
             try:
-                async with self.lock(volume):
+                async with self.operations.lock(volume):
                     # The call that this one has waited for may have failed for good.
                     is_known = self._stages.get(self._records.staging_path(volume)) is stage
                     if is_known and not self._is_needed(volume):

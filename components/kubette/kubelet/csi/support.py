@@ -1,12 +1,11 @@
 """Loads and builds the kubelet's CSI parts when the first driver or volume appears."""
 
 import asyncio
-import itertools
 from collections.abc import Callable
 from pathlib import Path
 from typing import TYPE_CHECKING
 
-from kubette.apimachinery.objects import Object
+from kubette.apimachinery import k8s
 from kubette.client.rest import FAILURES, Client
 from kubette.component_base import logs
 from kubette.component_base.monitoring.metrics import Registry
@@ -14,6 +13,7 @@ from kubette.kubelet.csi.node_info import NodeInfo
 from kubette.kubelet.node.node_state import NodeState
 from kubette.kubelet.pods.recorder import EventRecorder
 from kubette.kubelet.volumes.tokens import TokenManager
+from kubette.stdx import polling
 from kubette.stdx.backoff import Backoff
 from kubette.stdx.mappings import get_in
 from kubette.stdx.tasks import Scope
@@ -86,15 +86,14 @@ class CsiSupport:
         node = await self._wait_registered()
         if get_in(node, "status", "volumesInUse") or Path(self._root_dir, "plugins/kubernetes.io/csi").exists():
             self.mounter()
-        for failures in itertools.count():
+        async for _ in polling.Attempts(pause=RETRY):
             try:
                 await self._node_info.create(self._node.registered() or node)
                 return
             except FAILURES as error:
                 log.error("Failed to initialize CSINode", err=error)
-            await asyncio.sleep(RETRY.delay(failures))
 
-    async def _wait_registered(self) -> Object:
+    async def _wait_registered(self) -> k8s.Node:
         assert self._node.informer is not None, "a kubelet with a client watches its node"
         changed = asyncio.Event()
         self._node.informer.on_change(lambda _: changed.set())

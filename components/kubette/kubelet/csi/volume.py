@@ -3,9 +3,10 @@
 import hashlib
 from collections.abc import Mapping
 from dataclasses import dataclass
+from typing import cast
 
 from kubette.api import csi
-from kubette.apimachinery.objects import Object
+from kubette.apimachinery import k8s
 from kubette.kubelet.pods import pod_spec
 from kubette.kubelet.volumes import persistent
 from kubette.kubelet.volumes.payloads import VolumeError
@@ -37,9 +38,9 @@ class Volume:
     """`source` is the `csi` field. `driver_spec` is the spec of the CSIDriver, and empty if there is none."""
 
     identity: Identity
-    pod: Object
-    source: Object
-    driver_spec: Object
+    pod: k8s.Pod
+    source: k8s.CSIPersistentVolumeSource
+    driver_spec: k8s.CSIDriverSpec
     is_read_only: bool
     held: Claimed | None = None
 
@@ -54,17 +55,16 @@ class Volume:
 
     @property
     def fs_group(self) -> int | None:
-        group = get_in(self.pod["spec"], "securityContext", "fsGroup")
-        return None if group is None else int(group)
+        return pod_spec.fs_group(self.pod)
 
 
-def source_of(entry: Object, held: Claimed | None) -> Object:
+def source_of(entry: k8s.Volume, held: Claimed | None) -> k8s.CSIPersistentVolumeSource:
     """`entry` is one of the pod's `volumes`, and `held` is its claim unless the volume is inline."""
-    source: Object = held.volume["spec"]["csi"] if held else entry["csi"]
-    return source
+    # An inline source has a subset of the fields.
+    return held.volume["spec"]["csi"] if held else cast(k8s.CSIPersistentVolumeSource, entry["csi"])
 
 
-def describe(pod: Object, entry: Object, held: Claimed | None, driver: Object | None) -> Volume:
+def describe(pod: k8s.Pod, entry: k8s.Volume, held: Claimed | None, driver: k8s.CSIDriver | None) -> Volume:
     """`driver` is the CSIDriver. Raises VolumeError if it does not allow this kind of volume."""
     source = source_of(entry, held)
     if held is None:
@@ -80,7 +80,7 @@ def describe(pod: Object, entry: Object, held: Claimed | None, driver: Object | 
     return Volume(identity, pod, source, driver["spec"] if driver else {}, is_read_only, held)
 
 
-def _check_lifecycle(identity: Identity, driver: Object | None) -> None:
+def _check_lifecycle(identity: Identity, driver: k8s.CSIDriver | None) -> None:
     modes = get_in(driver, "spec", "volumeLifecycleModes") or [PERSISTENT]
     if identity.lifecycle in modes:
         return

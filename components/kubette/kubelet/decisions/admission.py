@@ -7,19 +7,17 @@ label may be wrong.
 from collections import Counter
 from collections.abc import Collection, Iterable, Mapping, Sequence
 from dataclasses import dataclass
-from typing import Any
 
 from kubette.api import node_selectors, pod_resources, qos, taints
-from kubette.apimachinery import quantity
+from kubette.apimachinery import k8s, quantity
 from kubette.kubelet.decisions import sysctls
 from kubette.kubelet.pods import pod_spec
-from kubette.kubelet.pods.pod_spec import Pod
 from kubette.stdx.mappings import get_in
 
 OS_LABEL = "kubernetes.io/os"
 SAFE_SYSCTLS = sysctls.SAFE
 _FIRST_RESOURCES = ("pods", "cpu", "memory", "ephemeral-storage")
-_MEMORY_PRESSURE_TAINT = {"key": "node.kubernetes.io/memory-pressure", "effect": "NoSchedule"}
+_MEMORY_PRESSURE_TAINT: k8s.Taint = {"key": "node.kubernetes.io/memory-pressure", "effect": "NoSchedule"}
 
 
 @dataclass(frozen=True, slots=True)
@@ -45,9 +43,9 @@ class Shortage:
 
 
 def admit(
-    pod: Pod,
-    others: Iterable[Pod],
-    node: Mapping[str, Any],
+    pod: k8s.Pod,
+    others: Iterable[k8s.Pod],
+    node: k8s.Node,
     allocatable: Mapping[str, str],
     unsafe_sysctls: Collection[str] = (),
 ) -> Rejection | None:
@@ -77,7 +75,7 @@ def _failed(predicate: str, why: str) -> Rejection:
     return Rejection(predicate, f"Predicate {predicate} failed: {why}")
 
 
-def under_pressure(pod: Pod, conditions: Sequence[str]) -> Rejection | None:
+def under_pressure(pod: k8s.Pod, conditions: Sequence[str]) -> Rejection | None:
     """A node under pressure admits only critical pods.
 
     Memory pressure alone keeps out only BestEffort pods that do not tolerate it.
@@ -91,7 +89,7 @@ def under_pressure(pod: Pod, conditions: Sequence[str]) -> Rejection | None:
     return Rejection("Evicted", f"The node had condition: [{' '.join(conditions)}]. ")
 
 
-def _operating_system(pod: Pod) -> Rejection | None:
+def _operating_system(pod: k8s.Pod) -> Rejection | None:
     """A node runs Linux, whatever somebody has made of its label."""
     if get_in(pod["metadata"], "labels", OS_LABEL, default="linux") != "linux":
         return Rejection(
@@ -108,7 +106,7 @@ def is_extended(resource: str) -> bool:
     return "/" in resource and "kubernetes.io/" not in resource
 
 
-def requests_of(pod: Pod) -> dict[str, int]:
+def requests_of(pod: k8s.Pod) -> dict[str, int]:
     """What the pod takes of the node, its own place among the node's pods included. CPU is counted in thousandths."""
     requests = {name: _number(name, amount) for name, amount in pod_resources.total(pod["spec"], "requests").items()}
     # What a claim provides is not the node's to count.
@@ -121,7 +119,7 @@ def _number(resource: str, amount: quantity.Quantity) -> int:
     return amount.milli_value if resource == "cpu" else amount.value
 
 
-def shortages(pod: Pod, active: Iterable[Pod], allocatable: Mapping[str, str]) -> list[Shortage]:
+def shortages(pod: k8s.Pod, active: Iterable[k8s.Pod], allocatable: Mapping[str, str]) -> list[Shortage]:
     """What the node lacks for the pod beside the others, in the order in which upstream reports it."""
     used: Counter[str] = Counter()
     for other in active:
@@ -140,7 +138,7 @@ def shortages(pod: Pod, active: Iterable[Pod], allocatable: Mapping[str, str]) -
     return found
 
 
-def room(pod: Pod, active: list[Pod], allocatable: Mapping[str, str]) -> Rejection | None:
+def room(pod: k8s.Pod, active: list[k8s.Pod], allocatable: Mapping[str, str]) -> Rejection | None:
     """Whether the node has what the pod asks for beside the others."""
     found = shortages(pod, active, allocatable)
     if not found:
@@ -150,22 +148,21 @@ def room(pod: Pod, active: list[Pod], allocatable: Mapping[str, str]) -> Rejecti
     return Rejection(f"OutOf{first.resource}", f"Node didn't have enough resource: {first.resource}, {numbers}")
 
 
-def node_affinity_matches(pod: Pod, labels: Mapping[str, str], node_name: str) -> bool:
+def node_affinity_matches(pod: k8s.Pod, labels: Mapping[str, str], node_name: str) -> bool:
     """nodeSelector and the required node affinity."""
     return node_selectors.required_matches(pod, labels, node_name)
 
 
-def _host_ports(pod: Pod) -> set[tuple[str, str, int]]:
+def _host_ports(pod: k8s.Pod) -> set[tuple[str, str, int]]:
     ports = set()
-    sidecars = [c for c in pod_spec.init_containers(pod) if pod_spec.is_sidecar(c)]
-    for container in [*pod_spec.containers(pod), *sidecars]:
+    for container in pod_spec.long_running_containers(pod):
         for port in container.get("ports") or []:
             if port.get("hostPort"):
                 ports.add((port.get("hostIP") or "0.0.0.0", port.get("protocol") or "TCP", int(port["hostPort"])))
     return ports
 
 
-def _ports_collide(pod: Pod, others: list[Pod]) -> bool:
+def _ports_collide(pod: k8s.Pod, others: list[k8s.Pod]) -> bool:
     wanted = _host_ports(pod)
     if not wanted:
         return False

@@ -1,7 +1,6 @@
 """Pure: which AppArmor profile a container asks for, by its fields or by the deprecated annotation."""
 
-from typing import Any
-
+from kubette.apimachinery import k8s
 from kubette.kubelet.pods import pod_spec
 from kubette.stdx.mappings import get_in
 
@@ -9,10 +8,9 @@ _ANNOTATION = "container.apparmor.security.beta.kubernetes.io/"
 _TYPES = {"runtime/default": "RuntimeDefault", "unconfined": "Unconfined"}
 
 
-def profile_of(pod: pod_spec.Pod, container: dict[str, Any]) -> dict[str, Any] | None:
+def profile_of(pod: k8s.Pod, container: k8s.Container) -> k8s.AppArmorProfile | None:
     """The container's field comes first, then its annotation, and then the pod's field."""
-    own: dict[str, Any] | None = get_in(container, "securityContext", "appArmorProfile")
-    if own:
+    if own := get_in(container, "securityContext", "appArmorProfile"):
         return own
     annotated = pod_spec.annotations(pod).get(_ANNOTATION + container["name"], "")
     if annotated in _TYPES:
@@ -22,11 +20,10 @@ def profile_of(pod: pod_spec.Pod, container: dict[str, Any]) -> dict[str, Any] |
     return _profile_of_pod(pod)
 
 
-def is_required(pod: pod_spec.Pod) -> bool:
+def is_required(pod: k8s.Pod) -> bool:
     profiles = [profile_of(pod, container) for container in pod_spec.all_containers(pod)]
     return any(profile and profile.get("type") != "Unconfined" for profile in [_profile_of_pod(pod), *profiles])
 
 
-def _profile_of_pod(pod: pod_spec.Pod) -> dict[str, Any] | None:
-    profile: dict[str, Any] | None = get_in(pod["spec"], "securityContext", "appArmorProfile")
-    return profile
+def _profile_of_pod(pod: k8s.Pod) -> k8s.AppArmorProfile | None:
+    return get_in(pod["spec"], "securityContext", "appArmorProfile")

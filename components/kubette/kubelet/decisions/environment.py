@@ -7,11 +7,13 @@ before it (and from the services' variables), `$$` is a dollar sign, an unknown 
 import base64
 import re
 from collections.abc import Callable, Mapping
+from typing import cast
 
-from kubette.apimachinery import go_values, quantity
-from kubette.apimachinery.objects import Object
+from kubette.apimachinery import go_values, k8s, meta, quantity
 from kubette.kubelet.pods import pod_spec
 from kubette.stdx.mappings import get_in
+
+Source = k8s.ConfigMap | k8s.Secret | dict[str, str]  # The last one holds the variables of an env file.
 
 
 class InvalidEnvironment(Exception):
@@ -30,7 +32,7 @@ def expand(text: str, lookup: Callable[[str], str | None]) -> str:
     return re.sub(r"\$\$|\$\(([^)]*)\)", replace, text)
 
 
-def sub_path(mount: Object, variables: Mapping[str, str]) -> str:
+def sub_path(mount: k8s.VolumeMount, variables: Mapping[str, str]) -> str:
     """The path inside the volume that a volume mount asks for. Raises InvalidEnvironment."""
     missing = set()
 
@@ -49,12 +51,12 @@ def sub_path(mount: Object, variables: Mapping[str, str]) -> str:
     return path
 
 
-def service_variables(services: list[Object], namespace: str, enable_service_links: bool) -> dict[str, str]:
+def service_variables(services: list[k8s.Service], namespace: str, enable_service_links: bool) -> dict[str, str]:
     """The docker-link variables of the services the pod may see; `kubernetes` of namespace default is always among
     them.
     """
     variables: dict[str, str] = {}
-    chosen: dict[str, Object] = {}
+    chosen: dict[str, k8s.Service] = {}
     for service in services:
         name = service["metadata"]["name"]
         space = service["metadata"].get("namespace", "default")
@@ -69,11 +71,11 @@ def service_variables(services: list[Object], namespace: str, enable_service_lin
     return variables
 
 
-def _has_cluster_ip(service: Object) -> bool:
+def _has_cluster_ip(service: k8s.Service) -> bool:
     return get_in(service, "spec", "clusterIP") not in (None, "", "None")
 
 
-def _links(service: Object) -> dict[str, str]:
+def _links(service: k8s.Service) -> dict[str, str]:
     prefix = service["metadata"]["name"].upper().replace("-", "_")
     ip = str(service["spec"]["clusterIP"])
     host = f"[{ip}]" if ":" in ip else ip
@@ -98,7 +100,7 @@ def _links(service: Object) -> dict[str, str]:
     return variables
 
 
-def needed_objects(container: Object) -> set[tuple[str, str]]:
+def needed_objects(container: k8s.Container) -> set[tuple[str, str]]:
     """(`configmaps` or `secrets`, name) of everything the environment refers to."""
     needed = set()
     for source in container.get("envFrom") or []:
@@ -115,16 +117,16 @@ def needed_objects(container: Object) -> set[tuple[str, str]]:
     return needed
 
 
-def needed_files(container: Object) -> set[tuple[str, str]]:
+def needed_files(container: k8s.Container) -> set[tuple[str, str]]:
     """(volume, path in it) of every file that variables are taken from."""
     references = [get_in(entry, "valueFrom", "fileKeyRef") for entry in container.get("env") or []]
     return {(reference["volumeName"], reference["path"]) for reference in references if reference}
 
 
 def make_environment(
-    pod: Object,
-    container: Object,
-    objects: Mapping[tuple[str, str], Object | None],
+    pod: k8s.Pod,
+    container: k8s.Container,
+    objects: Mapping[tuple[str, str], Source | None],
     services: Mapping[str, str],
     allocatable: Mapping[str, str],
 ) -> dict[str, str]:
@@ -146,71 +148,58 @@ def make_environment(
     return {**services, **result}
 
 
-def _env_from(source: Object, objects: Mapping[tuple[str, str], Object | None]) -> dict[str, str]:
+def _env_from(source: k8s.EnvFromSource, objects: Mapping[tuple[str, str], Source | None]) -> dict[str, str]:
     prefix = source.get("prefix") or ""
-    for kind, field in (("configmaps", "configMapRef"), ("secrets", "secretRef")):
-        if field not in source:
-            continue
-        reference = source[field]
-        found = objects.get((kind, reference["name"]))
-        if found is None:
-            if reference.get("optional"):
-                return {}
-            raise InvalidEnvironment(f'{kind[:-1]} "{reference["name"]}" not found')
-        return {prefix + key: value for key, value in _data(kind, found).items()}
+    for kind, reference in (("configmaps", source.get("configMapRef")), ("secrets", source.get("secretRef"))):
+        if reference is not None:
+            return {prefix + key: value for key, value in _data(kind, reference, objects).items()}
     return {}
 
 
-def _data(kind: str, found: Object) -> dict[str, str]:
+def _data(
+    kind: str, reference: k8s.SecretEnvSource, objects: Mapping[tuple[str, str], Source | None]
+) -> dict[str, str]:
+    """Return the keys of a ConfigMap or Secret. An optional one that is missing has none."""
+    found = cast(k8s.ConfigMap | k8s.Secret | None, objects.get((kind, reference["name"])))
+    if found is None and not reference.get("optional"):
+        raise InvalidEnvironment(f'{kind[:-1]} "{reference["name"]}" not found')
+    data = (found or {}).get("data") or {}
     if kind == "configmaps":
-        return dict(found.get("data") or {})
-    return {
-        key: base64.b64decode(value).decode(errors="surrogateescape")
-        for key, value in (found.get("data") or {}).items()
-    }
+        return data
+    return {key: base64.b64decode(value).decode(errors="surrogateescape") for key, value in data.items()}
 
 
 def _value_from(
-    pod: Object,
-    container: Object,
-    source: Object,
-    objects: Mapping[tuple[str, str], Object | None],
+    pod: k8s.Pod,
+    container: k8s.Container,
+    source: k8s.EnvVarSource,
+    objects: Mapping[tuple[str, str], Source | None],
     allocatable: Mapping[str, str],
 ) -> str | None:
     if "fieldRef" in source:
         return field_value(pod, source["fieldRef"]["fieldPath"])
     if "resourceFieldRef" in source:
         return resource_value(pod, container, source["resourceFieldRef"], allocatable)
-    if reference := source.get("fileKeyRef"):
-        variables = objects.get((f"files/{reference['volumeName']}", reference["path"]))
-        if variables is None or reference["key"] not in variables:
-            if reference.get("optional"):
-                return None
-            raise InvalidEnvironment(
-                f'environment variable key "{reference["key"]}" not found in file "{reference["path"]}"'
-            )
-        return str(variables[reference["key"]])
-    for kind, field, title in (("configmaps", "configMapKeyRef", "ConfigMap"), ("secrets", "secretKeyRef", "Secret")):
-        if field not in source:
+    if file := source.get("fileKeyRef"):
+        variables: Mapping[str, object] = objects.get((f"files/{file['volumeName']}", file["path"])) or {}
+        if file["key"] in variables:
+            return str(variables[file["key"]])
+        if file.get("optional"):
+            return None
+        raise InvalidEnvironment(f'environment variable key "{file["key"]}" not found in file "{file["path"]}"')
+    for title, reference in (("ConfigMap", source.get("configMapKeyRef")), ("Secret", source.get("secretKeyRef"))):
+        if reference is None:
             continue
-        reference = source[field]
-        found = objects.get((kind, reference["name"]))
-        if found is None:
-            if reference.get("optional"):
-                return None
-            raise InvalidEnvironment(f'{kind[:-1]} "{reference["name"]}" not found')
-        data = _data(kind, found)
-        if reference["key"] not in data:
-            if reference.get("optional"):
-                return None
+        data = _data(f"{title.lower()}s", reference, objects)
+        if reference["key"] not in data and not reference.get("optional"):
             raise InvalidEnvironment(
                 f"couldn't find key {reference['key']} in {title} {pod_spec.namespace(pod)}/{reference['name']}"
             )
-        return data[reference["key"]]
+        return data.get(reference["key"])
     raise InvalidEnvironment(f"invalid environment source {sorted(source)}")
 
 
-def field_value(pod: Object, path: str) -> str:
+def field_value(pod: k8s.Pod, path: str) -> str:
     """A downward API field of the pod (fieldpath.ExtractFieldPathAsString, and what only the kubelet knows)."""
     metadata = pod["metadata"]
     spec = pod["spec"]
@@ -218,9 +207,8 @@ def field_value(pod: Object, path: str) -> str:
     if subscript := re.fullmatch(r"metadata\.(annotations|labels)\['(.+)'\]", path):
         return str(get_in(metadata, subscript[1], subscript[2], default=""))
     if path in ("metadata.annotations", "metadata.labels"):
-        return "\n".join(
-            f"{k}={go_values.quoted(v)}" for k, v in sorted((metadata.get(path.split(".")[1]) or {}).items())
-        )
+        pairs = meta.labels(pod) if path == "metadata.labels" else meta.annotations(pod)
+        return "\n".join(f"{k}={go_values.quoted(v)}" for k, v in sorted(pairs.items()))
     simple = {
         "metadata.name": metadata["name"],
         "metadata.namespace": pod_spec.namespace(pod),
@@ -237,7 +225,9 @@ def field_value(pod: Object, path: str) -> str:
     return str(simple[path])
 
 
-def resource_value(pod: Object, container: Object, reference: Object, allocatable: Mapping[str, str]) -> str:
+def resource_value(
+    pod: k8s.Pod, container: k8s.Container, reference: k8s.ResourceFieldSelector, allocatable: Mapping[str, str]
+) -> str:
     """A resource field, rounded up to the divisor; a missing limit is the pod's, or else the node's allocatable."""
     if name := reference.get("containerName"):
         chosen = pod_spec.find_container(pod, name)

@@ -9,10 +9,9 @@ from collections.abc import Container, Iterable, Mapping
 from dataclasses import dataclass, field
 
 from kubette.api import pod_resources
-from kubette.apimachinery import quantity
+from kubette.apimachinery import k8s, quantity
 from kubette.component_base.cli.flags import parse_duration
 from kubette.kubelet.pods import pod_spec
-from kubette.kubelet.pods.pod_spec import Pod
 from kubette.stdx.mappings import get_in
 
 HARD_DEFAULTS = {
@@ -187,14 +186,14 @@ class PressureState:
         return [condition for condition in RESOURCE_OF if self.has(condition, now)]
 
 
-def rank(pods: Iterable[Pod], resource: str, usage: Mapping[str, int]) -> list[Pod]:
+def rank(pods: Iterable[k8s.Pod], resource: str, usage: Mapping[str, int]) -> list[k8s.Pod]:
     """The order of eviction: pods without statistics, then those above their request, then by priority, then by how far
     above they are.
 
     `usage` is by uid. Critical pods are left out. Nobody can request inodes or process ids.
     """
 
-    def order(pod: Pod) -> tuple[bool, bool, int, int]:
+    def order(pod: k8s.Pod) -> tuple[bool, bool, int, int]:
         uid = pod_spec.uid(pod)
         request = pod_resources.total(pod["spec"], "requests").get(resource, quantity.zero())
         above = usage.get(uid, 0) - request.value
@@ -203,11 +202,11 @@ def rank(pods: Iterable[Pod], resource: str, usage: Mapping[str, int]) -> list[P
     return sorted((p for p in pods if not pod_spec.is_critical(p)), key=order)
 
 
-def rank_for_memory(pods: list[Pod], usage: Mapping[str, int]) -> list[Pod]:
+def rank_for_memory(pods: list[k8s.Pod], usage: Mapping[str, int]) -> list[k8s.Pod]:
     return rank(pods, "memory", usage)
 
 
-def message(threshold: Threshold, available: int, pod: Pod, usage: Mapping[str, int], capacity: int = 0) -> str:
+def message(threshold: Threshold, available: int, pod: k8s.Pod, usage: Mapping[str, int], capacity: int = 0) -> str:
     """The message of the evicted pod's status; `usage` by container is what it had of the resource."""
     resource = threshold.resource
     limit = quantity.of(threshold.value(capacity)) if threshold.limit.endswith("%") else quantity.parse(threshold.limit)
@@ -228,7 +227,7 @@ def message(threshold: Threshold, available: int, pod: Pod, usage: Mapping[str, 
     return text
 
 
-def annotations(pod: Pod, resource: str, usage: Mapping[str, int]) -> dict[str, str]:
+def annotations(pod: k8s.Pod, resource: str, usage: Mapping[str, int]) -> dict[str, str]:
     """The annotations of the Evicted event."""
     names = [container["name"] for container in _offenders(pod, resource, usage)]
     return {
@@ -238,14 +237,14 @@ def annotations(pod: Pod, resource: str, usage: Mapping[str, int]) -> dict[str, 
     }
 
 
-def _offenders(pod: Pod, resource: str, usage: Mapping[str, int]) -> list[pod_spec.Container]:
+def _offenders(pod: k8s.Pod, resource: str, usage: Mapping[str, int]) -> list[k8s.Container]:
     if resource not in ("memory", "ephemeral-storage"):
         return []
     containers = [*pod_spec.containers(pod), *pod_spec.init_containers(pod)]
     return [c for c in containers if usage.get(c["name"], 0) > quantity.parse(_request(c, resource)).value]
 
 
-def _request(owner: pod_spec.Container, resource: str) -> str:
+def _request(owner: k8s.Container, resource: str) -> str:
     return str(get_in(owner, "resources", "requests", resource, default="0"))
 
 

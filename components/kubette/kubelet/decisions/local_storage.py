@@ -5,22 +5,21 @@ words.
 from collections.abc import Mapping
 
 from kubette.api import pod_resources
-from kubette.apimachinery import quantity
+from kubette.apimachinery import k8s, quantity
 from kubette.kubelet.pods import pod_spec
-from kubette.kubelet.pods.pod_spec import Pod
 from kubette.stdx.mappings import get_in
 
 STORAGE = "ephemeral-storage"
 
 
-def is_limited(pod: Pod) -> bool:
+def is_limited(pod: k8s.Pod) -> bool:
     """Whether there is anything to compare: most pods have no limit, and measuring costs."""
     return any(_size_limit(v) for v in pod["spec"].get("volumes") or []) or any(
         _limit(c) for c in pod_spec.all_containers(pod)
     )
 
 
-def exceeded(pod: Pod, volumes: Mapping[str, int], containers: Mapping[str, int]) -> tuple[str, str]:
+def exceeded(pod: k8s.Pod, volumes: Mapping[str, int], containers: Mapping[str, int]) -> tuple[str, str]:
     """(the eviction signal, why the pod has to go), empty where it may stay.
 
     `volumes` and `containers` are bytes by name; a container's are its writable layer and its log.
@@ -55,5 +54,5 @@ def _size_limit(volume: Mapping[str, object]) -> str:
     return limit if limit and quantity.parse(limit).value > 0 else ""
 
 
-def _limit(container: pod_spec.Container) -> str:
+def _limit(container: k8s.Container) -> str:
     return str(get_in(container, "resources", "limits", STORAGE) or "")

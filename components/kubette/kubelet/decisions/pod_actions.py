@@ -8,11 +8,11 @@ containers run again. Only containers of the present sandbox count as initialisa
 from collections.abc import Iterable, Mapping
 from dataclasses import dataclass, field
 
+from kubette.apimachinery import k8s
 from kubette.kubelet.cri.runtime_state import Container, ContainerState, PodRuntime
 from kubette.kubelet.decisions.probe_state import Result
 from kubette.kubelet.decisions.resize import Change
 from kubette.kubelet.pods import pod_spec
-from kubette.kubelet.pods.pod_spec import Pod
 
 _UNKNOWN = 'in "unknown" state, try killing it before restart'
 
@@ -72,7 +72,7 @@ class ProbeResults:
     startup: Mapping[str, Result] = field(default_factory=dict)
 
 
-def sandbox_changed(pod: Pod, runtime: PodRuntime) -> tuple[bool, int, str]:
+def sandbox_changed(pod: k8s.Pod, runtime: PodRuntime) -> tuple[bool, int, str]:
     """Whether a new sandbox is needed, its attempt number, and the id of the present one."""
     if not runtime.sandboxes:
         return True, 0, ""
@@ -86,7 +86,7 @@ def sandbox_changed(pod: Pod, runtime: PodRuntime) -> tuple[bool, int, str]:
     return False, latest.attempt, latest.id
 
 
-def should_be_restarted(pod: Pod, container: pod_spec.Container, runtime: PodRuntime) -> bool:
+def should_be_restarted(pod: k8s.Pod, container: k8s.Container, runtime: PodRuntime) -> bool:
     """Whether the container, as it is now, shall be started (upstream's ShouldContainerBeRestarted)."""
     if pod_spec.is_deleted(pod):
         return False
@@ -98,7 +98,7 @@ def should_be_restarted(pod: Pod, container: pod_spec.Container, runtime: PodRun
     return pod_spec.is_sidecar(container) or pod_spec.container_wants_restart(pod, container, latest.exit_code)
 
 
-def compute_pod_actions(pod: Pod, runtime: PodRuntime, probes: ProbeResults) -> PodActions:
+def compute_pod_actions(pod: k8s.Pod, runtime: PodRuntime, probes: ProbeResults) -> PodActions:
     """The whole decision for one sync."""
     changed, attempt, sandbox_id = sandbox_changed(pod, runtime)
     actions = PodActions(kill_pod=changed, create_sandbox=changed, sandbox_id=sandbox_id, attempt=attempt)
@@ -117,7 +117,7 @@ def compute_pod_actions(pod: Pod, runtime: PodRuntime, probes: ProbeResults) -> 
     return actions
 
 
-def restarting_all(pod: Pod, runtime: PodRuntime) -> str:
+def restarting_all(pod: k8s.Pod, runtime: PodRuntime) -> str:
     """The container that ended with a code for which all containers are to run again, if there is one."""
     if pod_spec.is_deleted(pod) or not pod_spec.could_restart_all(pod):
         return ""
@@ -132,7 +132,7 @@ def restarting_all(pod: Pod, runtime: PodRuntime) -> str:
     return ""
 
 
-def stopped_before(pod: Pod, name: str) -> set[str]:
+def stopped_before(pod: k8s.Pod, name: str) -> set[str]:
     """The containers that are stopped before this one: for a sidecar the regular containers and the later sidecars,
     else none.
     """
@@ -142,7 +142,7 @@ def stopped_before(pod: Pod, name: str) -> set[str]:
     return {c["name"] for c in pod_spec.containers(pod)} | set(sidecars[sidecars.index(name) + 1 :])
 
 
-def _plan_new_sandbox(pod: Pod, runtime: PodRuntime, actions: PodActions) -> None:
+def _plan_new_sandbox(pod: k8s.Pod, runtime: PodRuntime, actions: PodActions) -> None:
     if actions.attempt != 0 and runtime.containers and not any(_may_restart(pod, c) for c in pod_spec.containers(pod)):
         # The pod ran once and may not run again: a lost sandbox is its end.
         actions.create_sandbox = False
@@ -166,7 +166,7 @@ def _plan_new_sandbox(pod: Pod, runtime: PodRuntime, actions: PodActions) -> Non
         actions.start = to_start
 
 
-def _plan_init(pod: Pod, runtime: PodRuntime, probes: ProbeResults, actions: PodActions) -> bool:
+def _plan_init(pod: k8s.Pod, runtime: PodRuntime, probes: ProbeResults, actions: PodActions) -> bool:
     """Plan init containers; returns whether initialisation is over (sidecars are looked after even then)."""
     in_sandbox = {
         c.id for c in runtime.containers if not actions.sandbox_id or c.sandbox_id in ("", actions.sandbox_id)
@@ -208,7 +208,7 @@ def _plan_init(pod: Pod, runtime: PodRuntime, probes: ProbeResults, actions: Pod
 
 
 def _plan_sidecar(
-    container: pod_spec.Container, latest: Container | None, probes: ProbeResults, actions: PodActions
+    container: k8s.Container, latest: Container | None, probes: ProbeResults, actions: PodActions
 ) -> bool:
     """Plan one sidecar; returns whether it has started, so that what follows it may go on."""
     name = container["name"]
@@ -225,7 +225,7 @@ def _plan_sidecar(
 
 
 def _reason_to_kill(
-    title: str, container: pod_spec.Container, latest: Container, probes: ProbeResults
+    title: str, container: k8s.Container, latest: Container, probes: ProbeResults
 ) -> tuple[str, str] | None:
     name = container["name"]
     if latest.spec_hash and latest.spec_hash != pod_spec.container_hash(container):
@@ -237,7 +237,7 @@ def _reason_to_kill(
     return None
 
 
-def _may_restart(pod: Pod, container: pod_spec.Container) -> bool:
+def _may_restart(pod: k8s.Pod, container: k8s.Container) -> bool:
     """Whether there is any end after which the container runs again."""
     return (
         bool(container.get("restartPolicyRules"))
@@ -245,7 +245,7 @@ def _may_restart(pod: Pod, container: pod_spec.Container) -> bool:
     )
 
 
-def _plan_containers(pod: Pod, runtime: PodRuntime, probes: ProbeResults, actions: PodActions) -> None:
+def _plan_containers(pod: k8s.Pod, runtime: PodRuntime, probes: ProbeResults, actions: PodActions) -> None:
     kept = 0
     for container in pod_spec.containers(pod):
         name = container["name"]

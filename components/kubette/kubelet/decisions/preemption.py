@@ -6,9 +6,9 @@ As few Guaranteed pods as possible go, then as few Burstable ones, then as few B
 from collections.abc import Iterable, Mapping
 
 from kubette.api import qos
+from kubette.apimachinery import k8s
 from kubette.kubelet.decisions import admission
 from kubette.kubelet.pods import pod_spec
-from kubette.kubelet.pods.pod_spec import Pod
 
 REASON = "Preempting"
 MESSAGE = "Preempted in order to admit critical pod"
@@ -19,7 +19,7 @@ class NoVictims(Exception):
     """Even without all the pods that may be preempted there is too little. The text is the message of the rejection."""
 
 
-def victims(pod: Pod, active: Iterable[Pod], shortages: Iterable[admission.Shortage]) -> list[Pod]:
+def victims(pod: k8s.Pod, active: Iterable[k8s.Pod], shortages: Iterable[admission.Shortage]) -> list[k8s.Pod]:
     """The pods to stop, so that the critical `pod` fits. Raises NoVictims."""
     missing = {shortage.resource: shortage.missing for shortage in shortages}
     candidates = [
@@ -33,7 +33,7 @@ def victims(pod: Pod, active: Iterable[Pod], shortages: Iterable[admission.Short
             "Unexpected error while attempting to recover from admission failure: preemption: "
             f"error finding a set of pods to preempt: no set of running pods found to reclaim resources: [{amounts}]"
         )
-    chosen: list[Pod] = []
+    chosen: list[k8s.Pod] = []
     for qos_class in (qos.GUARANTEED, qos.BURSTABLE, qos.BEST_EFFORT):
         of_class = [other for other in candidates if qos.qos_class(other) == qos_class]
         candidates = [other for other in candidates if qos.qos_class(other) != qos_class]
@@ -41,7 +41,7 @@ def victims(pod: Pod, active: Iterable[Pod], shortages: Iterable[admission.Short
     return chosen
 
 
-def _after(missing: Mapping[str, int], gone: Iterable[Pod]) -> dict[str, int]:
+def _after(missing: Mapping[str, int], gone: Iterable[k8s.Pod]) -> dict[str, int]:
     """What is still missing when these pods are gone."""
     left = dict(missing)
     for pod in gone:
@@ -50,13 +50,13 @@ def _after(missing: Mapping[str, int], gone: Iterable[Pod]) -> dict[str, int]:
     return {name: amount for name, amount in left.items() if amount > 0}
 
 
-def _fewest(pods: list[Pod], missing: dict[str, int]) -> list[Pod]:
+def _fewest(pods: list[k8s.Pod], missing: dict[str, int]) -> list[k8s.Pod]:
     """Take the pod that comes closest to what is missing, again and again.
 
     Of two that come as close, the smaller one goes.
     """
 
-    def distance(pod: Pod) -> tuple[float, int, int]:
+    def distance(pod: k8s.Pod) -> tuple[float, int, int]:
         squares = sum((amount / missing[name]) ** 2 for name, amount in _after(missing, [pod]).items())
         requests = admission.requests_of(pod)
         return squares, requests.get("memory", 0), requests.get("cpu", 0)

@@ -8,7 +8,9 @@ that has failed is on hold until the container is replaced; a startup probe that
 
 from dataclasses import dataclass
 from enum import StrEnum
-from typing import Any
+from typing import cast
+
+from kubette.apimachinery import k8s
 
 
 class Kind(StrEnum):
@@ -21,6 +23,9 @@ class Kind(StrEnum):
     @property
     def field(self) -> str:
         return f"{self.value.lower()}Probe"
+
+    def probe_of(self, container: k8s.Container) -> k8s.Probe | None:
+        return cast(k8s.Probe | None, container.get(self.field))
 
 
 class Result(StrEnum):
@@ -45,7 +50,7 @@ class ProbeState:
     on_hold: bool = False
 
     @classmethod
-    def begin(cls, kind: Kind, spec: dict[str, Any]) -> "ProbeState":
+    def begin(cls, kind: Kind, spec: k8s.Probe) -> "ProbeState":
         return cls(kind, int(spec.get("successThreshold") or 1), int(spec.get("failureThreshold") or 3), INITIAL[kind])
 
     def observe(self, outcome: Result) -> bool:
@@ -66,7 +71,7 @@ class ProbeState:
             self.run = 0
         return changed
 
-    def due(self, running_s: float, spec: dict[str, Any]) -> bool:
+    def due(self, running_s: float, spec: k8s.Probe) -> bool:
         """Whether the container runs long enough to be probed and the probe still matters."""
         if self.on_hold or (self.kind is Kind.STARTUP and self.result is Result.SUCCESS):
             return False

@@ -1,9 +1,7 @@
 """Pure: what follows from the QoS class of a pod: OOM score, CPU shares and quota (upstream's qos and cm helpers)."""
 
-from typing import Any
-
 from kubette.api.qos import BEST_EFFORT, GUARANTEED, qos_class
-from kubette.apimachinery import quantity
+from kubette.apimachinery import k8s, quantity
 from kubette.kubelet.pods import pod_spec
 from kubette.stdx.mappings import get_in
 
@@ -13,7 +11,7 @@ SHARES_PER_CPU = 1024
 QUOTA_US_MIN = 1000
 
 
-def oom_score_adj(pod: pod_spec.Pod, container: dict[str, Any], memory_capacity: int) -> int:
+def oom_score_adj(pod: k8s.Pod, container: k8s.Container, memory_capacity: int) -> int:
     """How early the kernel kills the container when memory runs out."""
     if pod_spec.is_critical(pod) and pod["spec"].get("priorityClassName") == "system-node-critical":
         return -997
@@ -28,17 +26,13 @@ def oom_score_adj(pod: pod_spec.Pod, container: dict[str, Any], memory_capacity:
         request = max(request, min(map(_memory, pod_spec.containers(pod))))
     if pod["spec"].get("resources"):
         # What the pod has beyond its containers' requests is shared by them.
-        containers = [
-            c
-            for c in (*pod_spec.containers(pod), *pod_spec.init_containers(pod))
-            if c in pod_spec.containers(pod) or pod_spec.is_sidecar(c)
-        ]
+        containers = pod_spec.long_running_containers(pod)
         request += max(0, _memory(pod["spec"]) - sum(map(_memory, containers))) // len(containers)
     score = 1000 - (1000 * request) // max(memory_capacity, 1)
     return max(3, min(999, score))
 
 
-def _memory(owner: dict[str, Any]) -> int:
+def _memory(owner: k8s.Container | k8s.PodSpec) -> int:
     return quantity.parse(get_in(owner, "resources", "requests", "memory", default="0")).value
 
 

@@ -9,18 +9,19 @@ keeps them, and after a restart of the kubelet reads them from the pod's status.
 import json
 from collections.abc import Callable, Collection, Iterable, Mapping
 from dataclasses import dataclass, field
+from typing import Literal, TypeVar
 
 from kubette.api import pod_resources, qos
-from kubette.apimachinery import quantity
-from kubette.apimachinery.objects import Object
+from kubette.apimachinery import k8s, quantity
 from kubette.kubelet.decisions import admission
 from kubette.kubelet.pods import pod_spec
-from kubette.kubelet.pods.pod_spec import Pod
 from kubette.stdx.mappings import get_in
 
 RESIZABLE = ("cpu", "memory")
 PENDING = "PodResizePending"
 IN_PROGRESS = "PodResizeInProgress"
+_Owner = TypeVar("_Owner", k8s.Container, k8s.PodSpec)
+_Side = Literal["requests", "limits"]
 
 
 @dataclass(frozen=True, slots=True)
@@ -46,27 +47,28 @@ class Progress:
 class Resize:
     """`pod` has the resources that are allocated to it; `pending` is why the spec's are not, as reason and message."""
 
-    pod: Pod
+    pod: k8s.Pod
     changes: list[Change] = field(default_factory=list)
     pending: tuple[str, str] | None = None
 
 
-def allocated(pod: Pod) -> Pod:
+def allocated(pod: k8s.Pod) -> k8s.Pod:
     """The pod with the resources that its status shows as allocated."""
     return _from_status(pod, is_allocation=True)
 
 
-def actuated(pod: Pod) -> Pod:
+def actuated(pod: k8s.Pod) -> k8s.Pod:
     """The pod with the resources that its status shows as actuated."""
     return _from_status(pod, is_allocation=False)
 
 
-def _from_status(pod: Pod, *, is_allocation: bool) -> Pod:
+def _from_status(pod: k8s.Pod, *, is_allocation: bool) -> k8s.Pod:
     status = pod.get("status") or {}
-    spec = dict(pod["spec"])
-    for group, status_group in (("containers", "containerStatuses"), ("initContainers", "initContainerStatuses")):
+    spec = pod["spec"].copy()
+    for group in ("containers", "initContainers"):
+        entries = status.get("containerStatuses" if group == "containers" else "initContainerStatuses")
         # A container that has not run yet gets what it asks for.
-        shown = {entry["name"]: entry for entry in status.get(status_group) or () if entry.get("containerID")}
+        shown = {entry["name"]: entry for entry in entries or () if entry.get("containerID")}
         if spec.get(group):
             spec[group] = [
                 _as_shown(container, shown.get(container["name"], {}), is_allocation) for container in spec[group]
@@ -76,7 +78,7 @@ def _from_status(pod: Pod, *, is_allocation: bool) -> Pod:
     return pod if spec == pod["spec"] else {**pod, "spec": spec}
 
 
-def _pod_level(pod: Pod) -> Object:
+def _pod_level(pod: k8s.Pod) -> k8s.PodStatus:
     """The part of the pod's totals in its status that stands for `spec.resources`: only what that names, and without
     the overhead.
     """
@@ -85,36 +87,38 @@ def _pod_level(pod: Pod) -> Object:
         return {}
     overhead = pod_resources.amounts(pod["spec"].get("overhead"))
 
-    def own(side: str, totals: Object | None) -> Object:
+    def own(side: _Side, totals: dict[str, str] | None) -> dict[str, str]:
         wanted = pod["spec"]["resources"].get(side) or {}
         known = pod_resources.amounts(totals)
         return {name: str(known[name] - overhead.get(name, quantity.zero())) for name in wanted if name in known}
 
-    resources = {side: own(side, status["resources"].get(side)) for side in ("requests", "limits")}
+    resources: k8s.ResourceRequirements = {}
+    for side in ("requests", "limits"):
+        resources[side] = own(side, status["resources"].get(side))
     return {"resources": resources, "allocatedResources": own("requests", status.get("allocatedResources"))}
 
 
-def _as_shown(owner: Object, status: Object, is_allocation: bool) -> Object:
+def _as_shown(owner: _Owner, status: k8s.PodStatus | k8s.ContainerStatus, is_allocation: bool) -> _Owner:
     """A container, or a pod's spec, with the CPU and memory that its status shows."""
     if "resources" not in status:
         return owner
     requests = status.get("allocatedResources") if is_allocation else status["resources"].get("requests")
-    known = {"requests": requests or {}, "limits": status["resources"].get("limits") or {}}
+    known: dict[_Side, dict[str, str]] = {"requests": requests or {}, "limits": status["resources"].get("limits") or {}}
     wanted = owner.get("resources") or {}
-    resources = {name: value for name, value in wanted.items() if name not in known}
+    resources = wanted.copy()
     for side, amounts in known.items():
-        kept = {name: value for name, value in (wanted.get(side) or {}).items() if name not in RESIZABLE}
+        kept = {name: value for name, value in (resources.pop(side, None) or {}).items() if name not in RESIZABLE}
         if merged := {**kept, **{name: value for name, value in amounts.items() if name in RESIZABLE}}:
             resources[side] = merged
     return owner if _same(resources, wanted) else {**owner, "resources": resources}
 
 
-def with_resources(pod: Pod, source: Pod, containers: Collection[str] | None = None) -> Pod:
+def with_resources(pod: k8s.Pod, source: k8s.Pod, containers: Collection[str] | None = None) -> k8s.Pod:
     """`pod` with the resources of `source`, which is another version of it.
 
     If `containers` are named, only theirs are taken.
     """
-    spec = _with_resources(pod["spec"], source["spec"]) if containers is None else dict(pod["spec"])
+    spec = _with_resources(pod["spec"], source["spec"]) if containers is None else pod["spec"].copy()
     for group in ("containers", "initContainers"):
         if spec.get(group):
             pairs = zip(spec[group], source["spec"][group], strict=True)
@@ -125,27 +129,27 @@ def with_resources(pod: Pod, source: Pod, containers: Collection[str] | None = N
     return pod if spec == pod["spec"] else {**pod, "spec": spec}
 
 
-def _with_resources(owner: Object, source: Object) -> Object:
+def _with_resources(owner: _Owner, source: _Owner) -> _Owner:
     if _same(owner.get("resources") or {}, source.get("resources") or {}):
-        return dict(owner)
+        return owner.copy()
     return {**owner, "resources": source.get("resources") or {}}
 
 
-def differs(one: Pod, other: Pod) -> bool:
+def differs(one: k8s.Pod, other: k8s.Pod) -> bool:
     """Whether two versions of a pod have different resources."""
     return with_resources(one, other) is not one
 
 
-def _same(one: Object, other: Object) -> bool:
-    return all(_amounts(one, side) == _amounts(other, side) for side in ("requests", "limits"))
+def _same(one: k8s.ResourceRequirements, other: k8s.ResourceRequirements) -> bool:
+    return not _changed(one, other)
 
 
-def _amounts(resources: Object, side: str) -> dict[str, quantity.Quantity]:
+def _amounts(resources: k8s.ResourceRequirements, side: _Side) -> dict[str, quantity.Quantity]:
     return {name: quantity.parse(value) for name, value in (resources.get(side) or {}).items() if name in RESIZABLE}
 
 
 def plan(
-    pod: Pod, active: Callable[[], Iterable[Pod]], allocatable: Mapping[str, str], held: Pod | None = None
+    pod: k8s.Pod, active: Callable[[], Iterable[k8s.Pod]], allocatable: Mapping[str, str], held: k8s.Pod | None = None
 ) -> Resize:
     """Whether the pod gets what its spec asks for now.
 
@@ -164,19 +168,14 @@ def plan(
                 q.milli_value if name == "cpu" else q.value
                 for q in (wanted[name], quantity.parse(allocatable.get(name, "0")))
             ]
-            return Resize(
-                before,
-                pending=(
-                    "Infeasible",
-                    f"Node didn't have enough capacity: {name}, requested: {numbers[0]}, capacity: {numbers[1]}",
-                ),
-            )
+            text = f"Node didn't have enough capacity: {name}, requested: {numbers[0]}, capacity: {numbers[1]}"
+            return Resize(before, pending=("Infeasible", text))
     if rejection := admission.room(pod, [p for p in active() if pod_spec.uid(p) != pod_spec.uid(pod)], allocatable):
         return Resize(before, pending=("Deferred", rejection.message))
     return Resize(pod, changes(before, pod))
 
 
-def urgency(pod: Pod, held: Pod) -> tuple[bool, int, bool]:
+def urgency(pod: k8s.Pod, held: k8s.Pod) -> tuple[bool, int, bool]:
     """The order in which waiting resizes are tried: those that need no more room, then by priority, then Guaranteed
     pods.
     """
@@ -186,7 +185,7 @@ def urgency(pod: Pod, held: Pod) -> tuple[bool, int, bool]:
     return grows, -pod_spec.priority(pod), qos.qos_class(pod) != qos.GUARANTEED
 
 
-def changes(before: Pod, after: Pod) -> list[Change]:
+def changes(before: k8s.Pod, after: k8s.Pod) -> list[Change]:
     """The containers whose resources differ.
 
     Those whose memory limit falls come first, so that their sum never overshoots.
@@ -201,14 +200,14 @@ def changes(before: Pod, after: Pod) -> list[Change]:
     return sorted(found, key=lambda change: not _lowered_memory(before, after, change.container))
 
 
-def effective(pod: Pod, name: str) -> Object:
+def effective(pod: k8s.Pod, name: str) -> k8s.ResourceRequirements:
     """A container's resources, with the pod's limits where it has none of its own."""
     own = (pod_spec.find_container(pod, name) or {}).get("resources") or {}
     of_pod = get_in(pod["spec"], "resources", "limits") or {}
     return {**own, "limits": {**of_pod, **(own.get("limits") or {})}}
 
 
-def pod_limits(pod: Pod) -> pod_resources.Amounts:
+def pod_limits(pod: k8s.Pod) -> pod_resources.Amounts:
     """The CPU and memory limits of the pod as a whole: its own, or the sum of its containers' if every container has
     one.
     """
@@ -224,25 +223,25 @@ def pod_limits(pod: Pod) -> pod_resources.Amounts:
     }
 
 
-def _memory_limit(pod: Pod, container: str | None) -> int:
+def _memory_limit(pod: k8s.Pod, container: str | None) -> int:
     """Of a container, or with None of the pod. 0 is no limit."""
     limits = pod_limits(pod) if container is None else _amounts(effective(pod, container), "limits")
     return limits["memory"].value if "memory" in limits else 0
 
 
-def _lowered_memory(before: Pod, after: Pod, container: str | None) -> int:
+def _lowered_memory(before: k8s.Pod, after: k8s.Pod, container: str | None) -> int:
     """The new memory limit if it is lower than the old one or there was none, else 0."""
     old = _memory_limit(before, container)
     new = _memory_limit(after, container)
     return new if not old or new < old else 0
 
 
-def lowers_memory(before: Pod, after: Pod) -> bool:
+def lowers_memory(before: k8s.Pod, after: k8s.Pod) -> bool:
     names = [None, *(container["name"] for container in pod_spec.all_containers(after))]
     return any(_lowered_memory(before, after, name) for name in names)
 
 
-def below_usage(before: Pod, after: Pod, usage: Mapping[str, int]) -> str:
+def below_usage(before: k8s.Pod, after: k8s.Pod, usage: Mapping[str, int]) -> str:
     """Why the new memory limits would kill something at once, or nothing.
 
     `usage` is in bytes, of the containers that keep running.
@@ -259,12 +258,12 @@ def below_usage(before: Pod, after: Pod, usage: Mapping[str, int]) -> str:
     return "cannot decrease memory limits: " + (problems[0] if len(problems) == 1 else f"[{', '.join(problems)}]")
 
 
-def event_text(what: str, pod: Pod, generation: int, error: str = "") -> str:
+def event_text(what: str, pod: k8s.Pod, generation: int, error: str = "") -> str:
     """The message of an event about a resize; `what` is `started`, `completed`, `error`, `Deferred` or `Infeasible`.
 
     Generation 0 is left out.
     """
-    summary: Object = {}
+    summary: dict[str, object] = {}
     for group in ("initContainers", "containers"):
         if containers := pod["spec"].get(group):
             summary[group] = [{"name": c["name"], "resources": c.get("resources") or {}} for c in containers]
@@ -275,7 +274,7 @@ def event_text(what: str, pod: Pod, generation: int, error: str = "") -> str:
     return f"Pod resize {what}: {json.dumps(summary, separators=(',', ':'))}"
 
 
-def _changed(old: Object, new: Object) -> set[str]:
+def _changed(old: k8s.ResourceRequirements, new: k8s.ResourceRequirements) -> set[str]:
     found = set()
     for side in ("requests", "limits"):
         before = _amounts(old, side)

@@ -2,6 +2,7 @@
 
 from collections.abc import Collection
 
+from kubette.apimachinery import k8s
 from kubette.kubelet.pods import pod_spec
 from kubette.stdx.mappings import get_in
 
@@ -34,7 +35,7 @@ def dotted(name: str) -> str:
     return name.translate(str.maketrans("./", "/.")) if is_path else name
 
 
-def refusal(pod: pod_spec.Pod, unsafe: Collection[str]) -> str:
+def refusal(pod: k8s.Pod, unsafe: Collection[str]) -> str:
     """Why the pod may not have its sysctls, or nothing.
 
     `unsafe` are the patterns that the node's configuration allows.

@@ -8,7 +8,7 @@ from dataclasses import dataclass
 
 from google.protobuf import json_format
 
-from kubette.apimachinery import meta, quantity
+from kubette.apimachinery import k8s, meta, quantity
 from kubette.apimachinery.objects import Object
 from kubette.component_base import logs
 from kubette.cri import api_pb2
@@ -19,7 +19,6 @@ from kubette.kubelet.devices.node_services import NodeServices
 from kubette.kubelet.node.node_state import DeviceCount
 from kubette.kubelet.plugins.handler import PluginError
 from kubette.kubelet.pods import pod_spec
-from kubette.kubelet.pods.pod_spec import Pod
 from kubette.stdx.mappings import get_in
 
 log = logs.logger(__name__)
@@ -88,7 +87,7 @@ class Assignments:
     def pod_uids(self) -> set[str]:
         return {one.pod_uid for one in self._assignments}
 
-    def of_container(self, pod: Pod, container: str) -> list[Assignment]:
+    def of_container(self, pod: k8s.Pod, container: str) -> list[Assignment]:
         return [one for one in self._assignments if (one.pod_uid, one.container) == (meta.uid(pod), container)]
 
     def release(self, pod_uid: str) -> None:
@@ -97,7 +96,7 @@ class Assignments:
             self._assignments = [one for one in self._assignments if one.pod_uid != pod_uid]
             self._devices_changed()
 
-    async def admit(self, pod: Pod, is_running: bool) -> None:
+    async def admit(self, pod: k8s.Pod, is_running: bool) -> None:
         """Give the pod's containers their devices. Raises PluginError, which rejects the pod."""
         if meta.uid(pod) in self._admitted:
             return
@@ -108,7 +107,7 @@ class Assignments:
                     await self._assign(pod, resource)
         self._admitted.add(meta.uid(pod))
 
-    def _wanted(self, pod: Pod) -> list[str]:
+    def _wanted(self, pod: k8s.Pod) -> list[str]:
         limits: set[str] = set()
         for container in pod_spec.all_containers(pod):
             limits.update(get_in(container, "resources", "limits") or ())
@@ -116,7 +115,7 @@ class Assignments:
         limits -= {mapping["resourceName"] for mapping in claimed}
         return sorted(limits & self.plugins.resources.keys())
 
-    async def _assign(self, pod: Pod, resource: str) -> None:
+    async def _assign(self, pod: k8s.Pod, resource: str) -> None:
         self._release_inactive()
         # The devices of an init container are free for the containers that follow it.
         reusable: list[str] = []
@@ -136,7 +135,9 @@ class Assignments:
             for uid in self.pod_uids() - set(map(meta.uid, self._services.active())):
                 self.release(uid)
 
-    async def _assign_container(self, pod: Pod, name: str, resource: str, count: int, reusable: list[str]) -> list[str]:
+    async def _assign_container(
+        self, pod: k8s.Pod, name: str, resource: str, count: int, reusable: list[str]
+    ) -> list[str]:
         healthy = self.plugins.resources[resource].healthy()
         if not healthy:
             raise PluginError(f"no healthy devices present; cannot allocate unhealthy devices {resource}")
@@ -182,7 +183,7 @@ class Assignments:
                 preferred = [one for one in response.containers[0].ids if one in free]
         return list(dict.fromkeys(reused + preferred + free))[:count]
 
-    async def configure(self, pod: Pod, config: api_pb2.ContainerConfig) -> None:
+    async def configure(self, pod: k8s.Pod, config: api_pb2.ContainerConfig) -> None:
         """Add what the plugins asked for. The container's own variables win. Raises PluginError."""
         for assignment in self.of_container(pod, config.metadata.name):
             if self.plugins.resources[assignment.resource].options.pre_start_required:
@@ -190,12 +191,12 @@ class Assignments:
                 await self.plugins.call(assignment.resource, "PreStartContainer", request, pb.Empty)
             _apply(json_format.ParseDict(assignment.allocation, pb.ContainerAllocation()), config)
 
-    def health_of(self, pod: Pod, container: Object) -> list[Object]:
+    def health_of(self, pod: k8s.Pod, container: k8s.Container) -> list[k8s.ResourceStatus]:
         """The container's `allocatedResourcesStatus`."""
-        statuses = []
+        statuses: list[k8s.ResourceStatus] = []
         for assignment in self.of_container(pod, container["name"]):
             healthy = self.plugins.resources[assignment.resource].healthy()
-            devices = [
+            devices: list[k8s.ResourceHealth] = [
                 {"resourceID": one, "health": "Healthy" if one in healthy else "Unhealthy"}
                 for one in assignment.device_ids
             ]

@@ -1,7 +1,7 @@
 """The files in which the kubelet remembers what it has given to pods."""
 
 import json
-from collections.abc import Callable
+from collections.abc import Callable, Sequence
 from pathlib import Path
 from typing import TypeVar
 
@@ -23,7 +23,7 @@ def read(path: Path, entry_of: Callable[[Object], Entry]) -> list[Entry]:
         raise StartupError(f"cannot read the checkpoint {path}: {error}; drain the node and delete the file") from error
 
 
-def write(path: Path, entries: list[Object]) -> None:
+def write(path: Path, entries: Sequence[object]) -> None:
     """Raises PluginError."""
     try:
         if entries:

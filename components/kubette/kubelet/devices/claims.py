@@ -12,10 +12,10 @@ import weakref
 from collections import Counter
 from collections.abc import AsyncIterator, Iterable, Iterator, Mapping
 from dataclasses import dataclass, field
-from typing import Any
+from typing import Any, TypeVar
 
 from kubette.api import device_claims
-from kubette.apimachinery import meta
+from kubette.apimachinery import k8s, meta
 from kubette.apimachinery.objects import Object
 from kubette.client import resources
 from kubette.client.rest import FAILURES
@@ -24,8 +24,9 @@ from kubette.kubelet.devices import checkpoint, dra_pb2
 from kubette.kubelet.devices.drivers import DURATION_BUCKETS, Drivers
 from kubette.kubelet.devices.node_services import NodeServices
 from kubette.kubelet.plugins.handler import PluginError
-from kubette.kubelet.pods.pod_spec import Pod
 from kubette.stdx.mappings import get_in
+
+_Response = TypeVar("_Response", dra_pb2.PrepareResponse, dra_pb2.UnprepareResponse)
 
 
 @dataclass(frozen=True, slots=True)
@@ -123,7 +124,7 @@ class Claims:
                 await stack.enter_async_context(self._locks.setdefault(key, asyncio.Lock()))
             yield
 
-    async def prepare(self, pod: Pod) -> None:
+    async def prepare(self, pod: k8s.Pod) -> None:
         """Raises PluginError."""
         try:
             fetched = await self._fetch_all(pod)
@@ -144,17 +145,17 @@ class Claims:
             self._save()
             self._prepared.update(claim.uid for claim in missing)
 
-    async def _fetch_all(self, pod: Pod) -> list[Claim]:
+    async def _fetch_all(self, pod: k8s.Pod) -> list[Claim]:
         entries = list(device_claims.entries(pod))
         if extended := device_claims.extended_status(pod):
-            entries.append(extended)
+            entries.append({"resourceClaimName": extended["resourceClaimName"]})
         claims = {}
         for entry in entries:
             if name := device_claims.name_of(pod, entry):
                 claims[name] = await self._fetch(pod, entry, name)
         return list(claims.values())
 
-    async def _fetch(self, pod: Pod, entry: Object, name: str) -> Claim:
+    async def _fetch(self, pod: k8s.Pod, entry: k8s.PodResourceClaim, name: str) -> Claim:
         if self._services.client is None:
             raise PluginError(f"fetch ResourceClaim {name}: this kubelet has no API server")
         try:
@@ -198,7 +199,7 @@ class Claims:
     def _of_pod(self, pod_uid: str) -> list[Claim]:
         return [claim for claim in self._claims.values() if pod_uid in claim.pod_uids]
 
-    async def _ask(self, driver: str, method: str, batch: list[Claim], response_type: Any) -> Any:
+    async def _ask(self, driver: str, method: str, batch: list[Claim], response_type: type[_Response]) -> _Response:
         """Return a response that has a good result for each claim. Raises PluginError."""
         request = dra_pb2.ClaimsRequest()
         for claim in batch:
@@ -212,7 +213,7 @@ class Claims:
             raise PluginError(f"{method} {problem} (DRA driver {driver})")
         return response
 
-    def uses(self, pod: Pod, container: Object) -> list[Use]:
+    def uses(self, pod: k8s.Pod, container: k8s.Container) -> list[Use]:
         """What the container gets from the claims that have been prepared."""
         uses = []
         entries = {entry["name"]: entry for entry in device_claims.entries(pod)}
@@ -227,7 +228,7 @@ class Claims:
                 uses += self._use(pod, extended["resourceClaimName"], mapping["requestName"], "")
         return uses
 
-    def _use(self, pod: Pod, name: str | None, request: str, label: str) -> list[Use]:
+    def _use(self, pod: k8s.Pod, name: str | None, request: str, label: str) -> list[Use]:
         claim = self._claims.get(f"{meta.namespace(pod)}/{name}")
         if claim is None or meta.uid(pod) not in claim.pod_uids:
             return []
@@ -235,11 +236,11 @@ class Claims:
         devices = [one for one in claim.devices if not request or not one.requests or request in one.requests]
         return [Use(claim, devices, label)]
 
-    def health_of(self, pod: Pod, container: Object) -> list[Object]:
+    def health_of(self, pod: k8s.Pod, container: k8s.Container) -> list[k8s.ResourceStatus]:
         """The container's `allocatedResourcesStatus`."""
-        statuses = []
+        statuses: list[k8s.ResourceStatus] = []
         for use in self.uses(pod, container):
-            by_id = {}
+            by_id: dict[str, k8s.ResourceHealth] = {}
             for device in use.devices:
                 identity = device.cdi_ids[0] if device.cdi_ids else f"{device.driver}/{device.pool}/{device.name}"
                 health = self.drivers.health(device.driver, device.pool, device.name)

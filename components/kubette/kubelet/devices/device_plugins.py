@@ -2,9 +2,8 @@
 
 import asyncio
 import contextlib
-from collections.abc import Callable, Iterable
+from collections.abc import Callable, Coroutine, Iterable
 from dataclasses import dataclass, field
-from typing import Any
 
 import grpc
 from google.protobuf.message import Message
@@ -18,7 +17,7 @@ from kubette.kubelet.plugins import rpc
 from kubette.kubelet.plugins.handler import Plugin, PluginError
 from kubette.kubelet.plugins.rpc import Response
 from kubette.kubelet.pods.recorder import WARNING
-from kubette.stdx import cluster_time
+from kubette.stdx import cluster_time, polling
 
 VERSION = "v1beta1"
 CONNECT_TIMEOUT_S = 10.0
@@ -64,11 +63,11 @@ class DevicePlugins:
         self.resources[name] = Resource({one: Device(is_healthy=False) for one in device_ids})
         self._run(name, self._expire(name))
 
-    def grpc_handler(self) -> Any:
+    def grpc_handler(self) -> grpc.GenericRpcHandler:
         methods = {"Register": lazy_server.method(self._register_call, pb.RegisterRequest)}
         return grpc.method_handlers_generic_handler("v1beta1.Registration", methods)
 
-    async def _register_call(self, request: pb.RegisterRequest, context: Any) -> pb.Empty:
+    async def _register_call(self, request: pb.RegisterRequest, context: grpc.aio.ServicerContext) -> pb.Empty:
         self._registrations.inc(request.resource_name)
         endpoint = f"{self._services.plugin_directory}/{request.endpoint}"
         try:
@@ -98,7 +97,7 @@ class DevicePlugins:
         if resource is not None and resource.endpoint == plugin.endpoint:
             self._run(plugin.name, self._expire(plugin.name))
 
-    def _run(self, name: str, work: Any) -> None:
+    def _run(self, name: str, work: Coroutine[object, object, None]) -> None:
         """Each resource has one task. A plugin that registers takes over from its predecessor."""
         if old := self._tasks.get(name):
             old.cancel()
@@ -149,7 +148,7 @@ async def _options(endpoint: str) -> pb.Options:
     cause = "it did not answer"
     with contextlib.suppress(TimeoutError):
         async with asyncio.timeout(CONNECT_TIMEOUT_S):
-            while True:
+            async for _ in polling.Attempts(pause=0.2):
                 try:
                     method = f"{_SERVICE}/GetDevicePluginOptions"
                     return await rpc.call(endpoint, method, pb.Empty(), pb.Options, CONNECT_TIMEOUT_S)
@@ -157,5 +156,4 @@ async def _options(endpoint: str) -> pb.Options:
                     cause = str(error)
                     if error.code != "Unavailable":
                         break
-                await asyncio.sleep(0.2)
     raise PluginError(f"failed to get device plugin options: {cause}")

@@ -16,6 +16,7 @@ from kubette.kubelet.plugins import rpc
 from kubette.kubelet.plugins.handler import Plugin, PluginError
 from kubette.kubelet.plugins.rpc import Response
 from kubette.kubelet.pods.recorder import WARNING
+from kubette.stdx import polling
 
 log = logs.logger(__name__)
 
@@ -145,7 +146,7 @@ class Drivers:
         def receive(response: dra_pb2.WatchResponse) -> None:
             self._note_health(plugin.name, response)
 
-        while True:
+        async for _ in polling.Attempts(pause=CHECK_S):
             try:
                 await rpc.follow(plugin.endpoint, _WATCH_HEALTH, dra_pb2.WatchRequest(), dra_pb2.WatchResponse, receive)
             except PluginError as error:
@@ -155,7 +156,6 @@ class Drivers:
                 log.v(2, "Device health stream ended", driver=plugin.name, err=error)
             finally:
                 self._expire_health(plugin.name)
-            await asyncio.sleep(CHECK_S)
 
     def _note_health(self, driver: str, response: dra_pb2.WatchResponse) -> None:
         before = dict(self._health)

@@ -6,11 +6,12 @@ bytes of each connection to the real server, which is on a private socket beside
 
 import asyncio
 import contextlib
-from collections.abc import Callable
+from collections.abc import Awaitable, Callable
 from pathlib import Path
-from typing import Any
+from typing import TypeVar
 
 import grpc
+from google.protobuf.message import Message
 
 from kubette.component_base import logs
 from kubette.stdx.tasks import Scope
@@ -18,9 +19,10 @@ from kubette.stdx.tasks import Scope
 log = logs.logger(__name__)
 
 _CHUNK_BYTES = 1 << 16
+_Request = TypeVar("_Request", bound=Message)
 
 
-async def serve(path: Path, handler_of: Callable[[], Any]) -> None:
+async def serve(path: Path, handler_of: Callable[[], grpc.GenericRpcHandler]) -> None:
     """Serve until cancelled. `handler_of` returns a generic gRPC handler."""
     private = path.with_name(f".{path.name}")
     clients: asyncio.Queue[tuple[asyncio.StreamReader, asyncio.StreamWriter]] = asyncio.Queue()
@@ -57,7 +59,9 @@ async def _copy(reader: asyncio.StreamReader, writer: asyncio.StreamWriter) -> N
             await writer.drain()
 
 
-def method(function: Callable[[Any, Any], Any], request_type: Any) -> Any:
+def method(
+    function: Callable[[_Request, grpc.aio.ServicerContext], Awaitable[Message]], request_type: type[_Request]
+) -> grpc.RpcMethodHandler:
     """The handler of one unary method."""
     return grpc.unary_unary_rpc_method_handler(
         function, request_type.FromString, lambda response: response.SerializeToString()

@@ -3,20 +3,19 @@
 import asyncio
 import contextlib
 from collections.abc import Callable
-from typing import TYPE_CHECKING, Any
+from typing import TYPE_CHECKING
 
 from kubette.api import device_claims
-from kubette.apimachinery import meta
-from kubette.apimachinery.objects import Object
+from kubette.apimachinery import k8s, meta
 from kubette.component_base import logs
 from kubette.cri import api_pb2
 from kubette.kubelet.devices import lazy_server
 from kubette.kubelet.devices.node_services import NodeServices
 from kubette.kubelet.plugins.handler import Handler, PluginError
 from kubette.kubelet.pods import pod_spec
-from kubette.kubelet.pods.pod_spec import Pod
 from kubette.kubelet.pods.recorder import WARNING
 from kubette.kubelet.pods.start_error import StartError
+from kubette.stdx import polling
 from kubette.stdx.backoff import Backoff
 
 if TYPE_CHECKING:
@@ -79,17 +78,16 @@ class DeviceManager:
             if services.sources_ready():
                 await self._release_orphans(is_known)
 
-    def _pod_resources_handler(self) -> Any:
+    def _pod_resources_handler(self) -> object:
         from kubette.kubelet.devices.pod_resources import PodResources
 
         return PodResources(self._services, self.assignments(), self.claims()).grpc_handler()
 
     async def _wipe_stale_slices(self) -> None:
         """A driver may have been removed while no kubelet ran. Those that are there publish their slices again."""
-        for failures in range(10):
+        async for _ in polling.Attempts(pause=PREPARE_BACKOFF, count_max=10):
             if await self._services.wipe_slices():
                 return
-            await asyncio.sleep(PREPARE_BACKOFF.delay(failures))
 
     async def _release_orphans(self, is_known: Callable[[str], bool]) -> None:
         async def release(uid: str) -> None:
@@ -102,7 +100,7 @@ class DeviceManager:
         uids = {uid for part in parts for uid in part.pod_uids()}
         await asyncio.gather(*(release(uid) for uid in uids if not is_known(uid)))
 
-    async def admit(self, pod: Pod, is_running: bool) -> str:
+    async def admit(self, pod: k8s.Pod, is_running: bool) -> str:
         """Give the pod its devices of device plugins. Return why it is rejected, if it is."""
         if self._assignments is None:
             return ""
@@ -112,7 +110,7 @@ class DeviceManager:
             return f"Allocate failed due to {error}, which is unexpected"
         return ""
 
-    async def prepare(self, pod: Pod, has_sandbox: bool) -> float | None:
+    async def prepare(self, pod: k8s.Pod, has_sandbox: bool) -> float | None:
         """Have the pod's claims prepared. If that fails, return in how many seconds to try again."""
         if not device_claims.entries(pod) and not device_claims.extended_status(pod):
             return None
@@ -132,7 +130,7 @@ class DeviceManager:
     def must_unprepare(self, uid: str) -> bool:
         return self._claims is not None and uid in self._claims.pod_uids()
 
-    async def release(self, pod: Pod) -> None:
+    async def release(self, pod: k8s.Pod) -> None:
         """The pod's containers have stopped. Raises PluginError."""
         try:
             await self._release(meta.uid(pod))
@@ -149,7 +147,7 @@ class DeviceManager:
             with self.claims().measured("UnprepareResources"):
                 await self.claims().unprepare(uid)
 
-    async def configure(self, pod: Pod, container: Object, config: api_pb2.ContainerConfig) -> None:
+    async def configure(self, pod: k8s.Pod, container: k8s.Container, config: api_pb2.ContainerConfig) -> None:
         """Add the container's devices to its configuration. Raises StartError."""
         if self._assignments is not None:
             try:
@@ -160,7 +158,7 @@ class DeviceManager:
             for device in use.devices:
                 config.CDI_devices.extend(api_pb2.CDIDevice(name=name) for name in device.cdi_ids)
 
-    def add_health(self, pod: Pod, status: Object) -> None:
+    def add_health(self, pod: k8s.Pod, status: k8s.PodStatus) -> None:
         """Show the health of each container's devices in the pod's new status."""
         parts = [part for part in (self._assignments, self._claims) if part is not None]
         if not parts or not self._services.features["ResourceHealthStatus"]:

@@ -4,14 +4,13 @@ from collections.abc import Callable
 from dataclasses import dataclass, field
 from pathlib import Path
 
-from kubette.apimachinery import status
+from kubette.apimachinery import k8s, status
 from kubette.client import resources
 from kubette.client.rest import FAILURES, Client
 from kubette.component_base import logs
 from kubette.component_base.feature_gates import FeatureGates
 from kubette.component_base.monitoring.metrics import Registry
 from kubette.kubelet.node.node_state import NodeState
-from kubette.kubelet.pods.pod_spec import Pod
 from kubette.kubelet.pods.recorder import EventRecorder
 from kubette.stdx.tasks import Scope
 
@@ -28,7 +27,7 @@ class NodeServices:
     node: NodeState
     recorder: EventRecorder
     scope: Scope
-    active: Callable[[], list[Pod]]
+    active: Callable[[], list[k8s.Pod]]
     sources_ready: Callable[[], bool]
     wake: Callable[[str], None]
     metrics: Registry = field(default_factory=Registry)

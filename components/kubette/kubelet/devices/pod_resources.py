@@ -1,18 +1,14 @@
 """The pod resources API, from which monitoring agents learn which container has which device."""
 
-from typing import Any
-
 import grpc
 
-from kubette.apimachinery import meta
-from kubette.apimachinery.objects import Object
+from kubette.apimachinery import k8s, meta
 from kubette.kubelet.devices import lazy_server
 from kubette.kubelet.devices import pod_resources_pb2 as pb
 from kubette.kubelet.devices.assignments import Assignments
 from kubette.kubelet.devices.claims import Claims, Use
 from kubette.kubelet.devices.node_services import NodeServices
 from kubette.kubelet.pods import pod_spec
-from kubette.kubelet.pods.pod_spec import Pod
 
 _COUNTERS = {
     "requests_total": "Number of requests to the pod resources endpoint.",
@@ -39,7 +35,7 @@ class PodResources:
         for name in names:
             self._counters[name].inc("v1")
 
-    def grpc_handler(self) -> Any:
+    def grpc_handler(self) -> grpc.GenericRpcHandler:
         methods = {
             "List": lazy_server.method(self._list, pb.Empty),
             "GetAllocatableResources": lazy_server.method(self._allocatable, pb.Empty),
@@ -47,18 +43,18 @@ class PodResources:
         }
         return grpc.method_handlers_generic_handler("v1.PodResourcesLister", methods)
 
-    async def _list(self, request: pb.Empty, context: Any) -> pb.ListResponse:
+    async def _list(self, request: pb.Empty, context: grpc.aio.ServicerContext) -> pb.ListResponse:
         self._count("requests_total", "requests_list")
         return pb.ListResponse(pod_resources=map(self._of_pod, self._services.active()))
 
-    async def _allocatable(self, request: pb.Empty, context: Any) -> pb.AllocatableResponse:
+    async def _allocatable(self, request: pb.Empty, context: grpc.aio.ServicerContext) -> pb.AllocatableResponse:
         self._count("requests_total", "requests_get_allocatable")
         response = pb.AllocatableResponse()
         for name, resource in self._assignments.plugins.resources.items():
             response.devices.extend(self._device(name, device_id) for device_id in resource.healthy())
         return response
 
-    async def _get(self, request: pb.GetRequest, context: Any) -> pb.GetResponse:
+    async def _get(self, request: pb.GetRequest, context: grpc.aio.ServicerContext) -> pb.GetResponse:
         self._count("requests_total", "requests_get")
         if not self._services.features["KubeletPodResourcesGet"]:
             self._count("errors_get")
@@ -71,12 +67,11 @@ class PodResources:
             await context.abort(grpc.StatusCode.UNKNOWN, text)
         return pb.GetResponse(pod_resources=self._of_pod(found[0]))
 
-    def _of_pod(self, pod: Pod) -> pb.PodResources:
-        sidecars = filter(pod_spec.is_sidecar, pod_spec.init_containers(pod))
-        containers = [self._of_container(pod, one) for one in (*sidecars, *pod_spec.containers(pod))]
+    def _of_pod(self, pod: k8s.Pod) -> pb.PodResources:
+        containers = [self._of_container(pod, one) for one in pod_spec.long_running_containers(pod)]
         return pb.PodResources(name=meta.name(pod), namespace=meta.namespace(pod), containers=containers)
 
-    def _of_container(self, pod: Pod, container: Object) -> pb.ContainerResources:
+    def _of_container(self, pod: k8s.Pod, container: k8s.Container) -> pb.ContainerResources:
         found = pb.ContainerResources(name=container["name"])
         for assignment in self._assignments.of_container(pod, container["name"]):
             found.devices.extend(self._device(assignment.resource, one) for one in assignment.device_ids)

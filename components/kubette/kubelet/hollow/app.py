@@ -69,7 +69,7 @@ async def serve(options: Options) -> None:
         pod_informer = Informer(client, resources.PODS, field_selector="spec.nodeName!=")
         nodes = Nodes(client, node_informer, plan, common, SYSTEM_CLOCK)
         pods = Pods(client, pod_informer, nodes, plan, common, SYSTEM_CLOCK)
-        parts: list[Informer | Controller] = [node_informer, pod_informer, *nodes.controllers, pods.controller]
+        parts: list[Informer[Any] | Controller] = [node_informer, pod_informer, *nodes.controllers, pods.controller]
         if has_slices:
             slices = Slices(client, node_informer, plan)
             parts += [slices.informer, slices.controller]

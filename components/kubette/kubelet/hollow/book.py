@@ -7,7 +7,7 @@ import hashlib
 import math
 from typing import NamedTuple
 
-from kubette.apimachinery import meta, timestamps
+from kubette.apimachinery import k8s, meta, timestamps
 from kubette.apimachinery.objects import Object
 from kubette.kubelet.containers import event_texts
 from kubette.kubelet.containers.backoff import KeyedBackoff, restart_delay_s
@@ -15,9 +15,8 @@ from kubette.kubelet.cri.runtime_state import Container, ContainerState, PodRunt
 from kubette.kubelet.decisions import pod_actions
 from kubette.kubelet.decisions.probe_state import Kind, ProbeState, Result
 from kubette.kubelet.pods import pod_spec
-from kubette.kubelet.pods.pod_spec import Pod
-from kubette.kubelet.status import pod_status
-from kubette.kubelet.status.container_statuses import Group, Inputs
+from kubette.kubelet.status import container_statuses, pod_status
+from kubette.kubelet.status.container_statuses import Inputs
 from kubette.stdx.mappings import get_in
 
 JOB_RUNS_S = 1.0  # unless it is told otherwise; other pods run for ever
@@ -35,7 +34,7 @@ class Event(NamedTuple):
 class Book:
     """After `sync`, `events` is what happened and `due` when something will by itself."""
 
-    def __init__(self, pod: Pod, now: float) -> None:
+    def __init__(self, pod: k8s.Pod, now: float) -> None:
         """Goes on with what the pod's status tells: a restart of the process restarts no container."""
         status = pod.get("status") or {}
         self.ip: str = status.get("podIP", "")
@@ -48,26 +47,27 @@ class Book:
         # by container id; with the time of the next
         self._probes: dict[tuple[str, Kind], tuple[ProbeState, float]] = {}
         self._runtime = PodRuntime(pod_spec.uid(pod))
-        for shown in (one for group in Group for one in status.get(group) or () if one.get("containerID")):
+        for shown in (one for one in container_statuses.all_of(status) if one.get("containerID")):
             self._resume(pod, shown)
 
-    def _resume(self, pod: Pod, shown: Object) -> None:
+    def _resume(self, pod: k8s.Pod, shown: k8s.ContainerStatus) -> None:
         running = shown["state"].get("running")
+        ended = shown["state"].get("terminated") or get_in(shown, "lastState", "terminated") or {}
         spec = pod_spec.find_container(pod, shown["name"])
-        last = running or shown["state"].get("terminated") or get_in(shown, "lastState", "terminated")
+        last = running or ended
         if not last or spec is None:
             return
-        started_at = timestamps.parse_time(last["startedAt"]) if last.get("startedAt") else 0.0
-        finished_at = timestamps.parse_time(last["finishedAt"]) if last.get("finishedAt") else 0.0
+        started_at = timestamps.parse_time(stamp) if (stamp := last.get("startedAt")) else 0.0
         self._set_sandbox(pod, is_ready=True)
         container = self._add({**spec, "image": shown["image"]}, shown["restartCount"], started_at)
         if not running:
-            self._end(container, last["exitCode"], finished_at)
+            finished_at = ended.get("finishedAt")
+            self._end(container, ended["exitCode"], timestamps.parse_time(finished_at) if finished_at else 0.0)
         for kind, field in ((Kind.STARTUP, "started"), (Kind.READINESS, "ready")):
             if shown.get(field) and (probe := self._probes.get((container.id, kind))):
                 probe[0].result = Result.SUCCESS
 
-    def sync(self, pod: Pod, settings: Object, inputs: Inputs) -> Object:
+    def sync(self, pod: k8s.Pod, settings: Object, inputs: Inputs) -> k8s.PodStatus:
         """Let all happen that is due at `inputs.now`; returns the pod's status."""
         self._now = inputs.now
         self.due = math.inf
@@ -91,7 +91,7 @@ class Book:
             self.due = min(self.due, moment)
         return moment <= self._now
 
-    def _run(self, pod: Pod, settings: Object, release: tuple[int, int]) -> bool:
+    def _run(self, pod: k8s.Pod, settings: Object, release: tuple[int, int]) -> bool:
         """Do as the kubelet decides, until that changes nothing more. Returns whether the pod is over."""
         before = None
         while self._runtime is not before:
@@ -115,7 +115,7 @@ class Book:
                 self._start(pod, name, settings, release)
         return False
 
-    def _live(self, pod: Pod, container: Container, settings: Object) -> None:
+    def _live(self, pod: k8s.Pod, container: Container, settings: Object) -> None:
         spec = pod_spec.find_container(pod, container.name) or {}
         lasts_s = math.inf
         exit_code = 0
@@ -136,7 +136,7 @@ class Book:
                 state.observe(outcome)
             while outcome is not state.result and state.due(math.inf, {}) and self._has_come(next_at):
                 state.observe(outcome)
-                next_at = self._now + (spec[kind.field].get("periodSeconds") or 10)
+                next_at = self._now + ((kind.probe_of(spec) or {}).get("periodSeconds") or 10)
                 self._probes[container.id, kind] = state, next_at
                 if outcome is Result.FAILURE:
                     self.events.append(
@@ -148,7 +148,7 @@ class Book:
     def _results(self, kind: Kind) -> dict[str, Result]:
         return {container_id: state.result for (container_id, of), (state, _) in self._probes.items() if of is kind}
 
-    def _start(self, pod: Pod, name: str, settings: Object, release: tuple[int, int]) -> None:
+    def _start(self, pod: k8s.Pod, name: str, settings: Object, release: tuple[int, int]) -> None:
         spec = pod_spec.find_container(pod, name) or {}
         if error := settings.get("pull-error"):
             self._wait(
@@ -168,7 +168,7 @@ class Book:
                 Event("Normal", "Started", event_texts.started(release, name), name),
             ]
 
-    def _backs_off(self, pod: Pod, name: str) -> bool:
+    def _backs_off(self, pod: k8s.Pod, name: str) -> bool:
         if self._has_come(self._now + restart_delay_s(self._backoff, name, self._runtime.attempts(name), self._now)):
             return False
         described = pod_spec.described(pod)
@@ -181,7 +181,7 @@ class Book:
             self._waiting[name] = reason, message
             self.events.append(Event("Warning", event_reason, event_message, name))
 
-    def _stop(self, pod: Pod, delay_s: float) -> bool:
+    def _stop(self, pod: k8s.Pod, delay_s: float) -> bool:
         """Returns whether all has ended."""
         running = self._runtime.running()
         grace_s = pod_spec.grace_period_s(pod)
@@ -195,11 +195,11 @@ class Book:
         self._set_sandbox(pod, is_ready=False)
         return True
 
-    def _set_sandbox(self, pod: Pod, *, is_ready: bool) -> None:
+    def _set_sandbox(self, pod: k8s.Pod, *, is_ready: bool) -> None:
         sandbox = Sandbox(self._runtime.uid, 0, is_ready, self._since, (self.ip,), pod_spec.host_network(pod))
         self._runtime = dataclasses.replace(self._runtime, sandboxes=(sandbox,))
 
-    def _add(self, spec: Object, attempt: int, at: float) -> Container:
+    def _add(self, spec: k8s.Container, attempt: int, at: float) -> Container:
         name = spec["name"]
         image = spec["image"]
         uid = self._runtime.uid
@@ -219,7 +219,7 @@ class Book:
             self._runtime, containers=(container, *(one for one in self._runtime.containers if one not in forgotten))
         )
         for kind in Kind:
-            if probe := spec.get(kind.field):
+            if probe := kind.probe_of(spec):
                 self._probes[container.id, kind] = (
                     ProbeState.begin(kind, probe),
                     at + probe.get("initialDelaySeconds", 0),

@@ -42,7 +42,7 @@ class Nodes:
     """`resumed(name)` is called when a node can see to its pods, at last or again."""
 
     def __init__(
-        self, client: Client, informer: Informer, plan: hollow_nodes.Plan, common: Config, clock: Clock
+        self, client: Client, informer: Informer[k8s.Node], plan: hollow_nodes.Plan, common: Config, clock: Clock
     ) -> None:
         self.informer = informer
         self._plan = plan

@@ -7,7 +7,7 @@ import math
 from dataclasses import dataclass
 
 from kubette.api import hollow_nodes
-from kubette.apimachinery import meta
+from kubette.apimachinery import k8s, meta
 from kubette.apimachinery.objects import Object
 from kubette.apimachinery.status import ApiError, is_not_found
 from kubette.client import resources
@@ -21,7 +21,6 @@ from kubette.kubelet.decisions import admission
 from kubette.kubelet.hollow.book import Book
 from kubette.kubelet.hollow.nodes import RETRIES, HollowNode, Nodes
 from kubette.kubelet.pods import pod_spec
-from kubette.kubelet.pods.pod_spec import Pod
 from kubette.kubelet.pods.recorder import WARNING
 from kubette.kubelet.status import pod_status, status_patch
 from kubette.kubelet.status.container_statuses import Inputs
@@ -42,7 +41,13 @@ class _Entry:
 
 class Pods:
     def __init__(
-        self, client: Client, informer: Informer, nodes: Nodes, plan: hollow_nodes.Plan, common: Config, clock: Clock
+        self,
+        client: Client,
+        informer: Informer[k8s.Pod],
+        nodes: Nodes,
+        plan: hollow_nodes.Plan,
+        common: Config,
+        clock: Clock,
     ) -> None:
         self._client = client
         self._informer = informer
@@ -58,20 +63,20 @@ class Pods:
         informer.add_handler(Handler(self._added, lambda _, new: self.controller.enqueue(new), self._deleted))
         nodes.resumed = self._resume
 
-    def find(self, key: str) -> tuple[Pod, Book, Object] | None:
+    def find(self, key: str) -> tuple[k8s.Pod, Book, Object] | None:
         """The pod, its book and its settings."""
         pod = self._informer.get(key)
         entry = self._entries.get(key)
         return (pod, entry.book, self._plan.of_pod(pod, self._clock.wall()).settings) if pod and entry else None
 
-    def _added(self, pod: Pod) -> None:
+    def _added(self, pod: k8s.Pod) -> None:
         if pod["spec"]["nodeName"] in self._nodes.by_name:
             self._entries[meta.key(pod)] = _Entry(
                 Book(pod, self._clock.wall()), is_admitted=bool(pod["status"].get("startTime"))
             )
             self.controller.enqueue(pod)
 
-    def _deleted(self, pod: Pod) -> None:
+    def _deleted(self, pod: k8s.Pod) -> None:
         self._entries.pop(meta.key(pod), None)
 
     def _resume(self, node: str) -> None:
@@ -100,19 +105,13 @@ class Pods:
                     raise
         return Result(max(0.0, entry.due - self._clock.wall())) if entry.due < math.inf else None
 
-    async def _write(self, pod: Pod, entry: _Entry, status: Object) -> None:
+    async def _write(self, pod: k8s.Pod, entry: _Entry, status: k8s.PodStatus) -> None:
         namespace = meta.namespace(pod)
         name = meta.name(pod)
         uid = meta.uid(pod)
         if patch := status_patch.status_patch(pod["status"], status):
-            stored = await self._client.patch(
-                resources.PODS,
-                namespace,
-                name,
-                {"metadata": {"uid": uid}, "status": patch},
-                PatchType.STRATEGIC,
-                "status",
-            )
+            body = {"metadata": {"uid": uid}, "status": patch}
+            stored = await self._client.patch(resources.PODS, namespace, name, body, PatchType.STRATEGIC, "status")
             if not meaningful_change(pod, stored):
                 entry.written = meta.resource_version(stored)
         # A period of 0 without finalizers is what a deletion leaves when it is interrupted between its two writes.
@@ -120,7 +119,7 @@ class Pods:
         if pod_spec.is_deleted(pod) and pod_spec.is_finished(status) and needs_deletion:
             await self._client.delete(resources.PODS, namespace, name, grace_period_s=0, uid=uid)
 
-    def _status(self, pod: Pod, entry: _Entry, node: HollowNode) -> Object:
+    def _status(self, pod: k8s.Pod, entry: _Entry, node: HollowNode) -> k8s.PodStatus:
         now = self._clock.wall()
         book = entry.book
         if not pod_spec.is_deleted(pod) and (refusal := self._refusal(pod, entry, node, now)):
@@ -141,7 +140,7 @@ class Pods:
         entry.mistakes = behaviour.mistakes
         return status
 
-    def _refusal(self, pod: Pod, entry: _Entry, node: HollowNode, now: float) -> Object | None:
+    def _refusal(self, pod: k8s.Pod, entry: _Entry, node: HollowNode, now: float) -> k8s.PodStatus | None:
         """Admits the pod and gives it an address; else answers the status that it has instead."""
         if entry.is_admitted and entry.book.ip:
             return None
@@ -171,4 +170,4 @@ class Pods:
             f"Failed to create pod sandbox: no IP addresses available in range set: {network}",
         )
         entry.due = now + _ADDRESS_RETRY_S
-        return dict(pod["status"])
+        return pod["status"].copy()

@@ -1,6 +1,5 @@
 """The one kubelet port of all hollow nodes: logs. Who asks needs the right to every node."""
 
-import asyncio
 import contextlib
 
 from aiohttp import web
@@ -14,7 +13,8 @@ from kubette.kubelet.configuration.config import Config
 from kubette.kubelet.hollow.pods import Pods
 from kubette.kubelet.serving import log_reader
 from kubette.kubelet.serving.authorization import Gatekeeper
-from kubette.kubelet.serving.server import LogError, log_container, log_options
+from kubette.kubelet.serving.server import log_container, log_options
+from kubette.stdx import polling
 from kubette.stdx.clock import SYSTEM_CLOCK
 
 
@@ -43,6 +43,12 @@ def serving(config: Config, client: Client, pods: Pods) -> contextlib.AbstractAs
     )
 
 
+def _has_ended(pods: Pods, key: str, container_id: str) -> bool:
+    found = pods.find(key)
+    container = found[1].container(container_id) if found else None
+    return not container or bool(container.finished_at)
+
+
 async def _logs(request: web.Request, pods: Pods) -> web.StreamResponse:
     """A container writes all of its text when it starts."""
     key = "{namespace}/{pod}".format_map(request.match_info)
@@ -52,7 +58,7 @@ async def _logs(request: web.Request, pods: Pods) -> web.StreamResponse:
     try:
         options = log_options(request.query)
         container_id = log_container(pod, request.match_info["container"], request.query.get("previous") == "true")
-    except (ValueError, LogError) as error:
+    except ValueError as error:
         return web.Response(status=400, text=f"{error}\n")
     response = web.StreamResponse(headers={"Content-Type": "text/plain"})
     await response.prepare(request)
@@ -65,10 +71,6 @@ async def _logs(request: web.Request, pods: Pods) -> web.StreamResponse:
         stamp = f"{timestamps.format_micro_time(container.started_at)} " if options.timestamps else ""
         first = 0 if options.tail is None else max(0, len(lines) - options.tail)
         await response.write("".join(f"{stamp}{line}\n" for line in lines[first:]).encode()[: options.limit_bytes])
-    while options.follow:
-        found = pods.find(key)
-        container = found[1].container(container_id) if found else None
-        if not container or container.finished_at:
-            break
-        await asyncio.sleep(log_reader.CHECK_S)
+    if options.follow:
+        await polling.until(lambda: _has_ended(pods, key, container_id), pause=log_reader.CHECK_S)
     return response

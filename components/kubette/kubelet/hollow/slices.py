@@ -3,7 +3,7 @@
 from collections.abc import Sequence
 
 from kubette.api import hollow_nodes
-from kubette.apimachinery import meta, status
+from kubette.apimachinery import k8s, meta, status
 from kubette.apimachinery.objects import Object
 from kubette.client import resources
 from kubette.client.controller import Controller
@@ -14,7 +14,7 @@ from kubette.kubelet.hollow.nodes import RETRIES
 
 
 class Slices:
-    def __init__(self, client: Client, nodes: Informer, plan: hollow_nodes.Plan) -> None:
+    def __init__(self, client: Client, nodes: Informer[k8s.Node], plan: hollow_nodes.Plan) -> None:
         self._client = client
         self._nodes = nodes
         self._groups = {node.name: node.devices for node in plan.nodes}
@@ -42,19 +42,25 @@ class Slices:
                     raise
 
 
-def slices_of(node: Object, groups: Sequence[Object]) -> list[Object]:
+def slices_of(node: k8s.Node, groups: Sequence[Object]) -> list[k8s.ResourceSlice]:
     """Pure: one slice for each group of devices. The groups of one driver make a pool."""
     name = meta.name(node)
-    owner = {"apiVersion": "v1", "kind": "Node", "name": name, "uid": meta.uid(node), "controller": True}
-    slices = []
+    owner: k8s.OwnerReference = {
+        "apiVersion": "v1",
+        "kind": "Node",
+        "name": name,
+        "uid": meta.uid(node),
+        "controller": True,
+    }
+    slices: list[k8s.ResourceSlice] = []
     for group in groups:
         count = sum(other["driver"] == group["driver"] for other in groups)
-        metadata = {
+        metadata: k8s.ObjectMeta = {
             "name": f"{name}-{group['name']}",
             "labels": {hollow_nodes.LABEL: "true"},
             "ownerReferences": [owner],
         }
-        spec = {
+        spec: k8s.ResourceSliceSpec = {
             "driver": group["driver"],
             "nodeName": name,
             "pool": {"name": name, "generation": 1, "resourceSliceCount": count},
@@ -64,9 +70,9 @@ def slices_of(node: Object, groups: Sequence[Object]) -> list[Object]:
     return slices
 
 
-def _device(group: Object, number: int) -> Object:
+def _device(group: Object, number: int) -> k8s.Device:
     attributes = {"index": {"int": number}, **group.get("attributes", {})}
-    device: Object = {"name": f"{group['name']}-{number}", "attributes": attributes}
+    device: k8s.Device = {"name": f"{group['name']}-{number}", "attributes": attributes}
     if capacity := group.get("capacity"):
         device["capacity"] = {name: {"value": amount} for name, amount in capacity.items()}
     return device

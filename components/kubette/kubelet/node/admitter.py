@@ -6,13 +6,13 @@ A kubelet that starts anew judges its running pods again, as upstream's does.
 
 from dataclasses import dataclass, field
 
+from kubette.apimachinery import k8s
 from kubette.component_base import version
 from kubette.kubelet.decisions import admission, app_armor, preemption
 from kubette.kubelet.decisions.admission import Rejection
 from kubette.kubelet.node import machine
 from kubette.kubelet.node.node_state import NodeState
 from kubette.kubelet.pods import pod_spec
-from kubette.kubelet.pods.pod_spec import Pod
 from kubette.stdx.mappings import get_in
 
 NO_STRICT_GROUPS = Rejection(
@@ -26,11 +26,11 @@ class Verdict:
     """Without a rejection the pod is admitted, and the `victims` are preempted for the lack of `resource`."""
 
     rejection: Rejection | None = None
-    victims: list[Pod] = field(default_factory=list)
+    victims: list[k8s.Pod] = field(default_factory=list)
     resource: str = ""
 
 
-def judge(node: NodeState, pod: Pod, active: list[Pod], now: float) -> Verdict:
+def judge(node: NodeState, pod: k8s.Pod, active: list[k8s.Pod], now: float) -> Verdict:
     """The pods have their allocated resources. `now` is the cluster's monotonic time."""
     if pod_spec.is_deleted(pod):
         return Verdict()
@@ -50,7 +50,7 @@ def judge(node: NodeState, pod: Pod, active: list[Pod], now: float) -> Verdict:
     return Verdict(None, victims, shortages[0].resource)
 
 
-def _first_start(node: NodeState, pod: Pod, now: float) -> Rejection | None:
+def _first_start(node: NodeState, pod: k8s.Pod, now: float) -> Rejection | None:
     """The reasons that keep a pod from starting, but do not end one that already runs."""
     if app_armor.is_required(pod) and not machine.has_app_armor():
         return NO_APP_ARMOR

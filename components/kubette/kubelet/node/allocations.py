@@ -6,10 +6,10 @@
 from collections.abc import Callable, Collection, Iterable, Mapping
 from dataclasses import dataclass
 
+from kubette.apimachinery import k8s
 from kubette.component_base import logs
 from kubette.kubelet.decisions import resize
 from kubette.kubelet.pods import pod_spec
-from kubette.kubelet.pods.pod_spec import Pod
 from kubette.kubelet.pods.recorder import NORMAL, WARNING, EventRecorder
 
 log = logs.logger(__name__)
@@ -19,8 +19,8 @@ log = logs.logger(__name__)
 class Allocation:
     """Only the resources of the two pods count."""
 
-    allocated: Pod
-    actuated: Pod
+    allocated: k8s.Pod
+    actuated: k8s.Pod
     progress: resize.Progress | None = None
     pending: tuple[str, str] | None = None  # The reason and message of a resize that waits.
 
@@ -30,9 +30,11 @@ class Allocations:
         self._recorder = recorder
         self._release = release
         self._by_uid: dict[str, Allocation] = {}
-        self._waiting: dict[str, Pod] = {}  # The pods whose spec differs from their allocation, longest waiting first.
+        self._waiting: dict[
+            str, k8s.Pod
+        ] = {}  # The pods whose spec differs from their allocation, longest waiting first.
 
-    def admit(self, pod: Pod) -> None:
+    def admit(self, pod: k8s.Pod) -> None:
         """Begin with what the pod's status shows, because an earlier kubelet may have run it."""
         allocation = Allocation(resize.allocated(pod), resize.actuated(pod))
         if resize.differs(allocation.allocated, allocation.actuated):
@@ -46,12 +48,12 @@ class Allocations:
     def get(self, uid: str) -> Allocation | None:
         return self._by_uid.get(uid)
 
-    def applied(self, pod: Pod) -> Pod:
+    def applied(self, pod: k8s.Pod) -> k8s.Pod:
         """The pod with the resources that are allocated to it."""
         allocation = self._by_uid.get(pod_spec.uid(pod))
         return pod if allocation is None else resize.with_resources(pod, allocation.allocated)
 
-    def desire(self, pod: Pod) -> None:
+    def desire(self, pod: k8s.Pod) -> None:
         """Note the pod's newest spec. `retry` then decides whether it gets it."""
         uid = pod_spec.uid(pod)
         allocation = self._by_uid.get(uid)
@@ -63,7 +65,7 @@ class Allocations:
             self._waiting.pop(uid, None)
             allocation.pending = None
 
-    def retry(self, active: Callable[[], Iterable[Pod]], allocatable: Callable[[], Mapping[str, str]]) -> list[str]:
+    def retry(self, active: Callable[[], Iterable[k8s.Pod]], allocatable: Callable[[], Mapping[str, str]]) -> list[str]:
         """Allocate the waiting resizes that fit, and return the uids of the pods for which something changed."""
         changed = []
         for pod in sorted(self._waiting.values(), key=lambda pod: resize.urgency(pod, self.applied(pod))):
@@ -91,7 +93,7 @@ class Allocations:
             changed.append(uid)
         return changed
 
-    def actuated(self, pod: Pod, containers: Collection[str] | None = None) -> None:
+    def actuated(self, pod: k8s.Pod, containers: Collection[str] | None = None) -> None:
         """Note that these containers have the resources of `pod` now. Without names, the whole pod has them."""
         allocation = self._by_uid[pod_spec.uid(pod)]
         allocation.actuated = resize.with_resources(allocation.actuated, pod, containers)
@@ -104,7 +106,7 @@ class Allocations:
             self._tell(pod, NORMAL, "completed", allocation.progress.generation)
             allocation.progress = None
 
-    def failed(self, pod: Pod, error: str) -> None:
+    def failed(self, pod: k8s.Pod, error: str) -> None:
         """Note why the resources of `pod` could not be actuated."""
         allocation = self._by_uid[pod_spec.uid(pod)]
         progress = allocation.progress
@@ -113,10 +115,10 @@ class Allocations:
         allocation.progress = resize.Progress(progress.generation, error)
         self._tell(pod, WARNING, "error", progress.generation, error)
 
-    def _tell(self, pod: Pod, severity: str, what: str, generation: int, error: str = "") -> None:
+    def _tell(self, pod: k8s.Pod, severity: str, what: str, generation: int, error: str = "") -> None:
         text = resize.event_text(what, pod, generation if self._release >= (1, 35) else 0, error)
         self._recorder.pod(pod, severity, f"Resize{what.capitalize()}", text)
 
 
-def _generation(pod: Pod) -> int:
+def _generation(pod: k8s.Pod) -> int:
     return int(pod["metadata"].get("generation") or 0)

@@ -8,7 +8,7 @@ differs or the last report is `nodeStatusReportFrequency` old. The lease is the 
 import asyncio
 from collections.abc import Callable
 
-from kubette.apimachinery.objects import Object
+from kubette.apimachinery import k8s
 from kubette.client.rest import FAILURES, Client
 from kubette.component_base import logs, version
 from kubette.kubelet.configuration.config import Config
@@ -61,7 +61,7 @@ class NodeAgent:
         self._pod_cidr = ""
         self._is_cordoned = False
         self._extended: dict[str, str] = {}
-        self._images: tuple[Object, ...] = ()
+        self._images: tuple[k8s.ContainerImage, ...] = ()
         self._reporter = NodeReporter(config, client, recorder, clock) if client else None
         self._has_node = asyncio.Event()
         self._check_runtime = asyncio.Event()
@@ -102,7 +102,7 @@ class NodeAgent:
             except TimeoutError:
                 continue
 
-    def _observed(self, node: Object) -> None:
+    def _observed(self, node: k8s.Node) -> None:
         extended = node_status.extended_resources(node.get("status") or {})
         if extended != self._extended:
             self._extended = extended

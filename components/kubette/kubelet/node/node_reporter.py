@@ -4,10 +4,10 @@ When, and of which facts, is the caller's business.
 """
 
 from collections.abc import Callable
+from typing import cast
 
+from kubette.apimachinery import k8s, timestamps
 from kubette.apimachinery import status as api_status
-from kubette.apimachinery import timestamps
-from kubette.apimachinery.objects import Object
 from kubette.apimachinery.status import ApiError
 from kubette.client import resources
 from kubette.client.rest import FAILURES, Client, PatchType
@@ -37,7 +37,7 @@ class NodeReporter:
         self._reported_at = float("-inf")
         self._told: dict[str, str] = {}
         self._has_told_reboot = False
-        self._lease: Object | None = None
+        self._lease: k8s.Lease | None = None
 
     async def register(
         self, facts: Callable[[], node_status.Facts], refused: Callable[[], None] = lambda: None
@@ -66,11 +66,11 @@ class NodeReporter:
             if await self._client.back_off(delay_s):
                 delay_s = min(2 * delay_s, REGISTER_RETRY_S_MAX)
 
-    async def _reconcile(self, wanted: Object) -> bool:
+    async def _reconcile(self, wanted: k8s.Node) -> bool:
         """The node exists: make its labels and annotation what a kubelet of this configuration sets."""
         try:
             node = await self._client.get(resources.NODES, "", self._config.node_name)
-            metadata: Object = {}
+            metadata: k8s.ObjectMeta = {}
             for field in ("labels", "annotations"):
                 shown = node["metadata"].get(field) or {}
                 missing = {k: v for k, v in wanted["metadata"][field].items() if shown.get(k) != v}
@@ -84,7 +84,7 @@ class NodeReporter:
             log.error("Unable to register node with API server", err=error, node=self._config.node_name)
             return False
 
-    async def report(self, facts: node_status.Facts, shown: Object | None) -> None:
+    async def report(self, facts: node_status.Facts, shown: k8s.Node | None) -> None:
         """`shown` is the node as a cache has it. Raises what the client raises."""
         now = self._clock.monotonic()
         if shown is None:
@@ -92,7 +92,7 @@ class NodeReporter:
         old = shown.get("status") or {}
         new = node_status.compute_status(facts, old, self._clock.wall())
         self._tell_reboot(old, new["nodeInfo"]["bootID"])
-        own = {name: old.get(name) for name in new}
+        own = cast(k8s.NodeStatus, {name: old.get(name) for name in new})
         changed = normalized(node_status.without_heartbeats(own)) != normalized(node_status.without_heartbeats(new))
         if not changed and now - self._reported_at < self._config.status_report_s:
             return
@@ -101,7 +101,7 @@ class NodeReporter:
         self._reported_at = now
         self._tell(new["conditions"])
 
-    def _tell_reboot(self, old: Object, boot_id: str) -> None:
+    def _tell_reboot(self, old: k8s.NodeStatus, boot_id: str) -> None:
         before = get_in(old, "nodeInfo", "bootID")
         if before and before != boot_id and not self._has_told_reboot:
             self._has_told_reboot = True
@@ -109,7 +109,7 @@ class NodeReporter:
                 WARNING, "Rebooted", f"Node {self._config.node_name} has been rebooted, boot id: {boot_id}"
             )
 
-    def _tell(self, conditions: list[Object]) -> None:
+    def _tell(self, conditions: list[k8s.NodeCondition]) -> None:
         for condition in conditions:
             reason = node_status.EVENT_REASONS.get((condition["type"], condition["status"]))
             if reason and self._told.get(condition["type"]) != condition["status"]:
@@ -124,39 +124,32 @@ class NodeReporter:
         self._lease = None
         self._lease = await self._renew(lease)
 
-    async def _renew(self, lease: Object | None) -> Object:
+    async def _renew(self, lease: k8s.Lease | None) -> k8s.Lease:
         name = self._config.node_name
-        stamp = timestamps.format_micro_time(self._clock.wall())
+        spec: k8s.LeaseSpec = {
+            "holderIdentity": name,
+            "leaseDurationSeconds": self._config.lease_duration_s,
+            "renewTime": timestamps.format_micro_time(self._clock.wall()),
+        }
         if lease is None:
             try:
                 lease = await self._client.get(resources.LEASES, LEASE_NAMESPACE, name)
             except ApiError as error:
                 if not api_status.is_not_found(error):
                     raise
-                metadata: Object = {
+                metadata: k8s.ObjectMeta = {
                     "name": name,
                     "namespace": LEASE_NAMESPACE,
                     "ownerReferences": [await self._owner()],
-                }
-                spec = {
-                    "holderIdentity": name,
-                    "leaseDurationSeconds": self._config.lease_duration_s,
-                    "renewTime": stamp,
                 }
                 return await self._client.create(
                     resources.LEASES, LEASE_NAMESPACE, {"metadata": metadata, "spec": spec}
                 )
         if not lease["metadata"].get("ownerReferences"):
             lease = {**lease, "metadata": {**lease["metadata"], "ownerReferences": [await self._owner()]}}
-        spec = {
-            **lease["spec"],
-            "holderIdentity": name,
-            "leaseDurationSeconds": self._config.lease_duration_s,
-            "renewTime": stamp,
-        }
-        return await self._client.update(resources.LEASES, {**lease, "spec": spec})
+        return await self._client.update(resources.LEASES, {**lease, "spec": lease["spec"] | spec})
 
-    async def _owner(self) -> Object:
+    async def _owner(self) -> k8s.OwnerReference:
         """The node that the lease goes with. There is no lease of a node that is not there: it would stay for ever."""
         name = self._config.node_name
         try:

@@ -7,7 +7,7 @@ import asyncio
 from collections.abc import Mapping
 from dataclasses import dataclass
 
-from kubette.apimachinery.objects import Object
+from kubette.apimachinery import k8s
 from kubette.client import resources
 from kubette.client.informer import Informer
 from kubette.client.rest import Client
@@ -49,7 +49,7 @@ class NodeState:
         self.devices: dict[str, DeviceCount] = {}  # by devices/assignments
         self.changed = asyncio.Event()
 
-    def registered(self) -> Object | None:
+    def registered(self) -> k8s.Node | None:
         """The node's object as the API server has it."""
         return self.informer.get(self.name) if self.informer is not None else None
 
@@ -72,9 +72,9 @@ class NodeState:
         """Why pods cannot have a network, empty if they can."""
         return node_status.network_error(self.runtime_conditions.get("NetworkReady"))
 
-    def admit(self, pod: Object, others: list[Object]) -> admission.Rejection | None:
+    def admit(self, pod: k8s.Pod, others: list[k8s.Pod]) -> admission.Rejection | None:
         """Why the pod cannot run here beside the others."""
         if self.shutting_down:
             return SHUTTING_DOWN
-        node = self.registered() or {"metadata": {"name": self.name, "labels": self.labels()}}
+        node = self.registered() or {"metadata": {"name": self.name, "labels": dict(self.labels())}}
         return admission.admit(pod, others, node, self.allocatable(), self._config.unsafe_sysctls)

@@ -6,8 +6,7 @@
 from collections.abc import Iterable, Mapping
 from dataclasses import dataclass, field
 
-from kubette.apimachinery import quantity, timestamps
-from kubette.apimachinery.objects import Object
+from kubette.apimachinery import k8s, quantity, timestamps
 from kubette.kubelet.cri.runtime_state import Abilities
 from kubette.kubelet.decisions import admission, eviction
 
@@ -56,7 +55,7 @@ class Facts:
     not_ready: tuple[str, ...] = ()  # why, in upstream's texts
     provider_id: str = ""
     abilities: Abilities = field(default_factory=Abilities)
-    images: tuple[Object, ...] = ()
+    images: tuple[k8s.ContainerImage, ...] = ()
     declared: Mapping[str, str] = field(default_factory=dict)  # resources that the node has, whatever its machine has
     healthy: Mapping[str, str] = field(default_factory=dict)  # how much of them is allocatable, if not all
 
@@ -96,7 +95,7 @@ def allocatable(
     }
 
 
-def extended_resources(status: Object) -> dict[str, str]:
+def extended_resources(status: k8s.NodeStatus) -> dict[str, str]:
     """The resources that others have patched into the node's capacity. All of each is allocatable."""
     return {name: amount for name, amount in (status.get("capacity") or {}).items() if admission.is_extended(name)}
 
@@ -112,13 +111,12 @@ def default_labels(hostname: str, architecture: str) -> dict[str, str]:
 
 
 def initial_node(
-    facts: Facts, labels: Mapping[str, str], taints: list[Object], old: Object | None, now: float
-) -> Object:
+    facts: Facts, labels: Mapping[str, str], taints: list[k8s.Taint], old: k8s.Node | None, now: float
+) -> k8s.Node:
     """What is registered."""
-    spec: Object = {
-        **({"taints": taints} if taints else {}),
-        **({"providerID": facts.provider_id} if facts.provider_id else {}),
-    }
+    spec: k8s.NodeSpec = {"taints": taints} if taints else {}
+    if facts.provider_id:
+        spec["providerID"] = facts.provider_id
     return {
         "apiVersion": "v1",
         "kind": "Node",
@@ -132,10 +130,10 @@ def initial_node(
     }
 
 
-def compute_status(facts: Facts, old: Object, now: float) -> Object:
+def compute_status(facts: Facts, old: k8s.NodeStatus, now: float) -> k8s.NodeStatus:
     """The whole status; `old` is what the API server shows."""
     machine = facts.machine
-    info = {
+    info: k8s.NodeSystemInfo = {
         "machineID": machine.machine_id,
         "systemUUID": machine.system_uuid,
         "bootID": machine.boot_id,
@@ -146,22 +144,21 @@ def compute_status(facts: Facts, old: Object, now: float) -> Object:
         "kubeProxyVersion": facts.git_version if facts.release < (1, 33) else "",
         "operatingSystem": "linux",
         "architecture": machine.architecture,
-        **({"swap": {"capacity": machine.swap_bytes}} if machine.swap_bytes and facts.release >= (1, 33) else {}),
     }
-    addresses = [{"type": "InternalIP", "address": ip} for ip in facts.addresses]
-    handlers = [
+    if machine.swap_bytes and facts.release >= (1, 33):
+        info["swap"] = {"capacity": machine.swap_bytes}
+    addresses: list[k8s.NodeAddress] = [{"type": "InternalIP", "address": ip} for ip in facts.addresses]
+    handlers: list[k8s.NodeRuntimeHandler] = [
         {"name": name, "features": {"recursiveReadOnlyMounts": read_only, "userNamespaces": users}}
         for name, read_only, users in facts.abilities.handlers
     ]
     extended = {**extended_resources(old), **facts.declared}
-    return {
-        **({"declaredFeatures": list(DECLARED_FEATURES)} if facts.release >= (1, 36) else {}),
-        **({"runtimeHandlers": handlers} if handlers and facts.release >= (1, 31) else {}),
-        **(
-            {"features": {"supplementalGroupsPolicy": facts.abilities.strict_groups}}
-            if handlers and facts.release >= (1, 33)
-            else {}
-        ),
+    status: k8s.NodeStatus = {"declaredFeatures": list(DECLARED_FEATURES)} if facts.release >= (1, 36) else {}
+    if handlers and facts.release >= (1, 31):
+        status["runtimeHandlers"] = handlers
+    if handlers and facts.release >= (1, 33):
+        status["features"] = {"supplementalGroupsPolicy": facts.abilities.strict_groups}
+    return status | {
         "addresses": [*addresses, {"type": "Hostname", "address": facts.hostname}],
         "capacity": {**capacity(machine, facts.max_pods), **extended},
         "allocatable": {
@@ -176,10 +173,12 @@ def compute_status(facts: Facts, old: Object, now: float) -> Object:
     }
 
 
-def image_list(images: Iterable[tuple[list[str], int]], images_max: int) -> tuple[Object, ...]:
+def image_list(images: Iterable[tuple[list[str], int]], images_max: int) -> tuple[k8s.ContainerImage, ...]:
     """(names, size) -> the status' images, largest first; -1 is no limit."""
-    entries = [{"names": names[:IMAGE_NAMES_MAX], "sizeBytes": size} for names, size in images if names]
-    entries.sort(key=lambda e: (-int(str(e["sizeBytes"])), e["names"]))
+    entries: list[k8s.ContainerImage] = [
+        {"names": names[:IMAGE_NAMES_MAX], "sizeBytes": size} for names, size in images if names
+    ]
+    entries.sort(key=lambda e: (-e["sizeBytes"], e["names"]))
     return tuple(entries if images_max < 0 else entries[:images_max])
 
 
@@ -210,7 +209,7 @@ EVENT_REASONS = {
 }
 
 
-def conditions(facts: Facts, old: list[Object], now: float) -> list[Object]:
+def conditions(facts: Facts, old: list[k8s.NodeCondition], now: float) -> list[k8s.NodeCondition]:
     """The four conditions of the kubelet; those of others (NetworkUnavailable) are kept."""
     before = {c["type"]: c for c in old}
     answer = []
@@ -227,7 +226,9 @@ def conditions(facts: Facts, old: list[Object], now: float) -> list[Object]:
     return [c for c in old if c["type"] not in own] + answer
 
 
-def _condition(kind: str, status: str, reason: str, message: str, before: Mapping[str, Object], now: float) -> Object:
+def _condition(
+    kind: str, status: str, reason: str, message: str, before: Mapping[str, k8s.NodeCondition], now: float
+) -> k8s.NodeCondition:
     known = before.get(kind)
     stamp = timestamps.format_time(now)
     same = known is not None and known.get("status") == status
@@ -241,20 +242,22 @@ def _condition(kind: str, status: str, reason: str, message: str, before: Mappin
     }
 
 
-def without_heartbeats(status: Object) -> Object:
+def without_heartbeats(status: k8s.NodeStatus) -> dict[str, object]:
     """For comparing: heartbeats always differ."""
     kept = [{k: v for k, v in c.items() if k != "lastHeartbeatTime"} for c in status.get("conditions") or []]
     return {**status, "conditions": kept}
 
 
-def status_patch(old: Object, new: Object) -> Object:
+def status_patch(old: k8s.NodeStatus, new: k8s.NodeStatus) -> dict[str, object]:
     """The strategic merge patch of `status`: own fields whole, conditions by type."""
-    patch: Object = {"conditions": new["conditions"]}
+    patch: dict[str, object] = {"conditions": new["conditions"]}
     for name in ("capacity", "allocatable"):
         # Only what differs is sent: `old` may be stale, and must not bring back an extended resource that was removed
         # since.
         shown = old.get(name) or {}
-        changes = {resource: amount for resource, amount in new[name].items() if shown.get(resource) != amount}
+        changes: dict[str, str | None] = {
+            resource: amount for resource, amount in new[name].items() if shown.get(resource) != amount
+        }
         changes |= dict.fromkeys(filter(admission.is_extended, shown.keys() - new[name].keys()))
         if changes:
             patch[name] = changes

@@ -5,7 +5,6 @@ Every socket has a task of its own, so a plugin that hangs delays no other.
 
 import asyncio
 import contextlib
-import itertools
 import os
 import stat
 from collections.abc import Callable, Mapping
@@ -15,7 +14,7 @@ from pathlib import Path
 from kubette.component_base import logs
 from kubette.kubelet.plugins.handler import Handler, Plugin, PluginError
 from kubette.kubelet.pods.recorder import WARNING, EventRecorder
-from kubette.stdx import inotify
+from kubette.stdx import inotify, polling
 from kubette.stdx.backoff import Backoff
 from kubette.stdx.tasks import Scope
 
@@ -126,7 +125,7 @@ class PluginManager:
 
     async def _register_until_done(self, registration: _Registration) -> None:
         path = registration.socket.path
-        for failures in itertools.count():
+        async for failures in polling.Attempts(pause=RETRY):
             try:
                 await self._register(registration)
                 return
@@ -139,7 +138,6 @@ class PluginManager:
                     text = f"Cannot register {named} at {path}: {error}"
                     self._recorder.node(WARNING, "FailedPluginRegistration", text)
             await self._deregister(registration)
-            await asyncio.sleep(RETRY.delay(failures))
 
     async def _register(self, registration: _Registration) -> None:
         from kubette.kubelet.plugins import registration as protocol

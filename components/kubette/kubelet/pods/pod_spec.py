@@ -2,12 +2,16 @@
 
 import hashlib
 from collections.abc import Iterator
-from typing import Any
 
+from kubette.api import pod_containers
 from kubette.api.priorities import SYSTEM_CRITICAL_PRIORITY
+from kubette.apimachinery import k8s
+from kubette.stdx.mappings import get_in
 
-Pod = dict[str, Any]
-Container = dict[str, Any]
+# Former names.
+Pod = k8s.Pod
+Container = k8s.Container
+
 
 CONFIG_SOURCE = "kubernetes.io/config.source"
 CONFIG_HASH = "kubernetes.io/config.hash"
@@ -16,71 +20,74 @@ CONFIG_MIRROR = "kubernetes.io/config.mirror"
 DEFAULT_GRACE_PERIOD_S = 30
 
 
-def uid(pod: Pod) -> str:
+def uid(pod: k8s.Pod) -> str:
     return str(pod["metadata"].get("uid", ""))
 
 
-def name(pod: Pod) -> str:
+def name(pod: k8s.Pod) -> str:
     return str(pod["metadata"]["name"])
 
 
-def namespace(pod: Pod) -> str:
+def namespace(pod: k8s.Pod) -> str:
     return str(pod["metadata"].get("namespace") or "default")
 
 
-def key(pod: Pod) -> str:
+def key(pod: k8s.Pod) -> str:
     """`namespace/name`, as logs and workqueues have it."""
     return f"{namespace(pod)}/{name(pod)}"
 
 
-def full_name(pod: Pod) -> str:
+def full_name(pod: k8s.Pod) -> str:
     """`name_namespace`: what a static pod and its mirror share."""
     return f"{name(pod)}_{namespace(pod)}"
 
 
-def described(pod: Pod) -> str:
+def described(pod: k8s.Pod) -> str:
     """upstream's format.Pod, as messages show a pod."""
     return f"{name(pod)}_{namespace(pod)}({uid(pod)})"
 
 
-def annotations(pod: Pod) -> dict[str, str]:
+def annotations(pod: k8s.Pod) -> dict[str, str]:
     return pod["metadata"].get("annotations") or {}
 
 
-def is_static(pod: Pod) -> bool:
+def is_static(pod: k8s.Pod) -> bool:
     """From a manifest, not from the API server."""
     source = annotations(pod).get(CONFIG_SOURCE)
     return source is not None and source != "api"
 
 
-def is_mirror(pod: Pod) -> bool:
+def is_mirror(pod: k8s.Pod) -> bool:
     """The API server's picture of a static pod."""
     return CONFIG_MIRROR in annotations(pod)
 
 
-def containers(pod: Pod) -> list[Container]:
+def containers(pod: k8s.Pod) -> list[k8s.Container]:
     return pod["spec"].get("containers") or []
 
 
-def init_containers(pod: Pod) -> list[Container]:
+def init_containers(pod: k8s.Pod) -> list[k8s.Container]:
     return pod["spec"].get("initContainers") or []
 
 
-def ephemeral_containers(pod: Pod) -> list[Container]:
+def ephemeral_containers(pod: k8s.Pod) -> list[k8s.EphemeralContainer]:
     return pod["spec"].get("ephemeralContainers") or []
 
 
-def all_containers(pod: Pod) -> Iterator[Container]:
-    yield from init_containers(pod)
-    yield from containers(pod)
-    yield from ephemeral_containers(pod)
+def all_containers(pod: k8s.Pod) -> Iterator[k8s.Container]:
+    return pod_containers.all_containers(pod["spec"])
 
 
-def find_container(pod: Pod, container_name: str) -> Container | None:
+def long_running_containers(pod: k8s.Pod) -> list[k8s.Container]:
+    """Return the sidecars, and then the regular containers."""
+    return [*filter(is_sidecar, init_containers(pod)), *containers(pod)]
+
+
+def find_container(pod: k8s.Pod, container_name: str) -> k8s.Container | None:
     return next((c for c in all_containers(pod) if c["name"] == container_name), None)
 
 
-def used_volumes(pod: Pod) -> list[dict[str, Any]]:
+def used_volumes(pod: k8s.Pod) -> list[k8s.Volume]:
     """The volumes that a container mounts. The kubelet sets up no others."""
     names: set[str] = set()
     for container in all_containers(pod):
@@ -89,42 +96,47 @@ def used_volumes(pod: Pod) -> list[dict[str, Any]]:
     return [volume for volume in pod["spec"].get("volumes") or () if volume["name"] in names]
 
 
-def is_on_node_disk(volume: dict[str, Any]) -> bool:
+def is_on_node_disk(volume: k8s.Volume) -> bool:
     """Whether the volume counts as the pod's local ephemeral storage."""
     return "configMap" in volume or ("emptyDir" in volume and not (volume["emptyDir"] or {}).get("medium"))
 
 
-def priority(pod: Pod) -> int:
+def fs_group(pod: k8s.Pod) -> int | None:
+    group = get_in(pod["spec"], "securityContext", "fsGroup")
+    return None if group is None else int(group)
+
+
+def priority(pod: k8s.Pod) -> int:
     return int(pod["spec"].get("priority") or 0)
 
 
-def is_sidecar(container: Container) -> bool:
+def is_sidecar(container: k8s.Container) -> bool:
     """A restartable init container (KEP-753)."""
     return container.get("restartPolicy") == "Always"
 
 
-def restart_policy(pod: Pod) -> str:
+def restart_policy(pod: k8s.Pod) -> str:
     return str(pod["spec"].get("restartPolicy") or "Always")
 
 
-def has_own_users(pod: Pod) -> bool:
+def has_own_users(pod: k8s.Pod) -> bool:
     """Whether the pod asks for a user namespace."""
     return pod["spec"].get("hostUsers") is False
 
 
-def host_network(pod: Pod) -> bool:
+def host_network(pod: k8s.Pod) -> bool:
     return bool(pod["spec"].get("hostNetwork"))
 
 
-def is_deleted(pod: Pod) -> bool:
+def is_deleted(pod: k8s.Pod) -> bool:
     return bool(pod["metadata"].get("deletionTimestamp"))
 
 
-def is_finished(status: dict[str, Any]) -> bool:
+def is_finished(status: k8s.PodStatus) -> bool:
     return status.get("phase") in ("Succeeded", "Failed")
 
 
-def has_begun(pod: Pod) -> bool:
+def has_begun(pod: k8s.Pod) -> bool:
     """Whether a container of the pod was ever made; told by its status, as a kubelet that has just started remembers
     nothing.
     """
@@ -133,7 +145,7 @@ def has_begun(pod: Pod) -> bool:
     return any(entry.get("containerID") for entry in entries)
 
 
-def grace_period_s(pod: Pod) -> int:
+def grace_period_s(pod: k8s.Pod) -> int:
     """The deletion's grace period if it is being deleted, else the spec's."""
     for value in (pod["metadata"].get("deletionGracePeriodSeconds"), pod["spec"].get("terminationGracePeriodSeconds")):
         if value is not None:
@@ -141,12 +153,12 @@ def grace_period_s(pod: Pod) -> int:
     return DEFAULT_GRACE_PERIOD_S
 
 
-def container_hash(container: Container) -> str:
+def container_hash(container: k8s.Container) -> str:
     """What makes a running container a different one: its name and image (upstream's pickFieldsToHash)."""
     return hashlib.sha256(f"{container['name']}\0{container.get('image', '')}".encode()).hexdigest()[:8]
 
 
-def field_path(pod: Pod, container_name: str) -> str:
+def field_path(pod: k8s.Pod, container_name: str) -> str:
     """The fieldPath of an event about a container."""
     for field, group in (
         ("containers", containers(pod)),
@@ -158,12 +170,12 @@ def field_path(pod: Pod, container_name: str) -> str:
     return ""
 
 
-def is_critical(pod: Pod) -> bool:
+def is_critical(pod: k8s.Pod) -> bool:
     """Whether the pod is never evicted and may preempt others (upstream's IsCriticalPod)."""
     return is_static(pod) or is_mirror(pod) or priority(pod) >= SYSTEM_CRITICAL_PRIORITY
 
 
-def container_wants_restart(pod: Pod, container: Container, exit_code: int) -> bool:
+def container_wants_restart(pod: k8s.Pod, container: k8s.Container, exit_code: int) -> bool:
     """Whether a container that exited so shall run again: by its own rules, its own policy, or the pod's."""
     if restart_action(container, exit_code):
         return True
@@ -174,7 +186,7 @@ def container_wants_restart(pod: Pod, container: Container, exit_code: int) -> b
 RESTART_ALL = "RestartAllContainers"
 
 
-def restart_action(container: Container, exit_code: int) -> str:
+def restart_action(container: k8s.Container, exit_code: int) -> str:
     """What the first rule says that fits the exit code: `Restart`, `RestartAllContainers`, or nothing."""
     for rule in container.get("restartPolicyRules") or []:
         codes = rule.get("exitCodes") or {}
@@ -183,6 +195,6 @@ def restart_action(container: Container, exit_code: int) -> str:
     return ""
 
 
-def could_restart_all(pod: Pod) -> bool:
+def could_restart_all(pod: k8s.Pod) -> bool:
     """Whether a container's end may begin the whole pod anew."""
     return any(rule["action"] == RESTART_ALL for c in all_containers(pod) for rule in c.get("restartPolicyRules") or [])

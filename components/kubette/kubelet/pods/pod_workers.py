@@ -17,10 +17,10 @@ from dataclasses import dataclass, field
 from enum import StrEnum
 from typing import Protocol
 
+from kubette.apimachinery import k8s
 from kubette.component_base import logs
 from kubette.kubelet.measures import Measures
 from kubette.kubelet.pods import pod_spec
-from kubette.kubelet.pods.pod_spec import Pod
 from kubette.stdx import cluster_time
 from kubette.stdx.clock import SYSTEM_CLOCK
 from kubette.stdx.tasks import Scope
@@ -59,21 +59,21 @@ class SyncOutcome:
 class Syncer(Protocol):
     """What a stream does, step by step. Each may raise; it is then tried again."""
 
-    async def sync_pod(self, pod: Pod) -> SyncOutcome: ...
+    async def sync_pod(self, pod: k8s.Pod) -> SyncOutcome: ...
 
-    async def sync_terminating_pod(self, pod: Pod, termination: Termination) -> None: ...
+    async def sync_terminating_pod(self, pod: k8s.Pod, termination: Termination) -> None: ...
 
-    async def sync_terminated_pod(self, pod: Pod, termination: Termination) -> None: ...
+    async def sync_terminated_pod(self, pod: k8s.Pod, termination: Termination) -> None: ...
 
 
 @dataclass(slots=True)
 class _Worker:
-    pod: Pod
+    pod: k8s.Pod
     phase: Phase = Phase.SYNC
     termination: Termination | None = None
     wake: asyncio.Event = field(default_factory=asyncio.Event)
     step: "asyncio.Task[object] | None" = None
-    restart_with: Pod | None = None
+    restart_with: k8s.Pod | None = None
     started: bool = False
     grace_s: int = 0  # The grace period in force, once the pod terminates.
     is_protected: bool = False  # See `PodWorkers.uninterrupted`.
@@ -87,7 +87,7 @@ class PodWorkers:
         scope: Scope,
         syncer: Syncer,
         resync_s: float = 60.0,
-        finished: Callable[[Pod], None] | None = None,
+        finished: Callable[[k8s.Pod], None] | None = None,
         measures: Measures | None = None,
     ) -> None:
         self._scope = scope
@@ -100,7 +100,7 @@ class PodWorkers:
 
     # Requests
 
-    def update(self, pod: Pod) -> None:
+    def update(self, pod: k8s.Pod) -> None:
         """The pod is new or changed."""
         uid = pod_spec.uid(pod)
         worker = self._workers.get(uid)
@@ -120,7 +120,7 @@ class PodWorkers:
         if pod_spec.is_deleted(pod):
             self.terminate(uid, Termination())
 
-    def remove(self, pod: Pod) -> None:
+    def remove(self, pod: k8s.Pod) -> None:
         """The pod is gone from its source."""
         worker = self._workers.get(pod_spec.uid(pod))
         if worker is None:
@@ -208,7 +208,7 @@ class PodWorkers:
     def uids(self) -> list[str]:
         return list(self._workers)
 
-    def working(self) -> list[tuple[Pod, Phase]]:
+    def working(self) -> list[tuple[k8s.Pod, Phase]]:
         return [(worker.pod, worker.phase) for worker in self._workers.values()]
 
     def statistics(self) -> dict[str, int]:
@@ -311,7 +311,7 @@ class PodWorkers:
             await _wait(worker.wake, TRANSIENT_RETRY_S)
 
 
-async def _guarded(work: Callable[[], object], on_error: object, pod: Pod) -> object:
+async def _guarded(work: Callable[[], object], on_error: object, pod: k8s.Pod) -> object:
     """The outermost level of a step: what it raises is logged, and tried again later."""
     try:
         return await work()  # type: ignore[misc]
@@ -320,7 +320,7 @@ async def _guarded(work: Callable[[], object], on_error: object, pod: Pod) -> ob
         return on_error
 
 
-def _grace(pod: Pod, termination: Termination) -> int:
+def _grace(pod: k8s.Pod, termination: Termination) -> int:
     """The shorter of the deletion's and the request's grace period. The pod's own counts only if there is neither."""
     if termination.grace_s is None:
         return pod_spec.grace_period_s(pod)

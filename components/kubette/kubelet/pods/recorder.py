@@ -2,8 +2,7 @@
 without an API server they are dropped (standalone).
 """
 
-from typing import Any
-
+from kubette.apimachinery import k8s
 from kubette.client.events import Recorder
 from kubette.kubelet.pods import pod_spec
 
@@ -20,7 +19,7 @@ class EventRecorder:
 
     def pod(
         self,
-        pod: pod_spec.Pod,
+        pod: k8s.Pod,
         type: str,
         reason: str,
         message: str,
@@ -34,7 +33,7 @@ class EventRecorder:
         if pod_spec.is_static(pod):
             # What the API server knows as this pod is its mirror; its hash is the uid upstream's events name.
             uid = pod_spec.annotations(pod).get(pod_spec.CONFIG_HASH, uid)
-        reference: dict[str, Any] = {
+        reference: k8s.ObjectReference = {
             "kind": "Pod",
             "namespace": pod_spec.namespace(pod),
             "name": pod_spec.name(pod),
@@ -43,16 +42,10 @@ class EventRecorder:
         }
         if metadata.get("resourceVersion"):
             reference["resourceVersion"] = metadata["resourceVersion"]
-        self._sink.event(
-            reference,
-            type,
-            reason,
-            message,
-            annotations,
-            field_path=pod_spec.field_path(pod, container) if container else "",
-        )
+        field_path = pod_spec.field_path(pod, container) if container else ""
+        self._sink.event(reference, type, reason, message, annotations, field_path=field_path)
 
-    def claim(self, claim: dict[str, Any], type: str, reason: str, message: str) -> None:
+    def claim(self, claim: k8s.PersistentVolumeClaim, type: str, reason: str, message: str) -> None:
         if self._sink is not None:
             self._sink.event({**claim, "kind": "PersistentVolumeClaim", "apiVersion": "v1"}, type, reason, message)
 

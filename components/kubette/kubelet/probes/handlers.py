@@ -6,9 +6,8 @@ A handler raises only when the probing itself is impossible.
 import asyncio
 import ssl
 from dataclasses import dataclass
-from typing import Any
 
-from kubette.apimachinery import go_values
+from kubette.apimachinery import go_values, k8s
 from kubette.component_base.cli.flags import format_duration
 from kubette.component_base.http.health_line import HealthLine
 from kubette.kubelet.cri.cri_client import CriClient, CriError
@@ -32,7 +31,7 @@ SUCCESS = Outcome(Result.SUCCESS)
 
 
 async def execute(
-    cri: CriClient, container_id: str, container: dict[str, Any], command: list[str], timeout_s: float
+    cri: CriClient, container_id: str, container: k8s.Container, command: list[str], timeout_s: float
 ) -> Outcome:
     """Run the command in the container. Only variables with a literal value are expanded in it. Raises CriError."""
     literals = {entry["name"]: str(entry.get("value") or "") for entry in container.get("env") or ()}
@@ -85,7 +84,7 @@ async def tcp(host: str, port: int, timeout_s: float) -> Outcome:
     return SUCCESS
 
 
-async def grpc_health(action: dict[str, Any], ip: str, timeout_s: float) -> Outcome:
+async def grpc_health(action: k8s.GRPCAction, ip: str, timeout_s: float) -> Outcome:
     """Call grpc.health.v1.Health/Check.
 
     Its request and response have the wire format of two well-known wrapper messages.

@@ -12,8 +12,8 @@ import string
 import urllib.parse
 from collections.abc import Mapping
 from dataclasses import dataclass, field
-from typing import Any
 
+from kubette.apimachinery import k8s
 from kubette.component_base import version
 from kubette.component_base.crypto import tls
 from kubette.component_base.http import http1
@@ -63,7 +63,7 @@ def described(error: OSError, address: str) -> str:
     return f"dial tcp {address}: connect: {cause}"
 
 
-def resolve_port(port: Any, container: dict[str, Any]) -> int:
+def resolve_port(port: int | str, container: k8s.Container) -> int:
     """A number, or the name of one of the container's ports. Raises ProbeError."""
     if isinstance(port, int) or str(port).isdigit():
         number = int(port)
@@ -77,7 +77,7 @@ def resolve_port(port: Any, container: dict[str, Any]) -> int:
     raise ProbeError(f'strconv.Atoi: parsing "{port}": invalid syntax')
 
 
-def request_of(action: dict[str, Any], container: dict[str, Any], pod_ip: str, purpose: str = "probe") -> Request:
+def request_of(action: k8s.HTTPGetAction, container: k8s.Container, pod_ip: str, purpose: str = "probe") -> Request:
     """The request of an httpGet action. Raises ProbeError for a port that does not exist."""
     path = str(action.get("path") or "/")
     headers: dict[str, str] = {}

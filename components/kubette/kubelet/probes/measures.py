@@ -2,6 +2,7 @@
 
 from dataclasses import dataclass
 
+from kubette.apimachinery import k8s
 from kubette.component_base.monitoring.metrics import Counter, Histogram
 from kubette.kubelet.decisions.probe_state import Kind, Result
 from kubette.kubelet.pods import pod_spec
@@ -36,7 +37,7 @@ class ProbeMeasures:
         self._counter = counter
         self._pods: dict[str, _OfPod] = {}
 
-    def probed(self, pod: pod_spec.Pod, container: str, kind: Kind, result: Result, seconds: float) -> None:
+    def probed(self, pod: k8s.Pod, container: str, kind: Kind, result: Result, seconds: float) -> None:
         uid = pod_spec.uid(pod)
         if uid not in self._pods:
             self._pods[uid] = _empty()

@@ -9,8 +9,9 @@ otherwise never live to listen. While there is nothing to probe the task sleeps 
 import asyncio
 import contextlib
 from collections.abc import Callable
-from typing import Any
+from dataclasses import dataclass, field
 
+from kubette.apimachinery import k8s
 from kubette.component_base import logs, version
 from kubette.component_base.http.health_line import HealthLine
 from kubette.component_base.monitoring.metrics import Counter
@@ -19,10 +20,10 @@ from kubette.kubelet.cri.runtime_state import Container, ContainerState, PodRunt
 from kubette.kubelet.decisions.pod_actions import ProbeResults
 from kubette.kubelet.decisions.probe_state import Kind, ProbeState, Result
 from kubette.kubelet.pods import pod_spec
-from kubette.kubelet.pods.pod_spec import Pod
 from kubette.kubelet.pods.recorder import WARNING, EventRecorder
 from kubette.kubelet.probes import handlers, http_probe
 from kubette.kubelet.probes.measures import ProbeMeasures
+from kubette.stdx import polling
 from kubette.stdx.clock import Clock
 from kubette.stdx.tasks import Scope
 
@@ -67,22 +68,17 @@ class Prober:
         self._workers: dict[tuple[str, str, Kind], _Worker] = {}
         self._tls = http_probe.unverified()
 
-    def add_pod(self, pod: Pod) -> None:
+    def add_pod(self, pod: k8s.Pod) -> None:
         """Begin (or go on) probing the pod's containers."""
-        for container in [
-            *(c for c in pod_spec.init_containers(pod) if pod_spec.is_sidecar(c)),
-            *pod_spec.containers(pod),
-        ]:
+        for container in pod_spec.long_running_containers(pod):
             for kind in Kind:
-                spec = container.get(kind.field)
+                spec = kind.probe_of(container)
                 if not spec:
                     continue
                 key = (pod_spec.uid(pod), container["name"], kind)
                 worker = self._workers.get(key)
                 if worker is None:
-                    worker = self._workers[key] = _Worker(kind, spec)
-                    worker.pod = pod
-                    worker.container = container
+                    worker = self._workers[key] = _Worker(kind, spec, pod, container)
                     worker.task = self._scope.start(
                         self._run(key, worker), name=f"probe {pod_spec.key(pod)} {container['name']} {kind}"
                     )
@@ -186,12 +182,12 @@ class Prober:
         a probe fails.
         """
         state = ProbeState.begin(worker.kind, worker.spec)
-        field = {Kind.READINESS: "ready", Kind.STARTUP: "started"}.get(worker.kind)
-        if field is None or version.major_minor() < (1, 35):
+        flag = {Kind.READINESS: "ready", Kind.STARTUP: "started"}.get(worker.kind)
+        if flag is None or version.major_minor() < (1, 35):
             return state
         status = worker.pod.get("status") or {}
         for entry in [*(status.get("containerStatuses") or ()), *(status.get("initContainerStatuses") or ())]:
-            if entry.get(field) and str(entry.get("containerID")).endswith(f"//{container.id}"):
+            if entry.get(flag) and str(entry.get("containerID")).endswith(f"//{container.id}"):
                 state.result = Result.SUCCESS
         return state
 
@@ -212,12 +208,11 @@ class Prober:
         )
 
     async def _probe_once(self, uid: str, worker: "_Worker", container: Container) -> None:
-        began = self._clock.monotonic()
-        outcome = await self._attempts(worker, container)
-        while outcome is not None and _is_premature(worker.kind, outcome, self._clock.monotonic() - worker.seen_at):
-            await asyncio.sleep(LISTEN_PAUSE_S)
+        async for _ in polling.Attempts(pause=LISTEN_PAUSE_S):
             began = self._clock.monotonic()
             outcome = await self._attempts(worker, container)
+            if outcome is None or not _is_premature(worker.kind, outcome, self._clock.monotonic() - worker.seen_at):
+                break
         pod = worker.pod
         name = worker.container["name"]
         kind = worker.kind
@@ -282,7 +277,7 @@ class Prober:
             f"missing probe handler for {pod_spec.described(worker.pod)}:{worker.container['name']}"
         )
 
-    def _address_of(self, pod: Pod) -> str:
+    def _address_of(self, pod: k8s.Pod) -> str:
         """The pod's IP, which for a pod on the host network is the node's. Raises ProbeError."""
         if pod_spec.host_network(pod):
             return self._node_ip
@@ -293,32 +288,18 @@ class Prober:
         return sandbox.ips[0]
 
 
+@dataclass(slots=True)
 class _Worker:
-    """One probe of one container name; the container behind it changes."""
+    """One probe of one container name. The container behind that name changes with each restart."""
 
-    __slots__ = (
-        "container",
-        "container_id",
-        "is_triggered",
-        "kind",
-        "line",
-        "pod",
-        "poked",
-        "seen_at",
-        "spec",
-        "state",
-        "task",
-    )
-
-    def __init__(self, kind: Kind, spec: dict[str, Any]) -> None:
-        self.kind = kind
-        self.spec = spec
-        self.pod: Pod = {}
-        self.container: dict[str, Any] = {}
-        self.container_id = ""
-        self.seen_at = 0.0
-        self.is_triggered = False
-        self.state: ProbeState | None = None
-        self.poked = asyncio.Event()
-        self.line = HealthLine()
-        self.task: asyncio.Task[Any] | None = None
+    kind: Kind
+    spec: k8s.Probe
+    pod: k8s.Pod
+    container: k8s.Container
+    container_id: str = ""
+    seen_at: float = 0.0
+    is_triggered: bool = False
+    state: ProbeState | None = None
+    poked: asyncio.Event = field(default_factory=asyncio.Event)
+    line: HealthLine = field(default_factory=HealthLine)
+    task: asyncio.Task[None] | None = None

@@ -3,11 +3,13 @@ SubjectAccessReview (server/auth.go).
 """
 
 import hashlib
+from collections.abc import Iterable, Mapping
 from dataclasses import dataclass
 from typing import Any
 
 from aiohttp import web
 
+from kubette.apimachinery import k8s
 from kubette.apimachinery.status import ApiError
 from kubette.client import resources
 from kubette.client.rest import Client
@@ -90,10 +92,7 @@ class Gatekeeper:
             return user_of_certificate(certificate)
         authorization = request.headers.get("Authorization", "")
         if authorization.lower().startswith("bearer ") and self._config.webhook_authentication:
-            user = await self._review_token(authorization[7:].strip())
-            if user is not None:
-                return user
-            return None
+            return await self._review_token(authorization[7:].strip())
         if self._config.anonymous:
             return User("system:anonymous", "", ("system:unauthenticated",))
         return None
@@ -106,7 +105,11 @@ class Gatekeeper:
         known = self._tokens.get(key)
         if known is not None and known[0] > now:
             return known[1]
-        body = {"apiVersion": "authentication.k8s.io/v1", "kind": "TokenReview", "spec": {"token": token}}
+        body: k8s.TokenReview = {
+            "apiVersion": "authentication.k8s.io/v1",
+            "kind": "TokenReview",
+            "spec": {"token": token},
+        }
         status = (await self._client.create(resources.TOKENREVIEWS, "", body)).get("status") or {}
         user = None
         if status.get("authenticated"):
@@ -124,17 +127,25 @@ class Gatekeeper:
         known = self._rights.get(key)
         if known is not None and known[0] > now:
             return known[1]
-        attributes = {
+        attributes: k8s.ResourceAttributes = {
             "verb": verb,
             "version": "v1",
             "resource": "nodes",
             "subresource": subresource,
             "name": self._config.node_name,
         }
-        spec: dict[str, Any] = {"user": user.name, "groups": list(user.groups), "resourceAttributes": attributes}
+        spec: k8s.SubjectAccessReviewSpec = {
+            "user": user.name,
+            "groups": list(user.groups),
+            "resourceAttributes": attributes,
+        }
         if user.uid:
             spec["uid"] = user.uid
-        body = {"apiVersion": "authorization.k8s.io/v1", "kind": "SubjectAccessReview", "spec": spec}
+        body: k8s.SubjectAccessReview = {
+            "apiVersion": "authorization.k8s.io/v1",
+            "kind": "SubjectAccessReview",
+            "spec": spec,
+        }
         allowed = bool(get_in(await self._client.create(resources.SUBJECTACCESSREVIEWS, "", body), "status", "allowed"))
         _bound(self._rights, now)
         self._rights[key] = (
@@ -157,7 +168,7 @@ def _list(names: list[str]) -> str:
     return f"[{' '.join(names)}]"
 
 
-def user_of_certificate(certificate: Any) -> User:
+def user_of_certificate(certificate: Mapping[str, Iterable[Iterable[tuple[str, str]]]]) -> User:
     """Common name and organizations of a verified client certificate (ssl's getpeercert)."""
     name = ""
     groups = []

@@ -19,6 +19,7 @@ from collections.abc import Callable, Iterable
 from pathlib import Path
 from typing import TYPE_CHECKING, Any
 
+from kubette.apimachinery import k8s
 from kubette.apimachinery.status import ApiError
 from kubette.client import kubeconfig, resources
 from kubette.client.kubeconfig import ClientConfig
@@ -28,7 +29,7 @@ from kubette.component_base import logs
 from kubette.component_base.crypto import private_keys
 from kubette.component_base.run import StartupError
 from kubette.kubelet.configuration.config import Config
-from kubette.stdx import cluster_time, files
+from kubette.stdx import cluster_time, files, polling
 from kubette.stdx.clock import Clock
 
 if TYPE_CHECKING:
@@ -97,12 +98,12 @@ class _Certificates:
         Raises ApiError, TransportError; StartupError if it is denied.
         """
         digest = hashlib.sha256(request_pem).digest()
-        spec = {
+        spec: k8s.CertificateSigningRequestSpec = {
             "request": base64.b64encode(request_pem).decode(),
             "signerName": self.signer,
             "usages": list(self.usages),
         }
-        body = {"metadata": {"generateName": "csr-"}, "spec": spec}
+        body: k8s.CertificateSigningRequest = {"metadata": {"generateName": "csr-"}, "spec": spec}
         if self.role == "client" and self._config.bootstrap_kubeconfig and not self.current.exists():
             # A name made of the request: a kubelet that restarts while it waits asks for the same object.
             suffix = base64.urlsafe_b64encode(digest).decode().rstrip("=")
@@ -138,9 +139,7 @@ class _Certificates:
         The client reads the file again when it changes; a server is told by `renewed`.
         """
         rng = random.Random()
-        while True:
-            if not self.current.exists():
-                return
+        while self.current.exists():
             begin, end = _validity(self.current.read_bytes())
             deadline = begin + (end - begin) * (0.7 + 0.2 * rng.random())
             log.info("Certificate rotation is planned", expiration=int(end), rotation=int(deadline))
@@ -207,13 +206,12 @@ class ClientCertificates(_Certificates):
             raise StartupError(f"failed to run Kubelet: unable to load bootstrap kubeconfig: {error}") from error
         log.info("Using bootstrap kubeconfig to generate TLS client cert, key and kubeconfig file")
         async with Client(found, "kubelet-bootstrap") as client:
-            while True:
+            async for _ in polling.Attempts(pause=RETRY_S):
                 try:
                     pem = await self._request(client)
                     break
                 except (ApiError, TransportError) as error:
                     log.error("Failed while requesting a signed certificate from the control plane", err=error)
-                    await asyncio.sleep(RETRY_S)
         self._store(pem)
         self._write_kubeconfig(document)
         log.info("Bootstrap is done", certificate=str(self.current))
@@ -285,7 +283,7 @@ class ServingCertificates(_Certificates):
 async def _certificate_of(client: Client, name: str) -> bytes:
     """Watch a signing request until it has a certificate. Raises StartupError if it is denied."""
     resource = resources.CERTIFICATESIGNINGREQUESTS
-    while True:
+    async for _ in polling.Attempts(pause=RETRY_S):
         async with client.watch(resource, field_selector=f"metadata.name={name}", bookmarks=False) as events:
             async for kind, request in events:
                 if certificate := _issued(request):
@@ -293,10 +291,10 @@ async def _certificate_of(client: Client, name: str) -> bytes:
                 if kind == "DELETED":
                     break
         await client.get(resource, "", name)  # This raises NotFound if the request is gone.
-        await asyncio.sleep(RETRY_S)
+    raise AssertionError("the attempts never end")
 
 
-def _issued(request: dict[str, Any]) -> bytes:
+def _issued(request: k8s.CertificateSigningRequest) -> bytes:
     status = request.get("status") or {}
     for condition in status.get("conditions") or []:
         if condition["type"] in ("Denied", "Failed"):

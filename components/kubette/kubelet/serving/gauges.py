@@ -2,6 +2,7 @@
 
 from collections import Counter
 
+from kubette.apimachinery import k8s
 from kubette.component_base.monitoring.metrics import Registry, Table
 from kubette.cri import api_pb2
 from kubette.kubelet.agent import Agent
@@ -67,11 +68,11 @@ def register(metrics: Registry, agent: Agent, pods: PodManager, node_name: str, 
         metrics.add(Table(name, f"[ALPHA] {text}", labels, "gauge", read))
 
 
-def _static(pod: pod_spec.Pod) -> str:
+def _static(pod: k8s.Pod) -> str:
     return "true" if pod_spec.is_static(pod) else ""
 
 
-def _by_source(pods: list[pod_spec.Pod]) -> Counts:
+def _by_source(pods: list[k8s.Pod]) -> Counts:
     counts = Counter(map(_static, pods))
     return {(static,): counts[static] for static in ("", "true")}
 

@@ -8,16 +8,14 @@ import asyncio
 import contextlib
 import functools
 import html
-from collections.abc import Awaitable, Callable
+from collections.abc import Awaitable, Callable, Mapping, Sequence
 from pathlib import Path
-from typing import Any
 from urllib.parse import quote
 
 import orjson
 from aiohttp import web
 
-from kubette.apimachinery import timestamps
-from kubette.apimachinery.objects import Object
+from kubette.apimachinery import k8s, timestamps
 from kubette.client.rest import Client
 from kubette.component_base import logs
 from kubette.component_base.crypto import tls
@@ -122,14 +120,7 @@ class KubeletServer:
     # Lists and figures
 
     async def list_pods(self, request: web.Request) -> web.Response:
-        return _json(
-            {
-                "kind": "PodList",
-                "apiVersion": "v1",
-                "metadata": {},
-                "items": [self._agent.shown(p) for p in self._pods.pods()],
-            }
-        )
+        return _pod_list([self._agent.shown(p) for p in self._pods.pods()])
 
     async def list_running_pods(self, request: web.Request) -> web.Response:
         items = []
@@ -151,7 +142,7 @@ class KubeletServer:
                         "status": {},
                     }
                 )
-        return _json({"kind": "PodList", "apiVersion": "v1", "metadata": {}, "items": items})
+        return _pod_list(items)
 
     async def summary(self, request: web.Request) -> web.Response:
         is_short = _flag(request.query.get("only_cpu_and_memory"))
@@ -214,7 +205,7 @@ class KubeletServer:
             options = log_options(request.query)
             container_id = log_container(self._agent.shown(pod), container, _flag(request.query.get("previous")))
             path = (await self._cri.container_status(container_id)).log_path
-        except (ValueError, LogError) as error:
+        except ValueError as error:
             return web.Response(status=400, text=f"{error}\n")
         except CriError as error:
             return web.Response(
@@ -268,19 +259,13 @@ class KubeletServer:
         return latest.id, ""
 
     async def exec(self, request: web.Request) -> web.StreamResponse:
-        container_id, problem = self._running_container(request)
-        if problem:
-            return web.Response(status=404 if problem.startswith("pod") else 500, text=problem)
-        query = request.query
-        command = query.getall("command", [])
-        streams = _streams(query)
-        if not any((streams["stdin"], streams["stdout"], streams["stderr"])):
-            return web.Response(status=400, text="you must specify at least 1 of stdin, stdout, stderr")
-        if streams["tty"]:
-            streams["stderr"] = False
-        return await self._pass(request, self._cri.exec_url(container_id, list(command), **streams))
+        command = list(request.query.getall("command", []))
+        return await self._pass_streams(request, functools.partial(self._cri.exec_url, command=command))
 
     async def attach(self, request: web.Request) -> web.StreamResponse:
+        return await self._pass_streams(request, self._cri.attach_url)
+
+    async def _pass_streams(self, request: web.Request, url_of: Callable[..., Awaitable[str]]) -> web.StreamResponse:
         container_id, problem = self._running_container(request)
         if problem:
             return web.Response(status=404 if problem.startswith("pod") else 500, text=problem)
@@ -289,7 +274,7 @@ class KubeletServer:
             return web.Response(status=400, text="you must specify at least 1 of stdin, stdout, stderr")
         if streams["tty"]:
             streams["stderr"] = False
-        return await self._pass(request, self._cri.attach_url(container_id, **streams))
+        return await self._pass(request, url_of(container_id, **streams))
 
     async def port_forward(self, request: web.Request) -> web.StreamResponse:
         pod = self._pods.find(request.match_info["namespace"], request.match_info["pod"])
@@ -344,24 +329,22 @@ def file_below(root: Path, name: str) -> Path | None:
         return None
 
 
-class LogError(Exception):
-    """There is no log to show; the text is the user's."""
+LogError = ValueError  # A former name.
 
 
-def log_container(pod: Object, container: str, previous: bool) -> str:
-    """The id of the container whose log is meant (validateContainerLogStatus). Raises LogError."""
+def log_container(pod: k8s.Pod, container: str, previous: bool) -> str:
+    """The id of the container whose log is meant (validateContainerLogStatus). Raises ValueError."""
     status = pod.get("status") or {}
     name = pod_spec.name(pod)
-    lists = ("initContainerStatuses", "containerStatuses", "ephemeralContainerStatuses")
-    found = next((s for field in lists for s in status.get(field) or [] if s["name"] == container), None)
+    found = next((s for s in container_statuses.all_of(status) if s["name"] == container), None)
     if found is None:
-        raise LogError(f'container "{container}" in pod "{name}" is not available')
+        raise ValueError(f'container "{container}" in pod "{name}" is not available')
     state = found.get("state") or {}
     last = get_in(found, "lastState", "terminated")
     chosen = ""
     if previous:
         if not last or not last.get("containerID"):
-            raise LogError(f'previous terminated container "{container}" in pod "{name}" not found')
+            raise ValueError(f'previous terminated container "{container}" in pod "{name}" not found')
         chosen = last["containerID"]
     elif state.get("running"):
         chosen = found["containerID"]
@@ -374,9 +357,9 @@ def log_container(pod: Object, container: str, previous: bool) -> str:
         text = {"ErrImagePull": "image can't be pulled", "ImagePullBackOff": "trying and failing to pull image"}.get(
             reason, reason
         )
-        raise LogError(f'container "{container}" in pod "{name}" is waiting to start: {text}')
+        raise ValueError(f'container "{container}" in pod "{name}" is waiting to start: {text}')
     if not chosen:
-        raise LogError(f'container "{container}" in pod "{name}" is terminated')
+        raise ValueError(f'container "{container}" in pod "{name}" is terminated')
     return str(chosen).removeprefix(container_statuses.RUNTIME_PREFIX)
 
 
@@ -385,12 +368,12 @@ def _flag(text: str | None) -> bool:
     return text is not None and text.lower() not in ("false", "0")
 
 
-def _streams(query: Any) -> dict[str, bool]:
+def _streams(query: Mapping[str, str]) -> dict[str, bool]:
     names = {"stdin": "input", "stdout": "output", "stderr": "error", "tty": "tty"}
     return {ours: _flag(query.get(theirs)) for ours, theirs in names.items()}
 
 
-def log_options(query: Any) -> log_reader.Options:
+def log_options(query: Mapping[str, str]) -> log_reader.Options:
     """Raises ValueError in the API's words."""
     numbers: dict[str, int | None] = {}
     for name, lowest in (("tailLines", 0), ("sinceSeconds", 1), ("limitBytes", 1)):
@@ -414,7 +397,11 @@ def log_options(query: Any) -> log_reader.Options:
     )
 
 
-def _json(body: Any) -> web.Response:
+def _pod_list(items: Sequence[object]) -> web.Response:
+    return _json({"kind": "PodList", "apiVersion": "v1", "metadata": {}, "items": items})
+
+
+def _json(body: object) -> web.Response:
     return web.Response(body=orjson.dumps(body), content_type="application/json")
 
 

@@ -6,7 +6,7 @@ import asyncio
 import contextlib
 from pathlib import Path
 
-from kubette.apimachinery import timestamps
+from kubette.apimachinery import k8s, timestamps
 from kubette.apimachinery.objects import Object
 from kubette.cri import api_pb2
 from kubette.kubelet.containers import container_config
@@ -17,6 +17,7 @@ from kubette.kubelet.node.usage_meter import UsageMeter
 from kubette.kubelet.serving import cadvisor, kernel_counters
 from kubette.kubelet.serving.exposition import Exposition, counter, gauge
 from kubette.kubelet.volumes import usage
+from kubette.kubelet.volumes.stats import FsStats, VolumeStats, fs_stats
 from kubette.stdx.clock import Clock
 
 _RATES_MAX = 8192
@@ -126,10 +127,10 @@ class Statistics:
             "swap": {"time": stamp, "swapUsageBytes": stats.swap.swap_usage_bytes.value},
         }
 
-    async def _logs(self, container: api_pb2.Container) -> Object:
-        metadata = {
-            name: container.labels.get(f"io.kubernetes.pod.{name}", "") for name in ("name", "namespace", "uid")
-        }
+    async def _logs(self, container: api_pb2.Container) -> FsStats:
+        metadata: k8s.ObjectMeta = {}
+        for name in ("name", "namespace", "uid"):
+            metadata[name] = container.labels.get(f"io.kubernetes.pod.{name}", "")
         directory = Path(
             container_config.pod_log_directory({"metadata": metadata}, self._pod_logs_dir), container.metadata.name
         )
@@ -138,17 +139,8 @@ class Statistics:
             return {"usedBytes": measured.used, "inodesUsed": measured.inodes_used}
         return {"usedBytes": 0, "inodesUsed": 0}
 
-    def _disk(self, stamp: str) -> Object:
-        disk = usage.of_file_system(Path(self._root_dir))
-        return {
-            "time": stamp,
-            "availableBytes": disk.available,
-            "capacityBytes": disk.capacity,
-            "usedBytes": disk.used,
-            "inodesFree": disk.inodes_free,
-            "inodes": disk.inodes,
-            "inodesUsed": disk.inodes_used,
-        }
+    def _disk(self, stamp: str) -> FsStats:
+        return fs_stats(usage.of_file_system(Path(self._root_dir)), stamp)
 
     async def _node(self, stamp: str) -> Object:
         used = await asyncio.to_thread(self._meter.read)
@@ -171,7 +163,7 @@ class Statistics:
             },
         }
 
-    async def _add_details(self, node: Object, pods: dict[str, Object], disk: Object) -> None:
+    async def _add_details(self, node: Object, pods: dict[str, Object], disk: FsStats) -> None:
         """Add the figures of disks, networks and processes."""
         stamp = disk["time"]
         images = await self._cri.image_usage()
@@ -245,7 +237,7 @@ def _new_pod(sandbox: api_pb2.PodSandbox) -> Object:
     return {"podRef": reference, "startTime": timestamps.format_time(sandbox.created_at / 1e9), "containers": []}
 
 
-def _add_up(pod: Object, disk: Object) -> None:
+def _add_up(pod: Object, disk: FsStats) -> None:
     """A pod uses what its containers use."""
     containers = pod["containers"]
     for section, fields in _SUMMED.items():
@@ -260,13 +252,13 @@ def _add_up(pod: Object, disk: Object) -> None:
             )
 
 
-def add_volumes(pod: Object, volumes: list[Object], local: set[str]) -> None:
+def add_volumes(pod: Object, volumes: list[VolumeStats], local: set[str]) -> None:
     """Add its volumes to a pod of the summary. Those named in `local` count as its ephemeral storage."""
     pod["volume"] = volumes
     for field in ("usedBytes", "inodesUsed"):
         pod["ephemeral-storage"][field] += sum(volume[field] for volume in volumes if volume["name"] in local)
 
 
-def _network(stamp: str, name: str, counts: list[int]) -> Object:
+def _network(stamp: str, name: str, counts: list[int]) -> dict[str, object]:
     interface = {"name": name, **dict(zip(("rxBytes", "rxErrors", "txBytes", "txErrors"), counts, strict=True))}
     return {"time": stamp, **interface, "interfaces": [interface]}

@@ -5,9 +5,8 @@ Runs beside the workers: static pods do not wait for an API server, because one 
 
 import asyncio
 from collections.abc import Callable
-from typing import Any
 
-from kubette.apimachinery import status
+from kubette.apimachinery import k8s, status
 from kubette.apimachinery.status import ApiError
 from kubette.client import resources
 from kubette.client.rest import Client
@@ -28,7 +27,7 @@ class MirrorPods:
     """
 
     def __init__(
-        self, client: Client, pods: PodManager, node: Callable[[], dict[str, Any] | None], ready: Callable[[], bool]
+        self, client: Client, pods: PodManager, node: Callable[[], k8s.Node | None], ready: Callable[[], bool]
     ) -> None:
         self._client = client
         self._pods = pods
@@ -76,7 +75,7 @@ class MirrorPods:
                     done = False
         return done
 
-    async def _create(self, pod: pod_spec.Pod, node: dict[str, Any]) -> None:
+    async def _create(self, pod: k8s.Pod, node: k8s.Node) -> None:
         try:
             await self._client.create(resources.PODS, pod_spec.namespace(pod), static_pods.mirror_of(pod, node))
             log.v(2, "Created mirror pod", pod=pod_spec.key(pod))
@@ -84,7 +83,7 @@ class MirrorPods:
             if not status.is_already_exists(error):
                 raise
 
-    async def _delete(self, mirror: pod_spec.Pod) -> None:
+    async def _delete(self, mirror: k8s.Pod) -> None:
         try:
             namespace, name = pod_spec.namespace(mirror), pod_spec.name(mirror)
             await self._client.delete(resources.PODS, namespace, name, grace_period_s=0, uid=pod_spec.uid(mirror))

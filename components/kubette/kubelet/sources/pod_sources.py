@@ -11,7 +11,7 @@ import os
 from collections.abc import Callable, Mapping
 from pathlib import Path
 
-from kubette.apimachinery import timestamps
+from kubette.apimachinery import k8s, timestamps
 from kubette.client import resources
 from kubette.client.informer import Handler, Informer
 from kubette.client.rest import Client
@@ -19,7 +19,6 @@ from kubette.component_base import logs
 from kubette.component_base.configuration import config_file
 from kubette.component_base.configuration.config_file import ConfigFileError
 from kubette.kubelet.pods import pod_spec
-from kubette.kubelet.pods.pod_spec import Pod
 from kubette.kubelet.sources import static_pods
 from kubette.stdx import inotify
 from kubette.stdx.clock import Clock
@@ -35,12 +34,12 @@ SETTLE_S = 0.02  # an editor's write, rename and chmod are one change
 class Told:
     """The static pods of one source that the kubelet knows of."""
 
-    def __init__(self, put: Callable[[Pod], None], remove: Callable[[Pod], None]) -> None:
+    def __init__(self, put: Callable[[k8s.Pod], None], remove: Callable[[k8s.Pod], None]) -> None:
         self._put = put
         self._remove = remove
-        self._pods: dict[str, Pod] = {}  # by full name
+        self._pods: dict[str, k8s.Pod] = {}  # by full name
 
-    def follow(self, wanted: Mapping[str, Pod]) -> None:
+    def follow(self, wanted: Mapping[str, k8s.Pod]) -> None:
         """Report what is new, changed or gone."""
         for name, pod in list(self._pods.items()):
             if name not in wanted or pod_spec.uid(wanted[name]) != pod_spec.uid(pod):
@@ -60,8 +59,8 @@ class FileSource:
         node_name: str,
         clock: Clock,
         rescan_s: float,
-        put: Callable[[Pod], None],
-        remove: Callable[[Pod], None],
+        put: Callable[[k8s.Pod], None],
+        remove: Callable[[k8s.Pod], None],
         may_reference: bool = False,
     ) -> None:
         self._path = path
@@ -70,7 +69,7 @@ class FileSource:
         self._may_reference = may_reference
         self._rescan_s = max(rescan_s, RESCAN_S_MIN)
         self._told = Told(put, remove)
-        self._by_file: dict[str, tuple[bytes, Pod | None]] = {}
+        self._by_file: dict[str, tuple[bytes, k8s.Pod | None]] = {}
         self._doubles: dict[str, str] = {}  # file -> the one that counts in its place
         self.has_synced = False
 
@@ -85,7 +84,7 @@ class FileSource:
         self._told.follow(self._wanted())
         self.has_synced = True
 
-    def _wanted(self) -> dict[str, Pod]:
+    def _wanted(self) -> dict[str, k8s.Pod]:
         """The pods of all files by full name."""
         files: dict[str, str] = {}
         doubles = {}
@@ -127,7 +126,7 @@ class FileSource:
                     present[str(file)] = self._by_file[str(file)][0]
         return present
 
-    def _parse(self, file: str, content: bytes) -> Pod | None:
+    def _parse(self, file: str, content: bytes) -> k8s.Pod | None:
         try:
             try:
                 document = static_pods.checked(config_file.parse_document(content, file), file)
@@ -170,7 +169,7 @@ class ApiSource:
     """The pods bound to this node, mirrors included."""
 
     def __init__(
-        self, client: Client, node_name: str, put: Callable[[Pod], None], remove: Callable[[Pod], None]
+        self, client: Client, node_name: str, put: Callable[[k8s.Pod], None], remove: Callable[[k8s.Pod], None]
     ) -> None:
         self.informer = Informer(client, resources.PODS, field_selector=f"spec.nodeName={node_name}")
         self._put = put
@@ -199,12 +198,12 @@ class ApiSource:
             self._synced.set()
             await scope.wait()
 
-    def _replaced(self, old: Pod, new: Pod) -> None:
+    def _replaced(self, old: k8s.Pod, new: k8s.Pod) -> None:
         if pod_spec.uid(old) != pod_spec.uid(new):
             # Deleted and created again under the same name between two looks.
             self._remove(old)
         self._put(new)
 
 
-def _seniority(pod: Pod) -> tuple[bool, str]:
+def _seniority(pod: k8s.Pod) -> tuple[bool, str]:
     return not pod_spec.has_begun(pod), pod["metadata"].get("creationTimestamp") or ""

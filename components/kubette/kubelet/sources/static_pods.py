@@ -7,18 +7,18 @@ file and the node: the same file gives the same pod after a restart, a changed f
 
 import copy
 import hashlib
-from typing import Any
+from typing import Any, cast
 
 import orjson
 
 from kubette.api import pod_references, priorities
-from kubette.apimachinery.objects import Object
+from kubette.apimachinery import k8s
 from kubette.component_base.feature_gates import FeatureGates
 from kubette.kubelet.pods import pod_spec
 from kubette.stdx.mappings import get_in
 
 BACKUPS = ("~", ".bak", ".backup", ".old", ".orig", ".save", ".swp", ".swo", ".swx", ".rpmsave", ".dpkg-old")
-PROBE_DEFAULTS = {"timeoutSeconds": 1, "periodSeconds": 10, "successThreshold": 1, "failureThreshold": 3}
+PROBE_DEFAULTS: k8s.Probe = {"timeoutSeconds": 1, "periodSeconds": 10, "successThreshold": 1, "failureThreshold": 3}
 # What a volume, or a source of a projected one, needs of the API, in upstream's words.
 _VOLUME_NEEDS = {
     "azureFile": "secrets",
@@ -36,7 +36,7 @@ class InvalidManifest(Exception):
     """The file is no pod; the text says why."""
 
 
-def checked(document: Any, path: str) -> Object:
+def checked(document: Any, path: str) -> k8s.Pod:
     """What a file of the directory says, if it is a Pod. Raises InvalidManifest."""
     for field, label in (("kind", "Kind"), ("apiVersion", "apiVersion")):
         if not isinstance(document, dict) or not document.get(field):
@@ -48,8 +48,7 @@ def checked(document: Any, path: str) -> Object:
         raise no_pod(path, f"invalid pod: {document['kind']}; a file describes one Pod")
     if document.get("apiVersion") != "v1":
         raise no_pod(path, f'no kind "Pod" is registered for version "{document["apiVersion"]}"')
-    manifest: Object = document
-    return manifest
+    return cast(k8s.Pod, document)
 
 
 def no_pod(path: str, why: str) -> InvalidManifest:
@@ -74,8 +73,8 @@ def may_reference(features: FeatureGates) -> bool:
 
 
 def from_manifest(
-    document: Object, path: str, node_name: str, now_text: str, source: str = "file", may_reference: bool = False
-) -> Object:
+    document: k8s.Pod, path: str, node_name: str, now_text: str, source: str = "file", may_reference: bool = False
+) -> k8s.Pod:
     """The static pod of one manifest; `path` is its address when `source` is http. Raises InvalidManifest."""
     try:
         pod = _pod(document, path, node_name, now_text, source)
@@ -86,7 +85,7 @@ def from_manifest(
         raise no_pod(path, f"a field is missing or of the wrong type: {error}") from None
 
 
-def _referenced(pod: Object) -> str:
+def _referenced(pod: k8s.Pod) -> str:
     """The first resource of the API of which the pod names an object, in the order of upstream's HasAPIObjectReference;
     empty for none.
     """
@@ -107,7 +106,7 @@ def _referenced(pod: Object) -> str:
     return ""
 
 
-def _pod(document: Object, path: str, node_name: str, now_text: str, source: str) -> Object:
+def _pod(document: k8s.Pod, path: str, node_name: str, now_text: str, source: str) -> k8s.Pod:
     pod = copy.deepcopy(document)
     metadata = pod.setdefault("metadata", {})
     spec = pod.get("spec")
@@ -130,31 +129,28 @@ def _pod(document: Object, path: str, node_name: str, now_text: str, source: str
     }
     spec["nodeName"] = node_name
     tolerations = spec.setdefault("tolerations", [])
-    everything = {"effect": "NoExecute", "operator": "Exists"}
+    everything: k8s.Toleration = {"effect": "NoExecute", "operator": "Exists"}
     if everything not in tolerations:
         tolerations.append(everything)
     set_defaults(pod)
     return pod
 
 
-def hash_of(document: Object, origin: str) -> str:
+def hash_of(document: k8s.Pod, origin: str) -> str:
     """32 hex digits, stable over restarts."""
     content = orjson.dumps(document, option=orjson.OPT_SORT_KEYS | orjson.OPT_NON_STR_KEYS)
     return hashlib.md5(origin.encode() + content, usedforsecurity=False).hexdigest()
 
 
-def set_defaults(pod: Object) -> None:
+def set_defaults(pod: k8s.Pod) -> None:
     """core/v1's defaults of a pod, as far as this node reads them."""
     spec = pod["spec"]
-    for field, value in (
-        ("restartPolicy", "Always"),
-        ("dnsPolicy", "ClusterFirst"),
-        ("terminationGracePeriodSeconds", pod_spec.DEFAULT_GRACE_PERIOD_S),
-        ("enableServiceLinks", True),
-        ("schedulerName", "default-scheduler"),
-        ("securityContext", {}),
-    ):
-        spec.setdefault(field, value)
+    spec.setdefault("restartPolicy", "Always")
+    spec.setdefault("dnsPolicy", "ClusterFirst")
+    spec.setdefault("terminationGracePeriodSeconds", pod_spec.DEFAULT_GRACE_PERIOD_S)
+    spec.setdefault("enableServiceLinks", True)
+    spec.setdefault("schedulerName", "default-scheduler")
+    spec.setdefault("securityContext", {})
     if str(spec.get("priorityClassName", "")).startswith("system-") and "priority" not in spec:
         # Admission would have resolved these two, which every cluster has.
         spec["priority"] = priorities.SYSTEM_PRIORITY_CLASSES.get(spec["priorityClassName"], 0)
@@ -169,7 +165,7 @@ def set_defaults(pod: Object) -> None:
         _container_defaults(pod, container)
 
 
-def _container_defaults(pod: Object, container: Object) -> None:
+def _container_defaults(pod: k8s.Pod, container: k8s.Container) -> None:
     image = container["image"]
     tagged = ":" in image.rsplit("/", 1)[-1] or "@" in image
     latest = not tagged or image.endswith(":latest")
@@ -186,8 +182,7 @@ def _container_defaults(pod: Object, container: Object) -> None:
     for kind in ("livenessProbe", "readinessProbe", "startupProbe"):
         probe = container.get(kind)
         if probe:
-            for field, value in PROBE_DEFAULTS.items():
-                probe.setdefault(field, value)
+            probe.update(PROBE_DEFAULTS | probe)
             if "httpGet" in probe:
                 probe["httpGet"].setdefault("path", "/")
                 probe["httpGet"].setdefault("scheme", "HTTP")
@@ -196,7 +191,7 @@ def _container_defaults(pod: Object, container: Object) -> None:
             entry["valueFrom"]["fieldRef"].setdefault("apiVersion", "v1")
 
 
-def mirror_of(pod: Object, node: Object) -> Object:
+def mirror_of(pod: k8s.Pod, node: k8s.Node) -> k8s.Pod:
     """What the API server is shown of a static pod: owned by the node, and named by the hash of what it mirrors."""
     mirror = copy.deepcopy(pod)
     metadata = mirror["metadata"]
@@ -216,7 +211,7 @@ def mirror_of(pod: Object, node: Object) -> Object:
     return mirror
 
 
-def is_mirror_of(mirror: Object, pod: Object) -> bool:
+def is_mirror_of(mirror: k8s.Pod, pod: k8s.Pod) -> bool:
     """Whether the mirror shows the present manifest."""
     return pod_spec.annotations(mirror).get(pod_spec.CONFIG_MIRROR) == pod_spec.annotations(pod).get(
         pod_spec.CONFIG_HASH

@@ -5,18 +5,16 @@ convertToAPIContainerStatuses).
 from collections.abc import Mapping
 from dataclasses import dataclass, field
 from enum import StrEnum
-from typing import Any
+from typing import cast
 
-from kubette.apimachinery import timestamps
-from kubette.apimachinery.objects import Object
+from kubette.apimachinery import k8s, timestamps
 from kubette.kubelet.cri.runtime_state import Container, ContainerState, PodRuntime
 from kubette.kubelet.decisions import pod_actions
 from kubette.kubelet.decisions.resize import Progress
 from kubette.kubelet.pods import pod_spec
-from kubette.kubelet.pods.pod_spec import Pod
 from kubette.stdx.mappings import get_in
 
-Status = dict[str, Any]
+Status = k8s.ContainerStatus
 
 CONTAINER_CREATING = "ContainerCreating"
 POD_INITIALIZING = "PodInitializing"
@@ -42,6 +40,11 @@ class Group(StrEnum):
     EPHEMERAL = "ephemeralContainerStatuses"
 
 
+def all_of(status: k8s.PodStatus) -> list[Status]:
+    """Return the statuses of the init, regular and ephemeral containers."""
+    return [entry for group in Group for entry in status.get(group.value) or ()]
+
+
 @dataclass(frozen=True, slots=True)
 class Inputs:
     """What the status depends on beside the pod and the runtime."""
@@ -61,12 +64,12 @@ class Inputs:
     resize: tuple[str, str, str] | None = None  # the condition of a resize that waits, its reason and message
     resize_progress: Progress | None = None  # a resize that is allocated, but not yet carried out
     # the pod with the resources that its running containers have, if these are not the allocated ones
-    actuated: Pod | None = None
+    actuated: k8s.Pod | None = None
     disruption_message: str = ""  # of the DisruptionTarget condition, if it differs from the pod's message
     has_recursive_read_only: bool = True  # whether the runtime can make such mounts
 
 
-def unknown_end(message: str = _NOT_LOCATED) -> Object:
+def unknown_end(message: str = _NOT_LOCATED) -> k8s.ContainerStateTerminated:
     """The end of a container of which nothing is left that tells how it went."""
     return {
         "exitCode": 137,
@@ -77,7 +80,7 @@ def unknown_end(message: str = _NOT_LOCATED) -> Object:
     }
 
 
-def container_statuses(pod: Pod, group: Group, runtime: PodRuntime, inputs: Inputs) -> list[Status]:
+def container_statuses(pod: k8s.Pod, group: Group, runtime: PodRuntime, inputs: Inputs) -> list[Status]:
     """One status a container. Init containers are in the order of the spec, the others are sorted by name."""
     specs = {
         Group.INIT: pod_spec.init_containers,
@@ -101,9 +104,9 @@ def container_statuses(pod: Pod, group: Group, runtime: PodRuntime, inputs: Inpu
     return answer if group is Group.INIT else sorted(answer, key=lambda status: status["name"])
 
 
-def _terminated(container: Container) -> Object:
+def _terminated(container: Container) -> k8s.ContainerState:
     reason = container.reason or ("Completed" if container.exit_code == 0 else "Error")
-    state: Object = {"exitCode": container.exit_code, "reason": reason}
+    state: k8s.ContainerStateTerminated = {"exitCode": container.exit_code, "reason": reason}
     if container.message:
         state["message"] = container.message
     state["startedAt"] = timestamps.format_time(container.started_at)  # 1970 if it never started, as upstream shows it
@@ -149,14 +152,16 @@ def _from_runtime(attempts: list[Container], old: Status | None, inputs: Inputs)
     return status
 
 
-def _without_runtime(pod: Pod, spec: Object, group: Group, old: Status | None, runtime: PodRuntime) -> Status:
+def _without_runtime(
+    pod: k8s.Pod, spec: k8s.Container, group: Group, old: Status | None, runtime: PodRuntime
+) -> Status:
     """A container the runtime does not know (yet, or any more)."""
     old_state = (old or {}).get("state") or {}
     old_last = (old or {}).get("lastState") or {}
     is_removed = _was_restarting_all(pod) and old is not None and "waiting" not in old_state
     if old is not None and old_state.get("terminated") and not is_removed:
         # It ended and was garbage-collected: what we reported stays true.
-        return dict(old)
+        return old.copy()
     status: Status = {
         "name": spec["name"],
         "state": {"waiting": {"reason": POD_INITIALIZING if pod_spec.init_containers(pod) else CONTAINER_CREATING}},
@@ -172,15 +177,7 @@ def _without_runtime(pod: Pod, spec: Object, group: Group, old: Status | None, r
         status["lastState"] = {"terminated": unknown_end(_REMOVED) | {"reason": RESTARTING_ALL}}
         status["restartCount"] += 1
     elif group is Group.INIT and not pod_spec.is_sidecar(spec) and any(c.name in regular for c in runtime.containers):
-        status["state"] = {
-            "terminated": {
-                "exitCode": 0,
-                "reason": "Completed",
-                "message": _INITIALIZED_BEFORE,
-                "startedAt": None,
-                "finishedAt": None,
-            }
-        }
+        status["state"] = {"terminated": unknown_end(_INITIALIZED_BEFORE) | {"exitCode": 0, "reason": "Completed"}}
     elif old_state.get("running") and not old_last.get("terminated"):
         # It ran and is gone without a trace (a reboot, the runtime's store lost): counted as one end.
         status["lastState"] = {"terminated": unknown_end(_NOT_LOCATED_USED_TO_RUN)}
@@ -188,12 +185,12 @@ def _without_runtime(pod: Pod, spec: Object, group: Group, old: Status | None, r
     return status
 
 
-def _was_restarting_all(pod: Pod) -> bool:
+def _was_restarting_all(pod: k8s.Pod) -> bool:
     conditions = get_in(pod, "status", "conditions") or ()
     return any(c["type"] == "AllContainersRestarting" and c.get("status") == "True" for c in conditions)
 
 
-def _apply_waiting(pod: Pod, spec: Object, status: Status, runtime: PodRuntime, inputs: Inputs) -> None:
+def _apply_waiting(pod: k8s.Pod, spec: k8s.Container, status: Status, runtime: PodRuntime, inputs: Inputs) -> None:
     """A container that could not be started waits, and says why; its last end moves to lastState."""
     waiting = inputs.waiting.get(spec["name"])
     if waiting is None or inputs.is_terminal or not pod_actions.should_be_restarted(pod, spec, runtime):
@@ -201,10 +198,12 @@ def _apply_waiting(pod: Pod, spec: Object, status: Status, runtime: PodRuntime, 
     if status["state"].get("terminated"):
         status["lastState"] = status["state"]
     reason, message = waiting
-    status["state"] = {"waiting": {"reason": reason, **({"message": message} if message else {})}}
+    status["state"] = {"waiting": {"reason": reason, "message": message} if message else {"reason": reason}}
 
 
-def _ready_and_started(spec: Object, status: Status, attempts: list[Container], inputs: Inputs, *, init: bool) -> None:
+def _ready_and_started(
+    spec: k8s.Container, status: Status, attempts: list[Container], inputs: Inputs, *, init: bool
+) -> None:
     running = bool(status["state"].get("running"))
     container_id = attempts[0].id if attempts else ""
     started = running and inputs.started.get(container_id, not spec.get("startupProbe"))
@@ -216,31 +215,31 @@ def _ready_and_started(spec: Object, status: Status, attempts: list[Container], 
         status["ready"] = started and inputs.ready.get(container_id, not spec.get("readinessProbe"))
 
 
-def _volume_mounts(spec: Object, inputs: Inputs) -> list[Object]:
+def _volume_mounts(spec: k8s.Container, inputs: Inputs) -> list[k8s.VolumeMountStatus]:
     mounts = []
     for mount in spec.get("volumeMounts") or []:
-        entry = {"name": mount["name"], "mountPath": mount["mountPath"]}
+        entry: k8s.VolumeMountStatus = {"name": mount["name"], "mountPath": mount["mountPath"]}
         if mount.get("readOnly"):
-            to_the_ground = (
+            is_recursive = (
                 mount.get("recursiveReadOnly") in ("Enabled", "IfPossible") and inputs.has_recursive_read_only
             )
-            entry |= {"readOnly": True, "recursiveReadOnly": "Enabled" if to_the_ground else "Disabled"}
+            entry |= {"readOnly": True, "recursiveReadOnly": "Enabled" if is_recursive else "Disabled"}
         mounts.append(entry)
     return mounts
 
 
-def _resources(spec: Object, status: Status, actuated: Pod | None) -> None:
+def _resources(spec: k8s.Container, status: Status, actuated: k8s.Pod | None) -> None:
     resources = spec.get("resources") or {}
     if resources.get("requests"):
         status["allocatedResources"] = resources["requests"]
     if actuated is not None and status["state"].get("running"):
         resources = (pod_spec.find_container(actuated, spec["name"]) or spec).get("resources") or {}
-    status["resources"] = {k: v for k, v in resources.items() if v}
+    status["resources"] = cast(k8s.ResourceRequirements, {k: v for k, v in resources.items() if v})
 
 
-def limit_messages(status: Status) -> None:
+def limit_messages(status: k8s.PodStatus) -> None:
     """Containers share the room that a pod has for their termination messages."""
-    entries = [entry for group in Group for entry in status.get(group.value) or []]
+    entries = all_of(status)
     for entry in entries:
         for state in (entry["state"], entry.get("lastState") or {}):
             end = state.get("terminated") or {}
@@ -251,7 +250,7 @@ def limit_messages(status: Status) -> None:
 # The end
 
 
-def end_statuses(pod: Pod, status: Status) -> None:
+def end_statuses(pod: k8s.Pod, status: k8s.PodStatus) -> None:
     """Once a pod is over, containers that never told how they ended count as failed; those that initialization never
     reached stay waiting.
     """
@@ -263,7 +262,7 @@ def end_statuses(pod: Pod, status: Status) -> None:
             entry["ready"] = entry["started"] = False
 
 
-def _has_initialized(pod: Pod, regular: list[Status], init: list[Status]) -> bool:
+def _has_initialized(pod: k8s.Pod, regular: list[Status], init: list[Status]) -> bool:
     if not pod_spec.init_containers(pod):
         return True
     if any(get_in(s, "lastState", "terminated") or "waiting" not in s["state"] for s in regular):

@@ -5,15 +5,13 @@ Nothing here asks or stores anything: the previous status, the waiting reasons o
 are given.
 """
 
-from typing import Any
+from typing import cast
 
 from kubette.api import pod_resources, qos
-from kubette.apimachinery import timestamps
-from kubette.apimachinery.objects import Object
+from kubette.apimachinery import k8s, timestamps
 from kubette.kubelet.cri.runtime_state import ContainerState, PodRuntime
 from kubette.kubelet.decisions import pod_actions, resize
 from kubette.kubelet.pods import pod_spec
-from kubette.kubelet.pods.pod_spec import Pod
 from kubette.kubelet.status import container_statuses
 from kubette.kubelet.status.container_statuses import Group, Inputs
 from kubette.stdx.mappings import get_in
@@ -29,10 +27,10 @@ OWN_CONDITIONS = PASSING_CONDITIONS | {
 }
 TERMINATION_BY_KUBELET = "TerminationByKubelet"
 
-Status = dict[str, Any]
+Status = k8s.PodStatus
 
 
-def compute_status(pod: Pod, runtime: PodRuntime, inputs: Inputs) -> Status:
+def compute_status(pod: k8s.Pod, runtime: PodRuntime, inputs: Inputs) -> Status:
     """The whole new status; conditions keep their transition time where they did not change."""
     old: Status = pod.get("status") or {}
     status: Status = {}
@@ -44,13 +42,11 @@ def compute_status(pod: Pod, runtime: PodRuntime, inputs: Inputs) -> Status:
         # How a pod ended stays true, whatever is left of its containers.
         status["phase"] = old["phase"]
     if status["phase"] == old.get("phase"):
-        status |= {name: old[name] for name in ("reason", "message") if old.get(name)}
+        status |= _kept(old, "reason", "message")
     if inputs.is_terminal and inputs.terminated_reason:
         status["phase"] = "Failed"
         status["reason"], status["message"] = inputs.terminated_reason
-    for name in ("resize", "nominatedNodeName", "resourceClaimStatuses", "extendedResourceClaimStatus"):
-        if old.get(name):
-            status[name] = old[name]
+    status |= _kept(old, "resize", "nominatedNodeName", "resourceClaimStatuses", "extendedResourceClaimStatus")
     if inputs.is_generation_tracked and pod["metadata"].get("generation"):
         status["observedGeneration"] = pod["metadata"]["generation"]
     status["qosClass"] = old.get("qosClass") or qos.qos_class(pod)
@@ -65,9 +61,13 @@ def compute_status(pod: Pod, runtime: PodRuntime, inputs: Inputs) -> Status:
     return status
 
 
-def rejected_status(pod: Pod, reason: str, message: str, inputs: Inputs) -> Status:
+def _kept(old: Status, *fields: str) -> Status:
+    return cast(Status, {name: old.get(name) for name in fields if old.get(name)})
+
+
+def rejected_status(pod: k8s.Pod, reason: str, message: str, inputs: Inputs) -> Status:
     """The status of a pod that the node does not admit."""
-    status = {
+    status: Status = {
         **(pod.get("status") or {}),
         "phase": "Failed",
         "reason": reason,
@@ -81,12 +81,12 @@ def rejected_status(pod: Pod, reason: str, message: str, inputs: Inputs) -> Stat
 
 def with_sandbox(status: Status, now: float) -> Status:
     """The status with PodReadyToStartContainers true."""
-    ready = {"status": "True", "lastTransitionTime": timestamps.format_time(now)}
+    ready: k8s.PodCondition = {"status": "True", "lastTransitionTime": timestamps.format_time(now)}
     conditions = [c | ready if c["type"] == "PodReadyToStartContainers" else c for c in status.get("conditions") or ()]
     return {**status, "conditions": conditions}
 
 
-def _pod_resources(pod: Pod, status: Status, inputs: Inputs) -> None:
+def _pod_resources(pod: k8s.Pod, status: Status, inputs: Inputs) -> None:
     """What the pod has as a whole: its own resources, or the sum of its containers'."""
     if allocated := pod_resources.total(pod["spec"], "requests"):
         status["allocatedResources"] = {name: str(amount) for name, amount in allocated.items()}
@@ -96,19 +96,19 @@ def _pod_resources(pod: Pod, status: Status, inputs: Inputs) -> None:
         resize.pod_limits(actuated) if status["phase"] == "Running" else pod_resources.total(actuated["spec"], "limits")
     )
     status["resources"] = {}
-    for side, amounts in (("limits", limits), ("requests", pod_resources.total(actuated["spec"], "requests"))):
-        if amounts:
+    for side in ("limits", "requests"):
+        if amounts := limits if side == "limits" else pod_resources.total(actuated["spec"], side):
             status["resources"][side] = {name: str(amount) for name, amount in amounts.items()}
 
 
-def _end(pod: Pod, status: Status) -> None:
+def _end(pod: k8s.Pod, status: Status) -> None:
     """The last word about a pod (the status manager's TerminatePod): its conditions keep telling how far it came."""
     container_statuses.end_statuses(pod, status)
     if not pod_spec.is_static(pod) and not pod_spec.is_finished(status):
         status["phase"] = "Failed"
 
 
-def _addresses(pod: Pod, runtime: PodRuntime, inputs: Inputs, old: Status, status: Status) -> None:
+def _addresses(pod: k8s.Pod, runtime: PodRuntime, inputs: Inputs, old: Status, status: Status) -> None:
     if inputs.host_ips:
         status["hostIP"] = inputs.host_ips[0]
         if inputs.release >= (1, 29):
@@ -128,9 +128,9 @@ def _addresses(pod: Pod, runtime: PodRuntime, inputs: Inputs, old: Status, statu
 # Phase
 
 
-def phase(pod: Pod, status: Status, runtime: PodRuntime, *, is_terminal: bool) -> str:
+def phase(pod: k8s.Pod, status: Status, runtime: PodRuntime, *, is_terminal: bool) -> str:
     """upstream's getPhase."""
-    shown = {s["name"]: s for s in [*(status.get(Group.INIT) or []), *status[Group.REGULAR]]}
+    shown = {s["name"]: s for s in [*(status.get("initContainerStatuses") or []), *status["containerStatuses"]]}
     pending = pending_sidecars = running = waiting = unknown = 0
     for spec in pod_spec.init_containers(pod):
         known = shown.get(spec["name"])
@@ -174,21 +174,20 @@ def phase(pod: Pod, status: Status, runtime: PodRuntime, *, is_terminal: bool) -
     return "Succeeded" if stopped == succeeded else "Failed"
 
 
-def _runs_again(pod: Pod, container: Object, end: Object) -> bool:
+def _runs_again(pod: k8s.Pod, container: k8s.Container, end: k8s.ContainerStateTerminated) -> bool:
     return end.get("reason") == container_statuses.RESTARTING_ALL or pod_spec.container_wants_restart(
         pod, container, end["exitCode"]
     )
 
 
-def _last_end(known: Status | None) -> Object | None:
+def _last_end(known: k8s.ContainerStatus | None) -> k8s.ContainerStateTerminated | None:
     """How a container that does not run ended last; None when it runs, or never ran."""
     if known is None or known["state"].get("running"):
         return None
-    terminated: Object | None = known["state"].get("terminated") or get_in(known, "lastState", "terminated")
-    return terminated
+    return known["state"].get("terminated") or get_in(known, "lastState", "terminated")
 
 
-def _has_run(pod: Pod, runtime: PodRuntime) -> bool:
+def _has_run(pod: k8s.Pod, runtime: PodRuntime) -> bool:
     """Whether an ordinary container has run in the present sandbox: restarting sidecars do not make the pod Pending
     again.
     """
@@ -203,16 +202,14 @@ def _has_run(pod: Pod, runtime: PodRuntime) -> bool:
 # Conditions
 
 
-def conditions(pod: Pod, runtime: PodRuntime, status: Status, old: list[Object], inputs: Inputs) -> list[Object]:
+def conditions(
+    pod: k8s.Pod, runtime: PodRuntime, status: Status, old: list[k8s.PodCondition], inputs: Inputs
+) -> list[k8s.PodCondition]:
     """The kubelet's conditions; those of others (readiness gates, DisruptionTarget) are kept as they are."""
-    own: list[Object] = []
+    own: list[k8s.PodCondition] = []
     if inputs.release >= (1, 29):
-        own.append(
-            {
-                "type": "PodReadyToStartContainers",
-                "status": "False" if pod_actions.sandbox_changed(pod, runtime)[0] else "True",
-            }
-        )
+        has_changed = pod_actions.sandbox_changed(pod, runtime)[0]
+        own.append({"type": "PodReadyToStartContainers", "status": "False" if has_changed else "True"})
     initialized = _initialized(pod, status)
     was_initialized = any(c["type"] == "Initialized" and c.get("status") == "True" for c in old)
     if initialized["status"] == "False" and was_initialized and inputs.release >= (1, 36):
@@ -228,7 +225,7 @@ def conditions(pod: Pod, runtime: PodRuntime, status: Status, old: list[Object],
         kind, reason, message = inputs.resize
         own.append({"type": kind, "status": "True", "reason": reason, "message": message})
     if progress := inputs.resize_progress:
-        failure = {"reason": "Error", "message": progress.error} if progress.error else {}
+        failure: k8s.PodCondition = {"reason": "Error", "message": progress.error} if progress.error else {}
         own.append(
             {"type": "PodResizeInProgress", "status": "True", **failure, "observedGeneration": progress.generation}
         )
@@ -252,7 +249,7 @@ def conditions(pod: Pod, runtime: PodRuntime, status: Status, old: list[Object],
     return own + [c for c in old if c["type"] not in names]
 
 
-def _completed(status: Status) -> Object | None:
+def _completed(status: Status) -> k8s.PodCondition | None:
     if status["phase"] == "Succeeded":
         return {"status": "False", "reason": "PodCompleted"}
     if status["phase"] == "Failed":
@@ -260,7 +257,7 @@ def _completed(status: Status) -> Object | None:
     return None
 
 
-def _restarting_all(pod: Pod, runtime: PodRuntime, status: Status) -> Object:
+def _restarting_all(pod: k8s.Pod, runtime: PodRuntime, status: Status) -> k8s.PodCondition:
     if completed := _completed(status):
         return completed
     if pod_actions.restarting_all(pod, runtime):
@@ -272,7 +269,7 @@ def _restarting_all(pod: Pod, runtime: PodRuntime, status: Status) -> Object:
     return {"status": "False"}
 
 
-def _initialized(pod: Pod, status: Status) -> Object:
+def _initialized(pod: k8s.Pod, status: Status) -> k8s.PodCondition:
     if status["phase"] == "Succeeded":
         return {"status": "True", "reason": "PodCompleted"}
     known = {s["name"]: s for s in status.get("initContainerStatuses") or []}
@@ -289,13 +286,13 @@ def _initialized(pod: Pod, status: Status) -> Object:
     return _incomplete("ContainersNotInitialized", [("unknown", unknown), ("incomplete", incomplete)])
 
 
-def _containers_ready(pod: Pod, status: Status) -> Object:
+def _containers_ready(pod: k8s.Pod, status: Status) -> k8s.PodCondition:
     if completed := _completed(status):
         return completed
     known = {s["name"]: s for s in [*(status.get("initContainerStatuses") or []), *status["containerStatuses"]]}
     unready = []
     unknown = []
-    for spec in [*(c for c in pod_spec.init_containers(pod) if pod_spec.is_sidecar(c)), *pod_spec.containers(pod)]:
+    for spec in pod_spec.long_running_containers(pod):
         entry = known.get(spec["name"])
         if entry is None:
             unknown.append(spec["name"])
@@ -304,14 +301,14 @@ def _containers_ready(pod: Pod, status: Status) -> Object:
     return _incomplete("ContainersNotReady", [("unknown", unknown), ("unready", unready)])
 
 
-def _incomplete(reason: str, groups: list[tuple[str, list[str]]]) -> Object:
+def _incomplete(reason: str, groups: list[tuple[str, list[str]]]) -> k8s.PodCondition:
     messages = [f"containers with {adjective} status: [{' '.join(names)}]" for adjective, names in groups if names]
     return {"status": "False", "reason": reason, "message": ", ".join(messages)} if messages else {"status": "True"}
 
 
-def _ready(pod: Pod, old: list[Object], containers_ready: Object) -> Object:
+def _ready(pod: k8s.Pod, old: list[k8s.PodCondition], containers_ready: k8s.PodCondition) -> k8s.PodCondition:
     if containers_ready["status"] != "True":
-        return dict(containers_ready)
+        return containers_ready
     messages = []
     for gate in pod["spec"].get("readinessGates") or []:
         kind = gate["conditionType"]

@@ -8,8 +8,8 @@ deleted from the API, once and with its uid as precondition.
 import asyncio
 from collections.abc import Callable
 
+from kubette.apimachinery import k8s
 from kubette.apimachinery import status as api_status
-from kubette.apimachinery.objects import Object
 from kubette.apimachinery.status import ApiError
 from kubette.client import resources
 from kubette.client.rest import Client, PatchType
@@ -18,8 +18,8 @@ from kubette.component_base import logs
 from kubette.component_base.monitoring.metrics import Counter
 from kubette.kubelet.pods import pod_spec
 from kubette.kubelet.pods.pod_manager import PodManager
-from kubette.kubelet.pods.pod_spec import Pod
 from kubette.kubelet.status import status_patch
+from kubette.kubelet.status.container_statuses import Group
 from kubette.stdx.clock import Clock
 from kubette.stdx.mappings import get_in
 
@@ -30,11 +30,7 @@ RETRY_S = 1.0
 RECONCILE_S = 10.0  # upstream's syncPeriod of the status manager
 CONCURRENT_WRITES = 8
 LAST_WRITES_S = 3.0
-_CONTAINER_TYPES = {
-    "initContainerStatuses": "init_container",
-    "containerStatuses": "container",
-    "ephemeralContainerStatuses": "ephemeral_container",
-}
+_CONTAINER_TYPES = {Group.INIT: "init_container", Group.REGULAR: "container", Group.EPHEMERAL: "ephemeral_container"}
 
 
 class StatusManager:
@@ -53,7 +49,7 @@ class StatusManager:
         self._clock = clock
         self._may_delete = may_delete
         self._terminations = terminations
-        self._statuses: dict[str, Object] = {}
+        self._statuses: dict[str, k8s.PodStatus] = {}
         self._dirty: dict[str, None] = {}
         self._busy: set[str] = set()
         self._reconciled_at: dict[str, float] = {}
@@ -61,11 +57,11 @@ class StatusManager:
         self._written = asyncio.Event()
         self._written.set()
 
-    def get(self, uid: str) -> Object | None:
+    def get(self, uid: str) -> k8s.PodStatus | None:
         """The newest status, written or not."""
         return self._statuses.get(uid)
 
-    def set(self, pod: Pod, status: Object) -> None:
+    def set(self, pod: k8s.Pod, status: k8s.PodStatus) -> None:
         """The pod is like this now."""
         uid = pod_spec.uid(pod)
         if self._statuses.get(uid) == status:
@@ -74,12 +70,12 @@ class StatusManager:
         self._statuses[uid] = status
         self.mark(uid)
 
-    def _count_terminations(self, old: Object, new: Object) -> None:
+    def _count_terminations(self, old: k8s.PodStatus, new: k8s.PodStatus) -> None:
         if self._terminations is None:
             return
-        for field, container_type in _CONTAINER_TYPES.items():
-            counted = {one["name"] for one in old.get(field) or () if get_in(one, "state", "terminated")}
-            for entry in new.get(field) or ():
+        for group, container_type in _CONTAINER_TYPES.items():
+            counted = {one["name"] for one in old.get(group.value) or () if get_in(one, "state", "terminated")}
+            for entry in new.get(group.value) or ():
                 ended = get_in(entry, "state", "terminated")
                 if ended and entry["name"] not in counted:
                     self._terminations.inc(container_type, str(ended.get("exitCode", 0)), ended.get("reason", ""))
@@ -96,7 +92,7 @@ class StatusManager:
         for table in (self._statuses, self._dirty, self._reconciled_at):
             table.pop(uid, None)
 
-    def observed(self, shown: Pod, uid: str) -> None:
+    def observed(self, shown: k8s.Pod, uid: str) -> None:
         """The server shows the pod (or the mirror of `uid`) like this: if it is not as we know it (an old backup was
         restored), write again.
         """

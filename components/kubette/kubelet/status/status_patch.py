@@ -5,9 +5,7 @@ kubelet owns is replaced or removed. The uid in it makes the server refuse a pod
 the same name.
 """
 
-from typing import Any
-
-from kubette.apimachinery.objects import Object
+from kubette.apimachinery import k8s
 from kubette.kubelet.status.pod_status import OWN_CONDITIONS, PASSING_CONDITIONS, TERMINATION_BY_KUBELET
 
 OWNED = (
@@ -18,7 +16,7 @@ OWNED = (
 MERGED_BY_KEY = ("podIPs", "hostIPs")
 
 
-def normalized(value: Any) -> Any:
+def normalized(value: object) -> object:
     """Without nulls and empty objects: servers differ in which of those they keep."""
     if isinstance(value, dict):
         cleaned = {k: normalized(v) for k, v in value.items()}
@@ -28,16 +26,16 @@ def normalized(value: Any) -> Any:
     return value
 
 
-def is_kubelets(condition: Object) -> bool:
+def is_kubelets(condition: k8s.PodCondition) -> bool:
     """Whether the kubelet writes this condition. Its copy of any other may be stale, and must never be written back."""
     return condition["type"] in OWN_CONDITIONS or condition.get("reason") == TERMINATION_BY_KUBELET
 
 
-def status_patch(shown: Object, known: Object) -> Object | None:
+def status_patch(shown: k8s.PodStatus, known: k8s.PodStatus) -> dict[str, object] | None:
     """The `status` part of the patch from what the server shows to what the kubelet knows;
     None when they say the same.
     """
-    patch: Object = {}
+    patch: dict[str, object] = {}
     for name in OWNED:
         if name == "conditions":
             by_type = {c["type"]: c for c in shown.get("conditions") or []}
@@ -69,7 +67,7 @@ def status_patch(shown: Object, known: Object) -> Object | None:
             patch[name] = None
         elif isinstance(new, dict) and old:
             patch[name] = {"$patch": "replace", **new}
-        elif name in MERGED_BY_KEY and old:
+        elif name in MERGED_BY_KEY and isinstance(new, list) and old:
             patch[name] = [{"$patch": "replace"}, *new]
         else:
             patch[name] = new

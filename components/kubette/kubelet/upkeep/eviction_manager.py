@@ -9,6 +9,7 @@ import asyncio
 import contextlib
 from collections.abc import Awaitable, Callable, Mapping
 
+from kubette.apimachinery import k8s
 from kubette.component_base import logs
 from kubette.kubelet.agent import Agent
 from kubette.kubelet.configuration.config import Config
@@ -18,7 +19,6 @@ from kubette.kubelet.node import machine
 from kubette.kubelet.node.node_state import NodeState
 from kubette.kubelet.pods import pod_spec
 from kubette.kubelet.pods.pod_manager import PodManager
-from kubette.kubelet.pods.pod_spec import Pod
 from kubette.kubelet.pods.pod_workers import Termination
 from kubette.kubelet.pods.recorder import WARNING, EventRecorder
 from kubette.kubelet.upkeep.pod_usage import PodUsage
@@ -47,7 +47,7 @@ class EvictionManager:
         pods: PodManager,
         node: NodeState,
         clock: Clock,
-        volumes_of: Callable[[Pod], Awaitable[Mapping[str, Usage]]],
+        volumes_of: Callable[[k8s.Pod], Awaitable[Mapping[str, Usage]]],
         recorder: EventRecorder | None = None,
         free_images: Callable[[], Awaitable[None]] | None = None,
     ) -> None:
@@ -70,7 +70,7 @@ class EvictionManager:
     async def run(self) -> None:
         while True:
             self._wake.clear()
-            evicted: list[Pod] = []
+            evicted: list[k8s.Pod] = []
             try:
                 due = self._observe()
                 evicted = await self._evict_writers() or await self._relieve(due)
@@ -85,7 +85,7 @@ class EvictionManager:
                 async with asyncio.timeout(CLEANUP_TIMEOUT_S):
                     await self._agent.workers.wait_finished([pod_spec.uid(pod) for pod in evicted])
 
-    def _candidates(self) -> list[Pod]:
+    def _candidates(self) -> list[k8s.Pod]:
         workers = self._agent.workers
         running = [
             pod
@@ -114,7 +114,7 @@ class EvictionManager:
         # Memory comes first, and then hard thresholds, which leave the pod no time.
         return sorted(due, key=lambda one: (one.signal != MEMORY, one.grace_s is not None))
 
-    async def _relieve(self, due: list[eviction.Threshold]) -> list[Pod]:
+    async def _relieve(self, due: list[eviction.Threshold]) -> list[k8s.Pod]:
         """Free the resource of the first threshold, and return the pod that was evicted for it, if one was."""
         if not due:
             return []
@@ -143,7 +143,7 @@ class EvictionManager:
 
     # For its own excess
 
-    async def _evict_writers(self) -> list[Pod]:
+    async def _evict_writers(self) -> list[k8s.Pod]:
         """Evict the pods that use more local storage than their limits, and return them.
 
         Only pods with such a limit are measured.

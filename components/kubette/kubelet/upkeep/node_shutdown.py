@@ -8,14 +8,15 @@ over.
 import asyncio
 from collections.abc import Sequence
 
+from kubette.apimachinery import k8s
 from kubette.component_base import logs
 from kubette.component_base.node import init_client
 from kubette.kubelet.agent import Agent
 from kubette.kubelet.node.node_state import NodeState
 from kubette.kubelet.pods import pod_spec
 from kubette.kubelet.pods.pod_manager import PodManager
-from kubette.kubelet.pods.pod_spec import Pod
 from kubette.kubelet.pods.pod_workers import Termination
+from kubette.stdx import polling
 
 log = logs.logger(__name__)
 
@@ -23,14 +24,14 @@ REASON = ("Terminated", "Pod was terminated in response to imminent node shutdow
 RECONNECT_S = 5.0
 
 
-def in_turn(pods: Sequence[Pod], periods: Sequence[tuple[int, int]]) -> list[tuple[int, list[Pod]]]:
+def in_turn(pods: Sequence[k8s.Pod], periods: Sequence[tuple[int, int]]) -> list[tuple[int, list[k8s.Pod]]]:
     """(seconds, pods) in the order in which they end.
 
     `periods` are (lowest priority, seconds), highest first; pods below all of them go with the lowest.
     """
-    groups: list[tuple[int, list[Pod]]] = [(seconds, []) for _, seconds in periods]
+    groups: list[tuple[int, list[k8s.Pod]]] = [(seconds, []) for _, seconds in periods]
     for pod in pods:
-        priority = int(pod["spec"].get("priority") or 0)
+        priority = pod_spec.priority(pod)
         number = next((n for n, (least, _) in enumerate(periods) if priority >= least), len(periods) - 1)
         groups[number][1].append(pod)
     return [group for group in reversed(groups) if group[1]]
@@ -47,7 +48,9 @@ class NodeShutdown:
 
     async def run(self) -> None:
         """Until the machine goes down."""
-        while not self._node.shutting_down:
+        async for _ in polling.Attempts(pause=RECONNECT_S):
+            if self._node.shutting_down:
+                return
             try:
                 async with init_client.connect() as init:
                     await init.call("Inhibit", who="kubelet", delay=sum(seconds for _, seconds in self._periods))
@@ -57,7 +60,6 @@ class NodeShutdown:
                             return
             except (init_client.InitUnavailable, init_client.InitError, TimeoutError) as error:
                 log.v(2, "Node shutdown is not delayed", err=error)
-            await asyncio.sleep(RECONNECT_S)
 
     async def _end_pods(self) -> None:
         log.info("Shutdown manager detected new shutdown event", event="shutdown")

@@ -6,12 +6,12 @@ import asyncio
 from collections.abc import Awaitable, Callable, Mapping, Sequence
 from pathlib import Path
 
+from kubette.apimachinery import k8s
 from kubette.cri import api_pb2
 from kubette.kubelet.containers import container_config
 from kubette.kubelet.cri.cri_client import POD_UID_LABEL, CriClient
 from kubette.kubelet.decisions.eviction import Use
 from kubette.kubelet.pods import pod_spec
-from kubette.kubelet.pods.pod_spec import Pod
 from kubette.kubelet.volumes import usage
 from kubette.kubelet.volumes.stats import Usage
 
@@ -23,13 +23,13 @@ class PodUsage:
     """
 
     def __init__(
-        self, cri: CriClient, pod_logs_dir: str, volumes_of: Callable[[Pod], Awaitable[Mapping[str, Usage]]]
+        self, cri: CriClient, pod_logs_dir: str, volumes_of: Callable[[k8s.Pod], Awaitable[Mapping[str, Usage]]]
     ) -> None:
         self._cri = cri
         self._pod_logs_dir = pod_logs_dir
         self._volumes_of = volumes_of
 
-    async def of(self, pods: Sequence[Pod], resource: str) -> dict[str, Use]:
+    async def of(self, pods: Sequence[k8s.Pod], resource: str) -> dict[str, Use]:
         if resource == "pids":
             return {
                 one.attributes.metadata.uid: Use(one.linux.process.process_count.value)
@@ -44,7 +44,7 @@ class PodUsage:
                 found[pod_spec.uid(pod)] = Use(sum(containers.values()) + volumes, containers)
         return found
 
-    async def of_containers(self, pods: Sequence[Pod], resource: str) -> dict[str, dict[str, int]]:
+    async def of_containers(self, pods: Sequence[k8s.Pod], resource: str) -> dict[str, dict[str, int]]:
         """Each pod's use by container name. On disk a container has its writable layer and its logs."""
         by_uid = {pod_spec.uid(pod): pod for pod in pods}
         found: dict[str, dict[str, int]] = {}
@@ -59,14 +59,14 @@ class PodUsage:
             of_pod[name] += _of_container(stats, resource)
         return found
 
-    async def _of_logs(self, pod: Pod, container: str, resource: str) -> int:
+    async def _of_logs(self, pod: k8s.Pod, container: str, resource: str) -> int:
         directory = Path(container_config.pod_log_directory(pod, self._pod_logs_dir), container)
         try:
             return _on_disk(await asyncio.to_thread(usage.of_folder, directory), resource)
         except FileNotFoundError:
             return 0
 
-    async def _of_volumes(self, pod: Pod, resource: str) -> int:
+    async def _of_volumes(self, pod: k8s.Pod, resource: str) -> int:
         measured = await self._volumes_of(pod)
         names = [volume["name"] for volume in pod["spec"].get("volumes") or () if pod_spec.is_on_node_disk(volume)]
         return sum(_on_disk(measured[name], resource) for name in names if name in measured)

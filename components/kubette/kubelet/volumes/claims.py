@@ -2,9 +2,10 @@
 getPVCExtractPV).
 """
 
+from collections.abc import Mapping
+
 from kubette.api.volumes import not_made_for
-from kubette.apimachinery import meta
-from kubette.apimachinery.objects import Object
+from kubette.apimachinery import k8s, meta
 from kubette.apimachinery.status import ApiError, is_not_found
 from kubette.client import resources
 from kubette.client.rest import FAILURES, Client, PatchType
@@ -19,7 +20,7 @@ class ClaimReader:
     def __init__(self, client: Client | None) -> None:
         self._client = client
 
-    async def read(self, pod: Object, name: str, *, is_ephemeral: bool, is_new: bool) -> Claimed:
+    async def read(self, pod: k8s.Pod, name: str, *, is_ephemeral: bool, is_new: bool) -> Claimed:
         """`is_new`: the pod has not begun to use it. Raises UnprocessedError."""
         if self._client is None:
             raise UnprocessedError("persistent volume claims need an API server")
@@ -46,7 +47,9 @@ class ClaimReader:
             )
         return Claimed(claim, found)
 
-    async def patch_status(self, claim: Object, status: Object) -> Object:
+    async def patch_status(
+        self, claim: k8s.PersistentVolumeClaim, status: Mapping[str, object]
+    ) -> k8s.PersistentVolumeClaim:
         """Merge `status` into the claim unless it has changed meanwhile, and return the result. Raises VolumeError."""
         assert self._client is not None, "the claim was read from an API server"
         patch = {"metadata": {"resourceVersion": meta.resource_version(claim)}, "status": status}

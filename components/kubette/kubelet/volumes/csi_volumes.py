@@ -4,7 +4,7 @@ import asyncio
 from pathlib import Path
 from typing import Protocol
 
-from kubette.apimachinery.objects import Object
+from kubette.apimachinery import k8s
 from kubette.kubelet.volumes.persistent import Claimed
 from kubette.kubelet.volumes.stats import Usage
 
@@ -16,13 +16,13 @@ class AttachLimitError(Exception):
 
 
 class CsiMounter(Protocol):
-    async def set_up(self, pod: Object, entry: Object, held: Claimed | None) -> Path: ...
+    async def set_up(self, pod: k8s.Pod, entry: k8s.Volume, held: Claimed | None) -> Path: ...
 
     async def grow(self, uid: str, held: Claimed, size_bytes: int) -> None: ...
 
     def usage(self, uid: str, name: str) -> Usage | None: ...
 
-    def release(self, uid: str, pod: Object | None) -> asyncio.Task[None] | None: ...
+    def release(self, uid: str, pod: k8s.Pod | None) -> asyncio.Task[None] | None: ...
 
 
 class CsiVolumes(Protocol):

@@ -1,12 +1,11 @@
 """Pure: how large a memory-backed emptyDir may become (volume/emptydir's calculateEmptyDirMemorySize)."""
 
-from kubette.apimachinery import quantity
-from kubette.apimachinery.objects import Object
+from kubette.apimachinery import k8s, quantity
 from kubette.kubelet.pods import pod_spec
 from kubette.stdx.mappings import get_in
 
 
-def memory_size(pod: Object, source: Object, allocatable: int) -> int:
+def memory_size(pod: k8s.Pod, source: k8s.EmptyDirVolumeSource, allocatable: int) -> int:
     """In bytes: the least of what the volume, the pod's memory limit and the node allow."""
     sizes = [allocatable]
     limits = [get_in(c, "resources", "limits", "memory") for c in pod_spec.containers(pod)]
@@ -19,6 +18,6 @@ def memory_size(pod: Object, source: Object, allocatable: int) -> int:
     return min((size for size in sizes if size > 0), default=0)
 
 
-def limit_of(source: Object) -> int:
+def limit_of(source: k8s.EmptyDirVolumeSource) -> int:
     """`sizeLimit` in bytes; 0 when there is none."""
     return quantity.parse(source.get("sizeLimit") or "0").value

@@ -5,10 +5,9 @@ writes the new capacity into the status of the claim.
 """
 
 import asyncio
-from collections.abc import Awaitable, Callable
+from collections.abc import Awaitable, Callable, Mapping
 
-from kubette.apimachinery import meta, quantity, timestamps
-from kubette.apimachinery.objects import Object
+from kubette.apimachinery import k8s, meta, quantity, timestamps
 from kubette.kubelet.pods.recorder import NORMAL, WARNING, EventRecorder
 from kubette.kubelet.volumes.claims import ClaimReader
 from kubette.kubelet.volumes.file_systems import ToolError
@@ -44,7 +43,7 @@ class GrowError(Exception):
         self.is_supported = is_supported
 
 
-def _storage(owner: Object, field: str) -> str:
+def _storage(owner: Mapping[str, object], field: str) -> str:
     return str(get_in(owner, field, "storage") or "")
 
 
@@ -71,7 +70,7 @@ def compute_catch_up_size(held: Claimed, before: Claimed) -> str:
     return size if quantity.parse(size or "0") > quantity.parse(size_before or "0") else ""
 
 
-def _conditions_except(claim: Object, *types: str) -> list[Object]:
+def _conditions_except(claim: k8s.PersistentVolumeClaim, *types: str) -> list[k8s.PersistentVolumeClaimCondition]:
     return [one for one in claim["status"].get("conditions") or () if one["type"] not in types]
 
 
@@ -85,7 +84,7 @@ class Expander:
         self._failed: set[str] = set()  # The UIDs of the volumes whose last expansion ended in a final error.
 
     async def expand(
-        self, pod: Object, held: Claimed, *, is_read_only: bool, grow: Callable[[int], Awaitable[None]] | None = None
+        self, pod: k8s.Pod, held: Claimed, *, is_read_only: bool, grow: Callable[[int], Awaitable[None]] | None = None
     ) -> None:
         """Expand the volume if that is due. Raises VolumeError.
 
@@ -138,19 +137,21 @@ class Expander:
         except ToolError as error:
             raise GrowError(str(error)) from error
 
-    async def _record_failure(self, claim: Object, error: GrowError, *, is_infeasible: bool) -> None:
-        condition = {
+    async def _record_failure(self, claim: k8s.PersistentVolumeClaim, error: GrowError, *, is_infeasible: bool) -> None:
+        condition: k8s.PersistentVolumeClaimCondition = {
             "type": "NodeResizeError",
             "status": "True",
             "lastTransitionTime": timestamps.format_time(SYSTEM_CLOCK.wall()),
             "message": f"failed to expand pvc with {error}",
         }
-        status: Object = {"conditions": [*_conditions_except(claim, "NodeResizeError"), condition]}
+        status: k8s.PersistentVolumeClaimStatus = {
+            "conditions": [*_conditions_except(claim, "NodeResizeError"), condition]
+        }
         if is_infeasible:
             status["allocatedResourceStatuses"] = {"storage": "NodeResizeInfeasible"}
         await self._claims.patch_status(claim, status)
 
-    def _tell(self, pod: Object, held: Claimed, severity: str, reason: str, outcome: str, detail: str) -> None:
+    def _tell(self, pod: k8s.Pod, held: Claimed, severity: str, reason: str, outcome: str, detail: str) -> None:
         text = f'MountVolume.NodeExpandVolume {outcome} for volume "{held.name}" {detail}'
         self._recorder.pod(pod, severity, reason, text)
         self._recorder.claim(held.claim, severity, reason, text)

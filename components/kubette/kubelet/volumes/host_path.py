@@ -3,8 +3,8 @@
 import os
 import stat
 from pathlib import Path
-from typing import Any
 
+from kubette.apimachinery import k8s
 from kubette.kubelet.volumes.payloads import VolumeError
 from kubette.stdx import host_paths
 
@@ -17,7 +17,7 @@ _CHECKS = {
 }
 
 
-def prepare(source: dict[str, Any]) -> Path:
+def prepare(source: k8s.HostPathVolumeSource) -> Path:
     """The path to bind. Raises VolumeError, OSError."""
     path = Path(source["path"])
     kind = source.get("type") or ""

@@ -14,8 +14,7 @@ from collections.abc import Awaitable, Callable
 from pathlib import Path
 
 from kubette.api.volumes import ephemeral_claim
-from kubette.apimachinery import quantity
-from kubette.apimachinery.objects import Object
+from kubette.apimachinery import k8s, quantity
 from kubette.client.transport import TransportError
 from kubette.component_base import logs
 from kubette.component_base.monitoring.metrics import Registry
@@ -43,7 +42,7 @@ from kubette.kubelet.volumes.local import LocalVolumes
 from kubette.kubelet.volumes.measures import PLUGINS, VolumeMeasures
 from kubette.kubelet.volumes.payloads import VolumeError
 from kubette.kubelet.volumes.persistent import Claimed
-from kubette.kubelet.volumes.stats import Usage
+from kubette.kubelet.volumes.stats import Usage, VolumeStats
 from kubette.kubelet.volumes.tokens import TokenManager
 from kubette.stdx import id_maps, tasks
 from kubette.stdx.clock import SYSTEM_CLOCK
@@ -64,7 +63,7 @@ class VolumeManager:
         self,
         root_dir: str,
         tokens: TokenManager,
-        object_of: Callable[[Object, str, str], Awaitable[Object | None]],
+        object_of: Callable[[k8s.Pod, str, str], Awaitable[k8s.ConfigMap | k8s.Secret | None]],
         claims: ClaimReader,
         node: NodeState,
         registry: Registry,
@@ -84,10 +83,10 @@ class VolumeManager:
         # it.
         self._in_use: dict[str, dict[str, tuple[Claimed, Path]]] = {}
         self._paths: dict[str, dict[str, Path]] = {}  # The volumes that were set up, by pod and then by name.
-        self._stats: dict[str, tuple[float, list[Object]]] = {}
+        self._stats: dict[str, tuple[float, list[VolumeStats]]] = {}
         self._measures = VolumeMeasures(registry, SYSTEM_CLOCK.monotonic, self.claim_in_use)
 
-    async def set_up(self, pod: Object) -> tuple[dict[str, Path], list[str]]:
+    async def set_up(self, pod: k8s.Pod) -> tuple[dict[str, Path], list[str]]:
         """Volume name -> path, and what to say of those that failed.
 
         A volume that was set up before stays usable when refreshing it fails, for example because its ConfigMap was
@@ -112,7 +111,7 @@ class VolumeManager:
                 failures.append(VolumeError(text).described(volume["name"]))
         return dict(paths), failures
 
-    async def _set_up(self, pod: Object, volume: Object) -> Path:
+    async def _set_up(self, pod: k8s.Pod, volume: k8s.Volume) -> Path:
         name = str(volume["name"])
         kind = next((k for k in volume if k != "name"), "emptyDir")
         if kind == "hostPath":
@@ -139,13 +138,13 @@ class VolumeManager:
         for mount_point in nested.mount_points(pod, name):
             (path / mount_point).mkdir(mode=0o755, parents=True, exist_ok=True)
         # A thread cannot be cancelled, and must not write on while a deleted pod's directory is removed.
-        await tasks.uninterrupted(asyncio.to_thread(atomic_writer.write, path, payload, self._group(pod)))
+        await tasks.uninterrupted(asyncio.to_thread(atomic_writer.write, path, payload, pod_spec.fs_group(pod)))
         return path
 
-    def _path(self, pod: Object, kind: str, name: str) -> Path:
+    def _path(self, pod: k8s.Pod, kind: str, name: str) -> Path:
         return self._root / pod_spec.uid(pod) / "volumes" / PLUGIN[kind] / name
 
-    async def _set_up_claim(self, pod: Object, volume: Object) -> Path:
+    async def _set_up_claim(self, pod: k8s.Pod, volume: k8s.Volume) -> Path:
         name = str(volume["name"])
         is_ephemeral = "ephemeral" in volume
         claim = ephemeral_claim(pod, volume) if is_ephemeral else volume["persistentVolumeClaim"]["claimName"]
@@ -161,7 +160,7 @@ class VolumeManager:
         in_use[name] = (held, path)
         return path
 
-    async def _mount_claimed(self, pod: Object, volume: Object, held: Claimed, *, is_new: bool) -> Path:
+    async def _mount_claimed(self, pod: k8s.Pod, volume: k8s.Volume, held: Claimed, *, is_new: bool) -> Path:
         node = self._node.name
         labels = self._node.labels()
         persistent.check(pod, str(volume["name"]), held, labels, node)
@@ -188,7 +187,7 @@ class VolumeManager:
             raise VolumeError("CSI volumes need an API server")
         return self._csi.mounter()
 
-    async def _mount_csi(self, pod: Object, volume: Object, held: Claimed, *, is_new: bool) -> Path:
+    async def _mount_csi(self, pod: k8s.Pod, volume: k8s.Volume, held: Claimed, *, is_new: bool) -> Path:
         uid = pod_spec.uid(pod)
         mounter = self._csi_mounter()
         path = await mounter.set_up(pod, volume, held)
@@ -203,9 +202,9 @@ class VolumeManager:
         await self._expand(pod, held, is_new=is_new, is_read_only=persistent.is_read_only(volume), grow=grow)
         return path
 
-    async def _give_to_pod(self, pod: Object, held: Claimed, path: Path) -> None:
+    async def _give_to_pod(self, pod: k8s.Pod, held: Claimed, path: Path) -> None:
         """Apply the pod's fsGroup, unless that would take the files from another pod that uses them."""
-        group = self._group(pod)
+        group = pod_spec.fs_group(pod)
         if group is None:
             return
         if not self._is_in_use(held):
@@ -221,7 +220,7 @@ class VolumeManager:
 
     async def _expand(
         self,
-        pod: Object,
+        pod: k8s.Pod,
         held: Claimed,
         *,
         is_new: bool,
@@ -238,12 +237,7 @@ class VolumeManager:
             error.stage = "NodeExpandVolume.NodeExpandVolume failed"
             self._recorder.pod(pod, WARNING, "VolumeResizeFailed", error.described(held.name))
 
-    @staticmethod
-    def _group(pod: Object) -> int | None:
-        group = get_in(pod["spec"], "securityContext", "fsGroup")
-        return None if group is None else int(group)
-
-    def _empty_dir(self, pod: Object, path: Path, source: Object) -> None:
+    def _empty_dir(self, pod: k8s.Pod, path: Path, source: k8s.EmptyDirVolumeSource) -> None:
         in_memory = source.get("medium") == "Memory"
         if path.exists() and not (in_memory and not mounts.is_mount_point(path)):
             return
@@ -255,26 +249,26 @@ class VolumeManager:
             raise VolumeError("hugepages are not available on this node")
         self._open_to_pod(pod, path)
 
-    def _tmpfs_options(self, pod: Object, source: Object) -> str:
+    def _tmpfs_options(self, pod: k8s.Pod, source: k8s.EmptyDirVolumeSource) -> str:
         allocatable = quantity.parse(self._node.allocatable().get("memory") or "0").value
         return f"size={empty_dir.memory_size(pod, source, allocatable)}"
 
-    def _open_to_pod(self, pod: Object, path: Path) -> None:
+    def _open_to_pod(self, pod: k8s.Pod, path: Path) -> None:
         """Set the mode and group of a volume's root. A tmpfs keeps its sticky bit."""
         mode = 0o777 | (path.stat().st_mode & stat.S_ISVTX)
-        group = self._group(pod)
+        group = pod_spec.fs_group(pod)
         ownership.give_to_group(path, group)
         os.chmod(path, mode if group is None else mode | stat.S_ISGID)
 
     # Measuring
 
-    async def usage(self, pod: Object) -> dict[str, Usage]:
+    async def usage(self, pod: k8s.Pod) -> dict[str, Usage]:
         """What the pod's volumes take, by name: those of its own that are there, and of the claimed ones `local`
         and CSI volumes, as upstream does. Costs a walk through every file.
         """
         return await asyncio.to_thread(self._measure, pod)
 
-    def _measure(self, pod: Object) -> dict[str, Usage]:
+    def _measure(self, pod: k8s.Pod) -> dict[str, Usage]:
         found = {}
         in_use = self._in_use.get(pod_spec.uid(pod)) or {}
         for volume in pod["spec"].get("volumes") or ():
@@ -298,7 +292,7 @@ class VolumeManager:
         held = get_in(self._in_use, uid, name)
         return held[0] if held else None
 
-    async def stats(self, pod: Object) -> list[Object]:
+    async def stats(self, pod: k8s.Pod) -> list[VolumeStats]:
         """The `volume` entries of the pod in /stats/summary, at most a minute old: monitoring asks often, and each
         answer is a walk.
         """
@@ -329,7 +323,7 @@ class VolumeManager:
                         found[held.name] = (held, usage.of_file_system(path))
         return stats.metrics(found.values())
 
-    def _release_csi(self, uid: str, pod: Object | None) -> asyncio.Task[None] | None:
+    def _release_csi(self, uid: str, pod: k8s.Pod | None) -> asyncio.Task[None] | None:
         """Return the task that unpublishes the pod's CSI volumes, if it has any."""
         if self._csi is None or not (self._csi.loaded or self._csi_directory(uid).exists()):
             return None
@@ -348,7 +342,7 @@ class VolumeManager:
         except OSError as error:
             log.error("Failed to remove orphaned pod dir", podUID=uid, err=error)
 
-    async def tear_down(self, uid: str, pod: Object | None = None) -> None:
+    async def tear_down(self, uid: str, pod: k8s.Pod | None = None) -> None:
         """Remove everything of a pod that has ended. `pod` gets the events of a CSI driver that fails."""
         if release := self._release_csi(uid, pod):
             await asyncio.shield(release)

@@ -5,9 +5,8 @@ volume/util/metrics.go).
 import contextlib
 from collections import Counter
 from collections.abc import Callable, Iterator, Mapping
-from typing import Any
 
-from kubette.apimachinery.objects import Object
+from kubette.apimachinery import k8s
 from kubette.component_base.monitoring.metrics import Registry, Table
 from kubette.kubelet.volumes.persistent import READ_ONLY, Claimed
 
@@ -24,7 +23,7 @@ PLUGINS = {
 OPERATION_BUCKETS = (0.1, 0.25, 0.5, 1, 2.5, 5, 10, 15, 25, 50, 120, 300, 600)
 
 
-def plugin_of(source: Mapping[str, Any]) -> str | None:
+def plugin_of(source: k8s.Volume | k8s.PersistentVolumeSpec) -> str | None:
     """Of a pod's volume, or of the `spec` of a PersistentVolume; None for a claim, whose volume tells it."""
     return next((PLUGINS[kind] for kind in source if kind in PLUGINS), None)
 
@@ -66,7 +65,7 @@ class VolumeMeasures:
         return found
 
     @contextlib.contextmanager
-    def mounting(self, uid: str, volume: Object) -> Iterator[None]:
+    def mounting(self, uid: str, volume: k8s.Volume) -> Iterator[None]:
         """Around setting up one volume of a pod.
 
         What is there already counts again only where the step renews it: files of API objects.

@@ -5,10 +5,11 @@ The runtime cannot make them, because it has mounted the outer volume read-only 
 
 import posixpath
 
+from kubette.apimachinery import k8s
 from kubette.kubelet.pods import pod_spec
 
 
-def mount_points(pod: pod_spec.Pod, volume: str) -> set[str]:
+def mount_points(pod: k8s.Pod, volume: str) -> set[str]:
     """Paths relative to the volume's root. Those that lie in a third volume in between are left out."""
     found = set()
     for container in pod_spec.all_containers(pod):

@@ -2,14 +2,15 @@
 
 import base64
 from collections.abc import Mapping
+from typing import cast
 
-from kubette.apimachinery.objects import Object
+from kubette.apimachinery import k8s
 from kubette.kubelet.decisions import environment
 from kubette.kubelet.pods import pod_spec
 from kubette.kubelet.volumes.file import File
 from kubette.stdx.mappings import get_in
 
-Objects = Mapping[tuple[str, str], Object | None]
+Objects = Mapping[tuple[str, str], k8s.ConfigMap | k8s.Secret | None]
 DEFAULT_MODE = 0o644
 
 
@@ -37,19 +38,24 @@ class UnprocessedError(VolumeError):
         )
 
 
-def references(volume: Object) -> set[tuple[str, str]]:
+def references(volume: k8s.Volume) -> set[tuple[str, str]]:
     """(`configmaps`|`secrets`, name) of all that the volume shows."""
     found = set()
-    for source in [volume, *(get_in(volume, "projected", "sources") or [])]:
+    parts: list[k8s.Volume | k8s.VolumeProjection] = [volume, *(get_in(volume, "projected", "sources") or [])]
+    for source in parts:
         if "configMap" in source:
             found.add(("configmaps", str(source["configMap"].get("name", ""))))
         if "secret" in source:
-            # A secret volume says secretName, a projected source says name.
-            found.add(("secrets", str(source["secret"].get("secretName") or source["secret"].get("name", ""))))
+            found.add(("secrets", _secret_name(source["secret"])))
     return found
 
 
-def tokens(volume: Object) -> list[Object]:
+def _secret_name(source: Mapping[str, object]) -> str:
+    # A secret volume says secretName, a projected source says name.
+    return str(source.get("secretName") or source.get("name", ""))
+
+
+def tokens(volume: k8s.Volume) -> list[k8s.ServiceAccountTokenProjection]:
     """The service account token sources of a projected volume."""
     return [
         s["serviceAccountToken"] for s in get_in(volume, "projected", "sources") or [] if "serviceAccountToken" in s
@@ -57,7 +63,7 @@ def tokens(volume: Object) -> list[Object]:
 
 
 def files(
-    pod: Object, volume: Object, objects: Objects, token_of: Mapping[str, str], allocatable: Mapping[str, str]
+    pod: k8s.Pod, volume: k8s.Volume, objects: Objects, token_of: Mapping[str, str], allocatable: Mapping[str, str]
 ) -> dict[str, File]:
     """All files of the volume. `token_of` maps a token source's path to the token. Raises VolumeError."""
     payload: dict[str, File] = {}
@@ -67,15 +73,20 @@ def files(
         source = volume[kind] or {}
         mode = _mode(source.get("defaultMode"), DEFAULT_MODE)
         if kind == "projected":
-            for part in source.get("sources") or []:
+            for part in get_in(volume, "projected", "sources") or []:
                 payload.update(_part(pod, part, mode, objects, token_of, allocatable))
         else:
-            payload.update(_part(pod, {kind: source}, mode, objects, token_of, allocatable))
+            payload.update(_part(pod, cast(k8s.VolumeProjection, {kind: source}), mode, objects, token_of, allocatable))
     return payload
 
 
 def _part(
-    pod: Object, part: Object, mode: int, objects: Objects, token_of: Mapping[str, str], allocatable: Mapping[str, str]
+    pod: k8s.Pod,
+    part: k8s.VolumeProjection,
+    mode: int,
+    objects: Objects,
+    token_of: Mapping[str, str],
+    allocatable: Mapping[str, str],
 ) -> dict[str, File]:
     if "configMap" in part:
         source = part["configMap"]
@@ -83,7 +94,7 @@ def _part(
         return _keys("configmaps", name, source, objects.get(("configmaps", name)), mode)
     if "secret" in part:
         source = part["secret"]
-        name = source.get("secretName") or source.get("name", "")
+        name = _secret_name(source)
         return _keys("secrets", name, source, objects.get(("secrets", name)), mode)
     if "downwardAPI" in part:
         return _downward(pod, part["downwardAPI"] or {}, mode, allocatable)
@@ -100,7 +111,7 @@ def _mode(given: int | None, default: int) -> int:
     return default if given is None else int(given)
 
 
-def _common_user(pod: Object) -> int | None:
+def _common_user(pod: k8s.Pod) -> int | None:
     """The `runAsUser` of all the pod's containers, or None if they differ or one has none."""
     of_pod = get_in(pod["spec"], "securityContext", "runAsUser")
     users = set()
@@ -110,7 +121,9 @@ def _common_user(pod: Object) -> int | None:
     return users.pop() if len(users) == 1 else None
 
 
-def _keys(kind: str, name: str, source: Object, found: Object | None, mode: int) -> dict[str, File]:
+def _keys(
+    kind: str, name: str, source: k8s.SecretProjection, found: k8s.ConfigMap | k8s.Secret | None, mode: int
+) -> dict[str, File]:
     title = kind[:-1]
     if found is None:
         if source.get("optional"):
@@ -119,7 +132,7 @@ def _keys(kind: str, name: str, source: Object, found: Object | None, mode: int)
     data: dict[str, bytes] = {}
     if kind == "configmaps":
         data = {k: v.encode() for k, v in (found.get("data") or {}).items()}
-        data |= {k: base64.b64decode(v) for k, v in (found.get("binaryData") or {}).items()}
+        data |= {k: base64.b64decode(v) for k, v in (cast(k8s.ConfigMap, found).get("binaryData") or {}).items()}
     else:
         data = {k: base64.b64decode(v) for k, v in (found.get("data") or {}).items()}
     items = source.get("items")
@@ -137,7 +150,9 @@ def _keys(kind: str, name: str, source: Object, found: Object | None, mode: int)
     return payload
 
 
-def _downward(pod: Object, source: Object, mode: int, allocatable: Mapping[str, str]) -> dict[str, File]:
+def _downward(
+    pod: k8s.Pod, source: k8s.DownwardAPIProjection, mode: int, allocatable: Mapping[str, str]
+) -> dict[str, File]:
     payload = {}
     for item in source.get("items") or []:
         try:

@@ -4,8 +4,7 @@ from collections.abc import Mapping
 from dataclasses import dataclass
 
 from kubette.api import node_selectors
-from kubette.apimachinery import meta
-from kubette.apimachinery.objects import Object
+from kubette.apimachinery import k8s, meta
 from kubette.kubelet.pods import pod_spec
 from kubette.kubelet.pods.pod_spec import has_begun as has_begun
 from kubette.kubelet.volumes.payloads import VolumeError
@@ -19,8 +18,8 @@ CSI_DIRECTORY = "kubernetes.io~csi"  # Below a pod's `volumes` directory.
 class Claimed:
     """A bound claim and its volume."""
 
-    claim: Object
-    volume: Object
+    claim: k8s.PersistentVolumeClaim
+    volume: k8s.PersistentVolume
 
     @property
     def name(self) -> str:
@@ -37,24 +36,25 @@ class Claimed:
     @property
     def is_block(self) -> bool:
         """Whether pods get it as a raw device."""
-        return bool(self.volume["spec"].get("volumeMode") == "Block")
+        return self.volume["spec"].get("volumeMode") == "Block"
 
 
-def is_read_only(volume: Object) -> bool:
+def is_read_only(volume: k8s.Volume) -> bool:
     """Whether no container may write to this volume of a pod, whatever its mount says."""
     if any(kind in volume for kind in READ_ONLY):
         return True
     return any(get_in(volume, kind, "readOnly") for kind in ("persistentVolumeClaim", "csi"))
 
 
-def check(pod: Object, name: str, held: Claimed, labels: Mapping[str, str], node: str) -> None:
+def check(pod: k8s.Pod, name: str, held: Claimed, labels: Mapping[str, str], node: str) -> None:
     """`name` is the volume's in the pod.
 
     Raises VolumeError, in upstream's words: nothing else keeps a pod that was not scheduled off a foreign volume.
     """
     mode = held.volume["spec"].get("volumeMode") or "Filesystem"
     for container in pod_spec.all_containers(pod):
-        for field, wanted in (("volumeMounts", "Filesystem"), ("volumeDevices", "Block")):
+        for field in ("volumeMounts", "volumeDevices"):
+            wanted = "Filesystem" if field == "volumeMounts" else "Block"
             if mode != wanted and any(one["name"] == name for one in container.get(field) or ()):
                 raise VolumeError(f"volume {name} has volumeMode {mode}, but is specified in {field}")
     if held.is_block and not (held.is_local or held.is_csi):
@@ -69,13 +69,13 @@ def check(pod: Object, name: str, held: Claimed, labels: Mapping[str, str], node
         raise VolumeError("no matching NodeSelectorTerms", f"{operation}.NodeAffinity check failed")
 
 
-def host_path(held: Claimed) -> Object:
+def host_path(held: Claimed) -> k8s.HostPathVolumeSource:
     """The `hostPath` source that the volume comes to. Raises VolumeError."""
     spec = held.volume["spec"]
     if spec.get("mountOptions") and "hostPath" in spec:
         raise VolumeError("Mount options are not supported for volume type")
     if "hostPath" in spec:
-        return dict(spec["hostPath"])
+        return spec["hostPath"].copy()
     if "local" in spec:
         return {"path": spec["local"]["path"]}
     raise VolumeError("no volume plugin matched: only hostPath, local and CSI persistent volumes can be mounted")

@@ -4,9 +4,9 @@ metrics/collectors/volume_stats.go).
 
 from collections.abc import Iterable
 from dataclasses import dataclass
+from typing import TypedDict
 
 from kubette.apimachinery import meta, timestamps
-from kubette.apimachinery.objects import Object
 from kubette.kubelet.volumes.persistent import Claimed
 
 _METRICS = {
@@ -31,18 +31,36 @@ class Usage:
     inodes_free: int
 
 
-def entry(name: str, usage: Usage, held: Claimed | None, now: float) -> Object:
-    """One of `volume` of a pod in the summary."""
-    found: Object = {
-        "time": timestamps.format_time(now),
+class FsStats(TypedDict, total=False):
+    time: str
+    availableBytes: int
+    capacityBytes: int
+    usedBytes: int
+    inodesFree: int
+    inodes: int
+    inodesUsed: int
+
+
+class VolumeStats(FsStats, total=False):
+    name: str
+    pvcRef: dict[str, str]
+
+
+def fs_stats(usage: Usage, stamp: str) -> FsStats:
+    return {
+        "time": stamp,
         "availableBytes": usage.available,
         "capacityBytes": usage.capacity,
         "usedBytes": usage.used,
         "inodesFree": usage.inodes_free,
         "inodes": usage.inodes,
         "inodesUsed": usage.inodes_used,
-        "name": name,
     }
+
+
+def entry(name: str, usage: Usage, held: Claimed | None, now: float) -> VolumeStats:
+    """One of `volume` of a pod in the summary."""
+    found: VolumeStats = {**fs_stats(usage, timestamps.format_time(now)), "name": name}
     if held is not None:
         found["pvcRef"] = {"name": meta.name(held.claim), "namespace": meta.namespace(held.claim)}
     return found

@@ -4,9 +4,8 @@ A token is renewed when 80 % of its life is over, or after 24 hours; if that fai
 """
 
 from dataclasses import dataclass
-from typing import Any
 
-from kubette.apimachinery import timestamps
+from kubette.apimachinery import k8s, timestamps
 from kubette.apimachinery.status import ApiError
 from kubette.client import resources
 from kubette.client.rest import Client
@@ -39,16 +38,16 @@ class TokenManager:
         self._clock = clock
         self._tokens: dict[tuple[str, str, int], _Token] = {}
 
-    async def token(self, pod: pod_spec.Pod, source: dict[str, Any]) -> str:
+    async def token(self, pod: k8s.Pod, source: k8s.StorageTokenRequest) -> str:
         """A valid token for one projected source. Raises VolumeError."""
         return (await self._valid(pod, source)).text
 
-    async def status(self, pod: pod_spec.Pod, source: dict[str, Any]) -> dict[str, str]:
+    async def status(self, pod: k8s.Pod, source: k8s.StorageTokenRequest) -> dict[str, str]:
         """A valid token with its expiry, in the form of a TokenRequest's status. Raises VolumeError."""
         token = await self._valid(pod, source)
         return {"token": token.text, "expirationTimestamp": timestamps.format_time(token.expires_at)}
 
-    async def _valid(self, pod: pod_spec.Pod, source: dict[str, Any]) -> _Token:
+    async def _valid(self, pod: k8s.Pod, source: k8s.StorageTokenRequest) -> _Token:
         audience = source.get("audience") or ""
         seconds = int(source.get("expirationSeconds") or DEFAULT_LIFE_S)
         key = (pod_spec.uid(pod), audience, seconds)
@@ -61,16 +60,21 @@ class TokenManager:
             raise VolumeError(
                 f'failed to fetch token for service account "{account}": the kubelet runs without an API server'
             )
-        reference = {"kind": "Pod", "apiVersion": "v1", "name": pod_spec.name(pod), "uid": pod_spec.uid(pod)}
-        spec: dict[str, Any] = {
+        spec: k8s.TokenRequestSpec = {
             "expirationSeconds": seconds,
-            "boundObjectRef": reference,
+            "boundObjectRef": {"kind": "Pod", "apiVersion": "v1", "name": pod_spec.name(pod), "uid": pod_spec.uid(pod)},
             "audiences": [audience] if audience else [],
         }
-        body = {"apiVersion": "authentication.k8s.io/v1", "kind": "TokenRequest", "metadata": {}, "spec": spec}
+        resource = resources.SERVICEACCOUNTS.carrying(k8s.TokenRequest)
+        body: k8s.TokenRequest = {
+            "apiVersion": "authentication.k8s.io/v1",
+            "kind": "TokenRequest",
+            "metadata": {},
+            "spec": spec,
+        }
         try:
             answer = await self._client.create(
-                resources.SERVICEACCOUNTS, pod_spec.namespace(pod), body, name=account, subresource="token"
+                resource, pod_spec.namespace(pod), body, name=account, subresource="token"
             )
         except (ApiError, TransportError) as error:
             if known is not None and now < known.expires_at:

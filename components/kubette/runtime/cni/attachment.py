@@ -1,7 +1,7 @@
 """One sandbox's attachment to a network: ADD through the chain of plugins, and DEL in the reverse order."""
 
 import json
-from collections.abc import Sequence
+from collections.abc import Mapping, Sequence
 from dataclasses import dataclass
 from pathlib import Path
 
@@ -25,7 +25,7 @@ class Attachment:
     directories: Sequence[Path]
     record: Path
 
-    async def add(self, network: Network, previous: Object | None = None) -> str:
+    async def add(self, network: Network, previous: Mapping[str, object] | None = None) -> str:
         """Return the pod's address. `previous` is the result of the built-in network. Raises CniError."""
         values = protocol.capability_values(self.config)
         self._save(network, None)
@@ -71,7 +71,7 @@ class Attachment:
                 log.warning("Failed to destroy network for sandbox", sandbox=self.sandbox_id, err=message)
         self.record.unlink(missing_ok=True)
 
-    def _save(self, network: Network, result: Object | None) -> None:
+    def _save(self, network: Network, result: Mapping[str, object] | None) -> None:
         self.record.parent.mkdir(parents=True, exist_ok=True)
         files.write_atomic(self.record, json.dumps({"network": network.to_json(), "result": result}), 0o600)
 

@@ -27,7 +27,7 @@ class Network:
     version: str
     plugins: tuple[Object, ...]
 
-    def to_json(self) -> Object:
+    def to_json(self) -> dict[str, object]:
         return {"cniVersion": self.version, "name": self.name, "plugins": list(self.plugins)}
 
 
@@ -65,7 +65,7 @@ def arguments(sandbox_id: str, config: api_pb2.PodSandboxConfig) -> str:
     return ";".join(f"{name}={value}" for name, value in values.items())
 
 
-def capability_values(config: api_pb2.PodSandboxConfig) -> Object:
+def capability_values(config: api_pb2.PodSandboxConfig) -> dict[str, object]:
     """Return what a plugin gets if it declares the capability. Raises CniError for a bad annotation."""
     dns = config.dns_config
     values = {
@@ -78,7 +78,7 @@ def capability_values(config: api_pb2.PodSandboxConfig) -> Object:
     return {name: value for name, value in values.items() if value}
 
 
-def _port_mapping(port: api_pb2.PortMapping) -> Object:
+def _port_mapping(port: api_pb2.PortMapping) -> dict[str, object]:
     return {
         "hostPort": port.host_port,
         "containerPort": port.container_port,
@@ -87,8 +87,8 @@ def _port_mapping(port: api_pb2.PortMapping) -> Object:
     }
 
 
-def _bandwidth(annotations: Mapping[str, str]) -> Object:
-    limits: Object = {}
+def _bandwidth(annotations: Mapping[str, str]) -> dict[str, object]:
+    limits: dict[str, object] = {}
     for direction in ("ingress", "egress"):
         name = f"kubernetes.io/{direction}-bandwidth"
         if name not in annotations:
@@ -103,7 +103,9 @@ def _bandwidth(annotations: Mapping[str, str]) -> Object:
     return limits
 
 
-def plugin_input(network: Network, plugin: Object, values: Object, previous: Object | None) -> bytes:
+def plugin_input(
+    network: Network, plugin: Object, values: dict[str, object], previous: Mapping[str, object] | None
+) -> bytes:
     document = {**plugin, "name": network.name, "cniVersion": network.version}
     if previous is not None:
         document["prevResult"] = previous
@@ -113,16 +115,16 @@ def plugin_input(network: Network, plugin: Object, values: Object, previous: Obj
     return json.dumps(document).encode()
 
 
-def result_for_deletion(network: Network, result: Object | None) -> Object | None:
+def result_for_deletion(network: Network, result: Mapping[str, object] | None) -> Mapping[str, object] | None:
     return None if network.version in _VERSIONS_WITHOUT_RESULT_IN_DEL else result
 
 
-def described(plugin: Object) -> str:
+def described(plugin: dict[str, object]) -> str:
     name = f' name="{plugin["name"]}"' if plugin.get("name") else ""
     return f'plugin type="{plugin["type"]}"{name}'
 
 
-def parse_result(output: bytes) -> Object:
+def parse_result(output: bytes) -> dict[str, object]:
     """Raises CniError."""
     result = _document(output)
     if result is None:
@@ -141,7 +143,7 @@ def failure(code: int, output: bytes, diagnostics: bytes) -> str:
     return f"netplugin failed with no error message: {f'exit status {code}' if code > 0 else f'signal {-code}'}"
 
 
-def _document(output: bytes) -> Object | None:
+def _document(output: bytes) -> dict[str, object] | None:
     try:
         document = json.loads(output)
     except (ValueError, RecursionError):

@@ -2,11 +2,14 @@
 
 import sys
 from collections.abc import Callable, Iterator, Sequence
-from typing import Any
+from typing import Any, TypeVar
 
 from kubette.cri import api_pb2, services
 
 _IMAGE_METHODS = frozenset(method.name for method in services.methods(services.IMAGE_SERVICE))
+
+
+_Item = TypeVar("_Item", api_pb2.Container, api_pb2.PodSandbox)
 
 
 class Failure(Exception):
@@ -79,12 +82,10 @@ class Client:
         return list(self.call("ListPodSandbox", api_pb2.ListPodSandboxRequest()).items)
 
     def container(self, prefix: str) -> api_pb2.Container:
-        found: api_pb2.Container = _one(self.containers(), prefix, "container")
-        return found
+        return _one(self.containers(), prefix, "container")
 
     def sandbox(self, prefix: str) -> api_pb2.PodSandbox:
-        found: api_pb2.PodSandbox = _one(self.sandboxes(), prefix, "pod sandbox")
-        return found
+        return _one(self.sandboxes(), prefix, "pod sandbox")
 
     def container_status(self, prefix: str) -> api_pb2.ContainerStatus:
         request = api_pb2.ContainerStatusRequest(container_id=self.container(prefix).id)
@@ -102,7 +103,7 @@ def _target(endpoint: str) -> str:
     return endpoint if "://" in endpoint else f"unix://{endpoint}"
 
 
-def _one_line(message: Any) -> str:
+def _one_line(message: object) -> str:
     return " ".join(str(message).split())
 
 
@@ -110,7 +111,7 @@ def _failure(error: Any) -> Failure:
     return Failure(f"rpc error: code = {error.code().name.title().replace('_', '')} desc = {error.details()}")
 
 
-def _one(items: Sequence[Any], prefix: str, what: str) -> Any:
+def _one(items: Sequence[_Item], prefix: str, what: str) -> _Item:
     if not prefix:
         raise Failure("ID cannot be empty")
     found = [item for item in items if item.id.startswith(prefix)]

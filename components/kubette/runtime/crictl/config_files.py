@@ -1,7 +1,6 @@
 """Reads the JSON or YAML files that describe a pod or a container for `crictl runp`, `create` and `run`."""
 
 import uuid
-from typing import Any
 
 from google.protobuf import json_format
 
@@ -27,7 +26,7 @@ def container(path: str) -> api_pb2.ContainerConfig:
     return config
 
 
-def _read(path: str, message: Any) -> None:
+def _read(path: str, message: api_pb2.PodSandboxConfig | api_pb2.ContainerConfig) -> None:
     try:
         document = config_file.read_document(path)
         if not isinstance(document, dict):

@@ -24,7 +24,7 @@ def _shown(options: Options, statuses: list[Any], responses: list[Any]) -> str:
     return output.formatted(options, documents[0] if len(documents) == 1 else documents, sort_keys=True)
 
 
-def _details(status: Any, *lines: str) -> str:
+def _details(status: api_pb2.ContainerStatus | api_pb2.PodSandboxStatus, *lines: str) -> str:
     head = [f"ID: {status.id}", f"Name: {status.metadata.name}"]
     created = f"Created: {output.age(status.created_at, output.now_ns())}"
     return "\n".join([*head, *lines, created, *output.metadata_lines(status)])

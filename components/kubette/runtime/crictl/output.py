@@ -6,7 +6,9 @@ from collections.abc import Callable, Mapping, Sequence
 from typing import Any
 
 from google.protobuf import json_format
+from google.protobuf.message import Message
 
+from kubette.cri import api_pb2
 from kubette.runtime.crictl.client import Failure
 from kubette.runtime.crictl_options import Options
 from kubette.stdx.clock import SYSTEM_CLOCK
@@ -77,7 +79,9 @@ def short(identifier: str, is_whole: bool = False) -> str:
     return identifier if is_whole else identifier.removeprefix("sha256:")[:ID_DIGITS]
 
 
-def metadata_lines(item: Any) -> list[str]:
+def metadata_lines(
+    item: api_pb2.Container | api_pb2.PodSandbox | api_pb2.ContainerStatus | api_pb2.PodSandboxStatus,
+) -> list[str]:
     """The labels and annotations in a verbose listing."""
     lines = []
     for title, pairs in (("Labels:", item.labels), ("Annotations:", item.annotations)):
@@ -86,11 +90,11 @@ def metadata_lines(item: Any) -> list[str]:
     return lines
 
 
-def document(message: Any) -> dict[str, Any]:
+def document(message: Message) -> dict[str, object]:
     return json_format.MessageToDict(message, always_print_fields_with_no_presence=True)
 
 
-def verbose_info(info: Mapping[str, str]) -> dict[str, Any]:
+def verbose_info(info: Mapping[str, str]) -> dict[str, object]:
     """A runtime's verbose information is a map of strings, most of which hold JSON."""
     parsed = {}
     for key in sorted(info):
@@ -101,7 +105,7 @@ def verbose_info(info: Mapping[str, str]) -> dict[str, Any]:
     return parsed
 
 
-def listed(options: Options, message: Any, as_table: Callable[[], str]) -> str:
+def listed(options: Options, message: Message, as_table: Callable[[], str]) -> str:
     """The output of a command that prints a table by default."""
     return as_table() if options.output == "table" else formatted(options, document(message))
 
@@ -111,7 +115,7 @@ def wants_table(options: Options) -> bool:
     return "output" in options.changed and options.output == "table"
 
 
-def formatted(options: Options, data: Any, sort_keys: bool = False) -> str:
+def formatted(options: Options, data: object, sort_keys: bool = False) -> str:
     """The data as JSON, or as `--output` wants it."""
     form = options.output if "output" in options.changed else "json"
     if form == "json":
@@ -125,7 +129,7 @@ def formatted(options: Options, data: Any, sort_keys: bool = False) -> str:
     raise Failure(f'unsupported output format "{form}"')
 
 
-def _filled(template: str, data: Any) -> str:
+def _filled(template: str, data: object) -> str:
     from kubette.apimachinery import go_template
 
     functions: dict[str, Callable[..., Any]] = {

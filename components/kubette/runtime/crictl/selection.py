@@ -2,12 +2,14 @@
 
 import re
 from collections.abc import Mapping, Sequence
-from typing import Any
+from typing import TypeVar
 
 from kubette.cri import api_pb2
 from kubette.oci import reference as image_reference
 from kubette.runtime.crictl.client import Client, Failure
 from kubette.runtime.crictl_options import Options
+
+_Item = TypeVar("_Item", api_pb2.Container, api_pb2.PodSandbox)
 
 _CONTAINER_STATES = {
     "created": api_pb2.CONTAINER_CREATED,
@@ -123,7 +125,7 @@ def _pattern(text: str) -> re.Pattern[str]:
         raise Failure(f'invalid regular expression "{text}": {error}') from None
 
 
-def _newest(items: list[Any], options: Options) -> list[Any]:
+def _newest(items: list[_Item], options: Options) -> list[_Item]:
     items.sort(key=lambda item: -item.created_at)
     if options.last > 0:
         return items[: options.last]

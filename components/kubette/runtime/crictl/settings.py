@@ -97,7 +97,7 @@ def _check_name(key: str) -> None:
         raise Failure(f"no configuration option named {key}")
 
 
-def _parsed(key: str, text: str) -> Any:
+def _parsed(key: str, text: str) -> bool | int | str:
     _check_name(key)
     try:
         if isinstance(_DEFAULTS[key], bool):
@@ -107,5 +107,5 @@ def _parsed(key: str, text: str) -> Any:
         raise Failure(f"parse {key} value '{text}': {error}") from None
 
 
-def _text(value: Any) -> str:
+def _text(value: object) -> str:
     return str(value).lower() if isinstance(value, bool) else str(value)

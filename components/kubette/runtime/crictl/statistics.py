@@ -2,7 +2,6 @@
 
 import time
 from collections.abc import Callable
-from typing import Any
 
 from kubette.cri import api_pb2
 from kubette.runtime.crictl import output, selection
@@ -20,7 +19,7 @@ def _watched(options: Options, show: Callable[[], str]) -> str:
     return show()
 
 
-def _cpu_percent(before: Any, after: Any) -> str:
+def _cpu_percent(before: api_pb2.CpuUsage, after: api_pb2.CpuUsage) -> str:
     """A rate needs two samples."""
     elapsed_ns = after.timestamp - before.timestamp
     used_ns = after.usage_core_nano_seconds.value - before.usage_core_nano_seconds.value

@@ -7,10 +7,10 @@ import hashlib
 import io
 import json
 import tarfile
-from typing import Any
 
 from kubette.cri import services
 from kubette.runtime.image import image_catalogue
+from kubette.runtime.launch import specs
 
 MANIFEST = "application/vnd.oci.image.manifest.v1+json"
 
@@ -19,7 +19,7 @@ def digest(blob: bytes) -> str:
     return "sha256:" + hashlib.sha256(blob).hexdigest()
 
 
-def _layer(files: dict[str, dict[str, Any]]) -> bytes:
+def _layer(files: dict[str, specs.File]) -> bytes:
     packed = io.BytesIO()
     with tarfile.TarFile(fileobj=packed, mode="w") as archive:
         for path, file in sorted(files.items()):
@@ -28,21 +28,19 @@ def _layer(files: dict[str, dict[str, Any]]) -> bytes:
             member.type = (
                 tarfile.SYMTYPE if "link" in file else tarfile.REGTYPE if "content" in file else tarfile.DIRTYPE
             )
-            member.linkname, member.size, member.mode = (
-                file.get("link", ""),
-                len(content),
-                file.get("mode", 0o644 if member.isreg() else 0o755),
-            )
+            member.linkname = file.get("link", "")
+            member.size = len(content)
+            member.mode = file.get("mode", 0o644 if member.isreg() else 0o755)
             archive.addfile(member, io.BytesIO(content))
     return packed.getvalue()
 
 
-def _descriptor(kind: str, blob: bytes) -> dict[str, Any]:
+def _descriptor(kind: str, blob: bytes) -> dict[str, object]:
     return {"mediaType": f"application/vnd.oci.image.{kind}", "digest": digest(blob), "size": len(blob)}
 
 
 def blobs(
-    image: image_catalogue.Image, tag: str, files: dict[str, dict[str, Any]], architecture: str
+    image: image_catalogue.Image, tag: str, files: dict[str, specs.File], architecture: str
 ) -> tuple[bytes, bytes, bytes]:
     """Manifest, configuration and layer."""
     layer = _layer(files)

@@ -9,13 +9,12 @@ import shutil
 import sys
 from collections.abc import Iterable
 from pathlib import Path
-from typing import Any
 
 from kubette.component_base.installation import programs
 from kubette.runtime import config
 from kubette.runtime.for_containerd import bundle
 from kubette.runtime.image import image_catalogue
-from kubette.runtime.launch import launch_spec, rootfs
+from kubette.runtime.launch import launch_spec, rootfs, specs
 from kubette.stdx import files
 
 # What a machine lays over the host's /usr/bin, and an overlay of /usr does not see.
@@ -46,7 +45,7 @@ def _is_part(path: str, content: launch_spec.Content) -> bool:
     return path.startswith("/usr/") or path in content.programs
 
 
-def layer_files(image: image_catalogue.Image) -> dict[str, dict[str, Any]]:
+def layer_files(image: image_catalogue.Image) -> dict[str, specs.File]:
     """The rest, which is in the image itself, as `launch_spec.image_files` has them."""
     content = _content(image)
     return {

@@ -255,9 +255,8 @@ def _of_the_task_pages() -> list[Image]:
     ]
 
 
-def entries(host: Host) -> dict[str, Image]:
-    """The catalogue of a machine, by repository."""
-    images = [
+def _of_the_cluster() -> list[Image]:
+    return [
         _kubernetes("kube-apiserver", 27_100_000),
         _kubernetes("kube-controller-manager", 22_800_000),
         _kubernetes("kube-scheduler", 17_400_000),
@@ -291,6 +290,13 @@ def entries(host: Host) -> dict[str, Image]:
             tags=image_tags.PAUSE,
             pinned=True,
         ),
+    ]
+
+
+def entries(host: Host) -> dict[str, Image]:
+    """Return the catalogue of a machine, by repository."""
+    images = [
+        *_of_the_cluster(),
         _shell("docker.io/library/busybox", image_tags.BUSYBOX, "sh", 2_160_000),
         _shell("docker.io/library/alpine", image_tags.ALPINE, "/bin/sh", 3_640_000),
         _shell("docker.io/library/debian", image_tags.DEBIAN, "bash", 49_300_000),

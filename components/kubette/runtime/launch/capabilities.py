@@ -67,8 +67,7 @@ DEFAULT = [
 ]
 
 
-class UnknownCapability(ValueError):
-    """A name that is not a capability."""
+UnknownCapability = ValueError  # A former name.
 
 
 def _short(name: str) -> str:
@@ -91,7 +90,7 @@ def effective(add: Iterable[str], drop: Iterable[str], privileged: bool = False)
     drops = [_short(n) for n in drop]
     for name in (*adds, *drops):
         if name != "ALL" and name not in NAMES:
-            raise UnknownCapability(f'unknown capability "CAP_{name}"')
+            raise ValueError(f'unknown capability "CAP_{name}"')
     kept = set(() if "ALL" in drops else NAMES if "ALL" in adds else DEFAULT)
     kept.update(n for n in adds if n != "ALL")
     kept.difference_update(n for n in drops if n != "ALL")

@@ -16,7 +16,7 @@ from kubette.component_base import error_text, logs
 from kubette.component_base.configuration import config_file
 from kubette.cri import api_pb2
 from kubette.runtime.errors import CriError
-from kubette.runtime.launch import hooks
+from kubette.runtime.launch import hooks, specs
 
 log = logs.logger(__name__)
 
@@ -36,7 +36,7 @@ class _Definition:
 
 def inject(
     config: api_pb2.ContainerConfig, names: list[str], node_directory: Path, has_own_users: bool = False
-) -> list[Object]:
+) -> list[specs.Hook]:
     """Edit `config` as the devices demand, and return their hooks.
 
     Nodes that the machine lacks are made in `node_directory`. Raises CriError.
@@ -74,7 +74,7 @@ def start_poststop_hooks(spec_file: Path) -> None:
         threading.Thread(target=_run_poststop_hooks, args=(spec,), daemon=True).start()
 
 
-def _run_poststop_hooks(spec: Object) -> None:
+def _run_poststop_hooks(spec: specs.Spec) -> None:
     try:
         hooks.run_poststop(spec)
     except OSError as error:

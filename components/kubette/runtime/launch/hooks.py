@@ -17,10 +17,13 @@ import socket
 import subprocess
 from collections.abc import Iterator
 from pathlib import Path
-from typing import Any, BinaryIO
+from typing import TYPE_CHECKING, Any, BinaryIO
 
 from kubette.kernel import descriptors
 from kubette.runtime.launch import namespaces
+
+if TYPE_CHECKING:
+    from kubette.runtime.launch import specs
 
 POINTS = ("prestart", "createRuntime", "createContainer", "startContainer", "poststart", "poststop")
 TIMEOUT_S = 60  # For a hook that names no timeout.
@@ -33,7 +36,7 @@ class HookError(OSError):
     """A hook has failed. The text is runc's, with the hook's device and path."""
 
 
-def checked(hook: dict[str, Any], device: str) -> dict[str, Any]:
+def checked(hook: dict[str, Any], device: str) -> "specs.Hook":
     """Return a hook of a CDI specification as the launch specification holds it. Raises ValueError and KeyError."""
     if hook["hookName"] not in POINTS:
         raise ValueError(f'invalid hook name "{hook["hookName"]}"')
@@ -55,13 +58,13 @@ def checked(hook: dict[str, Any], device: str) -> dict[str, Any]:
     }
 
 
-def add(spec: dict[str, Any], hooks: list[dict[str, Any]], container_id: str, bundle: Path) -> None:
+def add(spec: "specs.Spec", hooks: list["specs.Hook"], container_id: str, bundle: Path) -> None:
     """Put the hooks into a launch specification. `bundle` is where they will find a config.json in the OCI format."""
     state = {"ociVersion": _OCI_VERSION, "id": container_id, "bundle": str(bundle)}
     spec["hooks"] = {"programs": hooks, "state": state}
 
 
-def run_poststop(spec: dict[str, Any]) -> None:
+def run_poststop(spec: "specs.Spec") -> None:
     """Raises HookError."""
     _run_all(spec, "poststop", "stopped", pid=0)
 
@@ -69,7 +72,7 @@ def run_poststop(spec: dict[str, Any]) -> None:
 class Launch:
     """The hooks of one start. The launcher creates it before it leaves the machine's namespaces, and then forks."""
 
-    def __init__(self, spec: dict[str, Any]) -> None:
+    def __init__(self, spec: "specs.Spec") -> None:
         self._spec = spec
         self._machine = namespaces.open_own()
         self._launcher, self._first_process = socket.socketpair()
@@ -115,7 +118,7 @@ def _killing_on_failure(pid: int) -> Iterator[None]:
         raise
 
 
-def _write_bundle(spec: dict[str, Any]) -> None:
+def _write_bundle(spec: "specs.Spec") -> None:
     process = spec["process"]
     config = {
         "ociVersion": _OCI_VERSION,
@@ -132,8 +135,8 @@ def _write_bundle(spec: dict[str, Any]) -> None:
     (bundle / "config.json").write_text(json.dumps(config))
 
 
-def _run_all(spec: dict[str, Any], point: str, status: str, pid: int, directory: str | None = None) -> None:
-    state = {**spec["hooks"]["state"], "status": status}
+def _run_all(spec: "specs.Spec", point: str, status: str, pid: int, directory: str | None = None) -> None:
+    state: dict[str, object] = {**spec["hooks"]["state"], "status": status}
     if pid:
         state["pid"] = pid
     environment = spec["process"]["env"] if point == "startContainer" else _MACHINE_ENVIRONMENT
@@ -143,7 +146,7 @@ def _run_all(spec: dict[str, Any], point: str, status: str, pid: int, directory:
             raise HookError(f"error running {point} hook #{number}: {cause} (CDI device {hook['device']})")
 
 
-def _run(hook: dict[str, Any], state: dict[str, Any], environment: dict[str, str], directory: str | None) -> str:
+def _run(hook: "specs.Hook", state: dict[str, object], environment: dict[str, str], directory: str | None) -> str:
     """Return why the hook has failed, if it has."""
     # Files take the place of pipes, because a hook need not read its input and may leave a daemon behind.
     with _memory_file() as stdin, _memory_file() as stdout, _memory_file() as stderr:

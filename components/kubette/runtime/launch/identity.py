@@ -3,16 +3,19 @@
 import contextlib
 import os
 import stat
-from typing import Any
+from typing import TYPE_CHECKING
 
 from kubette.kernel import syscalls
 from kubette.runtime.launch import capabilities
 from kubette.stdx import id_maps
 
+if TYPE_CHECKING:
+    from kubette.runtime.launch import specs
+
 PAUSE_ID = 65535
 
 
-def become(process: dict[str, Any]) -> None:
+def become(process: "specs.Process") -> None:
     """An id that the machine does not have is played by the nearest that it has, as with the files of images.
 
     Raises OSError.
@@ -27,7 +30,7 @@ def become(process: dict[str, Any]) -> None:
     with contextlib.suppress(PermissionError):  # a user namespace of one id forbids it
         os.setgroups([id_maps.nearest(group, "gid_map") for group in process["groups"]])
     os.setgid(gid)
-    syscalls.prctl(syscalls.PR_SET_KEEPCAPS, 1)
+    syscalls.prctl(syscalls.PR_SET_KEEPCAPS, 1)  # Otherwise setuid would clear the permitted capabilities.
     os.setuid(uid)
     syscalls.prctl(syscalls.PR_SET_KEEPCAPS, 0)
     if wanted[0] and wanted != (uid, gid):

@@ -8,7 +8,7 @@ import os
 import shutil
 import stat
 from collections.abc import Collection
-from typing import Any
+from typing import TYPE_CHECKING
 
 from kubette.kernel import syscalls
 from kubette.oci import layers
@@ -16,8 +16,11 @@ from kubette.runtime.user_namespaces import idmapped
 from kubette.runtime.user_namespaces.membership import UserNamespace
 from kubette.stdx import id_maps
 
+if TYPE_CHECKING:
+    from kubette.runtime.launch import specs
 
-def mount(image: dict[str, Any], layer: str, root: str, users: UserNamespace | None = None) -> None:
+
+def mount(image: "specs.Image", layer: str, root: str, users: UserNamespace | None = None) -> None:
     """Show the image at `root`; what is written there goes to the directory `layer`.
 
     With `users`, the files have the image's owners as seen from that namespace.
@@ -50,11 +53,11 @@ def clear_mount_points(root: str) -> None:
             _remove(f"{root}/{name}")
 
 
-def volumes(paths: list[str], layer: str, root: str) -> list[dict[str, Any]]:
+def volumes(paths: list[str], layer: str, root: str) -> list["specs.Mount"]:
     """Mounts for an image's VOLUMEs: they begin with what the image has there, and can be written also when the root
     cannot.
     """
-    mounts = []
+    mounts: list[specs.Mount] = []
     for number, path in enumerate(paths):
         source = f"{layer}/volumes/{number}"
         original = layers.inside(root, path)

@@ -6,11 +6,14 @@ The launcher calls this inside the container's mount namespace, before it mounts
 import contextlib
 import os
 import stat
-from typing import Any
+from typing import TYPE_CHECKING
 
 from kubette.kernel import syscalls
 from kubette.runtime.user_namespaces import membership
 from kubette.runtime.user_namespaces.membership import UserNamespace
+
+if TYPE_CHECKING:
+    from kubette.runtime.launch import specs
 
 CGROUPS = "/sys/fs/cgroup"
 DEVICES = ("null", "zero", "full", "random", "urandom", "tty")
@@ -25,7 +28,7 @@ _TTY_GROUP = 5
 _QUIET = syscalls.MS_NOSUID | syscalls.MS_NODEV | syscalls.MS_NOEXEC
 
 
-def mount_all(root: str, spec: dict[str, Any]) -> None:
+def mount_all(root: str, spec: "specs.Spec") -> None:
     """Mount the kernel's file systems below `root`, except where a volume takes their place."""
     volumes = {os.path.normpath(mount["target"]) for mount in spec["mounts"]}
     privileged = spec["privileged"]

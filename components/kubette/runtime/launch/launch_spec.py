@@ -7,13 +7,13 @@ of its input.
 
 import posixpath
 from dataclasses import dataclass
-from typing import Any
+from typing import Any, cast
 
 from kubette.component_base.installation import programs
 from kubette.cri import api_pb2
 from kubette.runtime.errors import CriError
 from kubette.runtime.image import image_catalogue
-from kubette.runtime.launch import accounts, capabilities
+from kubette.runtime.launch import accounts, capabilities, specs
 
 # containerd's own lists, used when the kubelet gives none (proc mount type Default gives them).
 MASKED_PATHS = [
@@ -70,7 +70,7 @@ def hosts_file(hostname: str, address: str) -> str:
 
 def sandbox(
     config: api_pb2.PodSandboxConfig, network_namespace: str | None, hostname: str, files: dict[str, str]
-) -> dict[str, Any]:
+) -> specs.Spec:
     """The pause process: it holds ipc, uts and, when shared, pid. `files` names pid_file, error_file and pause."""
     options = config.linux.security_context.namespace_options
     own_network = options.network != api_pb2.NODE
@@ -87,7 +87,7 @@ def sandbox(
         "sysctls": dict(config.linux.sysctls),
         "cgroups": [],
         "process": {"tty": False, "oom_score_adj": PAUSE_OOM_SCORE, "env": {"PATH": image_catalogue.PATH}},
-        **files,
+        **cast(specs.Spec, files),
     }
 
 
@@ -119,7 +119,7 @@ def environment(
 
 def process(
     config: api_pb2.ContainerConfig, image: image_catalogue.Image, tables: accounts.Tables = CATALOGUE_ACCOUNTS
-) -> dict[str, Any]:
+) -> specs.Process:
     """Who the container's processes are: shared by its first process and by exec."""
     context = config.linux.security_context
     its_user, _, its_group = image.user.partition(":")
@@ -227,7 +227,7 @@ def has_default_seccomp(config: api_pb2.ContainerConfig) -> bool:
     return is_asked and not context.privileged
 
 
-def _mount(mount: api_pb2.Mount) -> dict[str, Any]:
+def _mount(mount: api_pb2.Mount) -> specs.Mount:
     kinds = {api_pb2.PROPAGATION_HOST_TO_CONTAINER: "rslave", api_pb2.PROPAGATION_BIDIRECTIONAL: "rshared"}
     return {
         "source": mount.host_path,
@@ -240,9 +240,9 @@ def _mount(mount: api_pb2.Mount) -> dict[str, Any]:
 
 def program_files(
     image: image_catalogue.Image, interpreter: str, entry_points: dict[str, str]
-) -> tuple[dict[str, dict[str, Any]], dict[str, str]]:
+) -> tuple[dict[str, specs.File], dict[str, str]]:
     """The files that stand for an image's programs, and which of them can be started warm (path -> module:function)."""
-    files: dict[str, dict[str, Any]] = {}
+    files: dict[str, specs.File] = {}
     warm: dict[str, str] = {}
     for path, program in image.programs:
         target = entry_points.get(program.removeprefix("ours:"), "") if program.startswith("ours:") else program
@@ -255,9 +255,9 @@ def program_files(
     return files, warm
 
 
-def image_files(image: image_catalogue.Image) -> dict[str, dict[str, Any]]:
+def image_files(image: image_catalogue.Image) -> dict[str, specs.File]:
     """What every image has in /etc, and the entry's own files."""
-    files: dict[str, dict[str, Any]] = {
+    files: dict[str, specs.File] = {
         "/etc/passwd": {"content": _PASSWD},
         "/etc/group": {"content": _GROUP},
         "/etc/nsswitch.conf": {"content": _NSSWITCH},
@@ -279,7 +279,7 @@ class Content:
     its users.
     """
 
-    root: dict[str, Any]
+    root: specs.Root
     programs: dict[str, str]
     tables: accounts.Tables
     hidden: tuple[str, ...] = ()  # directories of the machine that the image does not have
@@ -314,7 +314,7 @@ def container(
     namespaces: dict[str, str | None],
     places: dict[str, Any],
     content: Content,
-) -> dict[str, Any]:
+) -> specs.Spec:
     """A container's specification.
 
     `places` carries layer, fallback_layer, rootfs, shm, pid_file, error_file, the sandbox's files in /etc,

@@ -14,7 +14,7 @@ import os
 import stat
 import sys
 from collections.abc import Callable, Iterable
-from typing import Any
+from typing import TYPE_CHECKING
 
 from kubette.kernel import syscalls
 from kubette.oci.layers import inside
@@ -22,6 +22,9 @@ from kubette.runtime.launch import image_tree, kernel_mounts
 from kubette.runtime.user_namespaces import idmapped, membership
 from kubette.runtime.user_namespaces.membership import UserNamespace
 from kubette.stdx import beneath, host_paths
+
+if TYPE_CHECKING:
+    from kubette.runtime.launch import specs
 
 # Directories every node has and no image brings here: shared, read-only.
 SYSTEM_DIRECTORIES = tuple(name for name in host_paths.SYSTEM_DIRECTORIES if name != "usr")
@@ -149,7 +152,7 @@ def _system(root: str, layers: list[str], writable: list[str]) -> None:
             syscalls.bind(f"/etc/{name}", _make_target(root, f"/etc/{name}", f"/etc/{name}"), readonly=True)
 
 
-def write_files(root: str, files: dict[str, dict[str, Any]]) -> None:
+def write_files(root: str, files: dict[str, "specs.File"]) -> None:
     """The image's own files: `{path: {content, mode} | {link} | {directory: true, mode}}`."""
     for path, file in files.items():
         target = inside(root, os.path.dirname(path)) + "/" + os.path.basename(path)
@@ -170,7 +173,7 @@ def write_files(root: str, files: dict[str, dict[str, Any]]) -> None:
 
 
 def _volumes(
-    root: str, mounts: list[dict[str, Any]], shared: dict[str, int], users: UserNamespace | None = None
+    root: str, mounts: list["specs.Mount"], shared: dict[str, int], users: UserNamespace | None = None
 ) -> None:
     # Parents before children, as containerd orders them.
     for volume in sorted(mounts, key=lambda m: m["target"].rstrip("/").count("/")):
@@ -206,7 +209,7 @@ def _volumes(
             syscalls.remount_readonly(target)
 
 
-def _mount_image_volume(content: dict[str, Any], directory: str, users: UserNamespace | None) -> str:
+def _mount_image_volume(content: "specs.ImageVolume", directory: str, users: UserNamespace | None) -> str:
     """Show an image below `directory`. Return the path that the volume's read-only bind mount takes."""
     tree = f"{directory}/tree"
     os.makedirs(tree)
@@ -233,7 +236,7 @@ def _hide(root: str, masked: list[str], readonly: list[str]) -> None:
             syscalls.bind(null, target)
 
 
-def _lay_catalogue_image(spec: dict[str, Any]) -> None:
+def _lay_catalogue_image(spec: "specs.Spec") -> None:
     tree = spec["root"]
     layer = tree["layer"]
     root = tree["rootfs"]
@@ -253,6 +256,7 @@ def build_for_pause(program: str) -> None:
     with open(program, "rb") as file:
         content = file.read()
     root = os.path.dirname(program)
+    # A new mount namespace still shares mounts with the machine, which must not see the following ones.
     syscalls.mount("", "/", "", syscalls.MS_REC | syscalls.MS_SLAVE)
     syscalls.mount("tmpfs", root, "tmpfs", 0, "mode=755")
     _share_directories(root, host_paths.SYSTEM_DIRECTORIES)
@@ -263,7 +267,7 @@ def build_for_pause(program: str) -> None:
     syscalls.pivot_root(root)
 
 
-def build(spec: dict[str, Any], mounted: Callable[[], None] | None = None) -> None:
+def build(spec: "specs.Spec", mounted: Callable[[], None] | None = None) -> None:
     """Build the tree of `spec["root"]` and make it this mount namespace's root.
 
     The caller is alone in a new mount namespace. `mounted` is called while the tree can still be changed.
@@ -282,11 +286,11 @@ def build(spec: dict[str, Any], mounted: Callable[[], None] | None = None) -> No
     os.makedirs(root, exist_ok=True)
     image = tree.get("image")
     if image is None:
-        syscalls.bind(f"{layer}/root", root, recursive=False)
+        syscalls.bind(f"{layer}/root", root, recursive=False)  # pivot_root needs a mount point.
     else:
         image_tree.mount(image, layer, root, users)
         image_tree.clear_mount_points(root)
-    syscalls.mount("", root, "", syscalls.MS_PRIVATE)
+    syscalls.mount("", root, "", syscalls.MS_PRIVATE)  # pivot_root refuses a shared mount.
     os.chmod(root, 0o755)
     if image is None:
         _lay_catalogue_image(spec)

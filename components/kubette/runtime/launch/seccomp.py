@@ -9,10 +9,13 @@ import functools
 import os
 import struct
 from collections.abc import Collection, Mapping
-from typing import Any, NamedTuple
+from typing import TYPE_CHECKING, NamedTuple
 
 from kubette.kernel import syscalls
 from kubette.stdx import id_maps
+
+if TYPE_CHECKING:
+    from kubette.runtime.launch import specs
 
 _NEWEST_CALL = 466  # removexattrat, of Linux 6.13
 _ORDINARY_CALLS_END = 0xFFFF  # The calls of x32 and ARM's private ones are numbered above this.
@@ -62,7 +65,7 @@ def is_supported() -> bool:
     return os.uname().machine in _ABIS and os.path.exists("/proc/sys/kernel/seccomp/actions_avail")
 
 
-def default_for(process: dict[str, Any]) -> bytes:
+def default_for(process: "specs.Process") -> bytes:
     """Return the filter for the `process` of a launch specification."""
     capabilities = frozenset(process["capabilities"])
     # Where the machine lacks a user id, the process plays that user in a user namespace of its own. The agent moves it

@@ -9,7 +9,7 @@ it leads to.
 import contextlib
 import socket
 from pathlib import Path
-from typing import Any
+from typing import TypedDict
 
 from kubette.component_base import logs
 from kubette.runtime.errors import CriError
@@ -18,7 +18,14 @@ from kubette.stdx import conntrack, nftables
 log = logs.logger(__name__)
 
 
-def open_ports(sandbox_id: str, address: str, ports: list[dict[str, Any]], bridge: str) -> None:
+class Port(TypedDict):
+    protocol: str
+    host_ip: str
+    host_port: int
+    container_port: int
+
+
+def open_ports(sandbox_id: str, address: str, ports: list[Port], bridge: str) -> None:
     """Lead the host ports of a sandbox to its address. Raises CriError when the kernel cannot."""
     try:
         # A packet from 127.0.0.1 leaves the machine only by an interface that is allowed to carry such addresses.
@@ -29,7 +36,7 @@ def open_ports(sandbox_id: str, address: str, ports: list[dict[str, Any]], bridg
     _delete_udp_flows(ports)
 
 
-def _delete_udp_flows(ports: list[dict[str, Any]]) -> None:
+def _delete_udp_flows(ports: list[Port]) -> None:
     """A client that already sends to one of these ports would otherwise never reach the new pod."""
     numbers = {port["host_port"] for port in ports if port["protocol"] == "UDP"}
     if not numbers:
@@ -52,7 +59,7 @@ def _name(sandbox_id: str) -> str:
     return f"kubette-hostport-{sandbox_id[:12]}"
 
 
-def _table(sandbox_id: str, address: str, ports: list[dict[str, Any]]) -> nftables.Batch:
+def _table(sandbox_id: str, address: str, ports: list[Port]) -> nftables.Batch:
     batch = nftables.Batch(_name(sandbox_id))
     batch.replace_table()
     pod = socket.inet_aton(address)

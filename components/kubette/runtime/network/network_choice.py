@@ -9,12 +9,12 @@ import dataclasses
 import json
 from dataclasses import dataclass
 from pathlib import Path
-from typing import TYPE_CHECKING, Any
+from typing import TYPE_CHECKING
 
 from kubette.cri import api_pb2
 from kubette.runtime import config
 from kubette.runtime.errors import CriError
-from kubette.runtime.network import pod_network
+from kubette.runtime.network import host_ports, pod_network
 from kubette.runtime.network.pod_network import PodNetwork
 from kubette.runtime.pods import records
 
@@ -117,7 +117,7 @@ def _read(path: Path) -> "Network":
         raise CriError("UNKNOWN", f"cni plugin not initialized: failed to load {path}: {error}") from error
 
 
-def _ports(sandbox_config: api_pb2.PodSandboxConfig) -> list[dict[str, Any]]:
+def _ports(sandbox_config: api_pb2.PodSandboxConfig) -> list[host_ports.Port]:
     return [
         {
             "protocol": api_pb2.Protocol.Name(port.protocol),

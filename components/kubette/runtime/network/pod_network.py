@@ -132,7 +132,7 @@ class PodNetwork:
 
     # -- attachment
 
-    def attach(self, sandbox_id: str, namespace: str, ports: list[dict[str, Any]]) -> str:
+    def attach(self, sandbox_id: str, namespace: str, ports: list[host_ports.Port]) -> str:
         """Give a namespace its interface and address; returns the address. Undone on failure."""
         addresses = self._addresses()
         address = addresses.reserve(sandbox_id)
@@ -145,7 +145,7 @@ class PodNetwork:
             raise
         return address
 
-    def result(self, sandbox_id: str, namespace: str, address: str) -> dict[str, Any]:
+    def result(self, sandbox_id: str, namespace: str, address: str) -> dict[str, object]:
         """Describe an attachment as a CNI plugin does for the next one in its chain."""
         return {
             "cniVersion": "1.0.0",
@@ -204,12 +204,12 @@ class PodNetwork:
     def _host_end(self, sandbox_id: str) -> str:
         return f"veth{sandbox_id[:8]}"
 
-    def detach(self, sandbox_id: str, ports: list[dict[str, Any]]) -> None:
+    def detach(self, sandbox_id: str, ports: list[host_ports.Port]) -> None:
         """Take interface, ports and address back; each may be gone already."""
         self.unplug(sandbox_id, ports)
         self.release(sandbox_id)
 
-    def unplug(self, sandbox_id: str, ports: list[dict[str, Any]]) -> None:
+    def unplug(self, sandbox_id: str, ports: list[host_ports.Port]) -> None:
         """The first half of `detach`. It changes only the kernel's state, so any thread may call it."""
         if ports:
             host_ports.close_ports(sandbox_id)

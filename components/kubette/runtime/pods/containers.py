@@ -17,7 +17,6 @@ import signal
 import stat
 import sys
 from pathlib import Path
-from typing import Any
 
 from google.protobuf import json_format
 
@@ -27,11 +26,11 @@ from kubette.oci import layers, store_protocol
 from kubette.runtime import config as settings_module
 from kubette.runtime.errors import CriError
 from kubette.runtime.image import images
-from kubette.runtime.launch import accounts, device_access, launch_spec, seccomp
+from kubette.runtime.launch import accounts, device_access, launch_spec, seccomp, specs
 from kubette.runtime.one_id import interception
 from kubette.runtime.pods import cgroups, records, sandboxes, units, volume_sources
 from kubette.runtime.user_namespaces import requests as user_namespaces
-from kubette.stdx import clock, control_groups, files, id_maps, tree_removal
+from kubette.stdx import clock, control_groups, files, id_maps, polling, tree_removal
 
 log = logs.logger(__name__)
 
@@ -71,7 +70,7 @@ class Containers:
         self._entry_points = entry_points
         self._cgroups = groups
         self._exited: dict[str, asyncio.Event] = {}
-        self._starting: dict[str, dict[str, Any]] = {}  # what init has told meanwhile of those that are being started
+        self._starting: dict[str, units.Unit] = {}  # what init has told meanwhile of those that are being started
         self._signalled: set[str] = set()  # those that have been sent their stop signal
         self._start_ended: dict[str, asyncio.Event] = {}
 
@@ -83,10 +82,8 @@ class Containers:
 
     # -- life
 
-    def create(
-        self, sandbox: records.Sandbox, config: api_pb2.ContainerConfig, sandbox_config: api_pb2.PodSandboxConfig
-    ) -> str:
-        """CreateContainer: check everything that can be checked before a process exists, and remember it."""
+    def _check_room(self, sandbox: records.Sandbox, config: api_pb2.ContainerConfig) -> None:
+
         meta = config.metadata
         if not sandbox.status.ready:
             raise CriError("UNKNOWN", f'failed to find sandbox id "{sandbox.id}": sandbox container is not running')
@@ -104,6 +101,12 @@ class Containers:
                 raise CriError(
                     "UNKNOWN", f'failed to reserve container name "{name}": name "{name}" is reserved for "{other.id}"'
                 )
+
+    def create(
+        self, sandbox: records.Sandbox, config: api_pb2.ContainerConfig, sandbox_config: api_pb2.PodSandboxConfig
+    ) -> str:
+        """Check everything that can be checked before a process exists, and record the container."""
+        self._check_room(sandbox, config)
         image = self._images.find(config.image.image)
         if image is None:
             raise CriError(
@@ -172,9 +175,9 @@ class Containers:
             used.update([container.status.image_id, *container.status.volume_image_ids])
         files.write_atomic(self._settings.root / store_protocol.IN_USE, "".join(f"{image_id}\n" for image_id in used))
 
-    def _volume_sources(self, container: records.Container) -> dict[str, dict[str, Any]]:
+    def _volume_sources(self, container: records.Container) -> dict[str, specs.Mount]:
         """Find or create what each of the container's mounts shows."""
-        sources: dict[str, dict[str, Any]] = {}
+        sources: dict[str, specs.Mount] = {}
         for mount in container.config.mounts:
             if mount.HasField("image"):
                 image = volume_sources.find_image(mount, self._images)
@@ -188,7 +191,7 @@ class Containers:
 
     def _specification(
         self, container: records.Container, sandbox: records.Sandbox, image: images.Pulled
-    ) -> dict[str, Any]:
+    ) -> specs.Spec:
         bundle = self._settings.task(container.id)
         namespaces = self._sandboxes.namespaces(sandbox)
         wanted = container.config.linux.security_context.namespace_options
@@ -225,7 +228,7 @@ class Containers:
                 image.entry, sys.executable, settings_module.machine_paths(image.entry), self._entry_points
             )
         stack = layers.Stack(image.layers)
-        tree = {
+        tree: specs.Image = {
             "layers": image.layers,
             "directories": image.stored.directories,
             "volumes": launch_spec.own_volumes(config, image.stored.configuration.volumes),
@@ -288,7 +291,7 @@ class Containers:
         # Its end may have been told before it was known as started.
         self.unit_changed(container, told)
 
-    def _confine(self, container: records.Container, spec: dict[str, Any]) -> None:
+    def _confine(self, container: records.Container, spec: specs.Spec) -> None:
         """Create the container's cgroup, and name it in the specification."""
         group = self._group(container)
         resources = json_format.ParseDict(container.status.resources, api_pb2.LinuxContainerResources())
@@ -337,15 +340,14 @@ class Containers:
         unheard = not _catches(pid, number)
         await self._init.kill(container.unit, number)
         self._signalled.add(container.id)
-        while (
-            unheard
-            and not exited.is_set()
-            and self._now_ns() - container.status.started_at < STARTING_S_MAX * 1_000_000_000
-        ):
-            await asyncio.sleep(STARTING_LOOK_S)
+
+        def is_settled() -> bool:
+            return exited.is_set() or self._now_ns() - container.status.started_at >= STARTING_S_MAX * 1e9
+
+        if unheard and not is_settled():
+            await polling.until(lambda: is_settled() or _catches(pid, number), pause=STARTING_LOOK_S)
             if _catches(pid, number):
                 await self._init.kill(container.unit, number)
-                return
 
     def stop_signal(self, container: records.Container) -> int:
         """The pod's own, else the image's, else SIGTERM."""
@@ -411,7 +413,7 @@ class Containers:
 
     # -- what init tells
 
-    def unit_changed(self, container: records.Container, unit: dict[str, Any]) -> bool:
+    def unit_changed(self, container: records.Container, unit: units.Unit) -> bool:
         """Take over what init says of a container's unit; returns whether it has now ended."""
         status = container.status
         if container.id in self._starting:

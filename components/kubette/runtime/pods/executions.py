@@ -12,11 +12,11 @@ import sys
 import termios
 from collections.abc import AsyncIterator, Collection
 from pathlib import Path
-from typing import Any
 
 from kubette.kernel import descriptors
 from kubette.runtime import exec_helper
 from kubette.runtime.errors import CriError
+from kubette.runtime.launch import specs
 from kubette.runtime.streams.sessions import Command
 
 CHUNK_BYTES = 32 << 10
@@ -54,7 +54,7 @@ class Execution:
         self._ends: dict[str, int] = {}  # by the names of `Order`
         self._end: bytes | None = None  # what `life` has said
 
-    def order(self, request: dict[str, Any], handed_over: contextlib.ExitStack) -> exec_helper.Order:
+    def order(self, request: specs.Spec, handed_over: contextlib.ExitStack) -> exec_helper.Order:
         """Make the descriptors; those for the helper are closed with `handed_over`."""
         theirs = []
         for name in exec_helper.Order._fields:
@@ -195,11 +195,11 @@ class Executor:
 
         Raises CriError when it cannot be executed.
         """
-        spec = json.loads(spec_path.read_text())
-        process = {**spec["process"], "argv": command.argv, "tty": command.tty}
+        spec: specs.Spec = json.loads(spec_path.read_text())
+        process: specs.Process = {**spec["process"], "argv": list(command.argv), "tty": command.tty}
         if command.tty:
             process["env"]["TERM"] = "xterm"
-        request = {"pid": pid, "process": process, "programs": spec["programs"], "cgroups": spec["cgroups"]}
+        request: specs.Spec = {"pid": pid, "process": process, "programs": spec["programs"], "cgroups": spec["cgroups"]}
         with contextlib.closing(Execution(command)) as execution:
             async with asyncio.timeout(START_TIMEOUT_S):
                 with contextlib.ExitStack() as handed_over:

@@ -8,7 +8,6 @@ others (a warm-started program shares most of it) counts proportionally.
 
 import os
 from pathlib import Path
-from typing import Any
 
 from kubette.cri import api_pb2
 from kubette.runtime.pods import records
@@ -207,7 +206,9 @@ def _interface(sandbox: records.Sandbox) -> api_pb2.NetworkInterfaceUsage | None
 def metrics(pod: api_pb2.PodSandboxStats) -> api_pb2.PodSandboxMetrics:
     """The pod's containers as the metrics of `DESCRIPTORS`."""
 
-    def metric(name: str, kind: Any, container: api_pb2.ContainerStats, value: int, at: int) -> api_pb2.Metric:
+    def metric(
+        name: str, kind: api_pb2.MetricType, container: api_pb2.ContainerStats, value: int, at: int
+    ) -> api_pb2.Metric:
         labels = [container.attributes.id, container.attributes.metadata.name]
         return api_pb2.Metric(name=name, timestamp=at, metric_type=kind, label_values=labels, value=_value(value))
 

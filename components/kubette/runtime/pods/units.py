@@ -7,16 +7,26 @@ and then follows the events (snapshot, then ordered changes, as everywhere in th
 import asyncio
 import contextlib
 import signal
-from collections.abc import AsyncIterator, Callable
-from typing import Any
+from collections.abc import AsyncIterator, Callable, Mapping
+from typing import Any, TypedDict, cast
 
 from kubette.component_base import logs
 from kubette.component_base.node import init_client
-from kubette.stdx import tasks
+from kubette.stdx import polling, tasks
 
 log = logs.logger(__name__)
 
 RECONNECT_S = 0.5
+
+
+class Unit(TypedDict, total=False):
+    """The properties of a unit that the runtime reads."""
+
+    Id: str
+    ActiveState: str
+    ExecMainCode: str
+    ExecMainStatus: int
+    ExecMainExitTimestamp: float
 
 
 class Units:
@@ -25,8 +35,8 @@ class Units:
     def __init__(
         self,
         socket_path: str,
-        changed: Callable[[dict[str, Any]], None],
-        listed: Callable[[dict[str, dict[str, Any]]], None],
+        changed: Callable[[Unit], None],
+        listed: Callable[[dict[str, Unit]], None],
     ) -> None:
         self._path = socket_path
         self._changed = changed
@@ -36,7 +46,7 @@ class Units:
 
     async def listen(self) -> None:
         """Follow init for ever."""
-        while True:
+        async for _ in polling.Attempts(pause=RECONNECT_S):
             try:
                 async with init_client.connect(self._path) as connection:
                     await self._follow(connection)
@@ -45,7 +55,6 @@ class Units:
             finally:
                 self._connection = None
                 self.connected.clear()
-            await asyncio.sleep(RECONNECT_S)
 
     async def _follow(self, connection: init_client.Connection) -> None:
         # Subscribe first: what changes during the listing is then told twice rather than never.
@@ -55,16 +64,16 @@ class Units:
         self.connected.set()
         async for event, params in connection.events():
             if event == "UnitChanged":
-                self._changed(params)
+                self._changed(cast(Unit, params))
 
-    async def call(self, method: str, **params: Any) -> Any:
+    async def call(self, method: str, **params: object) -> Any:
         """A method of init; waits for the connection if it is being made again."""
         async with asyncio.timeout(init_client.CALL_TIMEOUT_S):
             await self.connected.wait()
         assert self._connection is not None, "connected without a connection"
         return await self._connection.call(method, **params)
 
-    async def start(self, name: str, properties: dict[str, Any]) -> None:
+    async def start(self, name: str, properties: Mapping[str, object]) -> None:
         """Make a unit and wait until it has started. Raises InitError.
 
         Whoever is cancelled meanwhile gets to know when init is ready with it: a unit can be ended when all its

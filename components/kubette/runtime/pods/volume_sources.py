@@ -3,13 +3,12 @@
 import os
 import posixpath
 import stat
-from typing import Any
 
 from kubette.cri import api_pb2
 from kubette.oci import layers
 from kubette.runtime.errors import CriError
 from kubette.runtime.image import images
-from kubette.runtime.launch import launch_spec
+from kubette.runtime.launch import launch_spec, specs
 from kubette.stdx import beneath, host_paths
 
 
@@ -41,9 +40,9 @@ def find_image(mount: api_pb2.Mount, pulled: images.Images) -> images.Pulled:
     return image
 
 
-def image_content(image: images.Pulled, sub_path: str, refusal_file: str) -> dict[str, Any]:
+def image_content(image: images.Pulled, sub_path: str, refusal_file: str) -> specs.ImageVolume:
     """Describe an image volume for the launcher. Raises CriError unless `sub_path` is a directory."""
-    content: dict[str, Any] = {"sub_path": sub_path}
+    content: specs.ImageVolume = {"sub_path": sub_path}
     if image.stored is None:
         # An image of the catalogue has no layers. Its volume shows the entry's own files.
         content["files"] = launch_spec.image_files(image.entry)
@@ -59,7 +58,7 @@ def image_content(image: images.Pulled, sub_path: str, refusal_file: str) -> dic
     return content
 
 
-def _mode_among(files: dict[str, dict[str, Any]], sub_path: str) -> int | None:
+def _mode_among(files: dict[str, specs.File], sub_path: str) -> int | None:
     path = posixpath.normpath(f"/./{sub_path}").rstrip("/")
     if path in files:
         return stat.S_IFDIR if "directory" in files[path] else stat.S_IFREG

@@ -3,7 +3,9 @@
 import errno
 import json
 from dataclasses import dataclass
-from typing import Any
+from typing import TypeVar
+
+_Value = TypeVar("_Value")
 
 # The values are the kernel's return values of a filter.
 ALLOW = 0x7FFF0000
@@ -74,7 +76,7 @@ def parse(text: str) -> Profile:
     return Profile(default_action, tuple(_list(document, "architectures", str)), tuple(rules), _LOG_FLAG in flags)
 
 
-def _rules(entry: dict[str, Any]) -> list[Rule]:
+def _rules(entry: dict[str, object]) -> list[Rule]:
     action = _action(entry, "action", "errnoRet")
     comparisons = tuple(map(_comparison, _list(entry, "args", dict)))
     alternatives = [comparisons]
@@ -87,7 +89,7 @@ def _rules(entry: dict[str, Any]) -> list[Rule]:
     return rules
 
 
-def _action(holder: dict[str, Any], key: str, errno_key: str) -> int:
+def _action(holder: dict[str, object], key: str, errno_key: str) -> int:
     name = _typed(holder.get(key, ""), str, key)
     if name == "SCMP_ACT_NOTIFY":
         raise ValueError(f"{key}: this runtime passes no calls to a listener, as {name} asks")
@@ -98,7 +100,7 @@ def _action(holder: dict[str, Any], key: str, errno_key: str) -> int:
     return _ACTIONS[name] | _number(holder, errno_key, 2**16, default=errno.EPERM)
 
 
-def _comparison(argument: dict[str, Any]) -> Comparison:
+def _comparison(argument: dict[str, object]) -> Comparison:
     operator = argument.get("op")
     if operator not in _OPERATORS:
         raise ValueError(f"op: string {json.dumps(operator)} is not a valid operator for seccomp")
@@ -110,20 +112,20 @@ def _comparison(argument: dict[str, Any]) -> Comparison:
     )
 
 
-def _number(holder: dict[str, Any], key: str, limit: int, default: int = 0) -> int:
+def _number(holder: dict[str, object], key: str, limit: int, default: int = 0) -> int:
     if holder.get(key) is None:
         return default
-    value: int = _typed(holder[key], int, key)
+    value = _typed(holder[key], int, key)
     if not 0 <= value < limit:
         raise ValueError(f"{key}: {value} is not between 0 and {limit - 1}")
     return value
 
 
-def _list(holder: dict[str, Any], key: str, kind: type) -> list[Any]:
+def _list(holder: dict[str, object], key: str, kind: type[_Value]) -> list[_Value]:
     return [_typed(item, kind, key) for item in _typed(holder.get(key) or [], list, key)]
 
 
-def _typed(value: Any, kind: type, what: str) -> Any:
+def _typed(value: object, kind: type[_Value], what: str) -> _Value:
     if type(value) is not kind:
         raise ValueError(f"{what} has the wrong type: {json.dumps(value)[:60]}")
     return value

@@ -10,8 +10,9 @@ import base64
 import contextlib
 import json
 from collections.abc import AsyncIterator, Callable, Sequence
-from typing import Any, Protocol
+from typing import Protocol
 
+from kubette.apimachinery import k8s
 from kubette.runtime.errors import CriError
 from kubette.runtime.streams import sessions, wire
 from kubette.stdx import tasks
@@ -49,7 +50,7 @@ DROPPED_BYTES_MAX = 64 << 10
 SessionOpener = Callable[[], contextlib.AbstractAsyncContextManager[sessions.Session]]
 
 
-def status(code: int, argv: Sequence[str] = ()) -> dict[str, Any]:
+def status(code: int, argv: Sequence[str] = ()) -> k8s.Status:
     """The Status of an exit code, as remotecommand's v4 writes it."""
     if code == 0:
         return {"metadata": {}, "status": "Success"}
@@ -63,7 +64,7 @@ def status(code: int, argv: Sequence[str] = ()) -> dict[str, Any]:
     }
 
 
-def failure(message: str) -> dict[str, Any]:
+def failure(message: str) -> k8s.Status:
     """The Status of a command that could not be run."""
     return {
         "metadata": {},
@@ -80,7 +81,7 @@ class Client(Protocol):
 
     async def output(self, stream: str, data: bytes) -> None: ...
 
-    async def finish(self, result: dict[str, Any], code: int | None) -> None: ...
+    async def finish(self, result: k8s.Status, code: int | None) -> None: ...
 
     def input(self) -> AsyncIterator[tuple[str, bytes]]:
         """`("stdin", data)`, `("stdin", b"")` at its end, `("resize", json)`; ends when the client has gone."""
@@ -215,7 +216,7 @@ class _WebSocketClient:
     async def output(self, stream: str, data: bytes) -> None:
         await self._send(STDOUT if stream == "stdout" else STDERR, data)
 
-    async def finish(self, result: dict[str, Any], code: int | None) -> None:
+    async def finish(self, result: k8s.Status, code: int | None) -> None:
         if self._v4:
             await self._send(ERROR, json.dumps(result).encode())
         elif result["status"] != "Success":
@@ -265,7 +266,7 @@ class _SpdyClient:
         if stream in self._streams:
             await self._streams[stream].send(data)
 
-    async def finish(self, result: dict[str, Any], code: int | None) -> None:
+    async def finish(self, result: k8s.Status, code: int | None) -> None:
         if self._v4:
             await self._streams["error"].send(json.dumps(result).encode())
         elif result["status"] != "Success":

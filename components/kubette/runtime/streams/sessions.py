@@ -5,9 +5,9 @@ Exec is in `executions`; attaching goes through init, which holds the container'
 """
 
 import contextlib
-from collections.abc import AsyncIterator
+from collections.abc import AsyncIterator, Awaitable, Callable
 from dataclasses import dataclass
-from typing import Any, Protocol
+from typing import Protocol
 
 from kubette.component_base.node import init_client
 
@@ -50,7 +50,9 @@ class Attached:
     With `is_input_once` its input ends with the first who gave some; else it stays open for the next.
     """
 
-    def __init__(self, attachment: init_client.Attachment, exit_code: Any, is_input_once: bool) -> None:
+    def __init__(
+        self, attachment: init_client.Attachment, exit_code: Callable[[], Awaitable[int]], is_input_once: bool
+    ) -> None:
         self._attachment = attachment
         self._exit_code = exit_code
         self._is_input_once = is_input_once

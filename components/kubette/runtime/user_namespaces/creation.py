@@ -52,6 +52,7 @@ def _write_map(path: Path, mapping: api_pb2.IDMapping) -> None:
 
 
 def _pin(namespace: Path, path: Path) -> None:
+    """Keep the namespace alive with a bind mount. It would otherwise end with its last process."""
     path.parent.mkdir(parents=True, exist_ok=True)
     path.touch(mode=0o444)
     syscalls.bind(str(namespace), str(path), recursive=False)

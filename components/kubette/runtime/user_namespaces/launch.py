@@ -9,13 +9,16 @@ import os
 import socket
 from collections.abc import Callable
 from dataclasses import dataclass
-from typing import Any, NoReturn
+from typing import TYPE_CHECKING, NoReturn
 
 from kubette.kernel import syscalls
 from kubette.runtime.launch import identity, namespaces, rootfs, sysctls
 from kubette.runtime.user_namespaces import membership
 from kubette.runtime.user_namespaces.membership import UserNamespace
 from kubette.stdx import forking
+
+if TYPE_CHECKING:
+    from kubette.runtime.launch import specs
 
 _READY = b"r"
 _OWN_CGROUP_NAMESPACE = b"c"
@@ -26,7 +29,7 @@ _SHARED_CGROUP_NAMESPACE = b"-"
 class Start:
     """One start. A child that fails writes the `failure_text` of its error to the descriptor `report`."""
 
-    spec: dict[str, Any]
+    spec: "specs.Spec"
     users: UserNamespace
     report: int
     failure_text: Callable[[Exception], bytes]
@@ -96,7 +99,7 @@ class Start:
             os.write(self.report, f"signal {os.WTERMSIG(status)} ended the mounting of the root file system".encode())
 
 
-def _build_tree(spec: dict[str, Any], users: UserNamespace, first_process: socket.socket) -> None:
+def _build_tree(spec: "specs.Spec", users: UserNamespace, first_process: socket.socket) -> None:
     namespace = users.open()
     own = os.open("/proc/self/ns", os.O_PATH)
     cgroups_before = os.readlink("cgroup", dir_fd=own)

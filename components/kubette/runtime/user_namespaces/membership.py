@@ -3,10 +3,13 @@
 import contextlib
 import os
 import stat
-from typing import Any, NamedTuple
+from typing import TYPE_CHECKING, NamedTuple
 
 from kubette.kernel import syscalls
 from kubette.stdx import id_maps
+
+if TYPE_CHECKING:
+    from kubette.runtime.launch import specs
 
 
 class UserNamespace(NamedTuple):
@@ -27,7 +30,7 @@ class UserNamespace(NamedTuple):
         return os.open(self.path, os.O_RDONLY | os.O_CLOEXEC)
 
 
-def of_process(process: dict[str, Any]) -> UserNamespace | None:
+def of_process(process: "specs.Process") -> UserNamespace | None:
     """Return the namespace that a process of a launch specification belongs in, if its pod has one."""
     fields = process.get("user_namespace")
     return UserNamespace(**fields) if fields else None

@@ -2,11 +2,10 @@
 
 import os
 from pathlib import Path
-from typing import Any
 
 from kubette.cri import api_pb2
 from kubette.runtime.errors import CriError
-from kubette.runtime.launch import launch_spec
+from kubette.runtime.launch import launch_spec, specs
 from kubette.runtime.user_namespaces.membership import UserNamespace
 from kubette.stdx import id_maps
 
@@ -35,7 +34,7 @@ def check(options: api_pb2.NamespaceOption) -> None:
             raise _invalid(f"this machine does not have the {kind}s {first} to {first + length - 1}")
 
 
-def describe(request: api_pb2.UserNamespace, path: Path) -> dict[str, Any]:
+def describe(request: api_pb2.UserNamespace, path: Path) -> dict[str, object]:
     """Return the `user_namespace` of a process in a launch specification."""
     uids = request.uids[0]
     gids = request.gids[0]
@@ -54,7 +53,7 @@ def check_container(config: api_pb2.ContainerConfig, of_sandbox: api_pb2.UserNam
             raise _invalid(f'the mappings of the mount at "{mount.container_path}" differ from the sandbox\'s')
 
 
-def apply(spec: dict[str, Any], config: api_pb2.ContainerConfig, request: api_pb2.UserNamespace, path: Path) -> None:
+def apply(spec: specs.Spec, config: api_pb2.ContainerConfig, request: api_pb2.UserNamespace, path: Path) -> None:
     """Put a container's launch specification into the user namespace at `path`. Raises CriError."""
     process = spec["process"]
     _check_id("user", int(process["user"]), request.uids[0])
