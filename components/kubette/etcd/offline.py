@@ -152,9 +152,7 @@ def write_meta(data_dir: Path, buckets: bbolt.Buckets, meta: Mapping[bytes, byte
 
 
 def v2_nodes(state: State, with_ttl: bool) -> Nodes:
-    """Every node below the root of the users' keys, that one first, by key; those with a time to live only when asked
-    for.
-    """
+    """Return the root of the users' keys and all nodes below it, by key. Those with a TTL need `with_ttl`."""
     found: Nodes = []
 
     def take(node: dict[str, Any]) -> None:

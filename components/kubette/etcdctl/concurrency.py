@@ -1,5 +1,4 @@
-"""`lock` and `elect`: keys under a common prefix, each on the lease of a session; the one created first has the lock,
-or leads.
+"""Implements `lock` and `elect`. Each session puts a leased key under a common prefix, and the oldest key wins.
 
 The recipe is upstream's (clientv3/concurrency), so that theirs and ours contend with each other.
 """

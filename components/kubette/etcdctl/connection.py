@@ -1,5 +1,4 @@
-"""The way to a cluster: one channel an endpoint, unary calls that go to the next endpoint when one cannot be reached,
-streams, and the auth token.
+"""Connects to a cluster with one channel for each endpoint. A call moves on if an endpoint cannot be reached.
 
 Synchronous, because a command does one thing after the other. grpc is imported by `Connection` alone: half of the
 commands need no server.
@@ -214,8 +213,7 @@ class Connection:
         timeout_s: float | None = None,
         require_leader: bool = False,
     ) -> Iterator[Response]:
-        """Messages in both directions, at an endpoint that can be reached. After a failure the next stream tries the
-        next endpoint first.
+        """Open a two-way stream at a reachable endpoint. After a failure, the next stream tries the next one first.
 
         Raises RpcFailure, CommandError("context deadline exceeded").
         """

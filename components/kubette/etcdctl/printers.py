@@ -1,5 +1,4 @@
-"""Pure: answers as text: `-w simple|json|table|fields|protobuf`. One function a format and kind of answer, named like
-upstream's printers.
+"""Pure: formats responses for `-w simple|json|table|fields|protobuf`, in functions named like upstream's printers.
 
 A kind that a format cannot show is an error, as upstream ("table not supported as output format").
 """
@@ -541,9 +540,7 @@ def _json(answer: Answer) -> bytes:
 
 
 def message_json(message: Any, newer: bool = False) -> dict[str, Any]:
-    """As Go's encoding/json writes a generated message: zero values are left out, bytes are base64, enums numbers, a
-    oneof wrapped.
-    """
+    """Convert a message as Go's encoding/json does: no zero values, base64 bytes, numeric enums, wrapped oneofs."""
     document: dict[str, Any] = {}
     for each in message.DESCRIPTOR.fields:
         if each.name in _NEWER_THAN_CLIENT and not newer:

@@ -88,7 +88,7 @@ async def _run(ready: Callable[[], None]) -> int:
 
 
 def base_environment() -> dict[str, str]:
-    """What every service's environment starts from."""
+    """Return the variables that every service starts with."""
     inherited = {
         name: value
         for name, value in os.environ.items()

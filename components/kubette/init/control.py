@@ -68,7 +68,7 @@ class Params(TypedDict, total=False):
 
 
 class Connection:
-    """One client."""
+    """Serves one client of the control socket."""
 
     def __init__(self, manager: Manager, reader: asyncio.StreamReader, writer: asyncio.StreamWriter) -> None:
         self.manager = manager
@@ -80,7 +80,7 @@ class Connection:
         self._scope = tasks.Scope()
 
     async def serve(self) -> None:
-        """Until the client hangs up."""
+        """Serve calls until the client disconnects."""
         try:
             async with self._scope as scope:
                 while line := await self._reader.readline():
@@ -144,9 +144,7 @@ class Connection:
         self.send({"event": event, "params": properties.of_unit(self.manager, unit)})
 
     async def inhibit(self, params: Params) -> None:
-        """Hear of a shutdown before it begins, and delay it until the connection is closed, as with the descriptor of a
-        logind inhibitor.
-        """
+        """Announce a shutdown to this client, and delay it until the client disconnects, as logind does."""
         told = functools.partial(self.send, {"event": "PrepareForShutdown", "params": {}})
         inhibitor = Inhibitor(str(params["who"]), float(params["delay"]), told)
         self.manager.inhibitors.append(inhibitor)
@@ -393,9 +391,7 @@ async def _list_unit_files(connection: Connection, params: Params) -> object:
 
 
 async def _get_unit(connection: Connection, params: Params) -> object:
-    """Properties of a unit; one that does not exist has LoadState not-found
-    (and is no error, as in `systemctl show`).
-    """
+    """Return a unit's properties. As in `systemctl show`, a missing unit has the LoadState not-found."""
     return properties.details(connection.manager, connection.manager.unit(_name(params)))
 
 

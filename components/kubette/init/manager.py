@@ -42,7 +42,7 @@ ERROR = method_error.ERROR  # A former name.
 
 @dataclass(slots=True, eq=False)
 class Job:
-    """What is to happen to one unit. `outcome` is done, failed, dependency, canceled, skipped or timeout."""
+    """A job changes one unit. Its `outcome` is done, failed, dependency, canceled, skipped or timeout."""
 
     unit: str
     type: str
@@ -57,9 +57,7 @@ class Job:
 
 @dataclass(frozen=True, slots=True, eq=False)
 class Inhibitor:
-    """Somebody who delays a shutdown for at most `delay_s` (logind's inhibitor of the mode `delay`); `tell` says that
-    one begins.
-    """
+    """Delays a shutdown for at most `delay_s`, like logind's `delay` mode. `tell` announces the shutdown."""
 
     who: str
     delay_s: float
@@ -145,7 +143,7 @@ class Manager:
                 unit.timer.refresh()
 
     def _times_of(self, name: str) -> tuple[float, float, bool]:
-        """When a unit began and ended the last time, and whether it is up."""
+        """Return when a unit last started and ended, and whether it is up."""
         unit = self.unit(name)
         return unit.times.inactive_exit, unit.times.inactive_enter, self.is_up(name)
 
@@ -275,9 +273,7 @@ class Manager:
         return made[transaction.anchor]
 
     def _schedule(self) -> None:
-        """Run what can run, in the next turn of the loop (a finished job may have been finished from inside a state
-        change).
-        """
+        """Run the ready jobs in the loop's next turn, because the caller may be inside a state change."""
         if not self._scheduled:
             self._scheduled = True
             asyncio.get_running_loop().call_soon(self._run_ready)
@@ -404,9 +400,7 @@ class Manager:
         return unit.runner is not None and unit.runner.has_pending_events
 
     def _after_end(self, unit: Unit) -> None:
-        """What follows from a unit's end: those bound to it stop, OnFailure starts, a collected transient unit is
-        forgotten.
-        """
+        """Stop the units that are bound to an ended one, start its OnFailure=, and collect it if it is transient."""
         if self.going_down:
             return
         self._refresh_timers(unit.name)
@@ -437,7 +431,7 @@ class Manager:
         return {pid for pid, owner in self._owners.items() if owner is not runner}
 
     def jobs(self) -> list[Job]:
-        """What is not over, in the order in which it was asked for."""
+        """Return the unfinished jobs, oldest first."""
         return [job for job in self._jobs.values() if not job.outcome]
 
     def will_start_again(self, name: str) -> bool:
@@ -576,7 +570,7 @@ class Manager:
         self.journal.manager(unit_events.INFO, "Startup finished.")
 
     def system_state(self) -> str:
-        """What `systemctl is-system-running` shows."""
+        """Return the state that `systemctl is-system-running` shows."""
         if self.going_down or self._preparing:
             return "stopping"
         if not self.booted:
@@ -584,9 +578,7 @@ class Manager:
         return "degraded" if any(unit.active_state == "failed" for unit in self.units.values()) else "running"
 
     def begin_shutdown(self, verb: str, force: bool = False) -> None:
-        """Stop everything in reverse order; `wait_down` answers when that is done, or its time is over (with `force` at
-        once). Who wanted to be told before has its time first.
-        """
+        """Wait for the inhibitors, and stop all units in reverse order. With `force`, `wait_down` ends at once."""
         if self.going_down:
             return
         if self.inhibitors and not force:
@@ -618,7 +610,7 @@ class Manager:
         self._check_down()
 
     def release(self, inhibitor: Inhibitor) -> None:
-        """It is ready, or gone."""
+        """Remove an inhibitor whose client is ready or has left."""
         if inhibitor in self.inhibitors:
             self.inhibitors.remove(inhibitor)
         if self._preparing and not self.inhibitors:
@@ -633,7 +625,7 @@ class Manager:
             self._down.set()
 
     async def wait_down(self) -> None:
-        """After `begin_shutdown`: until all is stopped, or the time is over; then what is left is killed."""
+        """Wait until a shutdown has stopped all units or has timed out, and then kill what is left."""
         left = self._deadline - SHUTDOWN_KILL_S - self.clock.monotonic()
         try:
             async with asyncio.timeout(max(0.0, left)):

@@ -1,5 +1,4 @@
-"""The kubelet's heart: what a pod's stream does step by step, and how pods get in and out (kubelet.go's SyncPod
-family).
+"""Admits and removes pods, and implements the steps of their workers (upstream: kubelet.go's SyncPod family).
 
 Levels, not events: every step asks the runtime afresh, decides with pure functions and acts. Nothing remembered here is
 needed after a crash; containers, their labels and the API server hold everything.
@@ -243,11 +242,11 @@ class Agent:
             self.statuses.set(pod, pod_status.with_sandbox(known, self._clock.wall()))
 
     def runtime_of(self, uid: str) -> PodRuntime | None:
-        """As the last step saw it."""
+        """Return the pod's containers and sandboxes as the last step saw them."""
         return self._runtime.get(uid)
 
     def running(self) -> tuple[int, int]:
-        """How many sandboxes and containers run, as last seen."""
+        """Return the numbers of running sandboxes and containers, as last seen."""
         seen = self._runtime.values()
         return sum(r.ready_sandbox is not None for r in seen), sum(len(r.running()) for r in seen)
 
@@ -494,7 +493,7 @@ class Agent:
             self.housekeeping_wake.set()
 
     async def volume_stats(self, uid: str) -> list[VolumeStats]:
-        """What the volumes of a pod take, for /stats/summary."""
+        """Return the usage of a pod's volumes for /stats/summary."""
         pod = self._pods.get(uid)
         return await self._volumes.stats(pod) if pod is not None else []
 

@@ -368,9 +368,7 @@ def _sources(
 async def _api_pods(
     api: ApiSource, node: NodeState, agent: Agent, mirrors: MirrorPods, evictions: EvictionManager
 ) -> None:
-    """Pods of the API come after the node's own object, which admission needs; then what they left behind can be told
-    from orphans.
-    """
+    """Follow the API's pods once the Node is known, which admission needs. Orphans can be told apart after that."""
     assert node.informer is not None
     await node.informer.wait_synced()
     async with Scope() as scope:
@@ -383,7 +381,7 @@ async def _api_pods(
 
 
 async def _cgroup_driver(cri: CriClient, settings: config.Config) -> str:
-    """How pods' groups are named: as the runtime says, else as configured; none without cgroupsPerQOS."""
+    """Return the runtime's cgroup driver, or else the configured one. There is none without cgroupsPerQOS."""
     if not settings.cgroups_per_qos:
         return ""
     async for failures in polling.Attempts(pause=RUNTIME_WAIT_S):

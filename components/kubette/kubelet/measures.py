@@ -1,6 +1,4 @@
-"""The kubelet's metrics of its own work, under upstream's names: calls of the runtime, steps of pods, looks of the
-PLEG, starts, evictions.
-"""
+"""Measures the kubelet's runtime calls, pod syncs, relists, starts and evictions, under upstream's names."""
 
 import contextlib
 import re
@@ -31,7 +29,7 @@ _IMAGE_SIZES = {
 
 
 class Measures:
-    """One for the process. `now` is a monotonic clock."""
+    """Holds the metrics of the whole process. `now` is a monotonic clock."""
 
     def __init__(self, registry: Registry, now: Callable[[], float]) -> None:
         self._now = now

@@ -1,5 +1,4 @@
-"""The embedded container runtime: a CRI server in containerd's place, with containers as transient units of the
-machine's init.
+"""The embedded container runtime serves CRI in containerd's place, and runs containers as transient units of init.
 
 `app` wires it; `service` and `image_service` are the two gRPC services; `sandboxes`, `containers` and `images` keep
 what exists; `launcher` (kubette-runc) turns a unit into a container; `streaming` carries exec, attach and port-forward.

@@ -1,6 +1,4 @@
-"""Wiring: builds every part of the runtime, serves CRI on its socket and streaming on 127.0.0.1 until
-it is cancelled.
-"""
+"""Builds the runtime, and serves CRI on its socket and streaming on 127.0.0.1 until it is cancelled."""
 
 import asyncio
 import contextlib

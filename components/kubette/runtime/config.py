@@ -1,6 +1,4 @@
-"""Where the runtime keeps things: containerd's own places, so that a runbook's `ls /run/containerd` finds what it
-expects.
-"""
+"""The runtime's settings. Its paths are containerd's, so that a runbook's `ls /run/containerd` works."""
 
 import shutil
 import sys
@@ -53,7 +51,7 @@ class Settings:
         return self.tasks / container_id
 
     def agent_socket(self, container_id: str) -> Path:
-        """Where containerd has the sockets of its shims: the bundle's path is too long for one."""
+        """Return a path beside containerd's shim sockets, because the bundle's path is too long for a socket."""
         return self.state / "s" / container_id[:32]
 
     def layer(self, container_id: str) -> Path:
@@ -62,15 +60,13 @@ class Settings:
 
 
 def launcher_command() -> list[str]:
-    """How init starts the launcher: by its script, which init may start warm."""
+    """Return the command for the launcher. It names the script, which init can start warm."""
     script = shutil.which("kubette-runc") or str(Path(sys.executable).with_name("kubette-runc"))
     return [script] if Path(script).exists() else [sys.executable, "-m", "kubette.runtime.launcher"]
 
 
 def interpreter_paths() -> list[str]:
-    """What a container needs, at the same paths, to run our programs: interpreter, virtual environment, this package,
-    the machine's clock.
-    """
+    """Return the paths that a container needs to run our programs: Python, this package and the clock."""
     return [str(tree) for tree in (*interpreter.trees(), Path("/nix"), Path(clock.FOLDER)) if tree.exists()]
 
 

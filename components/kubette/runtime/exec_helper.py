@@ -1,5 +1,4 @@
-"""The parent of further processes in containers (in the place of upstream's shim): an exec costs one fork of a small
-process.
+"""Forks the processes of `exec` into containers, in the place of upstream's shim.
 
 The runtime cannot fork them itself: it has threads, and is ten times as large. It starts this helper at its first exec,
 and both end together. Standard input is a socket; each message on it is one exec, and consists of the descriptors of

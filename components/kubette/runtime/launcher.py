@@ -190,7 +190,7 @@ def set_limits(process: "specs.Process") -> None:
 
 
 def prepare(process: "specs.Process", create_cwd: bool, agent: socket.socket | None) -> None:
-    """Everything between the namespaces and the program: user, directory, environment, limits."""
+    """Set the limits, environment, directory and user of a process that has entered its namespaces."""
     set_limits(process)
     if not process["env"].get("HOME"):
         process["env"]["HOME"] = process.get("home", "/")
@@ -226,7 +226,7 @@ def _failure_text(error: Exception) -> bytes:
 
 
 def _run_sandbox(spec: "specs.Spec", report: int, proc: int | None = None) -> NoReturn:
-    """In the forked child: become the pause process. Whatever fails is written to `report`."""
+    """Turn the forked child into the pause process. A failure is written to `report`."""
     try:
         forking.reset_signals()
         os.setsid()
@@ -246,7 +246,7 @@ def _run_container(
     enter_root: Callable[[], None],
     hooks: "Launch | None" = None,
 ) -> NoReturn:
-    """In the forked child: become the container's first process. Whatever fails is written to `report`."""
+    """Turn the forked child into the container's first process. A failure is written to `report`."""
     try:
         forking.reset_signals()
         os.setsid()

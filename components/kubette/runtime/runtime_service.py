@@ -368,7 +368,7 @@ class RuntimeService:
                 self._publish(sandbox.id, sandbox.id, api_pb2.CONTAINER_STOPPED_EVENT)
 
     def units_listed(self, units: dict[str, Unit]) -> None:
-        """All units of ours, at (re)connection: catch up with what was not seen."""
+        """Catch up with the changes of our units that happened while init was not connected."""
         for sandbox in self._sandboxes.store:
             unit = units.get(sandbox.unit)
             if unit is None or unit.get("ActiveState") in ("inactive", "failed"):

@@ -1,6 +1,4 @@
-"""Reads that see everything acknowledged before they came: one round of heartbeats serves all that came before it began
-(diss. §6.4, ReadIndex).
-"""
+"""Makes reads linearizable. One round of heartbeats serves all reads that came before it (diss. §6.4, ReadIndex)."""
 
 import asyncio
 import heapq

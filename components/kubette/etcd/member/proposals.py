@@ -61,8 +61,7 @@ class Proposals:
     def propose(
         self, number: int, body: bytes, as_root: bool = False, as_leader_of: int = 0
     ) -> "asyncio.Future[bytes]":
-        """Put a request (field `number` of InternalRaftRequest, encoded) into the log; the future is its response,
-        applied. Raises RpcError.
+        """Propose an encoded field `number` of InternalRaftRequest. The future gets the response. Raises RpcError.
 
         With `as_leader_of` a term it is void once this member leads no more in that term.
         """
@@ -133,11 +132,9 @@ class Proposals:
             self._proposed.popleft()
 
     def fail_lost(self, term: int) -> None:
-        """The first entry of `term` is applied: what went to an earlier leader and is not applied by now is lost with
-        it.
+        """Fail the open proposals to earlier leaders, now that the first entry of `term` is applied.
 
-        Or nearly so (a deposed leader may pass it on): the error is not definite. Upstream lets the client wait for its
-        timeout.
+        The error is not definite, because a deposed leader may pass them on. Upstream lets the client time out.
         """
         while self._proposed and self._proposed[0][0] < term:
             for request_id in self._proposed.popleft()[1]:

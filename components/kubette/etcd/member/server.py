@@ -259,9 +259,7 @@ class Server:
     # Members
 
     async def publish(self, name: str, client_urls: Sequence[str]) -> None:
-        """Tell the cluster this member's name and client URLs, until it is heard (in the form that etcd 3.4 understands
-        too).
-        """
+        """Propose this member's name and client URLs until that succeeds, in a form that etcd 3.4 understands."""
         value = json.dumps({"name": name, "clientURLs": list(client_urls)}, separators=(",", ":"))
         request = V2Request(Method="PUT", Path=f"/0/members/{self.member_id:x}/attributes", Val=value)
         async for _ in polling.Attempts(pause=self._election_s):

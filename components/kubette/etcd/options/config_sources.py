@@ -1,6 +1,4 @@
-"""Pure: what stands in for the command line: a configuration file, which replaces it, or environment variables, which
-complete it.
-"""
+"""Pure: reads a configuration file, which replaces the flags, or environment variables, which complete them."""
 
 from collections.abc import Callable, Mapping
 

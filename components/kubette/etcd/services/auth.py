@@ -64,9 +64,7 @@ class Auth:
         return lambda body: self._server.proposals.propose_message(number, kind, body)
 
     async def status(self, body: bytes) -> bytes:
-        """Read here: upstream asks by way of the log, where a member of 3.4 would end at a request that it does not
-        know.
-        """
+        """Read the status locally. Upstream proposes the request, which would crash a member of 3.4."""
         request = pb.AuthStatusRequest.FromString(body)
         self._server.callers.check_admin()
         await self._server.linearizable()

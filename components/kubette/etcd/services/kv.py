@@ -157,8 +157,7 @@ def _check_txn(request: pb.TxnRequest, max_ops: int, level: int) -> None:
 
 
 def _check_overlaps(operations: Sequence[pb.RequestOp]) -> tuple[set[bytes], list[tuple[bytes, bytes]]]:
-    """No key may be put twice, or put and deleted, on one way through a transaction. Returns the keys put and ranges
-    deleted.
+    """Return the keys put and the ranges deleted. No path of a transaction may put a key twice, or also delete it.
 
     Upstream lets a nested transaction delete what one before it has put.
     """

@@ -65,9 +65,7 @@ class Lease:
             await call.wait_drained()
 
     async def _check_renewal(self, request: pb.LeaseKeepAliveRequest) -> None:
-        """Raises RpcError unless the caller may write all keys that hang on the lease: who may not end it, may not keep
-        it either.
-        """
+        """Raise RpcError unless the caller may write all of the lease's keys, as revoking it would require."""
         await self._server.linearizable()
         self._server.callers.check_authenticated()
         auth.check_request(

@@ -1,6 +1,4 @@
-"""Pure: what the log says of a read that took too long, in upstream's form: the first thing to look for when a cluster
-is slow.
-"""
+"""Pure: formats upstream's log line about a read that took too long."""
 
 from typing import Any
 

@@ -1,6 +1,4 @@
-"""The users and roles of the v2 API as they are kept, below `/2` of the replicated v2 store; and what whoever makes a
-request may do.
-"""
+"""Keeps the users and roles of the v2 API below `/2` of the v2 store, and checks the permissions of requests."""
 
 import asyncio
 import base64

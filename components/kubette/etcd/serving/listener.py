@@ -132,9 +132,7 @@ class Sniffer(asyncio.Protocol):
 
 
 class _Greeter(asyncio.Protocol):
-    """Takes a new connection from the server, unread, to where its handshake is counted: the loop's own handshakes can
-    be neither seen nor ended.
-    """
+    """Takes over a new connection before its handshake, because the loop's own cannot be counted or ended."""
 
     def __init__(
         self, handshakes: tls_port.Handshakes, new_protocol: tls_port.NewProtocol, context: ssl.SSLContext
@@ -171,8 +169,7 @@ async def listen(
     reuse_port: bool = False,
     later: bool = False,
 ) -> asyncio.Server:
-    """Listen on a URL; a port in use is a StartupError in Go's words. With `later`, who connects waits until the
-    server's `start_serving`.
+    """Listen on a URL, or raise StartupError in Go's words. With `later`, clients wait until `start_serving`.
 
     Bodies over HTTP/1.1 may be so large that a request of `max_request_bytes` fits in, however it is written.
     """

@@ -1,5 +1,4 @@
-"""Pure: the store of the v2 keys API: a tree of directories and files with one index, times to live, and a window of
-history for watchers.
+"""Pure: the v2 store is a tree of directories and files with one index, TTLs, and a history for watchers.
 
 Replicated like the v3 store, by applying the same requests in the same order. Users' keys live below `/1`, the
 cluster's members and version below `/0`, and `save` writes etcd's own document, so that etcd up to 3.4 can read our

@@ -24,7 +24,7 @@ class NotBooted(Exception):
 
 
 class Bus:
-    """One connection."""
+    """Holds one connection to init's control socket."""
 
     def __init__(self, path: str = SOCKET_PATH) -> None:
         self._socket = socket.socket(socket.AF_UNIX, socket.SOCK_STREAM)

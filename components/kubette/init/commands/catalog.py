@@ -1,6 +1,4 @@
-"""Pure: what `journalctl -x` adds to init's own messages: what happened, in a sentence, and where to look (journald's
-message catalog).
-"""
+"""Pure: the explanations that `journalctl -x` adds to init's messages (upstream: journald's message catalog)."""
 
 import re
 

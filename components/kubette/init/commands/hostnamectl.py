@@ -132,7 +132,7 @@ def _write_info(variable: str, value: str) -> None:
 
 
 def _set_name(text: str, which: set[str]) -> int:
-    """Without an option all three change; a text that is no host's name is kept as the pretty one."""
+    """Set all three hostnames, or those that options select. An invalid name is kept as the pretty one."""
     chosen = which or {"static", "transient", "pretty"}
     name = text
     if "pretty" in chosen:

@@ -301,7 +301,7 @@ def _vacuum(wishes: dict[str, str], directory: str) -> int:
 
 
 def _bytes(text: str) -> int:
-    """`500M`; the units are powers of 1024. Raises ValueError."""
+    """Parse a size such as `500M`, whose unit is a power of 1024. Raises ValueError."""
     found = re.fullmatch(r"(\d+)([KMGT]?)B?", text.strip())
     if found is None:
         raise ValueError(text)
@@ -309,7 +309,7 @@ def _bytes(text: str) -> int:
 
 
 def _count(options: dict[str, list[str]], follow: bool) -> int | None:
-    """How many lines; None for all."""
+    """Return the number of lines to show, or None for all."""
     if "lines" in options:
         text = options["lines"][-1] or str(_DEFAULT_FOLLOW_LINES)
         if text == "all":
@@ -353,7 +353,7 @@ def _filter(options: dict[str, list[str]], matches: list[str], directory: str) -
 
 
 def _boot(text: str, directory: str) -> str:
-    """`0` the current boot, `-1` the one before, `1` the first, or an id."""
+    """Resolve a boot: `0` is the current one, `-1` the one before and `1` the first. An ID stands for itself."""
     boots = [boot_id for boot_id, _, _ in journal.boots(directory)]
     if re.fullmatch(r"[0-9a-f]{32}", text):
         return text
@@ -368,7 +368,7 @@ def _boot(text: str, directory: str) -> str:
 
 @dataclasses.dataclass(frozen=True, slots=True)
 class Look:
-    """How records are shown."""
+    """Holds the options that decide how records are shown."""
 
     mode: str
     zone: datetime.tzinfo | None
@@ -421,7 +421,7 @@ class Follower:
             raise UsageError(f"Failed to watch {directory}: {error.strerror}") from error
 
     def records(self, accept: Filter, last: Record | None) -> Iterable[Record]:
-        """For ever: the wanted records after `last`."""
+        """Yield the wanted records after `last`, without end."""
         since_us = last.time_us if last is not None else 0
         # Records of the same microsecond as the last one shown are told apart by equality.
         shown = {last} if last is not None else set[Record]()

@@ -1,5 +1,4 @@
-"""`reboot`, `poweroff`, `halt` and `shutdown`: the old commands that systemd's systemctl answers to as well (halt(8),
-shutdown(8)).
+"""Implements `reboot`, `poweroff`, `halt` and `shutdown`, as in systemd's halt(8) and shutdown(8).
 
 A shutdown that is put off is a transient unit that sleeps, so that it outlives the shell it was typed in; `shutdown -c`
 stops it. Machines have no logins to write to or to record: the options about walls and wtmp records are those that ask
@@ -133,7 +132,7 @@ def _cancel(bus: Bus) -> None:
 
 
 def delay_of(time: str, now: datetime) -> timedelta:
-    """`now`, `+MINUTES` or `HH:MM`, the next time it is that late."""
+    """Return the time until `now`, `+MINUTES` or the next `HH:MM`."""
     if time in ("now", "+0"):
         return timedelta()
     if match := re.fullmatch(r"\+?([0-9]{1,6})", time):

@@ -39,7 +39,7 @@ def main(argv: Sequence[str] | None = None) -> int:
 
 
 def _status_all() -> int:
-    """` [ + ]  name` for what runs, ` [ - ]` for what does not."""
+    """Print ` [ + ] name` for each running service, and ` [ - ] name` for the others."""
     try:
         bus = Bus()
     except NotBooted as error:

@@ -48,7 +48,7 @@ class Unit(TypedDict, total=False):
 
 
 def format_bytes(count: int) -> str:
-    """`912.0K`, `12.3M` as systemd writes sizes."""
+    """Format a size as systemd does, such as `912.0K` or `12.3M`."""
     if count < 1024:
         return f"{count}B"
     size = float(count)
@@ -60,7 +60,7 @@ def format_bytes(count: int) -> str:
 
 
 def format_cpu(nanoseconds: int) -> str:
-    """`56ms`, `1.123s`, `2min 3.500s`."""
+    """Format a CPU time, such as `56ms`, `1.123s` or `2min 3.500s`."""
     milliseconds = nanoseconds // 1_000_000
     if milliseconds < 1000:
         return f"{milliseconds}ms"
@@ -79,7 +79,7 @@ _SPANS = (
 
 
 def format_ago(seconds: float) -> str:
-    """`5s ago`, `3min 4s ago`, `2h 3min ago`, `4 days ago` (systemd's format_timestamp_relative)."""
+    """Format an age, such as `3min 4s ago` or `4 days ago` (systemd's format_timestamp_relative)."""
     s = max(0, int(seconds))
     for length, one, many in _SPANS:
         if s >= length:
@@ -93,7 +93,7 @@ def format_ago(seconds: float) -> str:
 
 
 def format_time(seconds: float, zone: datetime.tzinfo | None = None) -> str:
-    """`Mon 2024-01-15 10:00:00 UTC`; `n/a` for never."""
+    """Format a time, such as `Mon 2024-01-15 10:00:00 UTC`. Zero is `n/a`."""
     if not seconds:
         return "n/a"
     return datetime.datetime.fromtimestamp(int(seconds), zone).astimezone(zone).strftime("%a %Y-%m-%d %H:%M:%S %Z")
@@ -111,7 +111,7 @@ def status(
     colored: bool = False,
     full: bool = False,
 ) -> str:
-    """`systemctl status` of one unit; `full` does not cut long command lines."""
+    """Format `systemctl status` for one unit. With `full`, long command lines are not cut."""
     state = unit["ActiveState"]
     color = COLORS.get(state, "")
     title = unit["Id"] if unit["Description"] == unit["Id"] else f"{unit['Id']} - {unit['Description']}"
@@ -241,7 +241,7 @@ def table(rows: Sequence[Sequence[str]], headings: Sequence[str]) -> list[str]:
 def list_timers(
     timers: Sequence[Mapping[str, Any]], now: float, show_all: bool, legend: bool, zone: datetime.tzinfo | None = None
 ) -> str:
-    """`systemctl list-timers`: what is due first stands first."""
+    """Format `systemctl list-timers`, with the next timer first."""
     rows = []
     for each in sorted(timers, key=lambda one: (one["next"] or float("inf"), one["name"])):
         due = each["next"]
@@ -257,7 +257,7 @@ def list_timers(
 
 
 def list_units(units: Sequence[Unit], show_all: bool, legend: bool, plain: bool, by_state: bool = False) -> str:
-    """`systemctl list-units`; `by_state` when only units of some states were asked for."""
+    """Format `systemctl list-units`. `by_state` says that the units were filtered by state."""
     rows = []
     for unit in units:
         bad = unit["ActiveState"] == "failed" or unit["LoadState"] not in ("loaded",)
@@ -282,7 +282,7 @@ def list_units(units: Sequence[Unit], show_all: bool, legend: bool, plain: bool,
 
 
 def show(unit: Mapping[str, object], wanted: Sequence[str], values_only: bool = False) -> str:
-    """`systemctl show`: Key=value lines."""
+    """Format the Key=value lines of `systemctl show`."""
     names = wanted or list(unit)
     lines = [(name, _value(name, unit[name])) for name in names if name in unit and name != "Processes"]
     return "\n".join(value if values_only else f"{name}={value}" for name, value in lines)

@@ -111,7 +111,7 @@ class Options:
 
 
 def mangle(name: str) -> str:
-    """`kubelet` means kubelet.service."""
+    """Complete a unit's name, so that `kubelet` means kubelet.service."""
     return name if name.endswith(_SUFFIXES) or any(mark in name for mark in "*?[") else name + ".service"
 
 

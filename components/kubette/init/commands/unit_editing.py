@@ -34,7 +34,7 @@ def editor() -> list[str]:
 
 
 def draft(target: Path, present: str, shown: Iterable[tuple[str, str]]) -> str:
-    """What the editor opens for a drop-in; `shown` are the unit's files as they are, as comments."""
+    """Return the text that the editor opens for a drop-in. The files in `shown` appear as comments."""
     lines = [f"### Editing {target}", _BEGIN, "", present.rstrip("\n"), "", _END]
     for path, text in shown:
         lines += ["", f"### {path}", *(f"# {line}" if line else "#" for line in text.splitlines())]
@@ -42,13 +42,13 @@ def draft(target: Path, present: str, shown: Iterable[tuple[str, str]]) -> str:
 
 
 def wanted(text: str) -> str:
-    """What stands between the marks of a draft; all of it when they are gone."""
+    """Return the text between a draft's marks, or all of it if the marks were deleted."""
     body = (text.partition(_BEGIN)[2] if _BEGIN in text else text).partition(_END)[0].strip()
     return f"{body}\n" if body else ""
 
 
 def edit(command: Sequence[str], target: Path, text: str) -> str:
-    """What the editor makes of `text`. Raises EditError."""
+    """Open `text` in the editor, and return the result. Raises EditError."""
     with tempfile.TemporaryDirectory() as folder:
         path = Path(folder, target.name)
         path.write_text(text)

@@ -43,7 +43,7 @@ def edit(bus: Bus, names: list[str], options: Options) -> int:
 
 
 def set_property(bus: Bus, names: list[str], options: Options) -> int:
-    """`set-property UNIT KEY=VALUE…`: limits, at once and for later starts."""
+    """Run `set-property UNIT KEY=VALUE…`, which changes limits at once and for later starts."""
     from kubette.init.commands import unit_editing
     from kubette.init.execution import cgroup
     from kubette.stdx import control_groups
@@ -100,7 +100,7 @@ def link(bus: Bus, names: list[str], options: Options) -> int:
 
 
 def add(kind: str) -> Callable[[Bus, list[str], Options], int]:
-    """`add-wants TARGET UNIT…`, `add-requires`."""
+    """Return the command `add-wants TARGET UNIT…` or `add-requires`."""
 
     def run(bus: Bus, names: list[str], options: Options) -> int:
         if len(names) < 2:

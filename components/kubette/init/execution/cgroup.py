@@ -62,7 +62,7 @@ class Limiter:
         return [str(folder / "cgroup.procs") for folder in self._tree.folders(self._group)] if self._group else []
 
     def apply(self, group: str, resources: Mapping[str, Amount], pids: Callable[[], list[int]]) -> list[str]:
-        """Also to the processes that it has already. Returns what does not hold, and why."""
+        """Apply the limits, also to running processes. Return those that have no effect, with the reasons."""
         if not resources and not self._group:
             return []
         try:

@@ -33,9 +33,7 @@ class NotifySocket:
         asyncio.get_running_loop().add_reader(self._socket, self._readable)
 
     def drain(self) -> None:
-        """Take what has been sent: called before exits are told, so that READY=1 of a process that has ended since
-        still counts.
-        """
+        """Read all pending messages. This precedes exits, so that READY=1 of a process that has ended counts."""
         while self._readable():
             continue
 

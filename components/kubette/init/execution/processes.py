@@ -22,7 +22,7 @@ class Process:
 
 @dataclass(frozen=True, slots=True)
 class Marks:
-    """What is known of a unit's processes.
+    """Holds the facts by which a unit's processes are recognised.
 
     `pids` are those init forked for it; `mount_namespace` is 0 unless private.
     """
@@ -33,7 +33,7 @@ class Marks:
 
 
 def read(pid: int) -> Process | None:
-    """One process, or None when it is gone."""
+    """Read one process from /proc, or return None if it is gone."""
     try:
         with open(f"/proc/{pid}/stat", "rb") as file:
             content = file.read()
@@ -53,7 +53,7 @@ def is_alive(pid: int) -> bool:
 
 
 def snapshot() -> dict[int, Process]:
-    """Every living process this process can see."""
+    """Return all living processes that are visible in /proc."""
     found = {}
     for name in os.listdir("/proc"):
         if name.isdigit():

@@ -1,6 +1,4 @@
-"""Which executables are programs of ours, and so can be started warm: forked from init, which has their imports,
-instead of executed.
-"""
+"""Recognises our own programs. init has their imports already, so it starts them warm, by a fork without exec."""
 
 import os
 from collections.abc import Mapping

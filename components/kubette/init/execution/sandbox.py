@@ -1,5 +1,4 @@
-"""Carries a service's sandbox out: a mount namespace of its own, made by the process that is about to become the
-service.
+"""Builds a service's sandbox in a new mount namespace. The forked process does it, so init's mounts stay as they are.
 
 What is mounted read-only stays so for whatever is mounted below it; paths that may be written are mounted once more on
 themselves.

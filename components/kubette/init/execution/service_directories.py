@@ -1,6 +1,4 @@
-"""The directories that a service asks for: RuntimeDirectory=, StateDirectory= and their like (systemd.exec(5),
-"Sandboxing").
-"""
+"""Manages a service's RuntimeDirectory=, StateDirectory= and similar directories (systemd.exec(5))."""
 
 import contextlib
 import os
@@ -35,7 +33,7 @@ def environment(spec: ServiceSpec) -> dict[str, str]:
 
 
 def prepare(spec: ServiceSpec, bases: Mapping[str, str] = _BASES) -> None:
-    """They are the service's user's, with all that is in them; its configuration stays root's. Raises OSError."""
+    """Create the directories, and give all but the configuration to the service's user. Raises OSError."""
     owner = accounts.owner(spec.user, spec.group)
     for kind, names in spec.directories.items():
         for name in names:
@@ -57,9 +55,7 @@ def _give(path: Path, uid: int, gid: int) -> None:
 
 
 def remove(spec: ServiceSpec, will_run_again: bool) -> None:
-    """What the end of a run leaves of its runtime directories: nothing, unless RuntimeDirectoryPreserve= says
-    otherwise.
-    """
+    """Remove the runtime directories after a run, unless RuntimeDirectoryPreserve= keeps them."""
     if spec.preserve_runtime_directory == "yes" or (spec.preserve_runtime_directory == "restart" and will_run_again):
         return
     for name in spec.directories.get("RuntimeDirectory", ()):

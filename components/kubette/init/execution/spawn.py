@@ -31,7 +31,7 @@ _TIOCSCTTY = 0x540E
 
 @dataclass(frozen=True, slots=True)
 class Request:
-    """Everything about the process to be; the descriptors stay the caller's to close."""
+    """Describes the process to start. The caller still has to close the descriptors."""
 
     argv: tuple[str, ...]
     program: str

@@ -18,7 +18,7 @@ def timestamp(now_ns: int) -> str:
 
 @dataclass(slots=True)
 class LineFormatter:
-    """One stream's bytes in, log lines out."""
+    """Turns the bytes of one stream into CRI log lines."""
 
     stream: str
     _pending: bytes = b""
@@ -39,7 +39,7 @@ class LineFormatter:
         return b"".join(out)
 
     def finish(self, now_ns: int) -> bytes:
-        """At the end of the stream: what is left is a partial line."""
+        """Return the rest of an ended stream as a partial line."""
         rest = self._pending
         self._pending = b""
         return f"{timestamp(now_ns)} {self.stream} P ".encode() + rest + b"\n" if rest else b""

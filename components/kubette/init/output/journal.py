@@ -1,5 +1,4 @@
-"""The journal on disk: append-only files of JSON lines in /var/log/journal, written by PID 1 alone and read by
-everyone.
+"""Keeps the journal in /var/log/journal, as append-only files of JSON lines that only PID 1 writes.
 
 `system.jsonl` is the active file; at FILE_BYTES_MAX it becomes `system@<number>.jsonl` and the oldest beyond FILES_MAX
 are deleted. A record is one write(2) in append mode, so a reader sees whole lines or the beginning of the last one. Not
@@ -121,7 +120,7 @@ def tail(accept: Filter, count: int, directory: str = DIRECTORY) -> list[Record]
 
 
 def boots(directory: str = DIRECTORY) -> list[tuple[str, int, int]]:
-    """(boot id, first record, last record), oldest first."""
+    """Return the ID of each boot with its first and last record, oldest first."""
     found: dict[str, tuple[int, int]] = {}
     for record in read(Filter(), directory):
         first, _ = found.get(record.boot_id, (record.time_us, 0))

@@ -50,9 +50,7 @@ class Record:
 
     @property
     def cursor(self) -> str:
-        """Its place, in the parts of journald's cursors that need no numbering:
-        boot, time, and a sum of the content.
-        """
+        """Return a journald cursor of the boot, the time and a checksum, which need no sequence numbers."""
         return f"b={self.boot_id};t={self.time_us:x};x={zlib.crc32(self.encode()):x}"
 
     def fields(self) -> dict[str, str]:
@@ -107,7 +105,7 @@ def split_priority(line: str, default: int) -> tuple[int, str]:
 
 @dataclass(frozen=True, slots=True)
 class Filter:
-    """What is wanted; an empty field accepts all."""
+    """Selects records. An empty field accepts all."""
 
     units: tuple[str, ...] = ()
     identifiers: tuple[str, ...] = ()
@@ -139,7 +137,7 @@ class Filter:
 
 
 def render(record: Record, mode: str, zone: datetime.tzinfo | None = None, only: Collection[str] = ()) -> str:
-    """One record in an output mode, without the final newline; `only` these fields where fields are shown."""
+    """Format a record without the final newline. In modes that show fields, `only` selects them."""
     if mode == "cat":
         return record.message
     fields = {
@@ -181,7 +179,7 @@ def stamp(record: Record, mode: str, zone: datetime.tzinfo | None = None) -> str
 
 
 def parse_priority(text: str) -> frozenset[int]:
-    """`err` or `3` means that and all worse; `warning..err` a range. Raises ValueError with journalctl's words."""
+    """Parse a range such as `warning..err`. A single level includes all worse ones. Raises ValueError."""
     low, dots, high = text.partition("..")
     try:
         levels = [
@@ -199,8 +197,7 @@ _RELATIVE = re.compile(r"(?P<sign>[-+])?(?P<span>.*?)(?P<ago>\s+ago)?$")
 
 
 def parse_time(text: str, now: datetime.datetime, spans: Mapping[str, float]) -> int:
-    """A timestamp of systemd.time(7) in microseconds: `2012-10-30 18:17:16`, `18:17`, `today`, `-5min`, `1h ago`,
-    `@1395716396`.
+    """Parse a timestamp of systemd.time(7), such as `18:17`, `today`, `-5min` or `@1395716396`, into microseconds.
 
     Raises TimeError.
     """
@@ -252,7 +249,7 @@ def _span(text: str, spans: Mapping[str, float]) -> float | None:
 
 
 def list_boots(boots: Iterable[tuple[str, int, int]], zone: datetime.tzinfo | None = None) -> list[str]:
-    """`--list-boots` from (boot id, first, last), oldest first; the last boot is number 0."""
+    """Format `--list-boots`, oldest first. The last boot has the number 0."""
     rows = list(boots)
     lines = [f"{'IDX':>3} {'BOOT ID':<32} {'FIRST ENTRY':<27} LAST ENTRY"] if rows else []
     for index, (boot_id, first_us, last_us) in enumerate(rows, 1 - len(rows)):

@@ -98,7 +98,7 @@ class CriLogSink:
 
 
 class Reader:
-    """One read end. `ended` is called once, at the end of the file or at `close`."""
+    """Reads one descriptor. `ended` is called once, at the end of the file or at `close`."""
 
     def __init__(
         self, fd: int, stream: str, sink: Sink, tap: Callable[[str, bytes], None], ended: Callable[["Reader"], None]

@@ -19,7 +19,7 @@ _TIME = re.compile(r"(?P<hour>[\d*][\d*.,/]*):(?P<minute>[\d*][\d*.,/]*)(?::(?P<
 
 @dataclass(frozen=True, slots=True)
 class Calendar:
-    """Which values each part of a time may have."""
+    """Holds the values that each part of a time may have."""
 
     weekdays: frozenset[int]
     years: frozenset[int]
@@ -103,7 +103,7 @@ def parse(text: str) -> Calendar:
 
 
 def _values(text: str, low: int, high: int, is_backwards: bool = False) -> frozenset[int]:
-    """`*`, `1,4`, `2..5`, `0/15`. Backwards, a repetition goes down: towards the end of the month."""
+    """Parse `*`, `1,4`, `2..5` or `0/15`. When counted backwards, a repetition runs towards the month's end."""
     chosen = set[int]()
     for piece in text.split(","):
         if not re.fullmatch(r"(\*|[0-9]{1,9})(\.\.[0-9]{1,9})?(/[0-9]{1,9})?", piece):
@@ -122,7 +122,7 @@ def _values(text: str, low: int, high: int, is_backwards: bool = False) -> froze
 
 
 def _weekdays(text: str) -> frozenset[int]:
-    """`Mon,Wed..Fri`."""
+    """Parse a list such as `Mon,Wed..Fri`."""
     chosen = set[int]()
     for piece in text.lower().split(","):
         first, dots, last = piece.partition("..")

@@ -1,6 +1,4 @@
-"""`systemctl enable`, `disable`, `mask`, `unmask`:
-the symbolic links in /etc/systemd/system that [Install] asks for.
-"""
+"""Makes and removes the links in /etc/systemd/system for `systemctl enable`, `disable`, `mask` and `unmask`."""
 
 import os
 from collections.abc import Sequence
@@ -18,7 +16,7 @@ InstallError = MethodError  # A former name.
 
 
 def wanted_links(name: str, unit: UnitSpec, fragment: str, directory: str = CONFIG_DIRECTORY) -> list[tuple[str, str]]:
-    """(link, target) for every WantedBy, RequiredBy and Alias of a unit."""
+    """Return the link and its target for every WantedBy=, RequiredBy= and Alias= of a unit."""
     links: list[tuple[str, str]] = []
     for suffix, targets in (("wants", unit.wanted_by), ("requires", unit.required_by)):
         links.extend((f"{directory}/{target}.{suffix}/{name}", fragment) for target in targets)

@@ -1,5 +1,4 @@
-"""Where units come from: fragments, drop-ins, aliases, masks, templates and `.wants` directories (systemd.unit(5),
-"Unit File Load Path").
+"""Loads units from fragments, drop-ins, aliases, masks, templates and `.wants` directories (systemd.unit(5)).
 
 Searched are /etc, /run and /usr/local/lib, in systemd's order of precedence. /usr is a view of the host's, and the
 host's services are its own business; but on a machine a copy of our `systemd/` directory is bound over
@@ -41,7 +40,7 @@ def search_path() -> tuple[str, ...]:
 
 @dataclass(frozen=True, slots=True)
 class LoadedUnit:
-    """What loading a name gave. `load_state` is loaded, not-found, masked, bad-setting or error."""
+    """Holds the result of loading a name. `load_state` is loaded, not-found, masked, bad-setting or error."""
 
     name: str
     load_state: str
@@ -85,9 +84,7 @@ class Loader:
         return name
 
     def drop_ins(self, name: str) -> list[Path]:
-        """The `.conf` files of `name.d/` in all directories, sorted by file name; the same name in a higher directory
-        wins.
-        """
+        """Return the `.conf` files of every `name.d/`, sorted by name. A higher directory hides a lower one's file."""
         stem, _, suffix = name.rpartition(".")
         template = unit_file.template_of(name)
         dashes = [index for index, letter in enumerate(stem) if letter == "-" and 0 < index < len(stem) - 1]
@@ -193,7 +190,7 @@ class Loader:
         )
 
     def all_files(self) -> dict[str, Path]:
-        """Every unit file by name, templates included; the highest directory wins."""
+        """Return all unit files and templates by name. The highest directory wins."""
         found: dict[str, Path] = {}
         for directory in self.search_path:
             try:
@@ -225,7 +222,7 @@ def _is_empty(path: Path) -> bool:
 
 
 def specifiers(name: str) -> dict[str, str]:
-    """All specifiers of a system unit on this machine."""
+    """Return the specifiers of a system unit on this machine."""
     uname = os.uname()
     return unit_file.name_specifiers(name) | {
         "H": uname.nodename,

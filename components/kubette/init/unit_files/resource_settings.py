@@ -1,6 +1,4 @@
-"""Pure: the settings of systemd.resource-control(5) that this init applies, for unit files and for
-`systemctl set-property`.
-"""
+"""Pure: the settings of systemd.resource-control(5) that work in unit files and in `systemctl set-property`."""
 
 import re
 from collections.abc import Callable

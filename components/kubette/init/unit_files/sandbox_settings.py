@@ -1,6 +1,4 @@
-"""Pure: what of the machine's files a service sees and may write (systemd.exec(5), "Sandboxing"), as far as mounts can
-say it.
-"""
+"""Pure: reads the settings that limit which files a service sees and writes (systemd.exec(5), "Sandboxing")."""
 
 from collections.abc import Iterator, Mapping
 from dataclasses import dataclass
@@ -101,7 +99,7 @@ def _paths(reader: Reader, key: str, specifiers: Mapping[str, str]) -> Iterator[
 
 
 def _binds(paths: tuple[str, ...], read_only: bool) -> Iterator[Bind]:
-    """`SOURCE[:TARGET[:rbind|norbind]]`."""
+    """Parse bind mounts of the form `SOURCE[:TARGET[:rbind|norbind]]`."""
     for path in paths:
         source, _, rest = path.removeprefix("-").partition(":")
         yield Bind(source, rest.partition(":")[0] or source, read_only, path.startswith("-"))

@@ -117,7 +117,7 @@ LIMIT_KEYS = {
 
 @dataclass(frozen=True, slots=True)
 class Condition:
-    """`ConditionPathExists=!/x`: kind, argument, and whether it is negated or one of the alternatives (`|`)."""
+    """Holds a condition such as `ConditionPathExists=!/x`. `!` negates it, and `|` makes it an alternative."""
 
     kind: str
     argument: str
@@ -263,7 +263,7 @@ def _unknown_sections(unit: unit_file.UnitFile, suffix: str) -> Iterator[str]:
 
 
 def _add_default_dependencies(name: str, suffix: str, dependencies: dict[str, tuple[str, ...]]) -> None:
-    """What DefaultDependencies=yes adds (systemd.service(5), systemd.target(5))."""
+    """Add the dependencies of DefaultDependencies=yes (systemd.service(5), systemd.target(5))."""
 
     def add(key: str, *names: str) -> None:
         dependencies[key] = tuple(dict.fromkeys((*dependencies[key], *names)))
@@ -422,7 +422,7 @@ def service_spec(unit: unit_file.UnitFile, specifiers: Mapping[str, str]) -> Ser
 
 
 def _resources(reader: Reader) -> dict[str, Amount]:
-    """Those that limit something."""
+    """Return the resource settings that set a limit."""
     read = {
         key: reader.value(key, one.parse, Amount(), f"Invalid {one.meaning} '{{}}', ignoring: Invalid argument")
         for key, one in SETTINGS.items()
@@ -460,7 +460,7 @@ def _between(low: int, high: int) -> Callable[[str], int]:
 
 
 def _cpus(text: str) -> frozenset[int]:
-    """`0 2-3,5`."""
+    """Parse a list of CPUs, such as `0 2-3,5`."""
     found = set[int]()
     for part in text.replace(",", " ").split():
         first, _, last = part.partition("-")
@@ -541,7 +541,7 @@ _SIZE_FACTORS = {"K": 1 << 10, "M": 1 << 20, "G": 1 << 30, "T": 1 << 40}
 
 
 def _limits(reader: Reader) -> dict[str, tuple[int, int]]:
-    """`LimitNOFILE=1024:65536` → {"RLIMIT_NOFILE": (1024, 65536)}; -1 is infinity."""
+    """Turn `LimitNOFILE=1024:65536` into {"RLIMIT_NOFILE": (1024, 65536)}. -1 means infinity."""
 
     def parse(text: str) -> tuple[int, int]:
         soft, _, hard = text.partition(":")

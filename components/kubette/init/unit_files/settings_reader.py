@@ -1,6 +1,4 @@
-"""Pure: typed reading of one section of a unit. A value that makes no sense is passed over, with systemd's words and
-the place where it stands; what was assigned before it stays in force.
-"""
+"""Pure: reads typed values from a unit. An invalid one gets systemd's warning, and the earlier value stays."""
 
 import re
 import signal
@@ -31,7 +29,7 @@ NO_STATUS = ExitStatusSet()
 
 @dataclass(slots=True)
 class Reader:
-    """`warnings` collects what the journal is told."""
+    """Reads one section. `warnings` collects the lines for the journal."""
 
     unit: unit_file.UnitFile
     section: str
@@ -137,7 +135,7 @@ EXIT_STATUSES = {
 
 
 def signal_number(text: str) -> int | None:
-    """`SIGTERM`, `TERM`, `15` or `SIGRTMIN+4` as a number; None when there is no such signal."""
+    """Parse `SIGTERM`, `TERM`, `15` or `SIGRTMIN+4`. Return None if there is no such signal."""
     name = text.strip().upper()
     if name.isdigit():
         return int(name) if 0 < int(name) <= signal.SIGRTMAX else None

@@ -30,7 +30,7 @@ class TimerSpec:
 
 @dataclass(frozen=True, slots=True)
 class Past:
-    """What has happened, in Unix seconds; 0 when it has not."""
+    """Holds the times of past events in Unix seconds. 0 means never."""
 
     last_trigger: float
     from_when: Mapping[str, float]  # by the names of SPANS
@@ -69,7 +69,7 @@ def read(name: str, unit: unit_file.UnitFile, specifiers: Mapping[str, str]) -> 
 
 
 def next_due(spec: TimerSpec, past: Past, now: float, zone: datetime.tzinfo | None = None) -> float | None:
-    """In Unix seconds, perhaps already past; None when it is never due again."""
+    """Return the Unix time at which the timer is due, which may have passed, or None for never."""
     return min(_dues(spec, past, now, zone), default=None)
 
 

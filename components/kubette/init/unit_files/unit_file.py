@@ -32,7 +32,7 @@ class UnitFileError(ValueError):
 
 @dataclass(frozen=True, slots=True)
 class Assignment:
-    """`Key=value` in `[Section]`, and where it stands."""
+    """Holds one `Key=value` with its section and its place."""
 
     section: str
     key: str
@@ -43,9 +43,7 @@ class Assignment:
 
 @dataclass(slots=True)
 class UnitFile:
-    """All assignments of one unit, fragment first, then drop-ins; and what was wrong with the text (systemd warns and
-    goes on).
-    """
+    """Holds the assignments of a unit's fragment and then its drop-ins, and the warnings about their text."""
 
     assignments: list[Assignment] = field(default_factory=list)
     warnings: list[str] = field(default_factory=list)
@@ -228,9 +226,7 @@ _VARIABLE = re.compile(r"\$\$|\$\{([A-Za-z_][A-Za-z0-9_]*)\}|\$([A-Za-z_][A-Za-z
 
 
 def expand_environment(words: Iterable[str], environment: Mapping[str, str]) -> list[str]:
-    """`${A}` anywhere is the value, `$A` as a whole word is the value split into words (none when unset), `$$` is a
-    dollar sign.
-    """
+    """Expand `${A}` anywhere, and `$$` to a dollar sign. A whole word `$A` becomes the words of its value."""
 
     def substitute(match: re.Match[str]) -> str:
         if match[0] == "$$":
@@ -285,7 +281,7 @@ def unescape_name(text: str) -> str:
 
 
 def template_of(unit: str) -> str:
-    """`foo@.service` for `foo@bar.service`; empty when the name is not an instance."""
+    """Return `foo@.service` for `foo@bar.service`, or an empty string if the name is not an instance."""
     stem, _, suffix = unit.rpartition(".")
     prefix, at, instance = stem.partition("@")
     return f"{prefix}@.{suffix}" if at and instance else ""
@@ -329,9 +325,7 @@ def parse_boolean(text: str) -> bool:
 
 
 def parse_environment_file(text: str) -> dict[str, str]:
-    """An EnvironmentFile: `A=b` lines, shell-like quotes, comments, continuations; what is not an assignment is
-    ignored.
-    """
+    """Parse `A=b` lines with shell-like quotes, comments and continuations. Other lines are ignored."""
     variables: dict[str, str] = {}
     pending = ""
     for raw in text.split("\n"):

@@ -1,5 +1,4 @@
-"""Pure: the settings that systemd 252 knows and this init does not apply (systemd.unit(5), .service, .exec, .kill,
-.resource-control).
+"""Pure: lists the settings that systemd 252 knows and this init does not apply.
 
 Most of them are sandboxes and limits of the kernel's cgroups, which are the host's business. A unit that has them runs
 without; the journal says so.

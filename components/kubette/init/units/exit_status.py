@@ -15,6 +15,6 @@ SIGNAL_NAMES = {
 
 
 def describe_status(code: str, status: int) -> str:
-    """`1/FAILURE`, `15/TERM`; the bare number when it has no name."""
+    """Format a status as `1/FAILURE` or `15/TERM`, or as a bare number if it has no name."""
     name = (EXIT_STATUS_NAMES if code == "exited" else SIGNAL_NAMES).get(status)
     return f"{status}/{name}" if name else f"{status}/n/a"

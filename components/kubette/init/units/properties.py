@@ -14,7 +14,7 @@ PROCESSES_MAX = 500
 
 
 def of_unit(manager: Manager, unit: Unit) -> dict[str, object]:
-    """What every unit has; services add what they run. Cheap enough for every event."""
+    """Return the properties that are cheap enough to send with every event."""
     loaded = unit.loaded
     times = unit.times
     properties: dict[str, object] = {
@@ -64,7 +64,7 @@ def of_unit(manager: Manager, unit: Unit) -> dict[str, object]:
 
 
 def details(manager: Manager, unit: Unit) -> dict[str, object]:
-    """What only `GetUnit` and `systemctl show|status` want: dependencies, settings, processes."""
+    """Return all properties for `GetUnit`, including dependencies, settings and processes."""
     properties = of_unit(manager, unit)
     spec = unit.loaded.unit
     properties |= {key: list(names) for key, names in spec.dependencies.items()}

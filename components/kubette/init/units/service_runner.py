@@ -37,7 +37,7 @@ GONE_CHECK_S = 0.1
 
 
 class Host(Protocol):
-    """What a runner needs of the manager."""
+    """Declares what a runner needs from the manager."""
 
     clock: Clock
     journal: Journal
@@ -59,7 +59,7 @@ class Host(Protocol):
         ...
 
     def stop_time_left_s(self) -> float:
-        """How long a stop may still take (infinite unless the machine goes down)."""
+        """Return how long a stop may still take. Only a shutdown sets a limit."""
         ...
 
     def will_start_again(self, name: str) -> bool:
@@ -85,7 +85,7 @@ class ExecInfo:
 
 
 class ServiceRunner:
-    """One service on its machine."""
+    """Runs one service by carrying out what its state machine decides."""
 
     def __init__(self, host: Host, name: str, loaded: LoadedUnit, spec: ServiceSpec) -> None:
         self.name = name
@@ -417,7 +417,7 @@ class ServiceRunner:
         return bool(self._readers)
 
     def reopen_log(self) -> None:
-        """After a rotation. Raises OSError."""
+        """Open the log again after a rotation. Raises OSError."""
         if self._cri_log is not None:
             self._cri_log.reopen()
 
@@ -553,7 +553,7 @@ class ServiceRunner:
         return processes.members(marks, self._host.foreign_pids(self)) if self.invocation_id else []
 
     def forget_session(self, pid: int) -> None:
-        """`pid` was forked for somebody else now: the number says nothing of this unit any more."""
+        """Forget a session ID, because the kernel has reused `pid` for another unit's process."""
         if pid not in (self.main_pid, self.control_pid):
             self._forked.discard(pid)
 

@@ -18,9 +18,7 @@ SLEEP_S_MAX = 60.0  # the clock may be set meanwhile
 
 
 class Timer:
-    """`trigger` starts the unit; `times_of_unit` answers when it last began and ended (0 for never); `booted` is when
-    the machine started.
-    """
+    """Starts a unit through `trigger`. `times_of_unit` returns its last start and end, with 0 for never."""
 
     def __init__(
         self,

@@ -21,9 +21,7 @@ class Timestamps:
 
 @dataclass(slots=True)
 class Unit:
-    """Services have a runner, timers a timer; targets and slices are active or not,
-    and that is all there is to them.
-    """
+    """A service has a runner, and a timer unit has a timer. A target or slice is only active or inactive."""
 
     name: str
     loaded: LoadedUnit
@@ -75,7 +73,7 @@ class Unit:
         return True
 
     def job_outcome(self, job: str) -> str:
-        """What the state says of a job that is under way: done, failed, or empty while it is."""
+        """Return `done` or `failed` for a running job, or an empty string while its outcome is open."""
         state = self.active_state
         if self.runner is None:
             return "done"

@@ -23,9 +23,7 @@ class ReloadRequested:
 
 @dataclass(frozen=True, slots=True)
 class Exited:
-    """The main or the control process ended: code is `exited`, `killed` or `dumped`, status the exit code or the
-    signal.
-    """
+    """The main or control process has `exited` with the code `status`, or was `killed` or `dumped` by that signal."""
 
     which: str
     code: str
@@ -34,9 +32,7 @@ class Exited:
 
 @dataclass(frozen=True, slots=True)
 class SpawnFailed:
-    """The process could not be made (no memory, no such user …);
-    a failing exec is an `Exited` with status 2xx instead.
-    """
+    """No process could be created. A failed exec is reported as `Exited` instead, with a status of 2xx."""
 
     which: str
     text: str
@@ -49,9 +45,7 @@ class Ready:
 
 @dataclass(frozen=True, slots=True)
 class MainFound:
-    """A forking service's main process is known and alive (PIDFile, or a guess); `alive` False: it left nothing to
-    follow.
-    """
+    """The search for a forking service's main process has ended. `alive` is False if there is none."""
 
     alive: bool = True
 
@@ -68,7 +62,7 @@ class Timeout:
 
 @dataclass(frozen=True, slots=True)
 class Gone:
-    """Nothing is left of what the last Kill waits for."""
+    """All processes that the last Kill waits for have ended."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -98,9 +92,7 @@ class FindMain:
 
 @dataclass(frozen=True, slots=True)
 class Kill:
-    """Send `signal` to `to` (main and control process, or all of the unit), and report Gone when nothing of `until` is
-    left.
-    """
+    """Send `signal` to the processes `to`, and report Gone when those of `until` have ended."""
 
     signal: int
     to: str

@@ -36,9 +36,7 @@ class TransactionError(Exception):
 
 @dataclass(slots=True)
 class Transaction:
-    """`jobs[unit]` is what happens to it; `waits[unit]` whose jobs come first; `needs[unit]` whose success it depends
-    on.
-    """
+    """Holds each unit's job, the units whose jobs come first (`waits`), and those that must succeed (`needs`)."""
 
     anchor: str
     jobs: dict[str, str] = field(default_factory=dict)
@@ -47,7 +45,7 @@ class Transaction:
     messages: list[str] = field(default_factory=list)
 
     def describe(self) -> str:
-        """One line a job, for tests and for people."""
+        """Return one readable line for each job."""
         lines = [
             f"{job} {name}" + (f" after {' '.join(self.waits[name])}" if self.waits.get(name) else "")
             for name, job in self.jobs.items()
@@ -175,7 +173,7 @@ def _waits(graph: Graph, jobs: Mapping[str, str]) -> dict[str, tuple[str, ...]]:
 
 
 def _find_cycle(jobs: Mapping[str, str], waits: Mapping[str, tuple[str, ...]]) -> list[str] | None:
-    """One cycle of the order, as a list of names, or None."""
+    """Return the names in one ordering cycle, or None."""
     done: set[str] = set()
 
     def visit(name: str, path: list[str]) -> list[str] | None:

@@ -108,7 +108,7 @@ RESTART_ON = {
 
 @dataclass(slots=True)
 class StartLimit:
-    """At most `burst` starts within `interval_s` (systemd's ratelimit: the window begins with its first start)."""
+    """Allows `burst` starts within `interval_s`. As in systemd, the window begins with its first start."""
 
     burst: int
     interval_s: float
@@ -132,7 +132,7 @@ class StartLimit:
 
 @dataclass(slots=True)
 class ServiceMachine:
-    """One service. `step` is the only way to change it, except for `adopt` (daemon-reload) and `reset_failed`."""
+    """Holds the state of one service. Only `step`, `adopt` and `reset_failed` change it."""
 
     unit: UnitSpec
     spec: ServiceSpec
@@ -161,9 +161,7 @@ class ServiceMachine:
         return self._started
 
     def adopt(self, unit: UnitSpec, spec: ServiceSpec) -> None:
-        """The unit file changed (daemon-reload): the new settings count from now on; the state and the start counter
-        stay.
-        """
+        """Take over the settings of a daemon-reload, and keep the state and the start counter."""
         self.unit = unit
         self.spec = spec
         self.limit.burst = unit.start_limit_burst

@@ -1,5 +1,4 @@
-"""Pure: the CRI messages that describe a pod's sandbox and its containers (kuberuntime's generatePodSandboxConfig and
-generateContainerConfig).
+"""Pure: builds the CRI configurations (kuberuntime's generatePodSandboxConfig and generateContainerConfig).
 
 Labels and annotations on them are all that survives a kubelet's death: they must let a new kubelet recognise, count and
 end a container whose pod it has never seen.
@@ -46,7 +45,7 @@ InvalidContainer = InvalidEnvironment  # A former name.
 
 @dataclass(frozen=True, slots=True)
 class NodeFacts:
-    """What the node adds to every configuration."""
+    """Holds the node's settings that go into every configuration."""
 
     cluster_domain: str = "cluster.local"
     pod_logs_dir: str = "/var/log/pods"
@@ -78,7 +77,7 @@ class BindMount:
 
 @dataclass(frozen=True, slots=True)
 class ContainerInputs:
-    """What beside the spec goes into a container."""
+    """Holds what a container's configuration needs besides its spec."""
 
     image_ref: str
     restart_count: int
@@ -250,7 +249,7 @@ def verify_run_as_non_root(pod: k8s.Pod, container: k8s.Container, image_uid: in
 def container_config(
     pod: k8s.Pod, container: k8s.Container, inputs: ContainerInputs, node: NodeFacts
 ) -> api_pb2.ContainerConfig:
-    """One attempt of one container."""
+    """Return the configuration for one attempt of a container."""
 
     def expand(text: str) -> str:
         return environment.expand(str(text), inputs.environment.get)
@@ -318,7 +317,7 @@ def _annotations(pod: k8s.Pod, container: k8s.Container, restart_count: int) -> 
 
 
 def restore_container(container: Container) -> k8s.Container:
-    """As much of a container's spec as its annotations kept: enough to end it as its pod wished."""
+    """Rebuild enough of a container's spec from its annotations to stop it gracefully."""
     spec: k8s.Container = {"name": container.name, "image": container.image}
     if pre_stop := container.annotations.get("io.kubernetes.container.preStopHandler"):
         spec["lifecycle"] = {"preStop": json.loads(pre_stop)}

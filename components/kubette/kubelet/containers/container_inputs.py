@@ -1,6 +1,4 @@
-"""What a container needs from the node besides its image: variables, mounts, names (kubelet_pods'
-GenerateRunContainerOptions).
-"""
+"""Gathers a container's variables, mounts and DNS settings (kubelet_pods' GenerateRunContainerOptions)."""
 
 import asyncio
 import os

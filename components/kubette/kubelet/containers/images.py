@@ -1,6 +1,4 @@
-"""Makes sure that a container's image is on the machine (upstream's images package): policy, back-off, one pull at a
-time, events.
-"""
+"""Pulls a container's image as its policy asks, with back-off, limits and events (upstream: kubelet/images)."""
 
 import asyncio
 import base64
@@ -30,7 +28,7 @@ ProvidedCredentials = Callable[[k8s.Pod, str], Awaitable[list[credentials.Creden
 
 @dataclass(frozen=True, slots=True)
 class ImageInfo:
-    """What the container's configuration needs of its image."""
+    """Holds what a container's configuration needs to know about its image."""
 
     ref: str
     uid: int | None
@@ -183,9 +181,7 @@ def _with_origin(text: str, image: api_pb2.Image | None) -> str:
 
 
 def credentials_of(secret: k8s.ConfigMap | k8s.Secret, repository: str) -> list[api_pb2.AuthConfig]:
-    """The entries of a `kubernetes.io/dockerconfigjson` (or the older dockercfg) secret for that repository, the most
-    specific first.
-    """
+    """Return a pull secret's credentials for a repository, the most specific first."""
     data = secret.get("data") or {}
     try:
         content = json.loads(base64.b64decode(data.get(".dockerconfigjson") or data.get(".dockercfg") or ""))

@@ -17,7 +17,7 @@ MANAGED_HOSTS_HEADER_HOST_NETWORK = "# Kubernetes-managed hosts file (host netwo
 
 @dataclass(frozen=True, slots=True)
 class Dns:
-    """What /etc/resolv.conf shall say."""
+    """Holds the contents of a resolv.conf."""
 
     servers: tuple[str, ...] = ()
     searches: tuple[str, ...] = ()
@@ -37,10 +37,7 @@ def hostname_and_domain(pod: k8s.Pod, cluster_domain: str) -> tuple[str, str]:
 
 
 def kernel_hostname(pod: k8s.Pod, cluster_domain: str) -> str:
-    """What the pod's kernel calls it: with setHostnameAsFQDN its whole name, which may have 64 characters.
-
-    Raises ValueError.
-    """
+    """Return the hostname, or with setHostnameAsFQDN the full name. Raises ValueError if that is too long."""
     hostname, domain = hostname_and_domain(pod, cluster_domain)
     if not (pod["spec"].get("setHostnameAsFQDN") and domain):
         return hostname

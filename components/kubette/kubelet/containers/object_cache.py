@@ -1,5 +1,4 @@
-"""ConfigMaps and Secrets that pods refer to, each followed by a watch of its own while a pod needs it (util/manager's
-watch strategy).
+"""Watches each ConfigMap and Secret while a pod refers to it (upstream: util/manager's watch strategy).
 
 A node may read only what its pods refer to, one by one: the Node authorizer allows no list of all.
 """

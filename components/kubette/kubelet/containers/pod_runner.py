@@ -60,8 +60,7 @@ class _Sandbox:
 
 
 class PodRunner:
-    """`environment_of` and `mounts_of` answer what a container needs from the rest of the kubelet; both may raise
-    StartError.
+    """Starts and stops containers. `environment_of` and `mounts_of` may raise StartError.
 
     `uninterrupted(uid)` keeps a deletion from cancelling a block. `sandbox_ready(pod)` is called when a new sandbox is
     up.
@@ -250,7 +249,7 @@ class PodRunner:
         return _Sandbox(sandbox_id, config, ips)
 
     async def _start(self, pod: k8s.Pod, container: k8s.Container, runtime: PodRuntime, sandbox: _Sandbox) -> None:
-        """One container from image to postStart. Raises StartError."""
+        """Pull a container's image, start it and run its postStart hook. Raises StartError."""
         name = container["name"]
         try:
             volume_images = await self._volume_images(pod, container, sandbox)
@@ -376,9 +375,7 @@ class PodRunner:
     async def _post_start(
         self, pod: k8s.Pod, container: k8s.Container, container_id: str, hook: k8s.LifecycleHandler, sandbox: _Sandbox
     ) -> None:
-        """The pod's status shows the container only after this,
-        because the sync looks at the runtime again only then.
-        """
+        """Run the postStart hook. The sync waits for it, so the pod's status shows the container only afterwards."""
         ip = sandbox.ips[0] if sandbox.ips else get_in(pod, "status", "podIP") or ""
         try:
             fallback = await lifecycle_hooks.run(self._cri, container_id, pod, container, hook, ip)

@@ -1,5 +1,4 @@
-"""The container runtime as the kubelet sees it: CRI calls with timeouts, errors in gRPC's Go words (upstream's
-cri-client).
+"""Calls the container runtime over CRI, and words errors as Go's gRPC does (upstream: cri-client).
 
 Every call names its limit; a pull is limited by its progress, not by the clock. Nothing here retries: the pod's next
 sync does.
@@ -65,7 +64,7 @@ def _detail(document: str, *path: str) -> Any:
 
 
 class CriClient:
-    """Both services over one channel; use as an async context manager."""
+    """Calls both CRI services over one channel. Use it as an async context manager."""
 
     def __init__(self, endpoint: str, timeout_s: float = CALL_TIMEOUT_S) -> None:
         self.endpoint = endpoint
@@ -215,14 +214,14 @@ class CriClient:
         return status
 
     async def container_pid(self, container_id: str) -> int:
-        """Of its first process, where the runtime tells it as containerd does; else 0."""
+        """Return the PID of the first process if the runtime reports it as containerd does, and otherwise 0."""
         with contextlib.suppress(CriError):
             if details := await self.container_details(container_id):
                 return details.pid
         return 0
 
     async def container_details(self, container_id: str) -> ContainerDetails | None:
-        """None if the container is gone."""
+        """Return the container's status and PID, or None if it is gone."""
         request = api_pb2.ContainerStatusRequest(container_id=container_id, verbose=True)
         response = await self._or_gone(self._call, self._runtime.ContainerStatus, request)
         if response is None:
@@ -240,7 +239,7 @@ class CriClient:
         return status
 
     async def pod(self, uid: str) -> PodRuntime:
-        """Everything about one pod, newest first. What disappears while we ask is left out."""
+        """Return a pod's sandboxes and containers, newest first. Those that disappear meanwhile are left out."""
         sandboxes, containers = await asyncio.gather(self.list_sandboxes(uid), self.list_containers(uid))
         sandbox_states = await asyncio.gather(*(self._or_gone(self.sandbox_status, s.id) for s in sandboxes))
         container_states = await asyncio.gather(*(self._or_gone(self.container_status, c.id) for c in containers))
@@ -394,7 +393,7 @@ FALLBACK_LINES_MAX = 80
 
 
 def termination_message(status: api_pb2.ContainerStatus, annotations: dict[str, str]) -> str:
-    """What the container wrote to its terminationMessagePath, or with FallbackToLogsOnError the end of its log."""
+    """Return the text at terminationMessagePath, or with FallbackToLogsOnError the end of the log."""
     path = annotations.get("io.kubernetes.container.terminationMessagePath")
     text = ""
     if path:

@@ -115,7 +115,7 @@ class Drivers:
             task.cancel()
 
     async def update_period_s(self, name: str) -> int | None:
-        """How often the driver wants to be asked for its volume limit, if at all."""
+        """Return how often the driver wants to be asked for its volume limit, if at all."""
         driver = await self.object_of(name)
         if driver is None or not self._updates_limits:
             return None

@@ -228,7 +228,7 @@ class Mounter:
             ) from error
 
     def usage(self, uid: str, name: str) -> Usage | None:
-        """What the driver last reported. It is never asked here, so it cannot delay the node's statistics."""
+        """Return the driver's last report. The driver is not asked, so it cannot delay the node's statistics."""
         use = get_in(self._uses, uid, name)
         return use.usage if use else None
 

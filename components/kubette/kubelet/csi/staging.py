@@ -61,7 +61,7 @@ class Stages:
         return [stage.volume for stage in self._stages.values()]
 
     def path(self, volume: Identity) -> Path | None:
-        """Where the volume is staged, if it is."""
+        """Return where the volume is staged, or None."""
         path = self._records.staging_path(volume)
         return path if path in self._stages else None
 

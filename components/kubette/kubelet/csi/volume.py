@@ -93,7 +93,7 @@ def _check_lifecycle(identity: Identity, driver: k8s.CSIDriver | None) -> None:
 
 
 def pod_info(volume: Volume) -> Mapping[str, str]:
-    """What a driver with `podInfoOnMount` learns of the pod."""
+    """Return the attributes that a driver with `podInfoOnMount` gets."""
     if not volume.driver_spec.get("podInfoOnMount"):
         return {}
     return {

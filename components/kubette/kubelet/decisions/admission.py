@@ -49,7 +49,7 @@ def admit(
     allocatable: Mapping[str, str],
     unsafe_sysctls: Collection[str] = (),
 ) -> Rejection | None:
-    """None if it may run.
+    """Return why the pod may not run, or None if it may.
 
     `others` are the pods that are admitted and not finished; `allocatable` is asked of a live node, not of the API.
     """
@@ -107,7 +107,7 @@ def is_extended(resource: str) -> bool:
 
 
 def requests_of(pod: k8s.Pod) -> dict[str, int]:
-    """What the pod takes of the node, its own place among the node's pods included. CPU is counted in thousandths."""
+    """Return the pod's requests, including one of the node's `pods`. CPU is counted in thousandths."""
     requests = {name: _number(name, amount) for name, amount in pod_resources.total(pod["spec"], "requests").items()}
     # What a claim provides is not the node's to count.
     for mapping in get_in(pod, "status", "extendedResourceClaimStatus", "requestMappings") or ():
@@ -120,7 +120,7 @@ def _number(resource: str, amount: quantity.Quantity) -> int:
 
 
 def shortages(pod: k8s.Pod, active: Iterable[k8s.Pod], allocatable: Mapping[str, str]) -> list[Shortage]:
-    """What the node lacks for the pod beside the others, in the order in which upstream reports it."""
+    """Return the resources that the node lacks for the pod, in upstream's order."""
     used: Counter[str] = Counter()
     for other in active:
         used.update(requests_of(other))

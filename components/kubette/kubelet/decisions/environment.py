@@ -52,9 +52,7 @@ def sub_path(mount: k8s.VolumeMount, variables: Mapping[str, str]) -> str:
 
 
 def service_variables(services: list[k8s.Service], namespace: str, enable_service_links: bool) -> dict[str, str]:
-    """The docker-link variables of the services the pod may see; `kubernetes` of namespace default is always among
-    them.
-    """
+    """Return the docker-link variables of the Services that the pod sees. It always sees default/kubernetes."""
     variables: dict[str, str] = {}
     chosen: dict[str, k8s.Service] = {}
     for service in services:
@@ -101,7 +99,7 @@ def _links(service: k8s.Service) -> dict[str, str]:
 
 
 def needed_objects(container: k8s.Container) -> set[tuple[str, str]]:
-    """(`configmaps` or `secrets`, name) of everything the environment refers to."""
+    """Return the resource and name of each ConfigMap and Secret that the environment refers to."""
     needed = set()
     for source in container.get("envFrom") or []:
         if "configMapRef" in source:
@@ -118,7 +116,7 @@ def needed_objects(container: k8s.Container) -> set[tuple[str, str]]:
 
 
 def needed_files(container: k8s.Container) -> set[tuple[str, str]]:
-    """(volume, path in it) of every file that variables are taken from."""
+    """Return the volume and path of each file that variables are taken from."""
     references = [get_in(entry, "valueFrom", "fileKeyRef") for entry in container.get("env") or []]
     return {(reference["volumeName"], reference["path"]) for reference in references if reference}
 
@@ -130,8 +128,9 @@ def make_environment(
     services: Mapping[str, str],
     allocatable: Mapping[str, str],
 ) -> dict[str, str]:
-    """The variables of one container. `objects` holds what `needed_objects` named (None: does not exist), and as
-    (`files/VOLUME`, path) the variables of `needed_files`. Raises InvalidEnvironment.
+    """Return the variables of one container. Raises InvalidEnvironment.
+
+    `objects` has the `needed_objects`, and under (`files/VOLUME`, path) the `needed_files`. A missing one is None.
     """
     result: dict[str, str] = {}
     for source in container.get("envFrom") or []:

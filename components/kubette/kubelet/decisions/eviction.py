@@ -38,7 +38,7 @@ EVICTED = "Evicted"
 
 @dataclass(frozen=True, slots=True)
 class Signal:
-    """What is left of what there is."""
+    """Holds the available amount of a resource, and its capacity."""
 
     available: int
     capacity: int
@@ -95,7 +95,7 @@ def parse_pairs(text: str) -> dict[str, str]:
 def parse_thresholds(
     hard: Mapping[str, str], soft: Mapping[str, str], grace_periods: Mapping[str, str], reclaims: Mapping[str, str]
 ) -> tuple[Threshold, ...]:
-    """What the configuration's four tables mean together. Raises ValueError in upstream's words."""
+    """Combine the configuration's four tables into thresholds. Raises ValueError in upstream's words."""
     for signal in (*soft, *grace_periods, *reclaims):
         _check_signal(signal)
     found = [
@@ -187,8 +187,7 @@ class PressureState:
 
 
 def rank(pods: Iterable[k8s.Pod], resource: str, usage: Mapping[str, int]) -> list[k8s.Pod]:
-    """The order of eviction: pods without statistics, then those above their request, then by priority, then by how far
-    above they are.
+    """Sort pods for eviction: by lack of statistics, by exceeding their request, by priority, and by the excess.
 
     `usage` is by uid. Critical pods are left out. Nobody can request inodes or process ids.
     """

@@ -1,6 +1,4 @@
-"""Pure: which pod uses more of the node's disk than it may (the eviction manager's localStorageEviction), in upstream's
-words.
-"""
+"""Pure: decides whether a pod uses too much local storage (the eviction manager's localStorageEviction)."""
 
 from collections.abc import Mapping
 
@@ -20,7 +18,7 @@ def is_limited(pod: k8s.Pod) -> bool:
 
 
 def exceeded(pod: k8s.Pod, volumes: Mapping[str, int], containers: Mapping[str, int]) -> tuple[str, str]:
-    """(the eviction signal, why the pod has to go), empty where it may stay.
+    """Return the eviction signal and the reason why the pod must go. Both are empty if it may stay.
 
     `volumes` and `containers` are bytes by name; a container's are its writable layer and its log.
     """

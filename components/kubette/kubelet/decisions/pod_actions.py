@@ -28,7 +28,7 @@ class Kill:
 
 @dataclass(slots=True)
 class PodActions:
-    """What to do, in this order: kill, make the sandbox, start ephemeral, init and ordinary containers (names)."""
+    """Lists the actions in their order: kill, create the sandbox, start ephemeral, init and regular containers."""
 
     kill_pod: bool = False
     restart_all: str = ""  # the container whose end begins the pod anew, in its sandbox
@@ -133,9 +133,7 @@ def restarting_all(pod: k8s.Pod, runtime: PodRuntime) -> str:
 
 
 def stopped_before(pod: k8s.Pod, name: str) -> set[str]:
-    """The containers that are stopped before this one: for a sidecar the regular containers and the later sidecars,
-    else none.
-    """
+    """Return the containers that must stop first. Only a sidecar has any: the regular ones and later sidecars."""
     sidecars = [c["name"] for c in pod_spec.init_containers(pod) if pod_spec.is_sidecar(c)]
     if name not in sidecars:
         return set()

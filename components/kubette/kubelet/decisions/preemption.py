@@ -42,7 +42,7 @@ def victims(pod: k8s.Pod, active: Iterable[k8s.Pod], shortages: Iterable[admissi
 
 
 def _after(missing: Mapping[str, int], gone: Iterable[k8s.Pod]) -> dict[str, int]:
-    """What is still missing when these pods are gone."""
+    """Return what is still missing when these pods are gone."""
     left = dict(missing)
     for pod in gone:
         requests = admission.requests_of(pod)

@@ -1,5 +1,4 @@
-"""Pure: one probe of one container as a state machine: outcomes in, a steady result out (the inner half of prober's
-worker).
+"""Pure: turns the outcomes of one probe into a steady result (upstream: part of prober's worker).
 
 A result changes only after `successThreshold` or `failureThreshold` equal outcomes in a row. Until the first change it
 is the probe's initial result: readiness begins unready, liveness alive, startup unknown. A startup or liveness probe

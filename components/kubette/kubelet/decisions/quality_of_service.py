@@ -12,7 +12,7 @@ QUOTA_US_MIN = 1000
 
 
 def oom_score_adj(pod: k8s.Pod, container: k8s.Container, memory_capacity: int) -> int:
-    """How early the kernel kills the container when memory runs out."""
+    """Return the score that decides how early the kernel kills the container when memory runs out."""
     if pod_spec.is_critical(pod) and pod["spec"].get("priorityClassName") == "system-node-critical":
         return -997
     cls = qos_class(pod)

@@ -26,7 +26,7 @@ _Side = Literal["requests", "limits"]
 
 @dataclass(frozen=True, slots=True)
 class Change:
-    """One running container that is to get other resources; `restarts` if its policy wants to begin anew with them."""
+    """A running container gets other resources. `restarts` says that its resize policy demands a restart."""
 
     container: str
     restarts: bool
@@ -35,9 +35,7 @@ class Change:
 
 @dataclass(frozen=True, slots=True)
 class Progress:
-    """A resize that is allocated but not yet actuated: the pod's generation that asked for it, and why the last attempt
-    failed.
-    """
+    """Holds the generation of a resize that is allocated but not actuated, and the error of its last attempt."""
 
     generation: int
     error: str = ""
@@ -79,9 +77,7 @@ def _from_status(pod: k8s.Pod, *, is_allocation: bool) -> k8s.Pod:
 
 
 def _pod_level(pod: k8s.Pod) -> k8s.PodStatus:
-    """The part of the pod's totals in its status that stands for `spec.resources`: only what that names, and without
-    the overhead.
-    """
+    """Return the totals in the pod's status for the resources that `spec.resources` names, without the overhead."""
     status = pod.get("status") or {}
     if not status.get("resources"):
         return {}
@@ -176,9 +172,7 @@ def plan(
 
 
 def urgency(pod: k8s.Pod, held: k8s.Pod) -> tuple[bool, int, bool]:
-    """The order in which waiting resizes are tried: those that need no more room, then by priority, then Guaranteed
-    pods.
-    """
+    """Return the sort key of a waiting resize: those that do not grow come first, then priority, then Guaranteed."""
     before = admission.requests_of(held)
     after = admission.requests_of(pod)
     grows = any(after.get(name, 0) > before.get(name, 0) for name in RESIZABLE)
@@ -208,9 +202,7 @@ def effective(pod: k8s.Pod, name: str) -> k8s.ResourceRequirements:
 
 
 def pod_limits(pod: k8s.Pod) -> pod_resources.Amounts:
-    """The CPU and memory limits of the pod as a whole: its own, or the sum of its containers' if every container has
-    one.
-    """
+    """Return the pod's own CPU and memory limits, or the sum of its containers' limits if all have one."""
     names = [container["name"] for container in (*pod_spec.init_containers(pod), *pod_spec.containers(pod))]
     declared = set(RESIZABLE)
     for name in names:
@@ -224,7 +216,7 @@ def pod_limits(pod: k8s.Pod) -> pod_resources.Amounts:
 
 
 def _memory_limit(pod: k8s.Pod, container: str | None) -> int:
-    """Of a container, or with None of the pod. 0 is no limit."""
+    """Return the memory limit of a container, or with None that of the pod. 0 means no limit."""
     limits = pod_limits(pod) if container is None else _amounts(effective(pod, container), "limits")
     return limits["memory"].value if "memory" in limits else 0
 
@@ -242,7 +234,7 @@ def lowers_memory(before: k8s.Pod, after: k8s.Pod) -> bool:
 
 
 def below_usage(before: k8s.Pod, after: k8s.Pod, usage: Mapping[str, int]) -> str:
-    """Why the new memory limits would kill something at once, or nothing.
+    """Return why the new memory limits would kill something at once, or an empty string.
 
     `usage` is in bytes, of the containers that keep running.
     """

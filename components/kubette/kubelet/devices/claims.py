@@ -214,7 +214,7 @@ class Claims:
         return response
 
     def uses(self, pod: k8s.Pod, container: k8s.Container) -> list[Use]:
-        """What the container gets from the claims that have been prepared."""
+        """Return the devices that the container gets from prepared claims."""
         uses = []
         entries = {entry["name"]: entry for entry in device_claims.entries(pod)}
         for wanted in get_in(container, "resources", "claims") or ():

@@ -1,6 +1,4 @@
-"""Pure: the runtime of one hollow pod, which only keeps books: containers begin, are probed and end when the pod's
-behaviour says so.
-"""
+"""Pure: simulates the runtime of one hollow pod, whose containers start and end as its behaviour says."""
 
 import dataclasses
 import hashlib
@@ -32,7 +30,7 @@ class Event(NamedTuple):
 
 
 class Book:
-    """After `sync`, `events` is what happened and `due` when something will by itself."""
+    """After `sync`, `events` lists what has happened, and `due` is the time of the next change."""
 
     def __init__(self, pod: k8s.Pod, now: float) -> None:
         """Goes on with what the pod's status tells: a restart of the process restarts no container."""

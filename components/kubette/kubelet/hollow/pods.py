@@ -1,6 +1,4 @@
-"""The pods' side: each pod of a hollow node is admitted, gets an address and a book, and the API server hears what the
-book says.
-"""
+"""Admits the pods of hollow nodes, gives each an address and a `Book`, and writes their statuses."""
 
 import ipaddress
 import math

@@ -1,5 +1,4 @@
-"""Decides whether a pod that is new to this kubelet may run, and who has to make room for it (kubelet's admit
-handlers).
+"""Decides whether a new pod may run, and which pods must make room for it (kubelet's admit handlers).
 
 A kubelet that starts anew judges its running pods again, as upstream's does.
 """

@@ -1,5 +1,4 @@
-"""Keeps the node's object and its lease: registration, status, heartbeats, and the runtime's pod network
-(kubelet_node_status, nodelease).
+"""Keeps the Node, its lease and the runtime's pod CIDR up to date (upstream: kubelet_node_status and nodelease).
 
 The status is computed every `nodeStatusUpdateFrequency` and after each change that is told, but written only if it
 differs or the last report is `nodeStatusReportFrequency` old. The lease is the heartbeat.
@@ -31,9 +30,7 @@ RUNTIME_CHECK_NOT_READY_S = 0.5
 
 
 class NodeAgent:
-    """`pleg_error` answers why the PLEG is unhealthy;
-    `network_ready` is called when the pods' network became usable.
-    """
+    """`pleg_error` returns why the PLEG is unhealthy. `network_ready` is called when pods can have a network."""
 
     def __init__(
         self,
@@ -120,7 +117,7 @@ class NodeAgent:
     # Registration and status
 
     def facts(self) -> node_status.Facts:
-        """All that the status is made of, now."""
+        """Gather the current facts for the node's status."""
         conditions = self._state.runtime_conditions
         problems = (
             [self._runtime_failure]

@@ -54,7 +54,7 @@ class NodeState:
         return self.informer.get(self.name) if self.informer is not None else None
 
     def labels(self) -> Mapping[str, str]:
-        """Those of its object; before there is one, those that it will be registered with."""
+        """Return the Node's labels, or before its registration those that it will get."""
         own = {
             **node_status.default_labels(self._config.hostname, self.machine.architecture),
             **self._config.node_labels,
@@ -69,11 +69,11 @@ class NodeState:
         return {**node_status.extended_resources((self.registered() or {}).get("status") or {}), **devices, **own}
 
     def network_error(self) -> str:
-        """Why pods cannot have a network, empty if they can."""
+        """Return why pods cannot have a network, or an empty string."""
         return node_status.network_error(self.runtime_conditions.get("NetworkReady"))
 
     def admit(self, pod: k8s.Pod, others: list[k8s.Pod]) -> admission.Rejection | None:
-        """Why the pod cannot run here beside the others."""
+        """Return why the pod cannot run here beside the others, or None."""
         if self.shutting_down:
             return SHUTTING_DOWN
         node = self.registered() or {"metadata": {"name": self.name, "labels": dict(self.labels())}}

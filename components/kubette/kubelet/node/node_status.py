@@ -21,7 +21,7 @@ DECLARED_FEATURES = (
 
 @dataclass(frozen=True, slots=True)
 class Machine:
-    """What the machine is: read once, at start."""
+    """Describes the machine. It is read once, when the kubelet starts."""
 
     cpus: int
     memory_bytes: int
@@ -38,7 +38,7 @@ class Machine:
 
 @dataclass(frozen=True, slots=True)
 class Facts:
-    """All that the status is made of."""
+    """Holds the inputs of the node's status."""
 
     node_name: str
     hostname: str
@@ -113,7 +113,7 @@ def default_labels(hostname: str, architecture: str) -> dict[str, str]:
 def initial_node(
     facts: Facts, labels: Mapping[str, str], taints: list[k8s.Taint], old: k8s.Node | None, now: float
 ) -> k8s.Node:
-    """What is registered."""
+    """Return the Node that the kubelet registers."""
     spec: k8s.NodeSpec = {"taints": taints} if taints else {}
     if facts.provider_id:
         spec["providerID"] = facts.provider_id
@@ -174,7 +174,7 @@ def compute_status(facts: Facts, old: k8s.NodeStatus, now: float) -> k8s.NodeSta
 
 
 def image_list(images: Iterable[tuple[list[str], int]], images_max: int) -> tuple[k8s.ContainerImage, ...]:
-    """(names, size) -> the status' images, largest first; -1 is no limit."""
+    """Turn names and sizes into the status's images, largest first. A maximum of -1 means no limit."""
     entries: list[k8s.ContainerImage] = [
         {"names": names[:IMAGE_NAMES_MAX], "sizeBytes": size} for names, size in images if names
     ]
@@ -243,7 +243,7 @@ def _condition(
 
 
 def without_heartbeats(status: k8s.NodeStatus) -> dict[str, object]:
-    """For comparing: heartbeats always differ."""
+    """Return a status that can be compared, since heartbeat times always differ."""
     kept = [{k: v for k, v in c.items() if k != "lastHeartbeatTime"} for c in status.get("conditions") or []]
     return {**status, "conditions": kept}
 

@@ -47,16 +47,16 @@ class PodManager:
         return next((p for p in self._pods.values() if pod_spec.is_static(p) and pod_spec.full_name(p) == wanted), None)
 
     def find(self, namespace: str, name: str) -> k8s.Pod | None:
-        """By its name in the API; a static pod answers to its mirror's."""
+        """Find a pod by its name in the API. A static pod has its mirror's name."""
         return next((p for p in self._pods.values() if pod_spec.key(p) == f"{namespace}/{name}"), None)
 
     def find_uid(self, uid: str) -> k8s.Pod | None:
-        """By uid, a mirror's uid included."""
+        """Find a pod by its own UID or its mirror's."""
         if uid in self._pods:
             return self._pods[uid]
         mirror = next((m for m in self._mirrors.values() if pod_spec.uid(m) == uid), None)
         return self.static_of(mirror) if mirror is not None else None
 
     def api_pod(self, pod: k8s.Pod) -> k8s.Pod | None:
-        """What the API server knows this pod as: itself, or its mirror."""
+        """Return the pod's object in the API, which for a static pod is its mirror."""
         return self.mirror_of(pod) if pod_spec.is_static(pod) else self._pods.get(pod_spec.uid(pod))

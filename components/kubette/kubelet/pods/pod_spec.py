@@ -52,7 +52,7 @@ def annotations(pod: k8s.Pod) -> dict[str, str]:
 
 
 def is_static(pod: k8s.Pod) -> bool:
-    """From a manifest, not from the API server."""
+    """Return whether the pod comes from a manifest and not from the API server."""
     source = annotations(pod).get(CONFIG_SOURCE)
     return source is not None and source != "api"
 
@@ -137,9 +137,7 @@ def is_finished(status: k8s.PodStatus) -> bool:
 
 
 def has_begun(pod: k8s.Pod) -> bool:
-    """Whether a container of the pod was ever made; told by its status, as a kubelet that has just started remembers
-    nothing.
-    """
+    """Return whether a container was ever created. The status tells it, because a new kubelet remembers nothing."""
     status = pod.get("status") or {}
     entries = [*(status.get("initContainerStatuses") or ()), *(status.get("containerStatuses") or ())]
     return any(entry.get("containerID") for entry in entries)
@@ -154,7 +152,7 @@ def grace_period_s(pod: k8s.Pod) -> int:
 
 
 def container_hash(container: k8s.Container) -> str:
-    """What makes a running container a different one: its name and image (upstream's pickFieldsToHash)."""
+    """Hash the name and the image, whose change replaces a container (upstream's pickFieldsToHash)."""
     return hashlib.sha256(f"{container['name']}\0{container.get('image', '')}".encode()).hexdigest()[:8]
 
 
@@ -187,7 +185,7 @@ RESTART_ALL = "RestartAllContainers"
 
 
 def restart_action(container: k8s.Container, exit_code: int) -> str:
-    """What the first rule says that fits the exit code: `Restart`, `RestartAllContainers`, or nothing."""
+    """Return the action of the first restart rule that matches the exit code, or an empty string."""
     for rule in container.get("restartPolicyRules") or []:
         codes = rule.get("exitCodes") or {}
         if (exit_code in (codes.get("values") or [])) == (codes.get("operator") == "In"):

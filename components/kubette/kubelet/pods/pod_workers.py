@@ -1,5 +1,4 @@
-"""One ordered stream of work a pod (kubelet's pod_workers): it is synced, then terminating, then terminated, never
-back.
+"""Runs one worker for each pod, which only moves from syncing to terminating to terminated (kubelet's pod_workers).
 
     SYNC ──(deleted, removed, evicted, all containers done)──► TERMINATING
         ──(no container runs)──► TERMINATED ──(cleaned up)──► FINISHED
@@ -39,7 +38,7 @@ class Phase(StrEnum):
 
 @dataclass(slots=True)
 class Termination:
-    """Why and how a pod ends. `grace_s` None is the pod's own period."""
+    """Says why and how a pod ends. Without `grace_s`, the pod's own period applies."""
 
     grace_s: int | None = None
     reason: tuple[str, str] | None = None  # of the status: Evicted, DeadlineExceeded, …
@@ -57,7 +56,7 @@ class SyncOutcome:
 
 
 class Syncer(Protocol):
-    """What a stream does, step by step. Each may raise; it is then tried again."""
+    """Declares the steps of a worker. A step that raises is tried again."""
 
     async def sync_pod(self, pod: k8s.Pod) -> SyncOutcome: ...
 
@@ -80,7 +79,7 @@ class _Worker:
 
 
 class PodWorkers:
-    """All streams. `scope` owns their tasks."""
+    """Holds the workers of all pods. `scope` owns their tasks."""
 
     def __init__(
         self,
@@ -187,12 +186,12 @@ class PodWorkers:
         return worker is not None and worker.termination is not None
 
     def is_finished(self, uid: str) -> bool:
-        """Nothing of it runs and everything is cleaned up (or it was never known)."""
+        """Return whether the pod has stopped and is cleaned up, or was never known."""
         worker = self._workers.get(uid)
         return worker is None or worker.phase is Phase.FINISHED
 
     async def wait_finished(self, uids: Collection[str]) -> None:
-        """Until nothing of these pods is left."""
+        """Wait until nothing of these pods is left."""
         while not all(map(self.is_finished, uids)):
             self._changed.clear()
             await self._changed.wait()
@@ -290,9 +289,7 @@ class PodWorkers:
             await self._changed.wait()
 
     async def _step(self, worker: _Worker, work: Callable[[], object], on_error: object) -> object:
-        """Run one step so that `terminate` can cancel it without ending the stream;
-        returns `on_error` when it failed.
-        """
+        """Run one step so that `terminate` can cancel it alone. Return `on_error` if it fails."""
         worker.step = self._scope.start(_guarded(work, on_error, worker.pod), name=f"step {pod_spec.key(worker.pod)}")
         try:
             await asyncio.wait({worker.step})

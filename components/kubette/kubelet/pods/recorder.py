@@ -1,6 +1,4 @@
-"""The kubelet's events: about pods, their containers and the node;
-without an API server they are dropped (standalone).
-"""
+"""Records events about pods, containers and the node. A standalone kubelet drops them."""
 
 from kubette.apimachinery import k8s
 from kubette.client.events import Recorder

@@ -1,5 +1,4 @@
-"""One HTTP request as the kubelet's probes make it: HTTP/1.1, no proxy, certificates not verified, redirects of the
-same host followed.
+"""Sends a probe's HTTP/1.1 request. It uses no proxy, verifies no certificate, and follows same-host redirects.
 
 Written on a plain connection: an HTTP client library for a GET each second would cost more than the probe.
 """
@@ -28,7 +27,7 @@ class ProbeError(Exception):
 
 @dataclass(frozen=True, slots=True)
 class Request:
-    """Where to ask, and with what."""
+    """Holds the address, path and headers of a probe's request."""
 
     scheme: str
     host: str

@@ -29,9 +29,7 @@ def _empty() -> _OfPod:
 
 
 class ProbeMeasures:
-    """A `counter` of the caller's also gets every result, labelled by probe type, result, container, pod, namespace and
-    uid.
-    """
+    """Counts probe results. The caller's `counter` gets them too, by type, result, container, pod, namespace, UID."""
 
     def __init__(self, counter: Counter | None = None) -> None:
         self._counter = counter

@@ -44,7 +44,7 @@ def _is_premature(kind: Kind, outcome: handlers.Outcome, running_s: float) -> bo
 
 
 class Prober:
-    """All probes. `runtime_of(uid)` answers the last known state of a pod's containers."""
+    """Runs all probes. `runtime_of(uid)` returns the last known state of a pod's containers."""
 
     def __init__(
         self,
@@ -115,7 +115,7 @@ class Prober:
             worker.line.close()
 
     def results(self, uid: str) -> ProbeResults:
-        """What compute_pod_actions needs."""
+        """Return the liveness and startup results for `compute_pod_actions`."""
         found: dict[Kind, dict[str, Result]] = {Kind.LIVENESS: {}, Kind.STARTUP: {}}
         for (pod_uid, _, kind), worker in self._workers.items():
             if pod_uid == uid and kind in found and worker.container_id and worker.state is not None:
@@ -178,9 +178,7 @@ class Prober:
             await worker.poked.wait()
 
     def _first_state(self, worker: "_Worker", container: Container) -> ProbeState:
-        """Since 1.35 a container that was started or ready before the kubelet restarted stays so until
-        a probe fails.
-        """
+        """Since 1.35, a container stays started or ready across a restart of the kubelet until a probe fails."""
         state = ProbeState.begin(worker.kind, worker.spec)
         flag = {Kind.READINESS: "ready", Kind.STARTUP: "started"}.get(worker.kind)
         if flag is None or version.major_minor() < (1, 35):
@@ -237,9 +235,7 @@ class Prober:
                 self.poke(uid)
 
     async def _attempts(self, worker: "_Worker", container: Container) -> handlers.Outcome | None:
-        """The outcome of one probe; None when the probing itself failed each time
-        (its result is then left as it is).
-        """
+        """Return the outcome of one probe, or None if every attempt ended in an error."""
         error_text = ""
         for _ in range(ATTEMPTS_MAX):
             try:

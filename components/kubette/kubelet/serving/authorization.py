@@ -1,6 +1,4 @@
-"""Who may talk to the kubelet: client certificates of the cluster's CA, bearer tokens by TokenReview, rights by
-SubjectAccessReview (server/auth.go).
-"""
+"""Checks the kubelet's clients by certificate or TokenReview, and then by SubjectAccessReview (server/auth.go)."""
 
 import hashlib
 from collections.abc import Iterable, Mapping
@@ -27,7 +25,7 @@ _VERBS = {"POST": "create", "GET": "get", "HEAD": "get", "PUT": "update", "PATCH
 
 @dataclass(frozen=True, slots=True)
 class User:
-    """Who asks."""
+    """Identifies the sender of a request."""
 
     name: str
     uid: str = ""
@@ -61,7 +59,7 @@ class Gatekeeper:
         self._rights: dict[tuple[str, ...], tuple[float, bool]] = {}
 
     async def check(self, request: web.Request) -> web.Response | None:
-        """None if the request may go on."""
+        """Return the response that refuses the request, or None if it is allowed."""
         try:
             user = await self._authenticate(request)
         except (ApiError, TransportError) as error:

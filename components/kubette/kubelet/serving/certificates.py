@@ -1,5 +1,4 @@
-"""The kubelet's own certificates: the client's by TLS bootstrap and rotation, the server's self-signed or from the
-cluster (kubelet/certificate).
+"""Obtains and rotates the kubelet's client and serving certificates (upstream: kubelet/certificate).
 
 Bootstrap: with the credentials of the bootstrap kubeconfig a CertificateSigningRequest for `system:node:<name>` is
 made, approved and signed by the cluster; key and certificate go into one file, `kubelet-client-current.pem` is a link
@@ -56,7 +55,7 @@ class _Certificates:
         self.current = Path(config.cert_dir) / f"kubelet-{self.role}-current.pem"
 
     def _names(self) -> "list[x509.GeneralName]":
-        """What the certificate is for, beside its subject."""
+        """Return the subject alternative names."""
         return []
 
     async def _request(self, client: Client) -> bytes:
@@ -248,9 +247,7 @@ class ClientCertificates(_Certificates):
 
 
 class ServingCertificates(_Certificates):
-    """The server's certificate where the cluster is to sign it (serverTLSBootstrap). Somebody has to approve the
-    request: until then the server keeps the certificate that it has made itself, where upstream's answers nobody.
-    """
+    """Implements serverTLSBootstrap. Unlike upstream's, the server uses a self-signed certificate until approval."""
 
     role = "server"
     signer = "kubernetes.io/kubelet-serving"
@@ -333,7 +330,7 @@ def _not_after(pem: bytes) -> float:
 
 
 def seconds_left(path: str | Path, now: float) -> float:
-    """How long a certificate still holds, as the metrics say it: +Inf when there is none to read."""
+    """Return how long a certificate is still valid, or infinity if it cannot be read."""
     try:
         return _validity(Path(path).read_bytes())[1] - now
     except (OSError, ValueError):
@@ -341,9 +338,7 @@ def seconds_left(path: str | Path, now: float) -> float:
 
 
 def serving_pair(config: Config, names: tuple[str, ...], now: float) -> tuple[str, str]:
-    """The server's certificate and key files: those configured, or a self-signed pair made once,
-    as upstream makes it.
-    """
+    """Return the configured certificate and key files, or a self-signed pair that is created once, as upstream."""
     if config.tls_cert_file:
         return config.tls_cert_file, config.tls_key_file
     directory = Path(config.cert_dir)

@@ -244,7 +244,7 @@ class KubeletServer:
     # Into containers
 
     def _running_container(self, request: web.Request) -> tuple[str, str]:
-        """(container id, ""), or ("", why not)."""
+        """Return the container's ID and an error text, one of which is empty."""
         name = request.match_info["pod"]
         namespace = request.match_info["namespace"]
         container = request.match_info["container"]

@@ -1,6 +1,4 @@
-"""What containers and the node use, as `/stats/summary` and `/metrics/resource` show it (server/stats,
-cri_stats_provider).
-"""
+"""Serves usage figures as `/stats/summary` and `/metrics/resource` (server/stats, cri_stats_provider)."""
 
 import asyncio
 import contextlib

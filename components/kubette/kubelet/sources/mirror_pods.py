@@ -22,9 +22,7 @@ RETRY_S = 1.0
 
 
 class MirrorPods:
-    """`node` answers this node's API object; `ready` whether all sources were read, so that a mirror without a static
-    pod is an orphan.
-    """
+    """`node` returns the Node. `ready` says that all sources were read, so that a lone mirror is an orphan."""
 
     def __init__(
         self, client: Client, pods: PodManager, node: Callable[[], k8s.Node | None], ready: Callable[[], bool]

@@ -1,5 +1,4 @@
-"""Pure: from a manifest of this machine to a pod as the API server would have made it (config/common.go), and to its
-mirror.
+"""Pure: turns a manifest into a static pod, and that pod into its mirror (upstream: config/common.go).
 
 There is no API server to default a static pod, so its defaults are set here. Its uid is a hash of the manifest, the
 file and the node: the same file gives the same pod after a restart, a changed file gives another pod.
@@ -37,7 +36,7 @@ class InvalidManifest(Exception):
 
 
 def checked(document: Any, path: str) -> k8s.Pod:
-    """What a file of the directory says, if it is a Pod. Raises InvalidManifest."""
+    """Return the document if it is a Pod. Raises InvalidManifest."""
     for field, label in (("kind", "Kind"), ("apiVersion", "apiVersion")):
         if not isinstance(document, dict) or not document.get(field):
             raise no_pod(
@@ -86,9 +85,7 @@ def from_manifest(
 
 
 def _referenced(pod: k8s.Pod) -> str:
-    """The first resource of the API of which the pod names an object, in the order of upstream's HasAPIObjectReference;
-    empty for none.
-    """
+    """Return the first API resource that the pod refers to, if any, in the order of HasAPIObjectReference."""
     spec = pod["spec"]
     if spec.get("serviceAccountName") or spec.get("serviceAccount"):
         return "serviceaccounts"
@@ -192,7 +189,7 @@ def _container_defaults(pod: k8s.Pod, container: k8s.Container) -> None:
 
 
 def mirror_of(pod: k8s.Pod, node: k8s.Node) -> k8s.Pod:
-    """What the API server is shown of a static pod: owned by the node, and named by the hash of what it mirrors."""
+    """Return a static pod's mirror. The node owns it, and an annotation holds the pod's hash."""
     mirror = copy.deepcopy(pod)
     metadata = mirror["metadata"]
     metadata["annotations"][pod_spec.CONFIG_MIRROR] = metadata["annotations"][pod_spec.CONFIG_HASH]

@@ -1,6 +1,4 @@
-"""Pure: `containerStatuses` and its like, from the spec, what was shown before and what the runtime has (kubelet_pods'
-convertToAPIContainerStatuses).
-"""
+"""Pure: computes the statuses of a pod's containers (kubelet_pods' convertToAPIContainerStatuses)."""
 
 from collections.abc import Mapping
 from dataclasses import dataclass, field
@@ -33,7 +31,7 @@ _INITIALIZED_BEFORE = (
 
 
 class Group(StrEnum):
-    """Which containers of a pod; the value is the field of its status."""
+    """Names one group of a pod's containers by its field in the status."""
 
     INIT = "initContainerStatuses"
     REGULAR = "containerStatuses"
@@ -47,7 +45,7 @@ def all_of(status: k8s.PodStatus) -> list[Status]:
 
 @dataclass(frozen=True, slots=True)
 class Inputs:
-    """What the status depends on beside the pod and the runtime."""
+    """Holds what the status depends on besides the pod and the runtime."""
 
     now: float
     release: tuple[int, int]
@@ -81,7 +79,7 @@ def unknown_end(message: str = _NOT_LOCATED) -> k8s.ContainerStateTerminated:
 
 
 def container_statuses(pod: k8s.Pod, group: Group, runtime: PodRuntime, inputs: Inputs) -> list[Status]:
-    """One status a container. Init containers are in the order of the spec, the others are sorted by name."""
+    """Return a status for each container. Init containers keep their order, and the others are sorted by name."""
     specs = {
         Group.INIT: pod_spec.init_containers,
         Group.REGULAR: pod_spec.containers,
@@ -251,9 +249,7 @@ def limit_messages(status: k8s.PodStatus) -> None:
 
 
 def end_statuses(pod: k8s.Pod, status: k8s.PodStatus) -> None:
-    """Once a pod is over, containers that never told how they ended count as failed; those that initialization never
-    reached stay waiting.
-    """
+    """Mark an ended pod's containers as failed if their end is unknown. Those never reached stay waiting."""
     regular = status["containerStatuses"]
     init = status.get(Group.INIT.value) or []
     for entry in (regular if _has_initialized(pod, regular, init) else []) + _begun(init):
@@ -272,7 +268,7 @@ def _has_initialized(pod: k8s.Pod, regular: list[Status], init: list[Status]) ->
 
 
 def _begun(init: list[Status]) -> list[Status]:
-    """All but the last ones that never started; the first one always counts."""
+    """Return the init containers up to the last one that has started, and at least the first."""
     for index in range(len(init) - 1, -1, -1):
         if "waiting" not in init[index]["state"] or get_in(init[index], "lastState", "terminated"):
             return init[: index + 1]

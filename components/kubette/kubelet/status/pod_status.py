@@ -1,5 +1,4 @@
-"""Pure: the status the API server shows for a pod, from its spec and what the runtime has (kubelet_pods'
-generateAPIPodStatus).
+"""Pure: computes a pod's status from its spec and the runtime's state (kubelet_pods' generateAPIPodStatus).
 
 Nothing here asks or stores anything: the previous status, the waiting reasons of the last sync and the probes' results
 are given.
@@ -87,7 +86,7 @@ def with_sandbox(status: Status, now: float) -> Status:
 
 
 def _pod_resources(pod: k8s.Pod, status: Status, inputs: Inputs) -> None:
-    """What the pod has as a whole: its own resources, or the sum of its containers'."""
+    """Add the pod's own resources to the status, or else the sum of its containers'."""
     if allocated := pod_resources.total(pod["spec"], "requests"):
         status["allocatedResources"] = {name: str(amount) for name, amount in allocated.items()}
     actuated = inputs.actuated or pod
@@ -181,16 +180,14 @@ def _runs_again(pod: k8s.Pod, container: k8s.Container, end: k8s.ContainerStateT
 
 
 def _last_end(known: k8s.ContainerStatus | None) -> k8s.ContainerStateTerminated | None:
-    """How a container that does not run ended last; None when it runs, or never ran."""
+    """Return how a container last ended, or None if it runs or never ran."""
     if known is None or known["state"].get("running"):
         return None
     return known["state"].get("terminated") or get_in(known, "lastState", "terminated")
 
 
 def _has_run(pod: k8s.Pod, runtime: PodRuntime) -> bool:
-    """Whether an ordinary container has run in the present sandbox: restarting sidecars do not make the pod Pending
-    again.
-    """
+    """Return whether a regular container has run in this sandbox. Sidecars then cannot make the pod Pending."""
     names = {c["name"] for c in pod_spec.containers(pod)}
     sandbox = runtime.sandboxes[0].id if runtime.sandboxes else ""
     return any(

@@ -93,9 +93,7 @@ class StatusManager:
             table.pop(uid, None)
 
     def observed(self, shown: k8s.Pod, uid: str) -> None:
-        """The server shows the pod (or the mirror of `uid`) like this: if it is not as we know it (an old backup was
-        restored), write again.
-        """
+        """Write the status again if the server shows another one, for example after a restore from a backup."""
         known = self._statuses.get(uid)
         if known is None or uid in self._dirty:
             return
@@ -112,7 +110,7 @@ class StatusManager:
             asyncio.get_running_loop().call_later(due - now, self.mark, uid)
 
     async def wait_written(self) -> None:
-        """Until the API server has what is known, or does not take it in time."""
+        """Wait for a limited time until all statuses are written."""
         try:
             async with asyncio.timeout(LAST_WRITES_S):
                 await self._written.wait()

@@ -17,7 +17,7 @@ MERGED_BY_KEY = ("podIPs", "hostIPs")
 
 
 def normalized(value: object) -> object:
-    """Without nulls and empty objects: servers differ in which of those they keep."""
+    """Remove nulls and empty values, because servers differ in which of them they keep."""
     if isinstance(value, dict):
         cleaned = {k: normalized(v) for k, v in value.items()}
         return {k: v for k, v in cleaned.items() if v not in (None, {}, [])}
@@ -32,9 +32,7 @@ def is_kubelets(condition: k8s.PodCondition) -> bool:
 
 
 def status_patch(shown: k8s.PodStatus, known: k8s.PodStatus) -> dict[str, object] | None:
-    """The `status` part of the patch from what the server shows to what the kubelet knows;
-    None when they say the same.
-    """
+    """Return the patch from the server's status to the kubelet's, or None if they are equal."""
     patch: dict[str, object] = {}
     for name in OWNED:
         if name == "conditions":

@@ -35,9 +35,7 @@ MEMORY = "memory.available"
 
 
 class EvictionManager:
-    """`volumes_of(pod)` measures a pod's local volumes by name, and `free_images()` removes the images that no
-    container uses.
-    """
+    """`volumes_of(pod)` measures a pod's local volumes by name, and `free_images()` removes unused images."""
 
     def __init__(
         self,
@@ -97,9 +95,7 @@ class EvictionManager:
     # For the node's sake
 
     def _observe(self) -> list[eviction.Threshold]:
-        """Update the node's conditions, and return the thresholds that call for an eviction now,
-        the most urgent first.
-        """
+        """Update the node's conditions, and return the thresholds that evict now, the most urgent first."""
         met = eviction.thresholds_met(self._config.evictions, machine.signals(self._config.root_dir), self._met_since)
         now = self._clock.monotonic()
         self._met_since = {threshold: self._met_since.get(threshold, now) for threshold in met}

@@ -25,7 +25,7 @@ RECONNECT_S = 5.0
 
 
 def in_turn(pods: Sequence[k8s.Pod], periods: Sequence[tuple[int, int]]) -> list[tuple[int, list[k8s.Pod]]]:
-    """(seconds, pods) in the order in which they end.
+    """Return each grace period with its pods, in the order in which they end.
 
     `periods` are (lowest priority, seconds), highest first; pods below all of them go with the lowest.
     """
@@ -47,7 +47,7 @@ class NodeShutdown:
         self._node = node
 
     async def run(self) -> None:
-        """Until the machine goes down."""
+        """Wait for a shutdown, and then end the pods."""
         async for _ in polling.Attempts(pause=RECONNECT_S):
             if self._node.shutting_down:
                 return

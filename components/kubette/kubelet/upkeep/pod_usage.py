@@ -1,6 +1,4 @@
-"""Measures what pods use of a resource that the node can run short of: `memory`, `ephemeral-storage`, `inodes` or
-`pids`.
-"""
+"""Measures how much `memory`, `ephemeral-storage`, `inodes` or `pids` each pod uses."""
 
 import asyncio
 from collections.abc import Awaitable, Callable, Mapping, Sequence

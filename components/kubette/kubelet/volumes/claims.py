@@ -1,6 +1,4 @@
-"""Asks the API server for the claim of a pod's volume and for what it is bound to (desired_state_of_world_populator's
-getPVCExtractPV).
-"""
+"""Reads a volume's claim and its PersistentVolume (desired_state_of_world_populator's getPVCExtractPV)."""
 
 from collections.abc import Mapping
 

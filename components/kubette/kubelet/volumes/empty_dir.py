@@ -6,7 +6,7 @@ from kubette.stdx.mappings import get_in
 
 
 def memory_size(pod: k8s.Pod, source: k8s.EmptyDirVolumeSource, allocatable: int) -> int:
-    """In bytes: the least of what the volume, the pod's memory limit and the node allow."""
+    """Return the smallest of the volume's, the pod's and the node's limits, in bytes."""
     sizes = [allocatable]
     limits = [get_in(c, "resources", "limits", "memory") for c in pod_spec.containers(pod)]
     if limits and all(limits):

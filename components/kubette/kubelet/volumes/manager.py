@@ -263,9 +263,7 @@ class VolumeManager:
     # Measuring
 
     async def usage(self, pod: k8s.Pod) -> dict[str, Usage]:
-        """What the pod's volumes take, by name: those of its own that are there, and of the claimed ones `local`
-        and CSI volumes, as upstream does. Costs a walk through every file.
-        """
+        """Measure the pod's own, `local` and CSI volumes, as upstream does. This walks through every file."""
         return await asyncio.to_thread(self._measure, pod)
 
     def _measure(self, pod: k8s.Pod) -> dict[str, Usage]:
@@ -293,9 +291,7 @@ class VolumeManager:
         return held[0] if held else None
 
     async def stats(self, pod: k8s.Pod) -> list[VolumeStats]:
-        """The `volume` entries of the pod in /stats/summary, at most a minute old: monitoring asks often, and each
-        answer is a walk.
-        """
+        """Return the pod's volumes for /stats/summary. They are cached for a minute, because measuring is slow."""
         uid = pod_spec.uid(pod)
         now = asyncio.get_running_loop().time()
         at, known = self._stats.get(uid, (0.0, None))
@@ -309,10 +305,7 @@ class VolumeManager:
         return known
 
     def metrics(self) -> str:
-        """Of the claimed volumes that upstream can measure: `local` and CSI ones.
-
-        Each is asked once, however many pods use it.
-        """
+        """Return the metrics of the claimed `local` and CSI volumes. A shared volume is measured only once."""
         found = {}
         for uid, of_pod in self._in_use.items():
             for held, path in of_pod.values():

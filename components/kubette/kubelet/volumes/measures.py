@@ -1,6 +1,4 @@
-"""The volume manager's metrics of its own work, under upstream's names (kubelet/volumemanager/metrics,
-volume/util/metrics.go).
-"""
+"""Measures the volume manager's work under upstream's names (volumemanager/metrics, volume/util/metrics.go)."""
 
 import contextlib
 from collections import Counter
@@ -24,15 +22,12 @@ OPERATION_BUCKETS = (0.1, 0.25, 0.5, 1, 2.5, 5, 10, 15, 25, 50, 120, 300, 600)
 
 
 def plugin_of(source: k8s.Volume | k8s.PersistentVolumeSpec) -> str | None:
-    """Of a pod's volume, or of the `spec` of a PersistentVolume; None for a claim, whose volume tells it."""
+    """Return the plugin of a pod's volume or a PersistentVolume's spec. A claim has none of its own."""
     return next((PLUGINS[kind] for kind in source if kind in PLUGINS), None)
 
 
 class VolumeMeasures:
-    """One for the process.
-
-    `now` is a monotonic clock; `claimed(uid, name)` answers the claim behind a pod's volume, once it is known.
-    """
+    """`now` is a monotonic clock. `claimed(uid, name)` returns the claim behind a pod's volume, once it is known."""
 
     def __init__(
         self, registry: Registry, now: Callable[[], float], claimed: Callable[[str, str], Claimed | None]
@@ -66,10 +61,7 @@ class VolumeMeasures:
 
     @contextlib.contextmanager
     def mounting(self, uid: str, volume: k8s.Volume) -> Iterator[None]:
-        """Around setting up one volume of a pod.
-
-        What is there already counts again only where the step renews it: files of API objects.
-        """
+        """Measure the set-up of a volume. An existing one counts again only if its files come from API objects."""
         began = self._now()
         name = str(volume["name"])
         was_there = self._volumes.get(uid, {}).get(name, ("", False))[1]

@@ -24,12 +24,12 @@ class VolumeError(Exception):
         self.volume = ""
 
     def described(self, name: str) -> str:
-        """For FailedMount; `name` is what the pod calls the volume."""
+        """Return the text of the FailedMount event. `name` is the volume's name in the pod."""
         return f'{self.stage} for volume "{self.volume or name}" : {self}'
 
 
 class UnprocessedError(VolumeError):
-    """What the volume is cannot be told yet."""
+    """The volume's claim cannot be resolved yet."""
 
     def described(self, name: str) -> str:
         return (
@@ -39,7 +39,7 @@ class UnprocessedError(VolumeError):
 
 
 def references(volume: k8s.Volume) -> set[tuple[str, str]]:
-    """(`configmaps`|`secrets`, name) of all that the volume shows."""
+    """Return the resource and name of each ConfigMap and Secret that the volume shows."""
     found = set()
     parts: list[k8s.Volume | k8s.VolumeProjection] = [volume, *(get_in(volume, "projected", "sources") or [])]
     for source in parts:
@@ -65,7 +65,7 @@ def tokens(volume: k8s.Volume) -> list[k8s.ServiceAccountTokenProjection]:
 def files(
     pod: k8s.Pod, volume: k8s.Volume, objects: Objects, token_of: Mapping[str, str], allocatable: Mapping[str, str]
 ) -> dict[str, File]:
-    """All files of the volume. `token_of` maps a token source's path to the token. Raises VolumeError."""
+    """Return the volume's files. `token_of` maps a token source's path to the token. Raises VolumeError."""
     payload: dict[str, File] = {}
     for kind in ("configMap", "secret", "downwardAPI", "projected"):
         if kind not in volume:

@@ -1,6 +1,4 @@
-"""Pure: what volumes take, as `/stats/summary` and `/metrics` show it (server/stats/volume_stat_calculator.go,
-metrics/collectors/volume_stats.go).
-"""
+"""Pure: formats the usage of volumes for `/stats/summary` and `/metrics` (upstream: volume_stat_calculator.go)."""
 
 from collections.abc import Iterable
 from dataclasses import dataclass
@@ -59,7 +57,7 @@ def fs_stats(usage: Usage, stamp: str) -> FsStats:
 
 
 def entry(name: str, usage: Usage, held: Claimed | None, now: float) -> VolumeStats:
-    """One of `volume` of a pod in the summary."""
+    """Return one volume's entry in the summary."""
     found: VolumeStats = {**fs_stats(usage, timestamps.format_time(now)), "name": name}
     if held is not None:
         found["pvcRef"] = {"name": meta.name(held.claim), "namespace": meta.namespace(held.claim)}

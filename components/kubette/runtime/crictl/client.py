@@ -13,7 +13,7 @@ _Item = TypeVar("_Item", api_pb2.Container, api_pb2.PodSandbox)
 
 
 class Failure(Exception):
-    """What is printed after FATA."""
+    """A command has failed. The message is printed after FATA."""
 
     def __init__(self, message: str, exit_code: int = 1) -> None:
         super().__init__(message)

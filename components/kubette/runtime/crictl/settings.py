@@ -68,7 +68,7 @@ def complete(options: GlobalOptions, stored: dict[str, Any]) -> None:
 
 
 def configure(path: str, options: Options) -> str:
-    """`crictl config`."""
+    """Run `crictl config`."""
     stored = read(path) if os.path.exists(path) else dict(_DEFAULTS)
     if "get" in options.changed:
         _check_name(options.get)

@@ -1,5 +1,4 @@
-"""Before `runc create` of a container from the catalogue: the mounts of its `parts` go into its bundle, in front of all
-others.
+"""Adds the mounts of a catalogue image's `parts` to a bundle before `runc create`, ahead of all other mounts.
 
 It runs as a script, in the bundle and without `site`, once a container. Any image may carry the mark, so nothing but a
 name is taken from it.

@@ -1,6 +1,4 @@
-"""What containers from the catalogue get from the machine, written at each boot: Python may be elsewhere than when
-their image was pulled.
-"""
+"""Writes what catalogue containers get from the machine. Each boot does it, because Python may have moved."""
 
 import json
 import os
@@ -61,7 +59,7 @@ def layer_files(image: image_catalogue.Image) -> dict[str, specs.File]:
 
 
 def write(images: Iterable[image_catalogue.Image]) -> None:
-    """Those that are there stay: containers may have them mounted."""
+    """Write the parts. Existing ones stay, because containers may have them mounted."""
     for image in images:
         folder = Path(bundle.PARTS, name_of(image))
         if not (folder / "mounts.json").exists():

@@ -1,5 +1,4 @@
-"""The program `kubette-catalogue`: the catalogue as two mirrors for containerd's hosts.toml (OCI distribution, pulls
-only).
+"""`kubette-catalogue` serves the catalogue as two pull-only OCI mirrors for containerd's hosts.toml.
 
 `/own` has the cluster's own images and is asked before a registry; `/all` is asked when the registry has failed.
 It has stand-ins only while the cluster is offline or the host has no route. `?ns=` names that registry.

@@ -1,6 +1,4 @@
-"""The host's image store as one machine sees it: read through a read-only mount, changed by requests to the supervisor
-(`oci/store_protocol.py`).
-"""
+"""Reads the host's image store through a read-only mount, and changes it by requests to the supervisor."""
 
 from dataclasses import asdict
 from pathlib import Path

@@ -26,9 +26,7 @@ VERSION_VARIABLE = "KUBETTE_KUBERNETES_VERSION"
 
 @dataclass(frozen=True, slots=True)
 class Image:
-    """An image's configuration as the runtime needs it; what `config` of an OCI image holds, and what stands for its
-    layers.
-    """
+    """Holds the `config` of an OCI image, and the files and programs that stand in for its layers."""
 
     repository: str
     entrypoint: tuple[str, ...] = ()
@@ -49,7 +47,7 @@ class Image:
     pinned: bool = False
 
     def digest(self, tag: str) -> str:
-        """`sha256:…` of what this image is at a tag."""
+        """Return the `sha256:…` digest of this image at a tag."""
         # Which other tags there are says nothing of what is at this one.
         content = json.dumps({**asdict(self), "tags": [], "tag": tag}, sort_keys=True).encode()
         return "sha256:" + hashlib.sha256(content).hexdigest()
@@ -68,7 +66,7 @@ class Image:
 
 @dataclass(frozen=True, slots=True)
 class Host:
-    """What the machine has; decides between the real program and its stand-in."""
+    """Says which programs the machine has, which decides between a real program and its stand-in."""
 
     has: Callable[[str], bool] = field(default=lambda _: False)
 

@@ -1,5 +1,4 @@
-"""The images that are on this machine, and the rule by which a name becomes one (counterpart of containerd's image
-store).
+"""Keeps the images of this machine, and resolves names to them (upstream: containerd's image store).
 
 1. The cluster's own images are the catalogue's, always.
 2. Every other image is asked of its registry, and the registry's answer counts.
@@ -53,7 +52,7 @@ class Pulled:
         return next(iter(self.digests), self.id)
 
     def name_for(self, asked: str) -> str:
-        """Of several tags the one that was asked for."""
+        """Return the name with the tag that was asked for, since an image can have several."""
         return _key(asked) if _key(asked) in self.tags else next(iter(self.tags), self.id)
 
     def _provider(self) -> str:
@@ -63,7 +62,7 @@ class Pulled:
         return self.entry.described if program is None else f"the catalogue ({component} is {program})"
 
     def message(self) -> api_pb2.Image:
-        """As CRI shows it."""
+        """Return the image as a CRI message."""
         user = self.entry.user.partition(":")[0] or "0"
         is_number = user.isdecimal() and len(user) <= 10
         words = [
@@ -152,9 +151,7 @@ class Images:
         return Pulled(image.id, names, entry, stored=image, layers=self.host.layers(image))
 
     def find(self, text: str) -> Pulled | None:
-        """By id (whole, or a prefix of at least 12 digits as crictl shows), name or digest;
-        None when it is not here.
-        """
+        """Find an image by name, digest or ID. A prefix of an ID needs the 12 digits that crictl shows."""
         bare = text.removeprefix("sha256:")
         key = _key(text)
         return next(

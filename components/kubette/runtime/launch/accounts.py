@@ -1,6 +1,4 @@
-"""Pure: who a container's process is, by its image's own /etc/passwd and /etc/group (containerd's WithUser and
-WithAdditionalGIDs).
-"""
+"""Pure: looks up a user in an image's /etc/passwd and /etc/group (containerd's WithUser and WithAdditionalGIDs)."""
 
 from dataclasses import dataclass
 

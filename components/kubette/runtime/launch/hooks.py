@@ -80,7 +80,7 @@ class Launch:
         _write_bundle(spec)
 
     def attend(self, pid: int) -> None:
-        """In the launcher: run the hooks of the machine when the first process has mounted its root."""
+        """Wait in the launcher until the first process has mounted its root, and run the machine's hooks."""
         self._first_process.close()
         with self._launcher, _killing_on_failure(pid):
             namespaces.join(self._machine)
@@ -91,7 +91,7 @@ class Launch:
             self._launcher.sendall(str(pid).encode())
 
     def root_mounted(self) -> None:
-        """In the first process, which learns here what its PID is on the machine."""
+        """Run the createContainer hooks in the first process, which learns its PID on the machine here."""
         self._launcher.close()
         with self._first_process:
             self._first_process.sendall(b"r")
@@ -99,11 +99,11 @@ class Launch:
         _run_all(self._spec, "createContainer", "creating", self._pid, self._spec["root"]["rootfs"])
 
     def about_to_start(self) -> None:
-        """In the first process."""
+        """Run the startContainer hooks. The first process calls this."""
         _run_all(self._spec, "startContainer", "created", self._pid)
 
     def started(self, pid: int) -> None:
-        """In the launcher."""
+        """Run the poststart hooks. The launcher calls this."""
         with _killing_on_failure(pid):
             _run_all(self._spec, "poststart", "running", pid)
 

@@ -1,6 +1,4 @@
-"""The root tree of a container whose image has layers: an overlay of them, or, where the kernel refuses one, a copy
-(containerd's `native` snapshotter).
-"""
+"""Mounts an image's layers as an overlay. If the kernel refuses, it copies them, as containerd's `native` does."""
 
 import contextlib
 import errno
@@ -54,9 +52,7 @@ def clear_mount_points(root: str) -> None:
 
 
 def volumes(paths: list[str], layer: str, root: str) -> list["specs.Mount"]:
-    """Mounts for an image's VOLUMEs: they begin with what the image has there, and can be written also when the root
-    cannot.
-    """
+    """Return mounts for an image's VOLUMEs. They start as copies, and are writable even if the root is not."""
     mounts: list[specs.Mount] = []
     for number, path in enumerate(paths):
         source = f"{layer}/volumes/{number}"

@@ -1,5 +1,4 @@
-"""Pure: what the launcher is told: a CRI configuration and an image in, one JSON-able dict out (the OCI runtime
-specification's place).
+"""Pure: turns a CRI configuration and an image into a launch specification, our form of OCI's config.json.
 
 Kept apart from the runtime's I/O so that every rule about namespaces, users, capabilities and paths is a plain function
 of its input.
@@ -92,9 +91,7 @@ def sandbox(
 
 
 def argv(config: api_pb2.ContainerConfig, image: image_catalogue.Image) -> list[str]:
-    """Docker's table of entrypoint, cmd and Kubernetes' command, args: a command replaces both, args alone replace the
-    image's command.
-    """
+    """Return the command line. `command` replaces the image's ENTRYPOINT and CMD, and `args` only its CMD."""
     entrypoint = list(config.command) or list(image.entrypoint)
     arguments = list(config.args)
     if not arguments and not config.command:
@@ -120,7 +117,7 @@ def environment(
 def process(
     config: api_pb2.ContainerConfig, image: image_catalogue.Image, tables: accounts.Tables = CATALOGUE_ACCOUNTS
 ) -> specs.Process:
-    """Who the container's processes are: shared by its first process and by exec."""
+    """Return the user, capabilities and directory that the first process and every exec share."""
     context = config.linux.security_context
     its_user, _, its_group = image.user.partition(":")
     user = context.run_as_username or (
@@ -256,7 +253,7 @@ def program_files(
 
 
 def image_files(image: image_catalogue.Image) -> dict[str, specs.File]:
-    """What every image has in /etc, and the entry's own files."""
+    """Return the entry's own files, and those that every image has in /etc."""
     files: dict[str, specs.File] = {
         "/etc/passwd": {"content": _PASSWD},
         "/etc/group": {"content": _GROUP},
@@ -275,9 +272,7 @@ def image_files(image: image_catalogue.Image) -> dict[str, specs.File]:
 
 @dataclass(frozen=True, slots=True)
 class Content:
-    """What an image puts into a container: its part of the specification's `root`, the programs that start warm, and
-    its users.
-    """
+    """Holds an image's part of the specification's `root`, its programs that start warm, and its users."""
 
     root: specs.Root
     programs: dict[str, str]

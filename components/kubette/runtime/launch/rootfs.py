@@ -50,9 +50,9 @@ def _make_target(root: str, path: str, source: str) -> str:
 
 
 def _own_directories(lower: str, upper: str, writable: list[str]) -> None:
-    """Make the directories that are to be written into ours. The kernel copies up no directory whose owner the user
-    namespace does not map, and the host's root is not mapped for an ordinary user; a directory that is in the upper
-    layer already needs no copy.
+    """Create the directories that will be written to in the upper layer, so that they need no copy-up.
+
+    The kernel refuses to copy up a directory whose owner is unmapped, as the host's root is for an ordinary user.
     """
     for path in writable:
         here = ""

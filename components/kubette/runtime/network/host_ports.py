@@ -1,5 +1,4 @@
-"""Ports of the machine that lead to a pod: upstream's CNI plugin portmap, in the kernel's packet filter, without a
-program.
+"""Forwards ports of the machine to a pod with nf_tables rules (upstream: the CNI plugin portmap).
 
 Each sandbox has a table of its own, so that opening and closing know nothing of other pods. A port answers on every
 address of the machine, or on its `hostIP`, from outside, from the machine itself (127.0.0.1 too) and from the pod that
@@ -48,7 +47,7 @@ def _delete_udp_flows(ports: list[Port]) -> None:
 
 
 def close_ports(sandbox_id: str) -> None:
-    """They may be closed already, or never have been opened."""
+    """Delete the rules of a sandbox's host ports, if it has any."""
     batch = nftables.Batch(_name(sandbox_id))
     batch.delete_table()
     with contextlib.suppress(OSError):

@@ -221,7 +221,7 @@ class PodNetwork:
             self._addresses().release(sandbox_id)
 
     def release_leftovers(self, alive: set[str]) -> None:
-        """After a reboot: addresses whose sandbox is no longer known are free."""
+        """Free the addresses of unknown sandboxes, which a reboot leaves behind."""
         if self.pod_cidr():
             addresses = self._addresses()
             for owner in addresses.owners() - alive:

@@ -11,8 +11,7 @@ DIAL_TIMEOUT_S = 10.0
 
 
 async def dial(namespace: str, port: int) -> tuple[asyncio.StreamReader, asyncio.StreamWriter]:
-    """A TCP connection to `localhost:port` inside the namespace (the machine's own when there is none): IPv4, then
-    IPv6.
+    """Connect to `localhost:port` in a network namespace, or else on the machine. IPv4 is tried before IPv6.
 
     Raises OSError.
     """

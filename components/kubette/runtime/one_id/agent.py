@@ -23,7 +23,7 @@ _UNCHANGED = 0xFFFFFFFF
 
 @dataclass(slots=True)
 class _Wish:
-    """Who a process has asked to be, and is not yet."""
+    """Holds the IDs that a process has asked for and does not have yet."""
 
     uid: int = 0
     gid: int | None = None
@@ -31,9 +31,7 @@ class _Wish:
 
 
 def start(path: str) -> None:
-    """Fork the agent; it listens at `path` for filters (`interception.install`) until the last process under one has
-    ended.
-    """
+    """Fork the agent. It accepts filters at `path` until the last filtered process has ended."""
     import setproctitle
 
     def serve(server: socket.socket) -> None:

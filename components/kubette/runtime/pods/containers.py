@@ -331,9 +331,9 @@ class Containers:
             ) from error
 
     async def _ask_to_stop(self, container: records.Container, exited: asyncio.Event) -> None:
-        """The stop signal. The kernel throws away what the first process of a pid namespace does not catch, so a
-        program that has just been started and has not got to its handlers would never hear of it: it is told again when
-        it has.
+        """Send the stop signal, and send it again if a new program installs its handler only afterwards.
+
+        The kernel discards a signal for the first process of a PID namespace unless that process catches it.
         """
         number = self.stop_signal(container)
         pid = container.status.pid
@@ -532,7 +532,7 @@ def _own_rlimits() -> list[list[int]]:
 
 
 def signal_number(name: str) -> int:
-    """`SIGQUIT`, `quit`, `SIGRTMIN+3` or a number; SIGTERM for what is none."""
+    """Parse `SIGQUIT`, `quit`, `SIGRTMIN+3` or a number. Anything else means SIGTERM."""
     found = re.fullmatch(
         r"(?:SIG)?([A-Z][A-Z0-9]*)?([+-]?[0-9]{1,2})?", name.upper().replace("PLUS", "+").replace("MINUS", "-")
     )
@@ -541,7 +541,7 @@ def signal_number(name: str) -> int:
 
 
 def _signal_name(number: int) -> str:
-    """As CRI calls it."""
+    """Return the name that CRI has for a signal."""
     if number in set(signal.Signals):
         return f"SIGNAL_{signal.Signals(number).name}"
     names = api_pb2.Signal.keys()

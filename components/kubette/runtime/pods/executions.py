@@ -31,7 +31,7 @@ NOT_STARTED = (
 
 
 async def _ready(fds: Collection[int], write: bool = False) -> None:
-    """Until one of them can be read, or written."""
+    """Wait until one of the descriptors is readable, or writable."""
     loop = asyncio.get_running_loop()
     ready = asyncio.Event()
     add, remove = (loop.add_writer, loop.remove_writer) if write else (loop.add_reader, loop.remove_reader)
@@ -139,7 +139,7 @@ class Execution:
         return self._end[0]
 
     async def kill(self) -> None:
-        """Unless it has ended."""
+        """Kill the process, unless it has ended."""
         if self._end is not None:
             return
         with socket.socket(fileno=os.dup(self._ends["life"])) as life:
@@ -154,7 +154,7 @@ class Execution:
 
 
 class Executor:
-    """Has the helper, from the first exec on: a node without any pays nothing."""
+    """Runs commands in containers. It starts the helper at the first exec, so an idle node has none."""
 
     def __init__(self) -> None:
         self._helper: tuple[subprocess.Popen[bytes], socket.socket] | None = None

@@ -132,7 +132,7 @@ class Store(Generic[R]):
         return self._directory / record_id
 
     def get(self, prefix: str) -> R | None:
-        """By id or unambiguous beginning of one."""
+        """Find a record by its ID, or by an unambiguous prefix of it."""
         exact = self._records.get(prefix)
         if exact is not None or not prefix:
             return exact
@@ -140,7 +140,7 @@ class Store(Generic[R]):
         return matching[0] if len(matching) == 1 else None
 
     def require(self, prefix: str, doing: str) -> R:
-        """Like `get`; raises NotFound in containerd's words."""
+        """Find a record as `get` does, or raise containerd's NotFound."""
         record = self.get(prefix)
         if record is None:
             raise CriError(
@@ -168,7 +168,7 @@ class Store(Generic[R]):
             files.write_atomic(self.path(record.id) / "status", json.dumps(asdict(record.status)))
 
     def save_observed(self, record: R) -> None:
-        """Like `save`, for what init has reported and can report again. A full disk must not end the runtime."""
+        """Save what init has reported and can report again. A full disk must not end the runtime."""
         try:
             self.save(record)
         except OSError as error:

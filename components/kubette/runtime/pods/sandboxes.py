@@ -1,5 +1,4 @@
-"""Pod sandboxes: a pause process that holds the pod's namespaces, a pinned network namespace, an address, and the pod's
-files in /etc.
+"""Manages pod sandboxes. Each has a pause process, a pinned network namespace, an address and files for /etc.
 
 Counterpart of containerd's sandbox_run.go, sandbox_stop.go, sandbox_remove.go. A sandbox is ready exactly as long as
 its pause process lives, which init tells; so a reboot makes every sandbox NotReady, as on a real node, and the kubelet
@@ -90,9 +89,7 @@ class Sandboxes:
         return (sandbox.config.hostname if own else "") or socket.gethostname()
 
     def namespaces(self, sandbox: records.Sandbox) -> dict[str, str | None]:
-        """What a container of the sandbox joins; pid is the container's own unless the pod shares one or uses the
-        machine's.
-        """
+        """Return the namespaces that a container joins. A PID namespace is among them only if the pod shares one."""
         options = sandbox.config.linux.security_context.namespace_options
         held = f"/proc/{sandbox.status.pid}/ns"
         own_network = options.network != api_pb2.NODE
@@ -280,8 +277,7 @@ class Sandboxes:
 
 
 async def launch(init: units.Units, unit: str, description: str, bundle: Path, stdin: str, stdout: str) -> None:
-    """Have init run the launcher for the bundle's specification. Raises CriError with the launcher's text when the
-    container does not start.
+    """Have init run the launcher on a bundle. Raises CriError with the launcher's text if the start fails.
 
     Whatever it raises, the caller ends the unit. It is cancelled when who asked is gone: a kubelet that is restarted,
     for instance.

@@ -1,5 +1,4 @@
-"""Usage of containers and pods, from /proc: CPU by processes' own clocks, memory by their proportional share, network
-by the pod's interface.
+"""Reads the CPU time, proportional memory and network traffic of containers and pods from /proc.
 
 Cgroups are not asked: without root there are none to ask, and the figures must mean the same on every machine.
 Processes belong to a container by its PID namespace, or, where it shares one, by descent. What a process shares with
@@ -26,7 +25,7 @@ DESCRIPTORS = [
 
 
 class _Process:
-    """One line of a walk over /proc."""
+    """Holds what /proc says about one process."""
 
     __slots__ = ("cpu_ns", "namespace", "parent", "pid")
 

@@ -1,6 +1,4 @@
-"""hashicorp/http-echo: every request gets the text of `-text` (or of the environment variable ECHO_TEXT) on `-listen`
-(:5678).
-"""
+"""Stands in for hashicorp/http-echo, which serves the text of `-text` or ECHO_TEXT on `-listen` (:5678)."""
 
 import http.server
 import os

@@ -1,5 +1,4 @@
-"""nslookup, where the machine has none: the non-interactive one of BIND, in its words. Pods see it too, since they see
-the machine's tools.
+"""Stands in for BIND's non-interactive nslookup on a machine that has none, and in its pods.
 
 nslookup [-type=A|AAAA|PTR|SRV|CNAME|MX|NS|TXT|SOA|ANY] [-timeout=S] [-retry=N] [-port=P] NAME|ADDRESS [SERVER]
 """
@@ -27,7 +26,7 @@ SAYS = {
 
 @dataclass
 class Resolver:
-    """What /etc/resolv.conf says, less what the command line says."""
+    """Holds the settings of /etc/resolv.conf, as the command line overrides them."""
 
     servers: list[str] = field(default_factory=list)
     search: list[str] = field(default_factory=list)
@@ -57,9 +56,7 @@ def parse_resolv_conf(text: str) -> Resolver:
 
 
 def candidates(name: str, resolver: Resolver) -> Iterator[str]:
-    """The names to ask for, in their order: a dot at the end is the whole name, few dots go through the search list
-    first.
-    """
+    """Yield the names to query. A final dot skips the search list, and a name with few dots tries it first."""
     if name.endswith("."):
         yield name.rstrip(".")
         return
@@ -92,7 +89,7 @@ def exchange(query: dnslib.DNSRecord, server: str, resolver: Resolver) -> dnslib
 
 
 def shown(record: dnslib.RR) -> str:
-    """One record as nslookup prints it."""
+    """Format a record as nslookup prints it."""
     name = str(record.rname).rstrip(".")
     kind = dnslib.QTYPE[record.rtype]
     if kind in ("A", "AAAA"):

@@ -84,7 +84,7 @@ class Client(Protocol):
     async def finish(self, result: k8s.Status, code: int | None) -> None: ...
 
     def input(self) -> AsyncIterator[tuple[str, bytes]]:
-        """`("stdin", data)`, `("stdin", b"")` at its end, `("resize", json)`; ends when the client has gone."""
+        """Yield `("stdin", data)` and `("resize", json)` until the client leaves. Empty data ends the input."""
         ...
 
 
@@ -193,7 +193,7 @@ async def _resize(session: sessions.Session, sizes: bytes) -> None:
 
 
 class _WebSocketClient:
-    """One message a chunk, its first byte (or digit) the channel."""
+    """Carries each chunk in one message, whose first byte or digit names the channel."""
 
     def __init__(self, messages: wire.Messages, protocol: str) -> None:
         self._messages = messages
@@ -241,7 +241,7 @@ class _WebSocketClient:
 
 
 class _SpdyClient:
-    """One stream a channel."""
+    """Carries each channel in a stream of its own."""
 
     def __init__(self, server: wire.SpdyServer, protocol: str) -> None:
         self._server = server

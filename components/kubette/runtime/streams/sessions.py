@@ -1,5 +1,4 @@
-"""One conversation with a process in a container: exec starts it, attach finds it running. What streaming carries,
-whatever the protocol.
+"""Defines a session with a process in a container, for any protocol. Exec starts the process, and attach joins it.
 
 Exec is in `executions`; attaching goes through init, which holds the container's pipes.
 """
@@ -35,7 +34,7 @@ class Session(Protocol):
 
 @dataclass(frozen=True, slots=True)
 class Command:
-    """What to execute, and which streams are wanted."""
+    """Names the program to execute and the streams that the client wants."""
 
     argv: list[str]
     tty: bool = False

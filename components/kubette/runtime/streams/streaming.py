@@ -51,7 +51,7 @@ Ticket = ExecTicket | AttachTicket | PortForwardTicket
 
 
 class Backend:
-    """What the server needs of the rest: sessions of containers, connections into sandboxes."""
+    """Gives the streaming server its sessions with containers and its connections into sandboxes."""
 
     def session(self, ticket: ExecTicket | AttachTicket) -> contextlib.AbstractAsyncContextManager[sessions.Session]:
         raise NotImplementedError

@@ -163,7 +163,7 @@ class SpdyStream:
             self._incoming.put_nowait(data)
 
     def take_end(self) -> None:
-        """Nothing more comes from the client."""
+        """Note that the client will send nothing more."""
         self._incoming.put_nowait(None)
 
     def take_reset(self) -> None:

@@ -27,7 +27,7 @@ _SHARED_CGROUP_NAMESPACE = b"-"
 
 @dataclass(frozen=True, slots=True)
 class Start:
-    """One start. A child that fails writes the `failure_text` of its error to the descriptor `report`."""
+    """Starts one first process. A child that fails writes its `failure_text` to the descriptor `report`."""
 
     spec: "specs.Spec"
     users: UserNamespace
