@@ -105,10 +105,7 @@ def _apply_change(state: State, entry: Entry) -> None:
 
 
 def has_v2_content(data_dir: Path) -> bool:
-    """Whether the newest snapshot has anything in its v2 store beside what etcd keeps there itself.
-
-    Raises OfflineError.
-    """
+    """Return whether the newest snapshot has v2 keys besides etcd's own. Raises OfflineError."""
     snap_dir = data_dir / "member" / "snap"
     wal_dir = data_dir / "member" / "wal"
     try:

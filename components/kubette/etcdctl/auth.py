@@ -26,8 +26,7 @@ _PERMISSIONS = {
 
 
 def _enable(context: Context) -> None:
-    if context.args:
-        raise bad_args("auth enable command does not accept any arguments")
+    context.need_args(0, "auth enable command does not accept any arguments")
     try:
         context.call("Auth/AuthEnable", pb.AuthEnableRequest(), pb.AuthEnableResponse)
     except RpcFailure as failure:
@@ -43,25 +42,17 @@ def _enable(context: Context) -> None:
 
 
 def _disable(context: Context) -> None:
-    if context.args:
-        raise bad_args("auth disable command does not accept any arguments")
+    context.need_args(0, "auth disable command does not accept any arguments")
     context.call("Auth/AuthDisable", pb.AuthDisableRequest(), pb.AuthDisableResponse)
     print("Authentication Disabled")
 
 
 def _status(context: Context) -> None:
-    if context.args:
-        raise bad_args("auth status command does not accept any arguments")
+    context.need_args(0, "auth status command does not accept any arguments")
     context.show("AuthStatus", context.call("Auth/AuthStatus", pb.AuthStatusRequest(), pb.AuthStatusResponse))
 
 
 # user
-
-
-def _needs(context: Context, count: int, message: str) -> list[str]:
-    if len(context.args) != count:
-        raise bad_args(message)
-    return context.args
 
 
 def _new_password(user: str) -> str:
@@ -81,7 +72,7 @@ def _password(context: Context, user: str) -> str:
 
 
 def _user_add(context: Context) -> None:
-    (user,) = _needs(context, 1, "user add command requires user name as its argument")
+    (user,) = context.need_args(1, "user add command requires user name as its argument")
     options = context.options
     password = ""
     if not options.no_password:
@@ -100,7 +91,7 @@ def _user_add(context: Context) -> None:
 
 
 def _user_delete(context: Context) -> None:
-    (user,) = _needs(context, 1, "user delete command requires user name as its argument")
+    (user,) = context.need_args(1, "user delete command requires user name as its argument")
     context.show(
         "UserDelete",
         context.call("Auth/UserDelete", pb.AuthUserDeleteRequest(name=user), pb.AuthUserDeleteResponse),
@@ -109,7 +100,7 @@ def _user_delete(context: Context) -> None:
 
 
 def _user_get(context: Context) -> None:
-    (user,) = _needs(context, 1, "user get command requires user name as its argument")
+    (user,) = context.need_args(1, "user get command requires user name as its argument")
     answer = context.call("Auth/UserGet", pb.AuthUserGetRequest(name=user), pb.AuthUserGetResponse)
     if not context.options.detail:
         context.show("UserGet", answer, user=user)
@@ -123,12 +114,12 @@ def _user_get(context: Context) -> None:
 
 
 def _user_list(context: Context) -> None:
-    _needs(context, 0, "user list command requires no arguments")
+    context.need_args(0, "user list command requires no arguments")
     context.show("UserList", context.call("Auth/UserList", pb.AuthUserListRequest(), pb.AuthUserListResponse))
 
 
 def _user_passwd(context: Context) -> None:
-    (user,) = _needs(context, 1, "user passwd command requires user name as its argument")
+    (user,) = context.need_args(1, "user passwd command requires user name as its argument")
     request = pb.AuthUserChangePasswordRequest(name=user, password=_password(context, user))
     context.show(
         "UserChangePassword", context.call("Auth/UserChangePassword", request, pb.AuthUserChangePasswordResponse)
@@ -136,7 +127,7 @@ def _user_passwd(context: Context) -> None:
 
 
 def _user_grant_role(context: Context) -> None:
-    user, role = _needs(context, 2, "user grant command requires user name and role name as its argument")
+    user, role = context.need_args(2, "user grant command requires user name and role name as its argument")
     request = pb.AuthUserGrantRoleRequest(user=user, role=role)
     context.show(
         "UserGrantRole", context.call("Auth/UserGrantRole", request, pb.AuthUserGrantRoleResponse), user=user, role=role
@@ -144,7 +135,7 @@ def _user_grant_role(context: Context) -> None:
 
 
 def _user_revoke_role(context: Context) -> None:
-    user, role = _needs(context, 2, "user revoke-role requires user name and role name as its argument")
+    user, role = context.need_args(2, "user revoke-role requires user name and role name as its argument")
     request = pb.AuthUserRevokeRoleRequest(name=user, role=role)
     context.show(
         "UserRevokeRole",
@@ -158,14 +149,14 @@ def _user_revoke_role(context: Context) -> None:
 
 
 def _role_add(context: Context) -> None:
-    (role,) = _needs(context, 1, "role add command requires role name as its argument")
+    (role,) = context.need_args(1, "role add command requires role name as its argument")
     context.show(
         "RoleAdd", context.call("Auth/RoleAdd", pb.AuthRoleAddRequest(name=role), pb.AuthRoleAddResponse), role=role
     )
 
 
 def _role_delete(context: Context) -> None:
-    (role,) = _needs(context, 1, "role delete command requires role name as its argument")
+    (role,) = context.need_args(1, "role delete command requires role name as its argument")
     context.show(
         "RoleDelete",
         context.call("Auth/RoleDelete", pb.AuthRoleDeleteRequest(role=role), pb.AuthRoleDeleteResponse),
@@ -174,14 +165,14 @@ def _role_delete(context: Context) -> None:
 
 
 def _role_get(context: Context) -> None:
-    (role,) = _needs(context, 1, "role get command requires role name as its argument")
+    (role,) = context.need_args(1, "role get command requires role name as its argument")
     context.show(
         "RoleGet", context.call("Auth/RoleGet", pb.AuthRoleGetRequest(role=role), pb.AuthRoleGetResponse), role=role
     )
 
 
 def _role_list(context: Context) -> None:
-    _needs(context, 0, "role list command requires no arguments")
+    context.need_args(0, "role list command requires no arguments")
     context.show("RoleList", context.call("Auth/RoleList", pb.AuthRoleListRequest(), pb.AuthRoleListResponse))
 
 

@@ -154,10 +154,7 @@ class Connection:
         timeout_s: float | None = None,
         endpoint: str = "",
     ) -> Response:
-        """A unary call, at any endpoint or at this one.
-
-        Raises RpcFailure, CommandError("context deadline exceeded").
-        """
+        """Make a unary call, at `endpoint` or at any. Raises RpcFailure, or CommandError after the timeout."""
         timeout_s = self.settings.command_timeout_s if timeout_s is None else timeout_s
         deadline = time.monotonic() + timeout_s
         endpoints = (endpoint,) if endpoint else self.settings.endpoints

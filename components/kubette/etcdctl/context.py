@@ -117,6 +117,11 @@ class Context:
             raise CommandError("unsupported output format", Exit.BAD_FEATURE)
         return Style(options.write_out, getattr(options, "hex", False))  # etcdutl has no such flag: it prints no keys
 
+    def need_args(self, count: int, complaint: str) -> list[str]:
+        if len(self.args) != count:
+            raise bad_args(complaint)
+        return self.args
+
     def show(self, kind: str, message: object, **more: object) -> None:
         """Print a response in the format asked for."""
         self.show_as(self.style, kind, message, **more)

@@ -206,8 +206,7 @@ def _compaction_flags(flags: FlagSet) -> None:
 
 
 def _compaction(context: Context) -> None:
-    if len(context.args) != 1:
-        raise bad_args("compaction command needs 1 argument")
+    context.need_args(1, "compaction command needs 1 argument")
     try:
         revision = golang.parse_int(context.args[0])
     except ValueError as error:

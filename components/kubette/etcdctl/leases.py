@@ -3,6 +3,8 @@
 import time
 from collections.abc import Iterator
 
+from google.protobuf.message import Message
+
 from kubette.component_base.cli.flags import FlagSet
 from kubette.etcd_api import rpc_pb2 as pb
 from kubette.etcdctl import golang, printers
@@ -22,8 +24,7 @@ def _lease_id(text: str) -> int:
 
 
 def _grant(context: Context) -> None:
-    if len(context.args) != 1:
-        raise bad_args("lease grant command needs TTL argument")
+    context.need_args(1, "lease grant command needs TTL argument")
     try:
         ttl = golang.parse_int(context.args[0])
     except ValueError as error:
@@ -36,8 +37,7 @@ def _grant(context: Context) -> None:
 
 
 def _revoke(context: Context) -> None:
-    if len(context.args) != 1:
-        raise bad_args("lease revoke command needs 1 argument")
+    context.need_args(1, "lease revoke command needs 1 argument")
     lease = _lease_id(context.args[0])
     try:
         answer = context.call("Lease/LeaseRevoke", pb.LeaseRevokeRequest(ID=lease), pb.LeaseRevokeResponse)
@@ -47,8 +47,7 @@ def _revoke(context: Context) -> None:
 
 
 def _time_to_live(context: Context) -> None:
-    if len(context.args) != 1:
-        raise bad_args("lease timetolive command needs lease ID as argument")
+    context.need_args(1, "lease timetolive command needs lease ID as argument")
     keys = context.options.keys
     request = pb.LeaseTimeToLiveRequest(ID=_lease_id(context.args[0]), keys=keys)
     context.show(
@@ -64,7 +63,7 @@ def _list(context: Context) -> None:
     )
 
 
-def _or_bad_connection(context: Context, method: str, request: object, response: type) -> object:
+def _or_bad_connection(context: Context, method: str, request: Message, response: type[Message]) -> Message:
     try:
         return context.call(method, request, response)
     except CommandError as error:
@@ -77,7 +76,7 @@ def _renew(connection: Connection, lease: int, timeout_s: float | None = None) -
     for answer in connection.stream(
         "Lease/LeaseKeepAlive", request, pb.LeaseKeepAliveResponse, timeout_s=timeout_s, require_leader=True
     ):
-        return answer  # type: ignore[no-any-return]
+        return answer
     raise CommandError("EOF")
 
 
@@ -108,8 +107,7 @@ def keep_alive(connection: Connection, lease: int, ttl_s: float = 0.0) -> Iterat
 
 
 def _keep_alive(context: Context) -> None:
-    if len(context.args) != 1:
-        raise bad_args("lease keep-alive command needs lease ID as argument")
+    context.need_args(1, "lease keep-alive command needs lease ID as argument")
     lease = _lease_id(context.args[0])
     connection = context.connect()
     try:

@@ -9,8 +9,7 @@ from kubette.etcdctl.errors import CommandError, Exit, bad_args
 
 
 def _member_id(context: Context) -> int:
-    if len(context.args) != 1:
-        raise bad_args("member ID is not provided")
+    context.need_args(1, "member ID is not provided")
     try:
         return golang.parse_int(context.args[0], 16, unsigned=True)
     except ValueError as error:
@@ -84,8 +83,7 @@ def _list(context: Context) -> None:
 
 
 def _move_leader(context: Context) -> None:
-    if len(context.args) != 1:
-        raise bad_args("move-leader command needs 1 argument")
+    context.need_args(1, "move-leader command needs 1 argument")
     try:
         target = golang.parse_int(context.args[0], 16, unsigned=True)
     except ValueError as error:

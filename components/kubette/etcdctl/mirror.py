@@ -76,8 +76,7 @@ class _Mirror:
 
 
 def _make_mirror(context: Context) -> None:
-    if len(context.args) != 1:
-        raise bad_args("make-mirror takes one destination argument")
+    context.need_args(1, "make-mirror takes one destination argument")
     options = context.options
     if options.no_dest_prefix and options.dest_prefix:
         raise bad_args("`--dest-prefix` and `--no-dest-prefix` cannot be set at the same time, choose one")

@@ -33,8 +33,7 @@ def log_line(message: str, level: str = "info", **values: object) -> None:
 
 
 def _save(context: Context) -> None:
-    if len(context.args) != 1:
-        raise bad_args("snapshot save expects one argument")
+    context.need_args(1, "snapshot save expects one argument")
     settings = context.settings
     if len(settings.endpoints) != 1:
         endpoints = " ".join(settings.endpoints)
@@ -98,8 +97,7 @@ def save(connection: Connection, path: Path, endpoint: str, timeout_s: float) ->
 
 def status(context: Context) -> None:
     """`snapshot status`."""
-    if len(context.args) != 1:
-        raise bad_args("snapshot status requires exactly one argument")
+    context.need_args(1, "snapshot status requires exactly one argument")
     from kubette.etcd.storage import snapshot_files
 
     _ = context.style
@@ -112,8 +110,7 @@ def status(context: Context) -> None:
 
 def restore(context: Context) -> None:
     """`snapshot restore`."""
-    if len(context.args) != 1:
-        raise bad_args("snapshot restore requires exactly one argument")
+    context.need_args(1, "snapshot restore requires exactly one argument")
     from kubette.etcd.storage import snapshot_files
 
     options = context.options

@@ -12,7 +12,7 @@ from kubette.etcd_api import rpc_pb2 as pb
 from kubette.etcdctl import golang, keys
 from kubette.etcdctl.cobra import Command
 from kubette.etcdctl.context import Context
-from kubette.etcdctl.errors import CommandError, Exit, bad_args
+from kubette.etcdctl.errors import CommandError, Exit
 from kubette.etcdctl.options import Options
 
 _RESULTS = {"=": pb.Compare.EQUAL, "!=": pb.Compare.NOT_EQUAL, ">": pb.Compare.GREATER, "<": pb.Compare.LESS}
@@ -95,8 +95,7 @@ def _part() -> Iterator[str]:
 
 
 def _txn(context: Context) -> None:
-    if context.args:
-        raise bad_args("txn command does not accept argument")
+    context.need_args(0, "txn command does not accept argument")
     context.connect()
     request = pb.TxnRequest()
     for prompt, part, parse in (

@@ -17,10 +17,7 @@ _EVERY_WATCH = -1  # of a stream: whom a response to a progress request is for
 
 
 class Watches:
-    """All watches of one stream, numbered as they are added.
-
-    One thread iterates over what they are told, any other may add more.
-    """
+    """Numbers the watches of one stream. One thread iterates over their responses, and any other may add more."""
 
     def __init__(self, connection: Connection, *, require_leader: bool = False) -> None:
         self._connection = connection

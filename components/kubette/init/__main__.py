@@ -39,10 +39,7 @@ INHERITED_PREFIX = "KUBETTE_"
 
 
 def main(argv: Sequence[str] | None = None, ready: Callable[[], None] = lambda: None) -> int:
-    """Be init until the machine goes down.
-
-    `ready` is called when `systemctl` and whoever has the power switch are answered.
-    """
+    """Run init until the machine goes down. `ready` is called once `systemctl` and the power switch work."""
     words = sys.argv[1:] if argv is None else list(argv)
     if words:
         print(f"kubette-init: unknown argument {words[0]}", file=sys.stderr)
@@ -100,7 +97,7 @@ def base_environment() -> dict[str, str]:
 def _report(loop: asyncio.AbstractEventLoop, context: dict[str, object]) -> None:
     """An exception in a callback: PID 1 says so and goes on."""
     error = context.get("exception")
-    log.error("Callback failed", err=error if isinstance(error, BaseException) else context.get("message", ""))
+    log.error("Callback failed", err=error if isinstance(error, BaseException) else str(context.get("message", "")))
     if isinstance(error, BaseException):
         import traceback
 

@@ -103,7 +103,7 @@ class Connection:
             method = METHODS.get(request["method"])
             if method is None:
                 raise MethodError("org.freedesktop.DBus.Error.UnknownMethod", f"Unknown method {request['method']}.")
-            answer["result"] = await method(self, request.get("params") or {})
+            answer["result"] = await method(self, request.get("params") or Params())
         except MethodError as error:
             answer["error"] = {"name": error.name, "message": error.message}
         except (KeyError, TypeError, ValueError, AttributeError) as error:
@@ -403,10 +403,7 @@ async def _get_unit_by_pid(connection: Connection, params: Params) -> object:
 
 
 async def _start_transient(connection: Connection, params: Params) -> object:
-    """Make and start a unit; returns its properties.
-
-    When the start fails the error is that of StartUnit, and the unit stays listed.
-    """
+    """Create and start a unit, and return its properties. If that fails as StartUnit does, the unit stays listed."""
     manager = connection.manager
     name = _name(params)
     if manager.going_down:

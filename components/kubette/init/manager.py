@@ -13,6 +13,7 @@ from collections.abc import Callable, Collection, Mapping
 from dataclasses import dataclass, field, replace
 from pathlib import Path
 
+from kubette.init import method_error
 from kubette.init.execution import processes
 from kubette.init.method_error import MethodError
 from kubette.init.output.journal import Journal
@@ -28,7 +29,6 @@ from kubette.init.units.unit import Unit
 from kubette.init.units.unit_graph import RELOAD, RESTART, START, STOP, TransactionError
 from kubette.stdx import control_groups
 from kubette.stdx.clock import Clock
-from kubette.init import method_error
 
 UNITS_MAX = 5000  # containers included; a machine runs 110 pods
 # Exits of children nobody has claimed yet (a daemon may die before its launcher's PIDFile is read).

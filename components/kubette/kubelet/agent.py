@@ -225,10 +225,7 @@ class Agent:
             self.housekeeping_wake.set()
 
     def probed(self, uid: str) -> None:
-        """A probe has a new result.
-
-        Readiness is shown at once, because the pod's worker may be waiting for a container to stop.
-        """
+        """Show a probe's new result at once, because the pod's worker may be waiting for a container to stop."""
         pod = self._pods.get(uid)
         runtime = self._runtime.get(uid)
         if pod is not None and runtime is not None and not self._has_finished(pod):
@@ -503,10 +500,7 @@ class Agent:
     # Housekeeping
 
     async def housekeep(self, sources_ready: Callable[[], bool]) -> None:
-        """Remove what belongs to no pod, for ever.
-
-        Never before every source was read: a kubelet that cannot reach the API server kills nothing.
-        """
+        """Remove orphans once all sources were read, so that a kubelet without its API server kills nothing."""
         while True:
             try:
                 async with asyncio.timeout(HOUSEKEEPING_S):

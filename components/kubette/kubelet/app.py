@@ -28,6 +28,9 @@ from kubette.kubelet.csi.support import CsiSupport
 from kubette.kubelet.devices.manager import DeviceManager
 from kubette.kubelet.devices.node_services import NodeServices
 from kubette.kubelet.measures import Measures
+from kubette.kubelet.node import iptables_chains
+from kubette.kubelet.node.node_agent import NodeAgent
+from kubette.kubelet.node.node_state import NodeState
 from kubette.kubelet.plugins.manager import PluginManager
 from kubette.kubelet.pods.pod_manager import PodManager
 from kubette.kubelet.pods.recorder import EventRecorder
@@ -43,9 +46,6 @@ from kubette.kubelet.upkeep.node_shutdown import NodeShutdown
 from kubette.kubelet.volumes.claims import ClaimReader
 from kubette.kubelet.volumes.manager import VolumeManager
 from kubette.kubelet.volumes.tokens import TokenManager
-from kubette.node import iptables_chains
-from kubette.node.node_agent import NodeAgent
-from kubette.node.node_state import NodeState
 from kubette.stdx import polling
 from kubette.stdx.clock import SYSTEM_CLOCK
 from kubette.stdx.cluster_time import ClusterClock

@@ -72,7 +72,7 @@ def join_cgroups(directories: list[str]) -> None:
 
 
 def _apply_sysctls(defaults: dict[str, str], of_pod: dict[str, str], proc: int | None) -> None:
-    """A default may fail on an old kernel. The pod's own sysctls must hold."""
+    """Write the sysctls. A default may fail on an old kernel, but those of the pod must succeed."""
     for name, value in defaults.items():
         with contextlib.suppress(OSError):
             sysctls.write(name, value, proc)
@@ -84,7 +84,7 @@ def _apply_sysctls(defaults: dict[str, str], of_pod: dict[str, str], proc: int |
 
 
 def _find(program: str, path: str) -> str:
-    """The file a command names, or LaunchError in Go's os/exec words."""
+    """Return the file that a command names, or raise LaunchError in the words of Go's os/exec."""
     if "/" in program:
         try:
             mode = os.stat(program).st_mode
@@ -325,10 +325,7 @@ def _pause(spec: "specs.Spec", report: int) -> NoReturn:
 
 
 def _confine_pause(program: str) -> str:
-    """The containers of the pod see this process, and must not reach the machine through /proc/1/root.
-
-    Returns the program's path in the new root.
-    """
+    """Enter a bare root, because containers could reach the machine through /proc/1/root. Return the new path."""
     from kubette.runtime.launch import rootfs
 
     user = identity.pause_user()  # The new root has no /proc to tell it.
@@ -393,7 +390,7 @@ def create(spec_path: str) -> int:
 
 
 def main(argv: Sequence[str] | None = None) -> int:
-    """The program."""
+    """Run kubette-runc."""
     words = list(sys.argv[1:] if argv is None else argv)
     if len(words) == 2 and words[0] == "create":
         return create(words[1])

@@ -17,10 +17,7 @@ _Read = tuple[float, "asyncio.Future[None]"]  # when it came, and who waits for 
 
 
 class LinearizableReads:
-    """Those of one member.
-
-    `ask` takes a context to Raft, whose response comes to `indexed`; `timeout_s` is what a read waits at most.
-    """
+    """`ask` passes a context to Raft, which responds through `indexed`. A read waits for at most `timeout_s`."""
 
     def __init__(
         self,

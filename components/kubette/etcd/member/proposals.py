@@ -92,14 +92,11 @@ class Proposals:
             return
         if (NOSPACE, self._member_id) not in state.alarms:
             alarm = AlarmRequest(action=AlarmRequest.ACTIVATE, memberID=self._member_id, alarm=NOSPACE)
-            self.propose(10, alarm.SerializeToString(), as_root=True).add_done_callback(unawaited)
+            self.propose(10, alarm.SerializeToString(), as_root=True)
         raise errors.error(errors.NO_SPACE)
 
     def propose_message(self, number: int, kind: type[Message], body: bytes) -> "asyncio.Future[bytes]":
-        """The same for a request that came encoded and goes on so: what cannot be read must not get into the log.
-
-        Raises DecodeError as well.
-        """
+        """Propose an encoded request, or raise DecodeError, because an unreadable one must not enter the log."""
         kind.FromString(body)
         return self.propose(number, body)
 
@@ -166,6 +163,6 @@ class Proposals:
 
 
 def unawaited(future: "asyncio.Future[bytes]") -> None:
-    """The callback of a proposal whose response nobody waits for."""
+    """Mark a future's error as seen. Proposals do not need it, because `futures.fail` does that."""
     if not future.cancelled():
         future.exception()  # what is still to be done will be asked for again

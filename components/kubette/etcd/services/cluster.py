@@ -18,10 +18,7 @@ LEARNER_READY = 0.9  # of the leader's log must have arrived (upstream's readyPe
 
 
 class Cluster:
-    """One instance a server.
-
-    `forward` asks the leader: path and body; `connected_s` tells for how long another member has been heard of.
-    """
+    """`forward` sends a path and a body to the leader. `connected_s` returns how long a member has been connected."""
 
     def __init__(
         self,

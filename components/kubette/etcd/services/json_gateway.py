@@ -182,10 +182,7 @@ class _Codec:
         self._json: Any = json_format
 
     def decode(self, body: bytes) -> bytes:
-        """Raises RpcError on what is no JSON object of the request.
-
-        An empty body is an empty request; unknown names are skipped.
-        """
+        """Convert a JSON request, which may be empty. Unknown names are skipped. Raises RpcError."""
         if not body.strip():
             return b""
         try:
@@ -224,10 +221,7 @@ def _syntax_error(error: ValueError, body: bytes) -> str:
 
 
 class _HttpStream:
-    """A streaming call whose messages are JSON documents in an HTTP/1.1 body, either way.
-
-    Looks like serving.grpc's Call to a method.
-    """
+    """Stands in for a gRPC `Call`, and streams its messages as JSON documents in both HTTP/1.1 bodies."""
 
     def __init__(self, codec: _Codec, metadata: list[Header]) -> None:
         self.metadata = metadata

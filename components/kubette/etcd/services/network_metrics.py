@@ -94,10 +94,7 @@ def _kind(path: bytes) -> str:
 
 
 def register_grpc(registry: Registry, handler: GrpcHandler, slow_call_s: float = 0.0, extensive: bool = False) -> None:
-    """What the client port counts; `extensive` adds how long calls take.
-
-    Unary calls that take longer than `slow_call_s` are told of.
-    """
+    """Register the client port's metrics, with durations if `extensive`. Log unary calls beyond `slow_call_s`."""
     seconds = Histogram(
         "grpc_server_handling_seconds",
         "Histogram of response latency (seconds) of gRPC that had been application-level handled by the server.",

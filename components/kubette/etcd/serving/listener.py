@@ -37,10 +37,7 @@ class Gatekeeper(Protocol):
 
 
 class Sniffer(asyncio.Protocol):
-    """Decides by the first bytes, then hands the connection over.
-
-    Without `http` there is gRPC only, and the reverse.
-    """
+    """Hands a connection to the HTTP or the gRPC server, according to its first bytes. Either may be absent."""
 
     def __init__(
         self,

@@ -399,10 +399,7 @@ class V2Store:
     # Watching
 
     def watch(self, key: str, recursive: bool, stream: bool, since: int, wake: Callable[[], None]) -> Watcher:
-        """A watcher from index `since` on (0: from now on).
-
-        Raises V2Error when the history does not reach back that far.
-        """
+        """Return a watcher from index `since`, or with 0 from now. Raises V2Error if the history is too short."""
         key = clean(key)
         self.watch_requests += 1
         since = since or self.current + 1

@@ -125,10 +125,7 @@ def hash_kv(path: Path, at: int) -> KeyHash:
     database = _database(_read(path))
     store = Store()
     with _checked():
-        meta = dict(database.items(b"meta"))
-        compacted = (
-            revision.main_of(revision.from_key(meta[b"finishedCompactRev"])[0]) if b"finishedCompactRev" in meta else -1
-        )
+        compacted = snapshotter.revision_in(dict(database.items(b"meta")), b"finishedCompactRev")
         store.restore(database.items(b"key"), compacted)
     try:
         return KeyHash(store.hash_kv(at), at or store.current, compacted)

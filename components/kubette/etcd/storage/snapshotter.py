@@ -230,11 +230,13 @@ def load_v2(state: State, snapshot: Snapshot) -> None:
         raise SnapshotError(f"snap: cannot read the v2 store: {error}") from error
 
 
+def revision_in(meta: dict[bytes, bytes], key: bytes) -> int:
+    return revision.main_of(revision.from_key(meta[key])[0]) if key in meta else -1
+
+
 def _fill(database: bbolt.Database, state: State) -> ConfState | None:
     meta = dict(database.items(b"meta"))
-    compacted = (
-        revision.main_of(revision.from_key(meta[b"finishedCompactRev"])[0]) if b"finishedCompactRev" in meta else -1
-    )
+    compacted = revision_in(meta, b"finishedCompactRev")
     for _, value in database.items(b"lease"):
         lease = LeaseMessage.FromString(value)
         state.lessor.grant(lease.ID, lease.TTL, 0.0)
@@ -243,9 +245,7 @@ def _fill(database: bbolt.Database, state: State) -> ConfState | None:
             state.lessor.attach(key, lease_id)
     # A compaction that was decided on and not finished (a crash of the real etcd, or `restore --mark-compacted`) is
     # done now.
-    scheduled = (
-        revision.main_of(revision.from_key(meta[b"scheduledCompactRev"])[0]) if b"scheduledCompactRev" in meta else -1
-    )
+    scheduled = revision_in(meta, b"scheduledCompactRev")
     if max(compacted, 0) < scheduled <= state.store.current:
         state.store.compact(scheduled)
     for _, value in database.items(b"members"):

@@ -89,10 +89,7 @@ _OPTIONS = {
 
 
 def parse_options(argv: Sequence[str]) -> tuple[dict[str, list[str]], list[str]]:
-    """Options by attribute, and FIELD=value matches.
-
-    Short options may be bundled (`-xeu kubelet`). Raises UsageError.
-    """
+    """Return the options and the FIELD=value matches. Short options may be bundled (`-xeu`). Raises UsageError."""
     found: dict[str, list[str]] = {}
     matches: list[str] = []
     rest = list(argv)

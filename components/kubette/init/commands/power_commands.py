@@ -57,13 +57,11 @@ def main(name: str, argv: Sequence[str]) -> int:
     """Run the command of that name; returns the exit code."""
     try:
         return _shutdown(argv) if name == "shutdown" else _now(name, argv)
-    except UsageError as error:
+    except (UsageError, BusError) as error:
         print(error, file=sys.stderr)
     except NotBooted:
         print("System has not been booted with systemd as init system (PID 1). Can't operate.", file=sys.stderr)
         print("Failed to connect to bus: Host is down", file=sys.stderr)
-    except BusError as error:
-        print(error.message, file=sys.stderr)
     return 1
 
 

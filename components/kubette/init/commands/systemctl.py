@@ -55,15 +55,12 @@ def main(argv: Sequence[str] | None = None) -> int:
         if options.has("force") and command not in (*_POWER, "edit"):
             raise UsageError(f"systemctl: option '--force' has no meaning for {command} here")
         return COMMANDS[command](Bus(), names, options)
-    except UsageError as error:
+    except (UsageError, BusError) as error:
         print(error, file=sys.stderr)
         return 1
     except NotBooted:
         print("System has not been booted with systemd as init system (PID 1). Can't operate.", file=sys.stderr)
         print("Failed to connect to bus: Host is down", file=sys.stderr)
-        return 1
-    except BusError as error:
-        print(error.message, file=sys.stderr)
         return 1
     except BrokenPipeError:
         os.dup2(os.open(os.devnull, os.O_WRONLY), 1)
@@ -126,15 +123,20 @@ def _enter(target: str) -> Callable[[Bus, list[str], Options], int]:
     return lambda bus, names, options: _isolate(bus, [target, *names], options)
 
 
-def _clean(bus: Bus, names: list[str], options: Options) -> int:
+def _call_each(bus: Bus, units: Sequence[str], method: str, verb: str, **params: object) -> int:
     code = 0
-    for name in _expand(bus, need(names)):
+    for name in units:
         try:
-            bus.call("CleanUnit", name=name, mask=options.list("what") or ["cache", "runtime"])
+            bus.call(method, name=name, **params)
         except BusError as error:
-            print(f"Failed to clean unit {name}: {error.message}", file=sys.stderr)
+            print(f"Failed to {verb} unit {name}: {error.message}", file=sys.stderr)
             code = 1
     return code
+
+
+def _clean(bus: Bus, names: list[str], options: Options) -> int:
+    kinds = options.list("what") or ["cache", "runtime"]
+    return _call_each(bus, _expand(bus, need(names)), "CleanUnit", "clean", mask=kinds)
 
 
 def _enable(bus: Bus, names: list[str], options: Options) -> int:
@@ -406,27 +408,14 @@ def _daemon_reload(bus: Bus, names: list[str], options: Options) -> int:
 
 
 def _reset_failed(bus: Bus, names: list[str], options: Options) -> int:
-    code = 0
     if not names:
         bus.call("ResetFailedUnit")
-    for name in [mangle(name) for name in names]:
-        try:
-            bus.call("ResetFailedUnit", name=name)
-        except BusError as error:
-            print(f"Failed to reset failed state of unit {name}: {error.message}", file=sys.stderr)
-            code = 1
-    return code
+    return _call_each(bus, [mangle(name) for name in names], "ResetFailedUnit", "reset failed state of")
 
 
 def _kill(bus: Bus, names: list[str], options: Options) -> int:
-    code = 0
-    for name in need(names):
-        try:
-            bus.call("KillUnit", name=name, whom=options.last("whom", "all"), signal=options.last("signal", "SIGTERM"))
-        except BusError as error:
-            print(f"Failed to kill unit {name}: {error.message}", file=sys.stderr)
-            code = 1
-    return code
+    whom = options.last("whom", "all")
+    return _call_each(bus, need(names), "KillUnit", "kill", whom=whom, signal=options.last("signal", "SIGTERM"))
 
 
 def _is_system_running(bus: Bus, names: list[str], options: Options) -> int:

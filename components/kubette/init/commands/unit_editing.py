@@ -61,10 +61,7 @@ def edit(command: Sequence[str], target: Path, text: str) -> str:
 
 
 def change(name: str, paths: Sequence[str], full: bool, runtime: bool = False, drop_in: str = DROP_IN) -> Path:
-    """Have one unit edited; `paths` are its files, the fragment first.
-
-    Returns what was written. Raises EditError, OSError.
-    """
+    """Edit a unit, whose `paths` begin with its fragment. Return the file written. Raises EditError and OSError."""
     directory = Path(RUNTIME_DIRECTORY if runtime else CONFIG_DIRECTORY)
     target = (
         directory / name

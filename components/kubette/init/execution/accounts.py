@@ -11,7 +11,7 @@ class UnknownAccount(LookupError):
 
 
 def resolve(user: str, group: str) -> tuple[pwd.struct_passwd, int]:
-    """The account, and the group to run with. Raises UnknownAccount."""
+    """Return the account and the group to run with. Raises UnknownAccount."""
     try:
         account = pwd.getpwuid(int(user or 0)) if not user or user.isdigit() else pwd.getpwnam(user)
     except KeyError:
@@ -23,7 +23,7 @@ def resolve(user: str, group: str) -> tuple[pwd.struct_passwd, int]:
 
 
 def is_mapped(account: pwd.struct_passwd, gid: int) -> bool:
-    """An ordinary user's cluster has one user inside: root."""
+    """Return whether the IDs exist here. An ordinary user's cluster may have only root."""
     return id_maps.is_mapped(account.pw_uid) and id_maps.is_mapped(gid, "gid_map")
 
 

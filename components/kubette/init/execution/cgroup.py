@@ -19,7 +19,7 @@ QUOTA_US_MIN = 1000  # the kernel's
 
 
 def find_root(mount_point: str = MOUNT_POINT) -> Path | None:
-    """The directory below which init may make groups, or None. Tried for real: permissions do not tell."""
+    """Return the directory in which init may create cgroups, or None. It tries, because permissions do not tell."""
     if control_groups.Tree.of_machine().controllers and os.path.ismount(f"{mount_point}/unified"):
         mount_point += "/unified"
     try:
@@ -37,7 +37,7 @@ def find_root(mount_point: str = MOUNT_POINT) -> Path | None:
 
 
 def limits(resources: Mapping[str, Amount]) -> control_groups.Limits:
-    """A unit's settings as numbers for this machine."""
+    """Convert a unit's settings into limits for this machine."""
     cpu = resources.get("CPUQuota", Amount())
     weight = resources.get("CPUWeight", Amount())
     memory = resources.get("MemoryMax", Amount())
@@ -107,7 +107,7 @@ class Group:
         return True
 
     def pids(self) -> list[int]:
-        """The processes in the group and below it."""
+        """Return the processes in the cgroup and below it."""
         found: list[int] = []
         for folder, _, _ in os.walk(self.path):
             try:

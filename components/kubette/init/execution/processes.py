@@ -22,10 +22,7 @@ class Process:
 
 @dataclass(frozen=True, slots=True)
 class Marks:
-    """Holds the facts by which a unit's processes are recognised.
-
-    `pids` are those init forked for it; `mount_namespace` is 0 unless private.
-    """
+    """Identifies a unit's processes. init has forked the `pids`, and `mount_namespace` is 0 unless it is private."""
 
     pids: frozenset[int]
     invocation_id: str
@@ -64,7 +61,7 @@ def snapshot() -> dict[int, Process]:
 
 
 def mount_namespace(pid: int | str) -> int:
-    """The identity of a process's mount namespace; 0 when it cannot be read."""
+    """Return the inode of a process's mount namespace, or 0 if it cannot be read."""
     try:
         return os.stat(f"/proc/{pid}/ns/mnt").st_ino
     except OSError:
@@ -72,7 +69,7 @@ def mount_namespace(pid: int | str) -> int:
 
 
 def environment_value(pid: int, name: str) -> str:
-    """A variable of a process's environment as it was when the program started; empty when unset or unreadable."""
+    """Return a variable of the environment that a process started with, or an empty string."""
     prefix = name.encode() + b"="
     try:
         with open(f"/proc/{pid}/environ", "rb") as file:
@@ -85,7 +82,7 @@ def environment_value(pid: int, name: str) -> str:
 
 
 def members(marks: Marks, foreign: Collection[int]) -> list[int]:
-    """The living processes of a unit, oldest ancestors first. `foreign` are processes init forked for other units."""
+    """Return the living processes of a unit, by PID. `foreign` are those that init forked for other units."""
     everything = snapshot()
     own_pid = os.getpid()
     own_namespace = mount_namespace("self")

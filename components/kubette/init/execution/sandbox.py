@@ -27,8 +27,8 @@ def enter(sandbox: Sandbox, private: str) -> None:
     if sandbox.has_mounts:
         with syscalls.errors_about("mount namespace"):
             syscalls.unshare(syscalls.CLONE_NEWNS)
-        _mount("none", "/", MS_REC | MS_SLAVE)
-        # Sources are what they were before anything lay over them.
+        _mount("none", "/", MS_REC | MS_SLAVE)  # The machine's later mounts still arrive, and none of ours goes back.
+        # The sources are opened first, because the following mounts may cover them.
         sources = {
             bind: os.open(bind.source, os.O_PATH)
             for bind in sandbox.binds
@@ -52,7 +52,7 @@ def enter(sandbox: Sandbox, private: str) -> None:
                 _mount("/dev/null", path, MS_BIND)
         writable = [*_present(sandbox.read_write), *(TEMPORARY if sandbox.private_tmp else ())]
         for path in _present(sandbox.read_only):
-            if not os.path.ismount(path):
+            if not os.path.ismount(path):  # Only a mount point can be remounted read-only.
                 _mount(path, path, MS_BIND | MS_REC)
             for mount_point in _mounts_below(path):
                 if not mount_point.startswith(_API) and mount_point not in writable:

@@ -9,13 +9,14 @@ What goes wrong before the program runs is reported through a close-on-exec pipe
 by systemd's exit statuses 200-242; an end of file without a report means that the program is running.
 """
 
+import contextlib
 import gc
 import io
 import json
 import os
 import signal
 import sys
-from collections.abc import Mapping
+from collections.abc import Iterator, Mapping
 from dataclasses import dataclass, field
 from typing import NoReturn
 
@@ -66,14 +67,19 @@ class _StepFailed(Exception):
         self.status = status
 
 
-def spawn(request: Request) -> tuple[int, int]:
-    """Fork. Returns the child's pid and the read end of its report pipe.
+@contextlib.contextmanager
+def _step(name: str, status: int, text: str) -> Iterator[None]:
+    try:
+        yield
+    except OSError as error:
+        raise _StepFailed(name, status, f"{text}: {error.strerror}") from None
 
-    Raises OSError when there can be no process.
-    """
+
+def spawn(request: Request) -> tuple[int, int]:
+    """Fork, and return the child's PID and the read end of its report pipe. Raises OSError."""
     report_read, report_write = os.pipe2(os.O_CLOEXEC | os.O_NONBLOCK)
     os.set_blocking(report_write, True)
-    sys.stdout.flush()
+    sys.stdout.flush()  # Otherwise the child would inherit the buffered text, and write it again.
     sys.stderr.flush()
     before = signal.pthread_sigmask(signal.SIG_BLOCK, forking.SIGNALS)
     try:
@@ -113,13 +119,10 @@ def _child(request: Request, report: int) -> NoReturn:
 def _prepare(request: Request, report: int) -> None:
     forking.reset_handlers()
     signal.signal(signal.SIGPIPE, signal.SIG_IGN if request.ignore_sigpipe else signal.SIG_DFL)
-    os.setsid()
+    os.setsid()  # Without cgroups, the session is one of the marks by which init finds the unit's processes.
     for procs_file in request.cgroup_procs:
-        try:
-            with open(procs_file, "w") as file:
-                file.write("0")
-        except OSError as error:
-            raise _StepFailed("CGROUP", 219, f"Failed to attach to cgroup: {error.strerror}") from None
+        with _step("CGROUP", 219, "Failed to attach to cgroup"), open(procs_file, "w") as file:
+            file.write("0")
     forking.set_streams(request.stdin, request.stdout, request.stderr)
     if request.terminal:
         import fcntl
@@ -136,7 +139,7 @@ def _prepare(request: Request, report: int) -> None:
             raise _StepFailed(
                 "NAMESPACE", 226, f"Failed to set up mount namespacing: {error.filename}: {error.strerror}"
             ) from None
-    _become_user(request)
+    _become_user(request)  # The steps above need root, and the directory below must be open to the user.
     try:
         os.chdir(request.working_directory)
     except OSError as error:
@@ -164,25 +167,16 @@ def _set_limits(request: Request) -> None:
             except (OSError, ValueError) as error:
                 raise _StepFailed("LIMITS", 205, f"Failed to adjust resource limit {name}: {error}") from None
     if request.nice:
-        try:
+        with _step("NICE", 201, "Failed to set up process scheduling priority (nice level)"):
             os.setpriority(os.PRIO_PROCESS, 0, request.nice)
-        except OSError as error:
-            raise _StepFailed(
-                "NICE", 201, f"Failed to set up process scheduling priority (nice level): {error.strerror}"
-            ) from None
     if request.cpus:
-        try:
+        with _step("CPUAFFINITY", 211, "Failed to set up CPU affinity"):
             os.sched_setaffinity(0, request.cpus)
-        except OSError as error:
-            raise _StepFailed("CPUAFFINITY", 211, f"Failed to set up CPU affinity: {error.strerror}") from None
     if request.oom_score_adjust is not None:
-        try:
+        # Lowering it needs a privilege on the host. systemd ignores that refusal inside containers too.
+        with _step("OOM_ADJUST", 206, "Failed to adjust OOM setting"), contextlib.suppress(PermissionError):
             with open("/proc/self/oom_score_adj", "w") as file:
                 file.write(str(request.oom_score_adjust))
-        except PermissionError:
-            pass  # lowering needs privilege over the host; systemd ignores this inside containers as well
-        except OSError as error:
-            raise _StepFailed("OOM_ADJUST", 206, f"Failed to adjust OOM setting: {error.strerror}") from None
 
 
 def _become_user(request: Request) -> None:
@@ -208,12 +202,10 @@ def _become_user(request: Request) -> None:
             ).encode(),
         )
         return
-    try:
+    with _step("USER", 217, f"Failed to change to user {request.user}"):
         os.setgroups(sorted({*os.getgrouplist(account.pw_name, gid), *extra}))
         os.setresgid(gid, gid, gid)
         os.setresuid(account.pw_uid, account.pw_uid, account.pw_uid)
-    except OSError as error:
-        raise _StepFailed("USER", 217, f"Failed to change to user {request.user}: {error.strerror}") from None
     # As an exec would. A program that is started warm would else be closed, in /proc and to debuggers, even to root of
     # an ordinary user's machines.
     syscalls.prctl(syscalls.PR_SET_DUMPABLE, 1)
@@ -234,7 +226,7 @@ def _run_warm(request: Request, report: int) -> int:
     import importlib
 
     forking.forget_event_loop()
-    atexit._clear()
+    atexit._clear()  # The fork has copied init's exit handlers, which are not this program's.
     signal.signal(signal.SIGINT, signal.default_int_handler)
     interpreter_signals.ignore()
     name = os.path.basename(request.program)

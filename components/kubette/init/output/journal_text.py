@@ -80,10 +80,7 @@ def decode(row: Any) -> Record | None:
 
 
 def seek(records: list[Record], cursor: str, after: bool) -> list[Record]:
-    """The records from a cursor on, or `after` it; by its time where its own record is not among them.
-
-    Raises TimeError.
-    """
+    """Return the records from a cursor on, or `after` it. If its record is gone, its time counts. Raises TimeError."""
     found = re.search(r"(?:^|;)t=([0-9a-f]+)(?:;|$)", cursor)
     if found is None:
         raise TimeError("Failed to seek to cursor: Invalid argument")
@@ -197,10 +194,7 @@ _RELATIVE = re.compile(r"(?P<sign>[-+])?(?P<span>.*?)(?P<ago>\s+ago)?$")
 
 
 def parse_time(text: str, now: datetime.datetime, spans: Mapping[str, float]) -> int:
-    """Parse a timestamp of systemd.time(7), such as `18:17`, `today`, `-5min` or `@1395716396`, into microseconds.
-
-    Raises TimeError.
-    """
+    """Parse a systemd.time(7) timestamp, such as `18:17`, `today` or `-5min`, into microseconds. Raises TimeError."""
     body = text.strip()
     midnight = now.replace(hour=0, minute=0, second=0, microsecond=0)
     words = {

@@ -326,6 +326,10 @@ def _checked_type(reader: Reader, commands: Mapping[str, Sequence[object]]) -> s
     return kind
 
 
+def _output(reader: Reader, specifiers: Mapping[str, str], key: str, default: str) -> str:
+    return reader.value(key, _stream(_OUTPUTS, specifiers), default, "Failed to parse output specifier, ignoring: {}")
+
+
 def _checked_restart(reader: Reader, kind: str) -> str:
     restart = reader.choice("Restart", RESTART_MODES, "no", "service restart specifier")
     if kind == "oneshot" and restart in ("always", "on-success"):
@@ -344,10 +348,6 @@ def service_spec(unit: unit_file.UnitFile, specifiers: Mapping[str, str]) -> Ser
 
     def timeout_s(key: str, default_s: float, what: str) -> float:
         return _unlimited(reader.span(key, both if both >= 0 else default_s, f"Failed to parse {what}, ignoring: {{}}"))
-
-    def output(key: str, default: str) -> str:
-        complaint = "Failed to parse output specifier, ignoring: {}"
-        return reader.value(key, _stream(_OUTPUTS, specifiers), default, complaint)
 
     reader = Reader(unit, "Service")
     commands = {key: _commands(reader, key, specifiers) for key in EXEC_KEYS}
@@ -403,8 +403,8 @@ def service_spec(unit: unit_file.UnitFile, specifiers: Mapping[str, str]) -> Ser
         standard_input=reader.value(
             "StandardInput", _stream(_INPUTS, specifiers), "null", "Failed to parse input specifier, ignoring: {}"
         ),
-        standard_output=output("StandardOutput", "journal"),
-        standard_error=output("StandardError", "inherit"),
+        standard_output=_output(reader, specifiers, "StandardOutput", "journal"),
+        standard_error=_output(reader, specifiers, "StandardError", "inherit"),
         syslog_identifier=expanded("SyslogIdentifier"),
         syslog_level=reader.value("SyslogLevel", _SYSLOG_LEVELS.index, 6, "Failed to parse log level, ignoring: {}"),
         directories=directories,

@@ -1,6 +1,4 @@
-"""Pure: back-off by key (client-go's flowcontrol.Backoff): 10 s, doubled at each failure up to 5 min, forgotten after
-twice the maximum.
-"""
+"""Pure: a back-off by key doubles from 10 s to 5 min, and resets after twice that (client-go's flowcontrol)."""
 
 from collections.abc import Sequence
 from dataclasses import dataclass

@@ -1,6 +1,4 @@
-"""Pure: the texts of the kubelet's events, as the release has them
-(`describe pod` shows them, people search for them).
-"""
+"""Pure: words the kubelet's events as each release does, because people search for these texts."""
 
 from kubette.component_base.cli.flags import format_duration
 

@@ -32,10 +32,7 @@ async def run(
     handler: k8s.LifecycleHandler,
     pod_ip: str,
 ) -> str:
-    """Run one handler to its end, and return the text of a LifecycleHTTPFallback event if one is due.
-
-    Raises HookError.
-    """
+    """Run one handler, and return the text of a LifecycleHTTPFallback event if one is due. Raises HookError."""
     failed = f'for Container "{container["name"]}" in Pod "{pod_spec.described(pod)}" failed - error'
     if "exec" in handler:
         await _execute(cri, container_id, handler["exec"].get("command") or [], failed)

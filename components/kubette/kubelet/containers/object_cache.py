@@ -31,10 +31,7 @@ class ObjectCache:
         self._users: dict[Key, set[str]] = {}
 
     async def get(self, uid: str, kind: str, namespace: str, name: str) -> k8s.ConfigMap | k8s.Secret | None:
-        """The object as the API server has it, None if it does not exist.
-
-        Raises StartError when that cannot be known.
-        """
+        """Return the object, or None if it does not exist. Raises StartError if that cannot be known."""
         if self._client is None:
             raise StartError(
                 "CreateContainerConfigError",

@@ -113,10 +113,7 @@ class PodRunner:
     # Bringing up
 
     async def sync(self, pod: k8s.Pod, runtime: PodRuntime, actions: PodActions) -> float | None:
-        """Do what `actions` say.
-
-        Returns in how many seconds to try again what failed, or None. Raises StartError when the sandbox failed.
-        """
+        """Carry out the actions, and return the seconds until a retry, if any. A failed sandbox raises StartError."""
         if actions.kill_pod:
             if actions.create_sandbox and runtime.sandboxes:
                 self._recorder.pod(
@@ -207,10 +204,7 @@ class PodRunner:
         return min(retries, default=None)
 
     async def _restart_all(self, pod: k8s.Pod, runtime: PodRuntime, name: str) -> float:
-        """Take away all containers, so that the pod begins with its first one in the sandbox that it has.
-
-        One that asks for it again and again waits.
-        """
+        """Remove all containers, so that the pod starts over in the same sandbox. Repeated restarts back off."""
         container = pod_spec.find_container(pod, name)
         assert container is not None, "a plan names a container of the pod"
         try:
@@ -294,10 +288,7 @@ class PodRunner:
     async def _volume_images(
         self, pod: k8s.Pod, container: k8s.Container, sandbox: _Sandbox
     ) -> dict[str, api_pb2.ImageSpec]:
-        """The images of the image volumes that the container mounts, by volume name.
-
-        Each is pulled once in a sync. Raises StartError.
-        """
+        """Return the images of the container's image volumes by name. A sync pulls each once. Raises StartError."""
         mounted = {mount["name"] for mount in container.get("volumeMounts") or ()}
         images = {}
         for volume in pod["spec"].get("volumes") or ():

@@ -34,9 +34,7 @@ def parse(raw: bytes) -> Line | None:
 
 
 def tail_offset(read: "bytes", lines: int) -> int:
-    """Where in `read` (whole lines) the last `lines` full records begin; partial records belong to the record they
-    precede.
-    """
+    """Return the offset of the last `lines` full records. A partial record belongs to the one after it."""
     if lines <= 0:
         return len(read)
     position = len(read)

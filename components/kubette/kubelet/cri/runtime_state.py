@@ -41,9 +41,7 @@ class Container:
 
 @dataclass(frozen=True, slots=True)
 class Abilities:
-    """What a runtime says that it can do: each handler with recursive read-only mounts and user namespaces, and the
-    strict policy for groups.
-    """
+    """Holds the features that the runtime and each of its handlers report."""
 
     handlers: tuple[tuple[str, bool, bool], ...] = ()
     strict_groups: bool = False

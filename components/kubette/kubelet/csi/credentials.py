@@ -2,6 +2,7 @@
 
 import base64
 import json
+from typing import Literal
 
 from kubette.client import resources
 from kubette.client.rest import FAILURES, Client
@@ -9,6 +10,7 @@ from kubette.kubelet.csi.volume import Volume
 from kubette.kubelet.plugins.handler import PluginError
 from kubette.kubelet.pods import pod_spec
 from kubette.kubelet.volumes.tokens import TokenManager
+
 _SecretField = Literal["nodeStageSecretRef", "nodePublishSecretRef", "nodeExpandSecretRef"]
 
 TOKENS_KEY = "csi.storage.k8s.io/serviceAccount.tokens"

@@ -24,10 +24,7 @@ class DriverInfo:
 
 
 def compute_node_changes(node: k8s.Node, driver: str, info: DriverInfo | None) -> dict[str, dict[str, str | None]]:
-    """The merge patch for the Node's metadata. Without `info` the driver is removed, but its labels stay.
-
-    Raises PluginError.
-    """
+    """Return the patch of the Node's metadata. No `info` removes the driver, but not its labels. Raises PluginError."""
     try:
         old_ids = dict(json.loads(meta.annotations(node).get(NODE_IDS) or "{}"))
     except (ValueError, TypeError) as error:

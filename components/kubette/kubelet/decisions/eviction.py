@@ -46,10 +46,7 @@ class Signal:
 
 @dataclass(frozen=True, slots=True)
 class Threshold:
-    """Less than `limit` (a quantity, or a percentage of what there is) is too little.
-
-    A soft one has to be met for `grace_s`.
-    """
+    """Is met below `limit`, which is a quantity or a percentage. A soft threshold must stay met for `grace_s`."""
 
     signal: str
     limit: str
@@ -243,7 +240,7 @@ def _offenders(pod: k8s.Pod, resource: str, usage: Mapping[str, int]) -> list[k8
     return [c for c in containers if usage.get(c["name"], 0) > quantity.parse(_request(c, resource)).value]
 
 
-def _request(owner: k8s.Container, resource: str) -> str:
+def _request(owner: k8s.Container | k8s.PodSpec, resource: str) -> str:
     return str(get_in(owner, "resources", "requests", resource, default="0"))
 
 

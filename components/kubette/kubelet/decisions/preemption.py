@@ -51,10 +51,7 @@ def _after(missing: Mapping[str, int], gone: Iterable[k8s.Pod]) -> dict[str, int
 
 
 def _fewest(pods: list[k8s.Pod], missing: dict[str, int]) -> list[k8s.Pod]:
-    """Take the pod that comes closest to what is missing, again and again.
-
-    Of two that come as close, the smaller one goes.
-    """
+    """Keep taking the pod that comes closest to what is missing. The smaller one wins a tie."""
 
     def distance(pod: k8s.Pod) -> tuple[float, int, int]:
         squares = sum((amount / missing[name]) ** 2 for name, amount in _after(missing, [pod]).items())

@@ -61,10 +61,9 @@ def actuated(pod: k8s.Pod) -> k8s.Pod:
 
 
 def _from_status(pod: k8s.Pod, *, is_allocation: bool) -> k8s.Pod:
-    status = pod.get("status") or {}
     spec = pod["spec"].copy()
     for group in ("containers", "initContainers"):
-        entries = status.get("containerStatuses" if group == "containers" else "initContainerStatuses")
+        entries = get_in(pod, "status", "containerStatuses" if group == "containers" else "initContainerStatuses")
         # A container that has not run yet gets what it asks for.
         shown = {entry["name"]: entry for entry in entries or () if entry.get("containerID")}
         if spec.get(group):
@@ -90,7 +89,7 @@ def _pod_level(pod: k8s.Pod) -> k8s.PodStatus:
 
     resources: k8s.ResourceRequirements = {}
     for side in ("requests", "limits"):
-        resources[side] = own(side, status["resources"].get(side))
+        resources[side] = own(side, get_in(status, "resources", side))
     return {"resources": resources, "allocatedResources": own("requests", status.get("allocatedResources"))}
 
 
@@ -110,10 +109,7 @@ def _as_shown(owner: _Owner, status: k8s.PodStatus | k8s.ContainerStatus, is_all
 
 
 def with_resources(pod: k8s.Pod, source: k8s.Pod, containers: Collection[str] | None = None) -> k8s.Pod:
-    """`pod` with the resources of `source`, which is another version of it.
-
-    If `containers` are named, only theirs are taken.
-    """
+    """Return `pod` with the resources of its other version `source`, or only with those of the named `containers`."""
     spec = _with_resources(pod["spec"], source["spec"]) if containers is None else pod["spec"].copy()
     for group in ("containers", "initContainers"):
         if spec.get(group):
@@ -180,10 +176,7 @@ def urgency(pod: k8s.Pod, held: k8s.Pod) -> tuple[bool, int, bool]:
 
 
 def changes(before: k8s.Pod, after: k8s.Pod) -> list[Change]:
-    """The containers whose resources differ.
-
-    Those whose memory limit falls come first, so that their sum never overshoots.
-    """
+    """Return the containers whose resources differ. Falling memory limits come first, so the sum never overshoots."""
     found = []
     for container in [*pod_spec.init_containers(after), *pod_spec.containers(after)]:
         name = container["name"]
@@ -257,7 +250,7 @@ def event_text(what: str, pod: k8s.Pod, generation: int, error: str = "") -> str
     """
     summary: dict[str, object] = {}
     for group in ("initContainers", "containers"):
-        if containers := pod["spec"].get(group):
+        if containers := get_in(pod, "spec", group):
             summary[group] = [{"name": c["name"], "resources": c.get("resources") or {}} for c in containers]
     if generation:
         summary["generation"] = generation

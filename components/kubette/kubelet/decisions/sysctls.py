@@ -27,19 +27,13 @@ _IPC = ("kernel.shm", "kernel.msg", "kernel.sem", "fs.mqueue.")
 
 
 def dotted(name: str) -> str:
-    """The name with dots as separators.
-
-    If its first separator is a slash, dots and slashes change places, as sysctl.d(5) has it.
-    """
+    """Return the name with dots. If its first separator is a slash, dots and slashes swap, as in sysctl.d(5)."""
     is_path = "/" in name.partition(".")[0]
     return name.translate(str.maketrans("./", "/.")) if is_path else name
 
 
 def refusal(pod: k8s.Pod, unsafe: Collection[str]) -> str:
-    """Why the pod may not have its sysctls, or nothing.
-
-    `unsafe` are the patterns that the node's configuration allows.
-    """
+    """Return why the pod may not have its sysctls, if so. `unsafe` are the patterns that the node allows."""
     for entry in get_in(pod["spec"], "securityContext", "sysctls") or []:
         name = dotted(entry["name"])
         if name not in SAFE and not any(_matches(name, dotted(pattern)) for pattern in unsafe):

@@ -12,7 +12,7 @@ import weakref
 from collections import Counter
 from collections.abc import AsyncIterator, Iterable, Iterator, Mapping
 from dataclasses import dataclass, field
-from typing import Any, TypeVar
+from typing import TypeVar
 
 from kubette.api import device_claims
 from kubette.apimachinery import k8s, meta
@@ -260,7 +260,7 @@ def _by_driver(claims: list[Claim]) -> dict[str, list[Claim]]:
     return batches
 
 
-def _problem(results: Mapping[str, Any], batch: list[Claim]) -> str:
+def _problem(results: Mapping[str, dra_pb2.PrepareResult | dra_pb2.UnprepareResult], batch: list[Claim]) -> str:
     names = {claim.uid: claim.name for claim in batch}
     for uid, result in results.items():
         if uid not in names:

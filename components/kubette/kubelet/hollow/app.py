@@ -2,6 +2,7 @@
 
 import contextlib
 import socket
+from typing import Any
 
 from kubette.api import hollow_nodes
 from kubette.client import kubeconfig, resources

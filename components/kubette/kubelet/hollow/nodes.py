@@ -9,6 +9,7 @@ from collections.abc import Callable
 from dataclasses import dataclass
 
 from kubette.api import hollow_nodes
+from kubette.apimachinery import k8s
 from kubette.client.controller import Controller, Result
 from kubette.client.events import Recorder
 from kubette.client.informer import Informer

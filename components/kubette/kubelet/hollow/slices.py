@@ -9,8 +9,8 @@ from kubette.client import resources
 from kubette.client.controller import Controller
 from kubette.client.informer import Informer
 from kubette.client.rest import Client
-from kubette.client.store import by_node
 from kubette.kubelet.hollow.nodes import RETRIES
+from kubette.kubelet.sources import static_pods
 
 
 class Slices:
@@ -19,7 +19,7 @@ class Slices:
         self._nodes = nodes
         self._groups = {node.name: node.devices for node in plan.nodes}
         self.informer = Informer(client, resources.RESOURCESLICES, label_selector=hollow_nodes.LABEL)
-        self.informer.store.add_index("node", by_node)
+        self.informer.store.add_index("node", lambda one: [one["spec"].get("nodeName", "")])
         self.controller = Controller("resource slices", self._reconcile, [nodes, self.informer], 16, RETRIES)
         nodes.on_change(self.controller.enqueue)
         self.informer.on_change(lambda changed: self.controller.enqueue_key(changed["spec"].get("nodeName", "")))
@@ -45,20 +45,14 @@ class Slices:
 def slices_of(node: k8s.Node, groups: Sequence[Object]) -> list[k8s.ResourceSlice]:
     """Pure: one slice for each group of devices. The groups of one driver make a pool."""
     name = meta.name(node)
-    owner: k8s.OwnerReference = {
-        "apiVersion": "v1",
-        "kind": "Node",
-        "name": name,
-        "uid": meta.uid(node),
-        "controller": True,
-    }
+
     slices: list[k8s.ResourceSlice] = []
     for group in groups:
         count = sum(other["driver"] == group["driver"] for other in groups)
         metadata: k8s.ObjectMeta = {
             "name": f"{name}-{group['name']}",
             "labels": {hollow_nodes.LABEL: "true"},
-            "ownerReferences": [owner],
+            "ownerReferences": [static_pods.owned_by(node)],
         }
         spec: k8s.ResourceSliceSpec = {
             "driver": group["driver"],

@@ -1,6 +1,4 @@
-"""Reads what the machine is and how it does: /proc, /etc/os-release, the file system
-(cAdvisor's place in the kubelet).
-"""
+"""Reads the machine's properties and usage from /proc, /etc/os-release and its disk, in cAdvisor's place."""
 
 import os
 import platform

@@ -72,7 +72,7 @@ class NodeReporter:
             node = await self._client.get(resources.NODES, "", self._config.node_name)
             metadata: k8s.ObjectMeta = {}
             for field in ("labels", "annotations"):
-                shown = node["metadata"].get(field) or {}
+                shown = get_in(node, "metadata", field) or {}
                 missing = {k: v for k, v in wanted["metadata"][field].items() if shown.get(k) != v}
                 if missing:
                     metadata[field] = missing

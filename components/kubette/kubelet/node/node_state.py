@@ -7,7 +7,7 @@ import asyncio
 from collections.abc import Mapping
 from dataclasses import dataclass
 
-from kubette.apimachinery import k8s
+from kubette.apimachinery import k8s, meta
 from kubette.client import resources
 from kubette.client.informer import Informer
 from kubette.client.rest import Client
@@ -55,11 +55,8 @@ class NodeState:
 
     def labels(self) -> Mapping[str, str]:
         """Return the Node's labels, or before its registration those that it will get."""
-        own = {
-            **node_status.default_labels(self._config.hostname, self.machine.architecture),
-            **self._config.node_labels,
-        }
-        return (self.registered() or {}).get("metadata", {}).get("labels") or own
+        own = node_status.default_labels(self._config.hostname, self.machine.architecture)
+        return meta.labels(self.registered() or {}) or {**own, **self._config.node_labels}
 
     def allocatable(self) -> Mapping[str, str]:
         """The machine's resources for pods, and the extended resources that somebody has added to the node's status."""

@@ -254,16 +254,16 @@ def status_patch(old: k8s.NodeStatus, new: k8s.NodeStatus) -> dict[str, object]:
     for name in ("capacity", "allocatable"):
         # Only what differs is sent: `old` may be stale, and must not bring back an extended resource that was removed
         # since.
-        shown = old.get(name) or {}
+        shown = old[name] if old.get(name) else {}
         changes: dict[str, str | None] = {
             resource: amount for resource, amount in new[name].items() if shown.get(resource) != amount
         }
         changes |= dict.fromkeys(filter(admission.is_extended, shown.keys() - new[name].keys()))
         if changes:
             patch[name] = changes
-    for name in ("daemonEndpoints", "nodeInfo", "images", "runtimeHandlers", "features", "declaredFeatures"):
-        if name in new and old.get(name) != new[name]:
-            patch[name] = new[name]
+    for whole in ("daemonEndpoints", "nodeInfo", "images", "runtimeHandlers", "features", "declaredFeatures"):
+        if whole in new and old.get(whole) != new[whole]:
+            patch[whole] = new[whole]
     if old.get("addresses") != new["addresses"]:
         patch["addresses"] = [{"$patch": "replace"}, *new["addresses"]]
     return patch

@@ -91,8 +91,8 @@ def used_volumes(pod: k8s.Pod) -> list[k8s.Volume]:
     """The volumes that a container mounts. The kubelet sets up no others."""
     names: set[str] = set()
     for container in all_containers(pod):
-        for field in ("volumeMounts", "volumeDevices"):
-            names.update(use["name"] for use in container.get(field) or ())
+        names.update(mount["name"] for mount in container.get("volumeMounts") or ())
+        names.update(device["name"] for device in container.get("volumeDevices") or ())
     return [volume for volume in pod["spec"].get("volumes") or () if volume["name"] in names]
 
 

@@ -97,10 +97,7 @@ def request_of(action: k8s.HTTPGetAction, container: k8s.Container, pod_ip: str,
 
 
 def unverified() -> ssl.SSLContext:
-    """The TLS context of probes: they ask whether a container works, not who it is.
-
-    Made once by each user: making it costs more than a probe.
-    """
+    """Return a TLS context that verifies nothing. Callers keep it, because it costs more to make than a probe."""
     context = tls.Context(ssl.PROTOCOL_TLS_CLIENT)
     context.check_hostname = False
     context.verify_mode = ssl.CERT_NONE

@@ -3,7 +3,6 @@
 import hashlib
 from collections.abc import Iterable, Mapping
 from dataclasses import dataclass
-from typing import Any
 
 from aiohttp import web
 
@@ -15,6 +14,7 @@ from kubette.client.transport import TransportError
 from kubette.component_base import logs
 from kubette.kubelet.configuration.config import Config
 from kubette.stdx.clock import Clock
+from kubette.stdx.expiring_cache import ExpiringCache
 from kubette.stdx.mappings import get_in
 
 log = logs.logger(__name__)
@@ -55,8 +55,8 @@ class Gatekeeper:
         self._config = config
         self._client = client
         self._clock = clock
-        self._tokens: dict[str, tuple[float, User | None]] = {}
-        self._rights: dict[tuple[str, ...], tuple[float, bool]] = {}
+        self._tokens: ExpiringCache[k8s.TokenReviewStatus] = ExpiringCache(CACHE_MAX)
+        self._rights: ExpiringCache[bool] = ExpiringCache(CACHE_MAX)
 
     async def check(self, request: web.Request) -> web.Response | None:
         """Return the response that refuses the request, or None if it is allowed."""
@@ -100,31 +100,26 @@ class Gatekeeper:
             return None
         key = hashlib.sha256(token.encode()).hexdigest()
         now = self._clock.monotonic()
-        known = self._tokens.get(key)
-        if known is not None and known[0] > now:
-            return known[1]
-        body: k8s.TokenReview = {
-            "apiVersion": "authentication.k8s.io/v1",
-            "kind": "TokenReview",
-            "spec": {"token": token},
-        }
-        status = (await self._client.create(resources.TOKENREVIEWS, "", body)).get("status") or {}
-        user = None
-        if status.get("authenticated"):
-            found = status.get("user") or {}
-            user = User(found.get("username", ""), found.get("uid", ""), tuple(found.get("groups") or ()))
-        _bound(self._tokens, now)
-        self._tokens[key] = (now + self._config.webhook_authentication_ttl_s, user)
-        return user
+        if (status := self._tokens.get(key, now)) is None:
+            body: k8s.TokenReview = {
+                "apiVersion": "authentication.k8s.io/v1",
+                "kind": "TokenReview",
+                "spec": {"token": token},
+            }
+            status = (await self._client.create(resources.TOKENREVIEWS, "", body)).get("status") or {}
+            self._tokens.put(key, status, now, self._config.webhook_authentication_ttl_s)
+        if not status.get("authenticated"):
+            return None
+        found = status.get("user") or {}
+        return User(found.get("username", ""), found.get("uid", ""), tuple(found.get("groups") or ()))
 
     async def _allowed(self, user: User, verb: str, subresource: str) -> bool:
         if self._client is None:
             return False
         key = (user.name, user.uid, *user.groups, verb, subresource)
         now = self._clock.monotonic()
-        known = self._rights.get(key)
-        if known is not None and known[0] > now:
-            return known[1]
+        if (known := self._rights.get(key, now)) is not None:
+            return known
         attributes: k8s.ResourceAttributes = {
             "verb": verb,
             "version": "v1",
@@ -145,21 +140,9 @@ class Gatekeeper:
             "spec": spec,
         }
         allowed = bool(get_in(await self._client.create(resources.SUBJECTACCESSREVIEWS, "", body), "status", "allowed"))
-        _bound(self._rights, now)
-        self._rights[key] = (
-            now + (self._config.authorized_ttl_s if allowed else self._config.unauthorized_ttl_s),
-            allowed,
-        )
+        ttl_s = self._config.authorized_ttl_s if allowed else self._config.unauthorized_ttl_s
+        self._rights.put(key, allowed, now, ttl_s)
         return allowed
-
-
-def _bound(table: dict[Any, tuple[float, Any]], now: float) -> None:
-    """Keep a cache small: drop what has expired, or everything."""
-    if len(table) >= CACHE_MAX:
-        for key in [k for k, (until, _) in table.items() if until <= now]:
-            del table[key]
-        if len(table) >= CACHE_MAX:
-            table.clear()
 
 
 def _list(names: list[str]) -> str:

@@ -59,10 +59,7 @@ class _Certificates:
         return []
 
     async def _request(self, client: Client) -> bytes:
-        """A new key and its signed certificate, as one PEM.
-
-        A key not yet certified is kept, so that a restart asks for the same.
-        """
+        """Return a key and its signed certificate as one PEM. A pending key is stored, so a restart reuses it."""
         from cryptography import x509
         from cryptography.hazmat.primitives import hashes, serialization
         from cryptography.hazmat.primitives.asymmetric import ec
@@ -92,10 +89,7 @@ class _Certificates:
         return certificate.rstrip(b"\n") + b"\n" + bytes(key_pem)
 
     async def _sign(self, client: Client, request_pem: bytes) -> bytes:
-        """Send the request and wait until it is signed.
-
-        Raises ApiError, TransportError; StartupError if it is denied.
-        """
+        """Send the request, and return its certificate. Raises the client's errors, or StartupError on denial."""
         digest = hashlib.sha256(request_pem).digest()
         spec: k8s.CertificateSigningRequestSpec = {
             "request": base64.b64encode(request_pem).decode(),
@@ -133,23 +127,25 @@ class _Certificates:
         os.replace(temporary, self.current)
 
     async def rotate(self, client: Client, renewed: Callable[[], None] = lambda: None) -> None:
-        """Renew the certificate in time, for ever.
-
-        The client reads the file again when it changes; a server is told by `renewed`.
-        """
+        """Keep renewing the certificate. A client rereads the file itself, and `renewed` tells a server."""
         rng = random.Random()
         while self.current.exists():
             begin, end = _validity(self.current.read_bytes())
             deadline = begin + (end - begin) * (0.7 + 0.2 * rng.random())
             log.info("Certificate rotation is planned", expiration=int(end), rotation=int(deadline))
             await cluster_time.sleep(max(0.0, deadline - self._clock.wall()))
-            try:
-                self._store(await self._request(client))
+            if await self._maybe_renew(client):
                 renewed()
                 log.info("Certificate was rotated", certificate=str(self.current))
-            except (ApiError, TransportError, StartupError) as error:
-                log.error("Certificate request was not signed", err=error)
-                await asyncio.sleep(ROTATION_RETRY_S)
+
+    async def _maybe_renew(self, client: Client) -> bool:
+        try:
+            self._store(await self._request(client))
+        except (ApiError, TransportError, StartupError) as error:
+            log.error("Certificate request was not signed", err=error)
+            await asyncio.sleep(ROTATION_RETRY_S)
+            return False
+        return True
 
 
 class ClientCertificates(_Certificates):
@@ -191,10 +187,7 @@ class ClientCertificates(_Certificates):
     # Bootstrap
 
     async def bootstrap(self) -> None:
-        """Make sure that the kubeconfig exists and is valid.
-
-        Raises StartupError if there is nothing to bootstrap with.
-        """
+        """Create the kubeconfig unless a valid one exists. Raises StartupError without bootstrap credentials."""
         if self._valid():
             log.info("Kubeconfig exists and is valid, skipping bootstrap")
             return
@@ -267,11 +260,7 @@ class ServingCertificates(_Certificates):
             context.load_cert_chain(self.current)
 
         while not self.current.exists() or _not_after(self.current.read_bytes()) <= self._clock.wall():
-            try:
-                self._store(await self._request(client))
-            except (ApiError, TransportError, StartupError) as error:
-                log.error("Certificate request was not signed", err=error)
-                await asyncio.sleep(ROTATION_RETRY_S)
+            await self._maybe_renew(client)
         load()
         log.info("The server has a certificate of the cluster", certificate=str(self.current))
         await self.rotate(client, load)

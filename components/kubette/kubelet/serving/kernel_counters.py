@@ -1,6 +1,4 @@
-"""What cAdvisor reads from the kernel and CRI does not carry: CPU throttling, OOM kills, processes, and the work of
-disks and networks.
-"""
+"""Reads cAdvisor's figures that CRI lacks: CPU throttling, OOM kills, processes, and disk and network traffic."""
 
 import collections
 import contextlib

@@ -68,7 +68,6 @@ class KubeletServer:
         self._cri = cri
         self._agent = agent
         self._pods = pods
-        self._node = node
         self._metrics = metrics
         self._statistics = statistics
         self._streams = 0
@@ -243,14 +242,15 @@ class KubeletServer:
 
     # Into containers
 
+    def _pod_of(self, request: web.Request) -> k8s.Pod | None:
+        pod = self._pods.find(request.match_info["namespace"], request.match_info["pod"])
+        uid = request.match_info.get("uid")
+        return None if uid and self._pods.find_uid(uid) is not pod else pod
+
     def _running_container(self, request: web.Request) -> tuple[str, str]:
         """Return the container's ID and an error text, one of which is empty."""
-        name = request.match_info["pod"]
-        namespace = request.match_info["namespace"]
         container = request.match_info["container"]
-        pod = self._pods.find(namespace, name)
-        uid = request.match_info.get("uid")
-        if pod is None or (uid and self._pods.find_uid(uid) is not pod):
+        if (pod := self._pod_of(request)) is None:
             return "", "pod does not exist"
         runtime = self._agent.runtime_of(pod_spec.uid(pod))
         latest = runtime.latest(container) if runtime else None
@@ -277,9 +277,7 @@ class KubeletServer:
         return await self._pass(request, url_of(container_id, **streams))
 
     async def port_forward(self, request: web.Request) -> web.StreamResponse:
-        pod = self._pods.find(request.match_info["namespace"], request.match_info["pod"])
-        uid = request.match_info.get("uid")
-        if pod is None or (uid and self._pods.find_uid(uid) is not pod):
+        if (pod := self._pod_of(request)) is None:
             return web.Response(status=404, text="pod does not exist")
         runtime = self._agent.runtime_of(pod_spec.uid(pod))
         sandbox = runtime.ready_sandbox if runtime else None

@@ -3,6 +3,7 @@
 import asyncio
 import contextlib
 from pathlib import Path
+from typing import Literal, TypedDict
 
 from kubette.apimachinery import k8s, timestamps
 from kubette.apimachinery.objects import Object
@@ -36,11 +37,41 @@ _RESOURCE_METRICS = {
 }
 _LOG_METRIC = "kubelet_container_log_filesystem_used_bytes"
 # The fields of which a pod has the sum of its containers'.
-_SUMMED = {
+_SUMMED: dict[Literal["cpu", "memory", "swap"], tuple[str, ...]] = {
     "cpu": ("usageNanoCores", "usageCoreNanoSeconds"),
     "memory": ("usageBytes", "workingSetBytes", "rssBytes", "pageFaults", "majorPageFaults"),
     "swap": ("swapUsageBytes",),
 }
+
+
+Entry = TypedDict(  # The figures of the node, a pod or a container. Each has some of these fields.
+    "Entry",
+    {
+        "nodeName": str,
+        "podRef": dict[str, str],
+        "name": str,
+        "startTime": str,
+        "containers": list["Entry"],
+        "cpu": Object,
+        "memory": Object,
+        "swap": Object,
+        "network": Object,
+        "rlimit": Object,
+        "process_stats": dict[str, int],
+        "fs": FsStats,
+        "runtime": dict[str, FsStats],
+        "rootfs": FsStats,
+        "logs": FsStats,
+        "ephemeral-storage": FsStats,
+        "volume": list[VolumeStats],
+    },
+    total=False,
+)
+
+
+class Summary(TypedDict):
+    node: Entry
+    pods: list[Entry]
 
 
 class Statistics:
@@ -64,7 +95,7 @@ class Statistics:
         self._meter = UsageMeter()
         self._last: dict[str, tuple[float, float]] = {}
 
-    async def summary(self, only_cpu_and_memory: bool = False) -> Object:
+    async def summary(self, only_cpu_and_memory: bool = False) -> Summary:
         """The body of /stats/summary, without the pods' volumes."""
         if len(self._last) > _RATES_MAX:
             self._last.clear()
@@ -72,7 +103,7 @@ class Statistics:
         disk = {} if only_cpu_and_memory else self._disk(stamp)
         running = {c.id: c for c in await self._cri.list_containers() if c.state == api_pb2.CONTAINER_RUNNING}
         sandboxes = {s.id: s for s in await self._cri.list_sandboxes()}
-        pods: dict[str, Object] = {}
+        pods: dict[str, Entry] = {}
         for stats in await self._cri.container_stats():
             container = running.get(stats.attributes.id)
             if container is None or container.pod_sandbox_id not in sandboxes:
@@ -102,7 +133,7 @@ class Statistics:
             return 0
         return max(0, int((used_s - before[1]) / (at - before[0]) * 1e9))
 
-    def _container(self, container: api_pb2.Container, stats: api_pb2.ContainerStats) -> Object:
+    def _container(self, container: api_pb2.Container, stats: api_pb2.ContainerStats) -> Entry:
         at = stats.cpu.timestamp / 1e9 or self._clock.wall()
         stamp = timestamps.format_time(at)
         nanoseconds = stats.cpu.usage_core_nano_seconds.value
@@ -140,7 +171,7 @@ class Statistics:
     def _disk(self, stamp: str) -> FsStats:
         return fs_stats(usage.of_file_system(Path(self._root_dir)), stamp)
 
-    async def _node(self, stamp: str) -> Object:
+    async def _node(self, stamp: str) -> Entry:
         used = await asyncio.to_thread(self._meter.read)
         rate = self._rate("node", self._clock.monotonic(), used.cpu_s)
         return {
@@ -161,11 +192,11 @@ class Statistics:
             },
         }
 
-    async def _add_details(self, node: Object, pods: dict[str, Object], disk: FsStats) -> None:
+    async def _add_details(self, node: Entry, pods: dict[str, Entry], disk: FsStats) -> None:
         """Add the figures of disks, networks and processes."""
         stamp = disk["time"]
         images = await self._cri.image_usage()
-        image_fs = {**disk, "usedBytes": images.used_bytes.value, "inodesUsed": images.inodes_used.value}
+        image_fs: FsStats = {**disk, "usedBytes": images.used_bytes.value, "inodesUsed": images.inodes_used.value}
         node["fs"] = disk
         node["runtime"] = {"imageFs": image_fs, "containerFs": image_fs}
         if pids := machine.signals(self._root_dir).get("pid.available"):
@@ -194,7 +225,7 @@ class Statistics:
         now = self._clock.wall()
         exposition = Exposition(_RESOURCE_METRICS)
 
-        def add(level: str, labels: dict[str, str], entry: Object) -> None:
+        def add(level: str, labels: dict[str, str], entry: Entry) -> None:
             exposition.add(f"{level}_cpu_usage_seconds_total", labels, entry["cpu"]["usageCoreNanoSeconds"] / 1e9, now)
             exposition.add(f"{level}_memory_working_set_bytes", labels, entry["memory"]["workingSetBytes"], now)
             exposition.add(f"{level}_swap_usage_bytes", labels, entry["swap"]["swapUsageBytes"], now)
@@ -230,12 +261,12 @@ class Statistics:
         return await cadvisor.scrape(self._cri, self._machine, self._root_dir, sandbox_image, now, used)
 
 
-def _new_pod(sandbox: api_pb2.PodSandbox) -> Object:
+def _new_pod(sandbox: api_pb2.PodSandbox) -> Entry:
     reference = {"name": sandbox.metadata.name, "namespace": sandbox.metadata.namespace, "uid": sandbox.metadata.uid}
     return {"podRef": reference, "startTime": timestamps.format_time(sandbox.created_at / 1e9), "containers": []}
 
 
-def _add_up(pod: Object, disk: FsStats) -> None:
+def _add_up(pod: Entry, disk: FsStats) -> None:
     """A pod uses what its containers use."""
     containers = pod["containers"]
     for section, fields in _SUMMED.items():
@@ -243,14 +274,12 @@ def _add_up(pod: Object, disk: FsStats) -> None:
         for field in fields:
             pod[section][field] = sum(container[section][field] for container in containers)
     if disk:
-        pod["ephemeral-storage"] = dict(disk)
-        for field in ("usedBytes", "inodesUsed"):
-            pod["ephemeral-storage"][field] = sum(
-                container["rootfs"][field] + container["logs"][field] for container in containers
-            )
+        pod["ephemeral-storage"] = disk.copy()
+        for used in ("usedBytes", "inodesUsed"):
+            pod["ephemeral-storage"][used] = sum(one["rootfs"][used] + one["logs"][used] for one in containers)
 
 
-def add_volumes(pod: Object, volumes: list[VolumeStats], local: set[str]) -> None:
+def add_volumes(pod: Entry, volumes: list[VolumeStats], local: set[str]) -> None:
     """Add its volumes to a pod of the summary. Those named in `local` count as its ephemeral storage."""
     pod["volume"] = volumes
     for field in ("usedBytes", "inodesUsed"):

@@ -11,7 +11,7 @@ from typing import Any, cast
 import orjson
 
 from kubette.api import pod_references, priorities
-from kubette.apimachinery import k8s
+from kubette.apimachinery import k8s, meta
 from kubette.component_base.feature_gates import FeatureGates
 from kubette.kubelet.pods import pod_spec
 from kubette.stdx.mappings import get_in
@@ -176,8 +176,7 @@ def _container_defaults(pod: k8s.Pod, container: k8s.Container) -> None:
         port.setdefault("protocol", "TCP")
         if pod_spec.host_network(pod):
             port.setdefault("hostPort", port["containerPort"])
-    for kind in ("livenessProbe", "readinessProbe", "startupProbe"):
-        probe = container.get(kind)
+    for probe in (container.get("livenessProbe"), container.get("readinessProbe"), container.get("startupProbe")):
         if probe:
             probe.update(PROBE_DEFAULTS | probe)
             if "httpGet" in probe:
@@ -188,22 +187,19 @@ def _container_defaults(pod: k8s.Pod, container: k8s.Container) -> None:
             entry["valueFrom"]["fieldRef"].setdefault("apiVersion", "v1")
 
 
+def owned_by(node: k8s.Node) -> k8s.OwnerReference:
+    return {"apiVersion": "v1", "kind": "Node", "name": meta.name(node), "uid": meta.uid(node), "controller": True}
+
+
 def mirror_of(pod: k8s.Pod, node: k8s.Node) -> k8s.Pod:
     """Return a static pod's mirror. The node owns it, and an annotation holds the pod's hash."""
     mirror = copy.deepcopy(pod)
     metadata = mirror["metadata"]
     metadata["annotations"][pod_spec.CONFIG_MIRROR] = metadata["annotations"][pod_spec.CONFIG_HASH]
-    metadata["ownerReferences"] = [
-        {
-            "apiVersion": "v1",
-            "kind": "Node",
-            "name": node["metadata"]["name"],
-            "uid": node["metadata"]["uid"],
-            "controller": True,
-        }
-    ]
-    for field in ("uid", "resourceVersion", "creationTimestamp"):
-        metadata.pop(field, None)
+    metadata["ownerReferences"] = [owned_by(node)]
+    metadata.pop("uid", None)
+    metadata.pop("resourceVersion", None)
+    metadata.pop("creationTimestamp", None)
     mirror.pop("status", None)
     return mirror
 

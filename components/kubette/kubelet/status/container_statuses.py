@@ -37,10 +37,13 @@ class Group(StrEnum):
     REGULAR = "containerStatuses"
     EPHEMERAL = "ephemeralContainerStatuses"
 
+    def entries(self, status: k8s.PodStatus) -> list[Status]:
+        return status[self.value] if status.get(self.value) else []
+
 
 def all_of(status: k8s.PodStatus) -> list[Status]:
     """Return the statuses of the init, regular and ephemeral containers."""
-    return [entry for group in Group for entry in status.get(group.value) or ()]
+    return [entry for group in Group for entry in group.entries(status)]
 
 
 @dataclass(frozen=True, slots=True)
@@ -69,22 +72,13 @@ class Inputs:
 
 def unknown_end(message: str = _NOT_LOCATED) -> k8s.ContainerStateTerminated:
     """The end of a container of which nothing is left that tells how it went."""
-    return {
-        "exitCode": 137,
-        "reason": "ContainerStatusUnknown",
-        "message": message,
-        "startedAt": None,
-        "finishedAt": None,
-    }
+    times = cast(k8s.ContainerStateTerminated, {"startedAt": None, "finishedAt": None})
+    return {"exitCode": 137, "reason": "ContainerStatusUnknown", "message": message, **times}
 
 
 def container_statuses(pod: k8s.Pod, group: Group, runtime: PodRuntime, inputs: Inputs) -> list[Status]:
     """Return a status for each container. Init containers keep their order, and the others are sorted by name."""
-    specs = {
-        Group.INIT: pod_spec.init_containers,
-        Group.REGULAR: pod_spec.containers,
-        Group.EPHEMERAL: pod_spec.ephemeral_containers,
-    }[group](pod)
+    specs: list[k8s.Container] = get_in(pod, "spec", group.value.replace("Statuses", "s")) or []
     shown = {s["name"]: s for s in get_in(pod, "status", group.value) or []}
     answer = []
     for spec in specs:
@@ -108,7 +102,7 @@ def _terminated(container: Container) -> k8s.ContainerState:
     if container.message:
         state["message"] = container.message
     state["startedAt"] = timestamps.format_time(container.started_at)  # 1970 if it never started, as upstream shows it
-    state["finishedAt"] = timestamps.format_time(container.finished_at) if container.finished_at else None
+    state["finishedAt"] = cast(str, timestamps.format_time(container.finished_at) if container.finished_at else None)
     state["containerID"] = RUNTIME_PREFIX + container.id
     return {"terminated": state}
 

@@ -235,9 +235,8 @@ def conditions(
         before = by_type.get(condition["type"])
         unchanged = before is not None and before.get("status") == condition["status"]
         condition["lastProbeTime"] = None
-        condition["lastTransitionTime"] = (
-            (before or {}).get("lastTransitionTime") if unchanged else timestamps.format_time(inputs.now)
-        )
+        since = (before or {}).get("lastTransitionTime") if unchanged else timestamps.format_time(inputs.now)
+        condition["lastTransitionTime"] = cast(str, since)  # An unset time is sent as null, as Go sends it.
         if generation:
             condition.setdefault("observedGeneration", generation)
         else:

@@ -74,8 +74,8 @@ class StatusManager:
         if self._terminations is None:
             return
         for group, container_type in _CONTAINER_TYPES.items():
-            counted = {one["name"] for one in old.get(group.value) or () if get_in(one, "state", "terminated")}
-            for entry in new.get(group.value) or ():
+            counted = {one["name"] for one in group.entries(old) if get_in(one, "state", "terminated")}
+            for entry in group.entries(new):
                 ended = get_in(entry, "state", "terminated")
                 if ended and entry["name"] not in counted:
                     self._terminations.inc(container_type, str(ended.get("exitCode", 0)), ended.get("reason", ""))

@@ -26,7 +26,6 @@ class GarbageCollector:
     def __init__(self, config: Config, cri: CriClient, agent: Agent, clock: Clock) -> None:
         self._config = config
         self._cri = cri
-        self._agent = agent
         self._clock = clock
         self._first_seen: dict[str, float] = {}
         self._last_used: dict[str, float] = {}

@@ -83,9 +83,7 @@ class LogRotation:
 
 
 def prune(path: Path, files_max: int) -> None:
-    """Compress rotated logs but the newest, and keep `files_max` files in all, the live one and the next rotated one
-    included.
-    """
+    """Compress rotated logs, and keep `files_max` files, counting the live one and the next rotated one."""
     rotated = sorted(p for p in path.parent.glob(f"{path.name}.*") if not p.name.endswith(".tmp"))
     keep = max(files_max - 2, 0)
     for old in rotated[: max(len(rotated) - keep, 0)]:

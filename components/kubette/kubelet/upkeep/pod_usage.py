@@ -15,10 +15,7 @@ from kubette.kubelet.volumes.stats import Usage
 
 
 class PodUsage:
-    """All results are by the pod's uid.
-
-    A pod of which the runtime has no statistics is left out. Calls raise CriError.
-    """
+    """Measures pods by UID, and leaves out those without statistics in the runtime. Its methods raise CriError."""
 
     def __init__(
         self, cri: CriClient, pod_logs_dir: str, volumes_of: Callable[[k8s.Pod], Awaitable[Mapping[str, Usage]]]

@@ -1,3 +1,1 @@
-"""Volumes of a pod: directories under /var/lib/kubelet/pods/<uid>/volumes, made before its containers and kept up to
-date.
-"""
+"""Creates a pod's volumes under /var/lib/kubelet/pods/<uid>/volumes, and keeps them up to date."""

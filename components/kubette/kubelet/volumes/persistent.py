@@ -47,15 +47,12 @@ def is_read_only(volume: k8s.Volume) -> bool:
 
 
 def check(pod: k8s.Pod, name: str, held: Claimed, labels: Mapping[str, str], node: str) -> None:
-    """`name` is the volume's in the pod.
-
-    Raises VolumeError, in upstream's words: nothing else keeps a pod that was not scheduled off a foreign volume.
-    """
+    """Raise VolumeError unless the pod may use its volume `name` here. The pod may have bypassed the scheduler."""
     mode = held.volume["spec"].get("volumeMode") or "Filesystem"
     for container in pod_spec.all_containers(pod):
         for field in ("volumeMounts", "volumeDevices"):
             wanted = "Filesystem" if field == "volumeMounts" else "Block"
-            if mode != wanted and any(one["name"] == name for one in container.get(field) or ()):
+            if mode != wanted and container.get(field) and any(one["name"] == name for one in container[field]):
                 raise VolumeError(f"volume {name} has volumeMode {mode}, but is specified in {field}")
     if held.is_block and not (held.is_local or held.is_csi):
         raise VolumeError(

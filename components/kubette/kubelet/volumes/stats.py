@@ -2,7 +2,7 @@
 
 from collections.abc import Iterable
 from dataclasses import dataclass
-from typing import TypedDict
+from typing import TypedDict, cast
 
 from kubette.apimachinery import meta, timestamps
 from kubette.kubelet.volumes.persistent import Claimed
@@ -58,7 +58,7 @@ def fs_stats(usage: Usage, stamp: str) -> FsStats:
 
 def entry(name: str, usage: Usage, held: Claimed | None, now: float) -> VolumeStats:
     """Return one volume's entry in the summary."""
-    found: VolumeStats = {**fs_stats(usage, timestamps.format_time(now)), "name": name}
+    found = cast(VolumeStats, {**fs_stats(usage, timestamps.format_time(now)), "name": name})
     if held is not None:
         found["pvcRef"] = {"name": meta.name(held.claim), "namespace": meta.namespace(held.claim)}
     return found

@@ -102,8 +102,8 @@ def info(client: Client, options: Options) -> str:
     response = client.call("Status", api_pb2.StatusRequest(verbose=not options.quiet))
     fields = output.document(response)
     # cri-tools puts the verbose keys at the top. They are also kept under `info`, where scripts have read them.
-    fields["info"] = output.verbose_info(response.info)
-    return output.formatted(options, {**fields["info"], **fields}, sort_keys=True)
+    verbose = fields["info"] = output.verbose_info(response.info)
+    return output.formatted(options, {**verbose, **fields}, sort_keys=True)
 
 
 def version(client: Client, options: Options) -> str:

@@ -27,10 +27,7 @@ IMAGES_MAX = 1000  # more than the kubelet's garbage collection ever leaves
 
 @dataclass(frozen=True, slots=True)
 class Pulled:
-    """An image on the machine.
-
-    `stored` and `layers` are a real one's; `tag` is the one that an entry of the catalogue was pulled by.
-    """
+    """An image on the machine. A real one has `stored` and `layers`, and one of the catalogue has a `tag`."""
 
     id: str
     names: Sequence[str]

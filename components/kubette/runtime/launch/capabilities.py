@@ -83,7 +83,7 @@ def recognized(names: Iterable[str]) -> list[str]:
 
 
 def effective(add: Iterable[str], drop: Iterable[str], privileged: bool = False) -> list[str]:
-    """The names a container keeps, in the kernel's order."""
+    """Return the capabilities that a container keeps, in the kernel's order."""
     if privileged:
         return list(NAMES)
     adds = [_short(n) for n in add]
@@ -98,5 +98,5 @@ def effective(add: Iterable[str], drop: Iterable[str], privileged: bool = False)
 
 
 def mask(names: Iterable[str]) -> int:
-    """The kernel's bit mask of some names."""
+    """Return the kernel's bit mask for these capabilities."""
     return sum(1 << NAMES.index(name) for name in names)

@@ -65,7 +65,7 @@ def inject(
 
 
 def start_poststop_hooks(spec_file: Path) -> None:
-    """The container of this launch specification has ended. Nothing waits for its hooks, and a failure is logged."""
+    """Start the hooks of a container that has ended. Nothing waits for them, and a failure is logged."""
     try:
         spec = json.loads(spec_file.read_bytes())
     except (OSError, ValueError):
@@ -86,7 +86,7 @@ def _failure(cause: str) -> CriError:
 
 
 def _read_directory(directory: Path) -> dict[str, _Definition]:
-    """A name that two files of one directory define cannot be resolved."""
+    """Return the devices of a directory, except those that two of its files define."""
     found: dict[str, _Definition] = {}
     conflicts = set()
     for file in sorted([*directory.glob("*.json"), *directory.glob("*.yaml")]):
@@ -139,7 +139,7 @@ def _add_mount(mount: Object, config: api_pb2.ContainerConfig) -> None:
 
 
 def _source_of(node: Object, node_directory: Path) -> str:
-    """A node of the machine for the device. A specification that gives the device's numbers needs none to exist."""
+    """Return a device node on the machine. It is created if the specification gives the device's numbers."""
     source: str = node.get("hostPath") or node["path"]
     if not node.get("major") or node.get("type") not in _NODE_TYPES:
         return source

@@ -2,11 +2,11 @@
 
 import contextlib
 import os
-import stat
 from typing import TYPE_CHECKING
 
 from kubette.kernel import syscalls
 from kubette.runtime.launch import capabilities
+from kubette.runtime.user_namespaces import membership
 from kubette.stdx import id_maps
 
 if TYPE_CHECKING:
@@ -16,17 +16,14 @@ PAUSE_ID = 65535
 
 
 def become(process: "specs.Process") -> None:
-    """An id that the machine does not have is played by the nearest that it has, as with the files of images.
-
-    Raises OSError.
-    """
+    """Take on the process's user. An unmapped ID becomes the nearest mapped one, as in images. Raises OSError."""
     wanted = int(process["user"]), process["gid"] or 0
     uid = id_maps.nearest(wanted[0])
     gid = id_maps.nearest(wanted[1], "gid_map")
     kept = capabilities.mask(process["capabilities"])
     _bound(kept)
     if uid:
-        _hand_over_streams(uid)
+        membership.give_streams(uid)
     with contextlib.suppress(PermissionError):  # a user namespace of one id forbids it
         os.setgroups([id_maps.nearest(group, "gid_map") for group in process["groups"]])
     os.setgid(gid)
@@ -52,7 +49,7 @@ def create_files_as(uid: int, gid: int) -> None:
 
 
 def pause_user() -> int:
-    """The user of upstream's pause image where that id exists, and otherwise root."""
+    """Return the user of upstream's pause image if that ID is mapped, and otherwise root."""
     return PAUSE_ID if id_maps.is_mapped(PAUSE_ID) and id_maps.is_mapped(PAUSE_ID, "gid_map") else 0
 
 
@@ -66,7 +63,7 @@ def become_pause(user: int) -> None:
 
 
 def drop_as_exec_would() -> None:
-    """A program that starts without an exec keeps what an exec leaves: root its bounding set, other users nothing."""
+    """Drop the capabilities that an exec would, for a warm start. Root keeps its bounding set, and others nothing."""
     kept = 0 if os.getuid() else _permitted() & _capability_set(b"CapBnd:")
     syscalls.set_capabilities(kept, kept, 0)
 
@@ -76,14 +73,6 @@ def _bound(kept: int) -> None:
         if not kept >> number & 1:
             with contextlib.suppress(OSError):  # a capability this kernel does not have
                 syscalls.prctl(syscalls.PR_CAPBSET_DROP, number)
-
-
-def _hand_over_streams(uid: int) -> None:
-    """Images link their logs to /dev/stdout, which only the pipe's owner can open."""
-    for stream in range(3):
-        with contextlib.suppress(OSError):
-            if stat.S_ISFIFO(os.fstat(stream).st_mode) or os.isatty(stream):
-                os.fchown(stream, uid, -1)
 
 
 def _appear_as(uid: int, gid: int) -> None:

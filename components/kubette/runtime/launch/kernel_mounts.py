@@ -134,7 +134,7 @@ def add_device(source: str, target: str) -> None:
 
 
 def _devices_of_machine() -> list[str]:
-    """The device nodes below the machine's /dev, without those that each container has for itself."""
+    """Return the device nodes below the machine's /dev, except those that each container has for itself."""
     found = []
     for directory, subdirectories, names in os.walk("/dev"):
         subdirectories[:] = set(subdirectories) - {"pts", "shm", "mqueue"}

@@ -51,7 +51,7 @@ DIRECTORIES = {
 
 
 def resolv_conf(dns: api_pb2.DNSConfig) -> str:
-    """The sandbox's /etc/resolv.conf; empty when the machine's is to be used."""
+    """Return the sandbox's /etc/resolv.conf, or an empty string if it uses the machine's."""
     lines = []
     if dns.searches:
         lines.append("search " + " ".join(dns.searches))
@@ -70,7 +70,10 @@ def hosts_file(hostname: str, address: str) -> str:
 def sandbox(
     config: api_pb2.PodSandboxConfig, network_namespace: str | None, hostname: str, files: dict[str, str]
 ) -> specs.Spec:
-    """The pause process: it holds ipc, uts and, when shared, pid. `files` names pid_file, error_file and pause."""
+    """Describe the pause process, which keeps the pod's namespaces alive while its containers come and go.
+
+    `files` has the paths `pid_file`, `error_file` and `pause`.
+    """
     options = config.linux.security_context.namespace_options
     own_network = options.network != api_pb2.NODE
     return {
@@ -104,7 +107,7 @@ def argv(config: api_pb2.ContainerConfig, image: image_catalogue.Image) -> list[
 def environment(
     config: api_pb2.ContainerConfig, image: image_catalogue.Image, tag: str, hostname: str
 ) -> dict[str, str]:
-    """The runtime's defaults, the image's variables, then the pod's. A later value wins."""
+    """Merge the runtime's defaults, the image's variables and the pod's. A later value wins."""
     values = {"PATH": image_catalogue.PATH}
     if config.tty:
         values["TERM"] = "xterm"
@@ -193,7 +196,7 @@ def check_supported(config: api_pb2.ContainerConfig, loads_profiles: bool = Fals
 
 
 def cdi_names(config: api_pb2.ContainerConfig) -> list[str]:
-    """The CDI devices that a container asks for. Older device plugins name them in annotations."""
+    """Return the CDI devices that a container asks for. Older device plugins name them in annotations."""
     names = [device.name for device in config.CDI_devices]
     for key, value in sorted(config.annotations.items()):
         if key.startswith("cdi.k8s.io/"):
@@ -238,7 +241,7 @@ def _mount(mount: api_pb2.Mount) -> specs.Mount:
 def program_files(
     image: image_catalogue.Image, interpreter: str, entry_points: dict[str, str]
 ) -> tuple[dict[str, specs.File], dict[str, str]]:
-    """The files that stand for an image's programs, and which of them can be started warm (path -> module:function)."""
+    """Return the scripts for an image's programs, and by path the `module:function` that starts each one warm."""
     files: dict[str, specs.File] = {}
     warm: dict[str, str] = {}
     for path, program in image.programs:
@@ -296,7 +299,7 @@ def catalogue_content(
 
 
 def own_volumes(config: api_pb2.ContainerConfig, declared: list[str]) -> list[str]:
-    """The image's volumes for which the pod mounts nothing."""
+    """Return the image's volumes for which the pod mounts nothing."""
     taken = {posixpath.normpath(f"/./{mount.container_path}") for mount in config.mounts}
     return sorted({posixpath.normpath(f"/./{path}") for path in declared} - taken)
 

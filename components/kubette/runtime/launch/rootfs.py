@@ -39,7 +39,7 @@ DEVICES = kernel_mounts.DEVICES
 
 
 def _make_target(root: str, path: str, source: str) -> str:
-    """The mount point for `source` at `path`, made if missing: a file for a file, a directory for a directory."""
+    """Return the mount point at `path`, and create it if needed. The kernel binds a file only onto a file."""
     target = inside(root, path)
     if os.path.isdir(source):
         os.makedirs(target, exist_ok=True)
@@ -136,7 +136,7 @@ def _share_directories(root: str, names: Iterable[str]) -> None:
 
 
 def _system(root: str, layers: list[str], writable: list[str]) -> None:
-    """The machine's system directories; `writable` are paths that the image or a volume needs to make."""
+    """Mount the machine's system directories. `writable` are the paths that the image or a volume must create."""
     _share_directories(root, SYSTEM_DIRECTORIES)
     os.makedirs(f"{root}/usr", exist_ok=True)
     if _overlay("/usr", f"{root}/usr", layers, writable):
@@ -153,7 +153,7 @@ def _system(root: str, layers: list[str], writable: list[str]) -> None:
 
 
 def write_files(root: str, files: dict[str, "specs.File"]) -> None:
-    """The image's own files: `{path: {content, mode} | {link} | {directory: true, mode}}`."""
+    """Create an image's own files, links and directories below `root`."""
     for path, file in files.items():
         target = inside(root, os.path.dirname(path)) + "/" + os.path.basename(path)
         os.makedirs(os.path.dirname(target), exist_ok=True)

@@ -21,7 +21,7 @@ class HostLocal:
         self.gateway = str(self.subnet.network_address + 1)
 
     def reserve(self, owner: str) -> str:
-        """An address for `owner`; the one it has already, if it has one. Raises CriError when none is free."""
+        """Return the address that `owner` has, or reserve one. Raises CriError if none is free."""
         self._directory.mkdir(parents=True, exist_ok=True)
         held = self.held(owner)
         if held:
@@ -57,7 +57,7 @@ class HostLocal:
         return int(address) if address in self.subnet else int(self.subnet.network_address) + 1
 
     def held(self, owner: str) -> str:
-        """The address that `owner` holds, or nothing."""
+        """Return the address that `owner` holds, or an empty string."""
         return next((address for address, who in self._reservations() if who == owner), "")
 
     def release(self, owner: str) -> None:

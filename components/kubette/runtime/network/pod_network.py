@@ -29,7 +29,7 @@ NOT_READY = "Network plugin returns error: cni plugin not initialized"
 
 
 def conflist(pod_cidr: str) -> dict[str, Any]:
-    """The CNI configuration list of a pod CIDR."""
+    """Return the CNI configuration list for a pod CIDR."""
     return {
         "cniVersion": "1.0.0",
         "name": NAME,
@@ -91,7 +91,7 @@ class PodNetwork:
         log.info("Wrote CNI configuration", path=str(self._configuration), podCIDR=first)
 
     def pod_cidr(self) -> str:
-        """The CIDR of the configuration, nothing while there is none or it cannot be read."""
+        """Return the configured CIDR, or an empty string if it cannot be read."""
         try:
             plugins = json.loads(self._configuration.read_text())["plugins"]
             return str(plugins[0]["ipam"]["ranges"][0][0]["subnet"])
@@ -210,7 +210,7 @@ class PodNetwork:
         self.release(sandbox_id)
 
     def unplug(self, sandbox_id: str, ports: list[host_ports.Port]) -> None:
-        """The first half of `detach`. It changes only the kernel's state, so any thread may call it."""
+        """Do the first half of `detach`. It changes only the kernel's state, so any thread may call it."""
         if ports:
             host_ports.close_ports(sandbox_id)
         with netlink.Netlink() as link:

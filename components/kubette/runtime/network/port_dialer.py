@@ -11,10 +11,7 @@ DIAL_TIMEOUT_S = 10.0
 
 
 async def dial(namespace: str, port: int) -> tuple[asyncio.StreamReader, asyncio.StreamWriter]:
-    """Connect to `localhost:port` in a network namespace, or else on the machine. IPv4 is tried before IPv6.
-
-    Raises OSError.
-    """
+    """Connect to `localhost:port` in the namespace, if any, by IPv4 and then by IPv6. Raises OSError."""
     failures = []
     for family, host, name in ((socket.AF_INET, "127.0.0.1", "tcp4 127.0.0.1"), (socket.AF_INET6, "::1", "tcp6 [::1]")):
         try:

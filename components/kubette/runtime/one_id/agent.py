@@ -139,7 +139,7 @@ class _Agent:
 
 
 def _process(thread: int) -> tuple[tuple[int, bytes], int]:
-    """A name for the thread's process that no later one has, and the number of its threads."""
+    """Return a key for the thread's process that no later process has, and its number of threads."""
     with open(f"/proc/{thread}/status", "rb") as status:
         pid = int(status.read().partition(b"\nTgid:")[2].split()[0])
     with open(f"/proc/{pid}/stat", "rb") as line:

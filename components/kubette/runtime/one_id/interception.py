@@ -80,7 +80,7 @@ class Notification:
         self._id, self.thread, _, self.number, _, _, self.argument = struct.unpack_from("QIIiIQI", received)
 
     def answer(self, error: int = 0) -> None:
-        """The call ends without having been made."""
+        """End an intercepted system call without executing it."""
         fcntl.ioctl(self._listener, _SEND, struct.pack("QqiI", self._id, 0, -error, 0))
 
     def let_pass(self) -> None:

@@ -15,7 +15,7 @@ def group(parent: str, container_id: str) -> str:
 
 
 def limits(resources: api_pb2.LinuxContainerResources, has_stand_ins: bool) -> control_groups.Limits:
-    """The values that containerd and runc write for a container's resources."""
+    """Return the limits that containerd and runc write for a container's resources."""
     memory = max(resources.memory_limit_in_bytes, 0)
     # CRI counts memory and swap together. Without a value, limited memory gets no swap.
     swap = max(resources.memory_swap_limit_in_bytes - memory, 0)

@@ -169,7 +169,7 @@ class Containers:
         return container.id
 
     def _tell_images_in_use(self) -> None:
-        """The host deletes no layer under a container."""
+        """List the images in use for the host, so that it deletes no layer under a container."""
         used: set[str] = set()
         for container in self.store:
             used.update([container.status.image_id, *container.status.volume_image_ids])
@@ -245,10 +245,7 @@ class Containers:
         return f"/proc/{target.status.pid}/ns/pid"
 
     async def start(self, container: records.Container) -> None:
-        """StartContainer.
-
-        A container whose program cannot be executed has exited with 128, StartError, as containerd shows it.
-        """
+        """Start a container. As in containerd, a failed exec shows as StartError with the exit code 128."""
         status = container.status
         if status.state != api_pb2.CONTAINER_CREATED or container.id in self._starting:
             shown = api_pb2.ContainerState.Name(status.state)
@@ -341,16 +338,15 @@ class Containers:
         await self._init.kill(container.unit, number)
         self._signalled.add(container.id)
 
-        def is_settled() -> bool:
-            return exited.is_set() or self._now_ns() - container.status.started_at >= STARTING_S_MAX * 1e9
-
-        if unheard and not is_settled():
-            await polling.until(lambda: is_settled() or _catches(pid, number), pause=STARTING_LOOK_S)
-            if _catches(pid, number):
+        async for pauses in polling.Attempts(pause=STARTING_LOOK_S):
+            if pauses and _catches(pid, number):
                 await self._init.kill(container.unit, number)
+                return
+            if not unheard or exited.is_set() or self._now_ns() - container.status.started_at >= STARTING_S_MAX * 1e9:
+                return
 
     def stop_signal(self, container: records.Container) -> int:
-        """The pod's own, else the image's, else SIGTERM."""
+        """Return the stop signal of the pod's spec, or else the image's, or else SIGTERM."""
         own = api_pb2.Signal.Name(container.config.stop_signal).removeprefix("SIGNAL_")
         return signal_number(container.status.stop_signal if own == "RUNTIME_DEFAULT" else own)
 

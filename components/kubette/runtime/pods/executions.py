@@ -185,16 +185,13 @@ class Executor:
                     await _ready([orders.fileno()], write=True)
 
     def close(self) -> None:
-        """The helper ends, and with it what it has started."""
+        """End the helper, which kills the processes that it has started."""
         if self._helper is not None:
             self._helper[1].close()
 
     @contextlib.asynccontextmanager
     async def executing(self, pid: int, spec_path: Path, command: Command) -> AsyncIterator[Execution]:
-        """Run a command beside process `pid` for the length of the block; leaving it early kills it.
-
-        Raises CriError when it cannot be executed.
-        """
+        """Run a command beside process `pid`, and kill it when the block ends. Raises CriError if it cannot start."""
         spec: specs.Spec = json.loads(spec_path.read_text())
         process: specs.Process = {**spec["process"], "argv": list(command.argv), "tty": command.tty}
         if command.tty:
@@ -213,10 +210,7 @@ class Executor:
     async def run_to_end(
         self, pid: int, spec_path: Path, argv: list[str], timeout_s: float
     ) -> tuple[bytes, bytes, int]:
-        """ExecSync: stdout, stderr, exit code.
-
-        Raises CriError DEADLINE_EXCEEDED when the time is up; the process is killed.
-        """
+        """Return a command's stdout, stderr and exit code. A timeout kills it, and raises CriError."""
         collected = {"stdout": bytearray(), "stderr": bytearray()}
         try:
             async with asyncio.timeout(timeout_s or None), self.executing(pid, spec_path, Command(argv)) as execution:

@@ -111,7 +111,6 @@ class Store(Generic[R]):
 
     def __init__(self, directory: Path, kind: type[R], config: type[Any], status: type[Any], what: str) -> None:
         self._directory = directory
-        self._kind = kind
         self._what = what
         self._records: dict[str, R] = {}
         for path in sorted(directory.iterdir()) if directory.is_dir() else ():

@@ -80,7 +80,7 @@ class Sandboxes:
         return str(self.state_directory(sandbox.id) / "shm")
 
     def etc_files(self, sandbox: records.Sandbox) -> dict[str, str]:
-        """The sandbox's files that its containers see in /etc."""
+        """Return the sandbox's files that its containers see in /etc."""
         directory = self.store.path(sandbox.id)
         return {f"/etc/{name}": str(directory / name) for name in ("hostname", "hosts", "resolv.conf")}
 
@@ -204,10 +204,7 @@ class Sandboxes:
             self._network.make_namespace(sandbox.id)
 
     async def stop(self, sandbox: records.Sandbox) -> None:
-        """Kill the pause process and give the network back; doing it again is no error.
-
-        The containers are stopped already.
-        """
+        """Kill the pause process and release the network, after the containers have stopped. This is idempotent."""
         sandbox.status.ready = False
         await self._take_back(sandbox)
         self.store.save(sandbox)
@@ -240,7 +237,7 @@ class Sandboxes:
     # -- what init tells
 
     def unit_gone(self, sandbox: records.Sandbox) -> None:
-        """The pause process has ended."""
+        """Note that the pause process has ended."""
         if sandbox.status.ready:
             sandbox.status.ready = False
             sandbox.status.pid = 0

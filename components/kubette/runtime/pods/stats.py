@@ -203,7 +203,7 @@ def _interface(sandbox: records.Sandbox) -> api_pb2.NetworkInterfaceUsage | None
 
 
 def metrics(pod: api_pb2.PodSandboxStats) -> api_pb2.PodSandboxMetrics:
-    """The pod's containers as the metrics of `DESCRIPTORS`."""
+    """Return the metrics of `DESCRIPTORS` for the pod's containers."""
 
     def metric(
         name: str, kind: api_pb2.MetricType, container: api_pb2.ContainerStats, value: int, at: int

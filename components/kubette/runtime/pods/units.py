@@ -66,8 +66,8 @@ class Units:
             if event == "UnitChanged":
                 self._changed(cast(Unit, params))
 
-    async def call(self, method: str, **params: object) -> Any:
-        """A method of init; waits for the connection if it is being made again."""
+    async def call(self, method: str, **params: Any) -> Any:
+        """Call a method of init. During a reconnection, this waits."""
         async with asyncio.timeout(init_client.CALL_TIMEOUT_S):
             await self.connected.wait()
         assert self._connection is not None, "connected without a connection"
@@ -100,6 +100,6 @@ class Units:
 
     @contextlib.asynccontextmanager
     async def attach(self, name: str) -> AsyncIterator[init_client.Attachment]:
-        """A unit's output and input, over a connection of its own."""
+        """Attach to a unit's output and input, over a separate connection."""
         async with init_client.attach(name, self._path) as attachment:
             yield attachment

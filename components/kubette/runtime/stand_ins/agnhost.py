@@ -12,7 +12,6 @@ import json
 import os
 import signal
 import socket
-import socketserver
 import subprocess
 import sys
 import threading
@@ -26,10 +25,8 @@ _SHELL_TIMEOUT_S = 60.0
 _LIVENESS_S = 10.0
 
 
-class _Server(socketserver.ThreadingMixIn, http.server.HTTPServer):
-    daemon_threads = True
+class _Server(http.server.ThreadingHTTPServer):
     request_queue_size = 128
-    address_family = socket.AF_INET
 
 
 Route = Callable[[dict[str, str], http.server.BaseHTTPRequestHandler], tuple[int, str]]

@@ -3,14 +3,12 @@
 import http.server
 import os
 import signal
-import socketserver
 import sys
 import time
 from collections.abc import Sequence
 
 
-class _Server(socketserver.ThreadingMixIn, http.server.HTTPServer):
-    daemon_threads = True
+class _Server(http.server.ThreadingHTTPServer):
     request_queue_size = 128
 
 

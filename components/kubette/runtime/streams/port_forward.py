@@ -30,20 +30,10 @@ Dial = Callable[[int], Awaitable[tuple[asyncio.StreamReader, asyncio.StreamWrite
 async def serve(request: wire.Request, dial: Dial, ports: tuple[int, ...]) -> None:
     """Upgrade the connection and forward over it until the client hangs up."""
     if request.is_spdy:
-        if wire.choose(request.listed("x-stream-protocol-version"), (SPDY_PROTOCOL, "")) is None:
-            await request.refuse(
-                403,
-                (
-                    "unable to upgrade: unable to negotiate protocol: client supports "
-                    f"{request.listed('x-stream-protocol-version')}"
-                ),
-            )
-            return
-        await _forward_spdy(wire.SpdyServer(await request.accept_spdy(SPDY_PROTOCOL)), dial)
+        if await request.spdy_protocol((SPDY_PROTOCOL, "")) is not None:
+            await _forward_spdy(wire.SpdyServer(await request.accept_spdy(SPDY_PROTOCOL)), dial)
     elif request.is_websocket:
-        protocol = wire.choose(request.listed("sec-websocket-protocol"), WEBSOCKET_PROTOCOLS)
-        if protocol is None:
-            await request.refuse(400, "unable to upgrade: unsupported protocol")
+        if (protocol := await request.websocket_protocol(WEBSOCKET_PROTOCOLS)) is None:
             return
         messages = await request.accept_websocket(protocol)
         if protocol == TUNNEL_PROTOCOL:

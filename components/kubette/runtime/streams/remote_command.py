@@ -97,22 +97,12 @@ async def serve(
     """Upgrade the connection and carry one session over it."""
     client: Client
     if request.is_websocket:
-        protocol = wire.choose(request.listed("sec-websocket-protocol"), WEBSOCKET_PROTOCOLS)
-        if protocol is None:
-            await request.refuse(400, "unable to upgrade: unsupported protocol")
+        if (protocol := await request.websocket_protocol(WEBSOCKET_PROTOCOLS)) is None:
             return
         client = _WebSocketClient(await request.accept_websocket(protocol), protocol)
         await client.greet(command)
     elif request.is_spdy:
-        protocol = wire.choose(request.listed("x-stream-protocol-version"), SPDY_PROTOCOLS)
-        if protocol is None:
-            await request.refuse(
-                403,
-                (
-                    "unable to upgrade: unable to negotiate protocol: client supports "
-                    f"{request.listed('x-stream-protocol-version')}"
-                ),
-            )
+        if (protocol := await request.spdy_protocol(SPDY_PROTOCOLS)) is None:
             return
         client = _SpdyClient(wire.SpdyServer(await request.accept_spdy(protocol)), protocol)
         await client.collect(command)
@@ -244,7 +234,6 @@ class _SpdyClient:
     """Carries each channel in a stream of its own."""
 
     def __init__(self, server: wire.SpdyServer, protocol: str) -> None:
-        self._server = server
         self._streams: dict[str, wire.SpdyStream] = {}
         self._opened = aiter(server)
         self._v4 = protocol.startswith(("v4", "v5"))

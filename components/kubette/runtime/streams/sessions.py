@@ -44,10 +44,7 @@ class Command:
 
 
 class Attached:
-    """A container's own streams, through init.
-
-    With `is_input_once` its input ends with the first who gave some; else it stays open for the next.
-    """
+    """Joins a container's own streams through init. With `is_input_once`, its stdin ends with the first client's."""
 
     def __init__(
         self, attachment: init_client.Attachment, exit_code: Callable[[], Awaitable[int]], is_input_once: bool

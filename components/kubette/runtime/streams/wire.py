@@ -45,6 +45,20 @@ class Request:
         headers = {"Content-Type": "text/plain; charset=utf-8", "Content-Length": str(len(body)), "Connection": "close"}
         await self._client.answer(status, headers.items(), body)
 
+    async def websocket_protocol(self, supported: Sequence[str]) -> str | None:
+        """Return the protocol to use, or refuse the request and return None."""
+        protocol = choose(self.listed("sec-websocket-protocol"), supported)
+        if protocol is None:
+            await self.refuse(400, "unable to upgrade: unsupported protocol")
+        return protocol
+
+    async def spdy_protocol(self, supported: Sequence[str]) -> str | None:
+        offered = self.listed("x-stream-protocol-version")
+        protocol = choose(offered, supported)
+        if protocol is None:
+            await self.refuse(403, f"unable to upgrade: unable to negotiate protocol: client supports {offered}")
+        return protocol
+
     async def accept_websocket(self, protocol: str) -> "Messages":
         key = generate_accept_token(self._head.get("sec-websocket-key").encode()).decode()
         await self._switch({"Upgrade": "websocket", "Sec-WebSocket-Accept": key, "Sec-WebSocket-Protocol": protocol})
@@ -195,10 +209,7 @@ class SpdyStream:
 
 
 class SpdyServer:
-    """The server's end of a SPDY connection over raw or tunnelled bytes.
-
-    Iterating reads the connection and yields the streams the client opens.
-    """
+    """Serves SPDY over raw or tunnelled bytes. Iterating reads them, and yields each stream that the client opens."""
 
     def __init__(self, transport: Bytes | Messages) -> None:
         self._transport = transport

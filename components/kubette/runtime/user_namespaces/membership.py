@@ -38,10 +38,15 @@ def of_process(process: "specs.Process") -> UserNamespace | None:
 
 def hand_over_streams(users: UserNamespace) -> None:
     """Give the standard streams to the pod's root, who cannot take them once inside the namespace."""
+    give_streams(users.root_uid, users.root_gid)
+
+
+def give_streams(uid: int, gid: int = -1) -> None:
+    """Change the streams' owner, because images link their logs to /dev/stdout and only the owner can open a pipe."""
     for stream in range(3):
         with contextlib.suppress(OSError):
             if stat.S_ISFIFO(os.fstat(stream).st_mode) or os.isatty(stream):
-                os.fchown(stream, users.root_uid, users.root_gid)
+                os.fchown(stream, uid, gid)
 
 
 def enter(namespace_fd: int) -> None:
