@@ -81,8 +81,7 @@ def _renew(connection: Connection, lease: int, timeout_s: float | None = None) -
 
 
 def keep_alive(connection: Connection, lease: int, ttl_s: float = 0.0) -> Iterator[pb.LeaseKeepAliveResponse]:
-    """Renew a lease whenever a third of its time is over; ends when it is gone, or nobody could be told to renew it for
-    all of its time.
+    """Renew a lease after each third of its TTL, until it is gone or no renewal succeeds for a whole TTL.
 
     `ttl_s` is how long it lives now, 0 if that is not known: then the first renewal must succeed. Raises CommandError
     if it does not.

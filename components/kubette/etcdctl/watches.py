@@ -5,13 +5,13 @@ Counterpart of the watcher of upstream's client (clientv3).
 
 import queue
 import threading
+import time
 from collections import deque
 from collections.abc import Iterator
 
 from kubette.etcd_api import rpc_pb2 as pb
 from kubette.etcdctl.connection import PAUSE_S, Connection, RpcFailure
 from kubette.etcdctl.errors import CommandError
-from kubette.stdx import polling
 
 _EVERY_WATCH = -1  # of a stream: whom a response to a progress request is for
 
@@ -53,9 +53,7 @@ class Watches:
 
         Raises CommandError if no endpoint was ever reached, or no other stream would do.
         """
-        for failures in polling.Attempts(pause=PAUSE_S):
-            if failures:
-                self._ask_anew()
+        while True:
             requests = self._requests
             try:
                 sent = iter(requests.get, None)
@@ -69,6 +67,8 @@ class Watches:
                     raise
             finally:
                 requests.put(None)  # whoever sends them is done
+            time.sleep(PAUSE_S)
+            self._ask_anew()
 
     def _ask_anew(self) -> None:
         with self._lock:

@@ -5,7 +5,7 @@ over.
 import asyncio
 
 from kubette.component_base import logs
-from kubette.etcd.member.proposals import Proposals, unawaited
+from kubette.etcd.member.proposals import Proposals
 from kubette.etcd.state.apply import State
 from kubette.etcd.wire import int_field
 from kubette.etcd_api.errors import RpcError
@@ -62,13 +62,10 @@ class LeaseExpirer:
                 for lease_id in self._state.lessor.expired(now, LEASE_REVOKE_BATCH):
                     try:
                         # Never by way of another leader, which has extended the lease: none ends before its time.
-                        future = self._proposals.propose(
-                            9, int_field(1, lease_id), as_root=True, as_leader_of=self._term_led
-                        )
+                        self._proposals.propose(9, int_field(1, lease_id), as_root=True, as_leader_of=self._term_led)
                     except RpcError:
                         break
                     self.expired += 1
-                    future.add_done_callback(unawaited)
             pause = min(max(self._state.lessor.next_expiry() - now, 0.05), 3600.0) if self._is_leader else 3600.0
             try:
                 async with asyncio.timeout(pause):
@@ -82,9 +79,7 @@ class LeaseExpirer:
         now = int(self._clock.wall() * 1e9)
         if self._is_leader and due and due <= now:
             try:
-                self._proposals.propose(2, V2Request(Method="SYNC", Time=now).SerializeToString()).add_done_callback(
-                    unawaited
-                )
+                self._proposals.propose(2, V2Request(Method="SYNC", Time=now).SerializeToString())
             except RpcError as error:
                 log.v(1, "Could not expire keys of the v2 store yet", err=error)
 

@@ -239,7 +239,10 @@ class Server:
         log.info("leadership transfer starting", **who)
         self.node.transfer_leadership(target)
         self.raft.nudge()
-        await polling.until(lambda: self.lead == target or is_in_vain(), self.limits.request_timeout_s, LEADER_LOOK_S)
+        deadline = self.clock.monotonic() + self.limits.request_timeout_s
+        await polling.until(
+            lambda: self.lead == target or self.clock.monotonic() > deadline or is_in_vain(), pause=LEADER_LOOK_S
+        )
         if self.lead != target:
             raise errors.error(errors.TIMEOUT)
         log.info("leadership transfer finished", **who)

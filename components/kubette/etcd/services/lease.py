@@ -15,7 +15,6 @@ from kubette.etcd_api import errors
 from kubette.etcd_api import rpc_pb2 as pb
 from kubette.etcd_api.errors import RpcError
 from kubette.etcd_api.lease_pb2 import LeaseInternalRequest, LeaseInternalResponse
-from kubette.stdx import polling
 
 # fields of InternalRaftRequest
 GRANT = 8
@@ -79,7 +78,8 @@ class Lease:
     async def renew(self, lease_id: int) -> int:
         """The new TTL; 0 when the lease is gone."""
         body = pb.LeaseKeepAliveRequest(ID=lease_id).SerializeToString()
-        async for _ in polling.Attempts(self._server.limits.request_timeout_s, pause=0.05):
+        deadline = self._server.clock.monotonic() + self._server.limits.request_timeout_s
+        while True:
             try:
                 if self._server.is_leader:
                     return await self.renew_as_leader(lease_id)
@@ -87,15 +87,16 @@ class Lease:
             except (OSError, TimeoutError, RpcError) as error:
                 if isinstance(error, RpcError) and error.message == errors.LEASE_NOT_FOUND[1]:
                     return 0
-        raise errors.error(errors.TIMEOUT if self._server.lead else errors.NO_LEADER)
+                if self._server.clock.monotonic() > deadline:
+                    raise errors.error(errors.TIMEOUT if self._server.lead else errors.NO_LEADER) from None
+                await asyncio.sleep(0.05)
 
     async def renew_as_leader(self, lease_id: int) -> int:
         """Only a leader that a quorum confirms renews: another one may have let the lease expire already."""
         server = self._server
         await server.linearizable()
-        async for _ in polling.Attempts(server.limits.request_timeout_s, END_LOOK_S):
-            if not server.is_leader:
-                raise errors.error(errors.NOT_LEADER)
+        deadline = server.clock.monotonic() + server.limits.request_timeout_s
+        while server.is_leader:
             server.leases.follow_cluster_clock()
             now = server.clock.monotonic()
             try:
@@ -103,12 +104,15 @@ class Lease:
             except LeaseNotFoundError:
                 if lease_id not in server.state.lessor.leases:
                     return 0
+                if now > deadline:
+                    raise errors.error(errors.TIMEOUT) from None
                 # Its time is over, and its end on the way through the log. Until then its keys are there, and another
                 # leader would let it live on.
+                await asyncio.sleep(END_LOOK_S)
             else:
                 server.leases.renewed += 1
                 return ttl
-        raise errors.error(errors.TIMEOUT)
+        raise errors.error(errors.NOT_LEADER)
 
     async def time_to_live(self, body: bytes) -> bytes:
         self._server.callers.check_authenticated()

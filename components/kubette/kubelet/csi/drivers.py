@@ -117,9 +117,7 @@ class Drivers:
     async def update_period_s(self, name: str) -> int | None:
         """Return how often the driver wants to be asked for its volume limit, if at all."""
         driver = await self.object_of(name)
-        if driver is None or not self._updates_limits:
-            return None
-        return get_in(driver, "spec", "nodeAllocatableUpdatePeriodSeconds")
+        return get_in(driver, "spec", "nodeAllocatableUpdatePeriodSeconds") if self._updates_limits else None
 
     async def update_info(self, name: str) -> None:
         """Ask a driver for its volume limit, and publish it. A failure is only logged."""

@@ -271,14 +271,15 @@ def status_patch(old: k8s.NodeStatus, new: k8s.NodeStatus) -> dict[str, object]:
 
 def network_error(condition: tuple[bool, str, str] | None) -> str:
     """upstream's text of a network that is not ready; empty when it is."""
-    if condition is None:
-        return "container runtime status check may not have completed yet"
-    ready, reason, message = condition
-    return "" if ready else f"container runtime network not ready: NetworkReady=false reason:{reason} message:{message}"
+    return _not_ready(condition, "network not ready: NetworkReady")
 
 
 def runtime_error(condition: tuple[bool, str, str] | None) -> str:
+    return _not_ready(condition, "not ready: RuntimeReady")
+
+
+def _not_ready(condition: tuple[bool, str, str] | None, what: str) -> str:
     if condition is None:
         return "container runtime status check may not have completed yet"
     ready, reason, message = condition
-    return "" if ready else f"container runtime not ready: RuntimeReady=false reason:{reason} message:{message}"
+    return "" if ready else f"container runtime {what}=false reason:{reason} message:{message}"
