@@ -77,7 +77,7 @@ class Box:
 
     def boot(self) -> None:
         script = _SETUP.format(root=self.root, python=sys.executable)
-        environment = {**os.environ, "PYTHONPATH": str(Path(init_client.__file__).parents[2])}
+        environment = {**os.environ, "PYTHONPATH": str(Path(init_client.__file__).parents[3])}
         console = (self.root / "console").open("ab")
         unshare = ["unshare", "-r", "-m", "-p", "-u", "-f", "--mount-proc", "--kill-child", "sh", "-ec", script]
         self.process = subprocess.Popen(unshare, stdout=console, stderr=console, env=environment)
@@ -109,7 +109,7 @@ class Box:
         command = (
             [sys.executable, "-m", f"kubette.init.commands.{words[0]}", *words[1:]] if words[0] in ours else list(words)
         )
-        environment = {**os.environ, "PYTHONPATH": str(Path(init_client.__file__).parents[2]), "TZ": "UTC"}
+        environment = {**os.environ, "PYTHONPATH": str(Path(init_client.__file__).parents[3]), "TZ": "UTC"}
         inside = ["nsenter", "-t", str(self.pid), "-U", "-m", "-p", "-u", "--preserve-credentials"]
         return subprocess.run([*inside, *command], capture_output=True, text=True, env=environment, check=False)
 
@@ -403,7 +403,7 @@ def test_journalctl_follows_without_missing_a_line(box: Box) -> None:
         "ticker.service", "[Service]\nType=oneshot\nExecStart=/bin/sh -c 'for n in 1 2 3; do echo tick $n; done'\n"
     )
     box.boot()
-    environment = {**os.environ, "PYTHONPATH": str(Path(init_client.__file__).parents[2])}
+    environment = {**os.environ, "PYTHONPATH": str(Path(init_client.__file__).parents[3])}
     inside = ["nsenter", "-t", str(box.pid), "-U", "-m", "-p", "-u", "--preserve-credentials"]
     follow = [sys.executable, "-m", "kubette.init.commands.journalctl", "-f", "-u", "ticker", "-o", "cat"]
     with subprocess.Popen([*inside, *follow], stdout=subprocess.PIPE, text=True, env=environment) as follower:
@@ -417,7 +417,7 @@ def test_journalctl_follows_without_missing_a_line(box: Box) -> None:
 
 @pytest.mark.needs("systemd-analyze")
 def test_systemd_itself_accepts_our_unit_files() -> None:
-    units = sorted((Path(init_client.__file__).parents[3] / "systemd").glob("*.service"))
+    units = sorted((Path(init_client.__file__).parents[4] / "systemd").glob("*.service"))
     assert units
     result = subprocess.run(
         ["systemd-analyze", "verify", *map(str, units)], capture_output=True, text=True, check=False
