@@ -105,10 +105,7 @@ def _apply_change(state: State, entry: Entry) -> None:
 
 
 def has_v2_content(data_dir: Path) -> bool:
-    """Whether the newest snapshot has anything in its v2 store beside what etcd keeps there itself.
-
-    Raises OfflineError.
-    """
+    """Return whether the newest snapshot has v2 keys besides etcd's own. Raises OfflineError."""
     snap_dir = data_dir / "member" / "snap"
     wal_dir = data_dir / "member" / "wal"
     try:
@@ -152,9 +149,7 @@ def write_meta(data_dir: Path, buckets: bbolt.Buckets, meta: Mapping[bytes, byte
 
 
 def v2_nodes(state: State, with_ttl: bool) -> Nodes:
-    """Every node below the root of the users' keys, that one first, by key; those with a time to live only when asked
-    for.
-    """
+    """Return the root of the users' keys and all nodes below it, by key. Those with a TTL need `with_ttl`."""
     found: Nodes = []
 
     def take(node: dict[str, Any]) -> None:
@@ -184,7 +179,7 @@ def as_pairs(nodes: Nodes) -> list[KeyValue]:
     ]
 
 
-def node_json(node: dict[str, Any]) -> bytes:
+def node_json(node: Mapping[str, object]) -> bytes:
     """A node as a transformer reads it."""
     return json.dumps(node, separators=(",", ":"), ensure_ascii=False).encode()
 

@@ -11,7 +11,7 @@ from kubette.component_base.cli.flags import FlagSet, format_duration
 from kubette.etcd_api import rpc_pb2 as pb
 from kubette.etcdctl import versions
 from kubette.etcdctl.cobra import Command
-from kubette.etcdctl.connection import Connection, RpcFailure, all_endpoints
+from kubette.etcdctl.connection import Connection, Response, RpcFailure, all_endpoints
 from kubette.etcdctl.context import Context
 from kubette.etcdctl.errors import CommandError, bad_args
 
@@ -77,11 +77,11 @@ def _active_alarms(connection: Connection) -> str:
 
 
 def _each(
-    context: Context, what: str, ask: Callable[[Connection, str], Any]
-) -> tuple[list[tuple[str, Any]], CommandError | None]:
+    context: Context, what: str, ask: Callable[[Connection, str], Response]
+) -> tuple[list[tuple[str, Response]], CommandError | None]:
     """The responses of all endpoints; failures are told on standard error, the last one is returned."""
     connection = context.connect()
-    answers: list[tuple[str, Any]] = []
+    answers: list[tuple[str, Response]] = []
     last: CommandError | None = None
     for endpoint in all_endpoints(context.settings, context.options.cluster):
         try:

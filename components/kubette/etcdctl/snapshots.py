@@ -6,7 +6,6 @@ import sys
 import time
 from collections.abc import Callable
 from pathlib import Path
-from typing import Any
 
 from kubette.component_base.cli.flags import FlagSet
 from kubette.etcd_api import rpc_pb2 as pb
@@ -23,7 +22,7 @@ _SECTOR_BYTES = 512
 _NO_LIMIT_S = 24 * 3600.0  # a save has no timeout of its own unless one is given
 
 
-def log_line(message: str, level: str = "info", **values: Any) -> None:
+def log_line(message: str, level: str = "info", **values: object) -> None:
     """A line as upstream's zap logger writes it."""
     print(
         json.dumps(
@@ -34,8 +33,7 @@ def log_line(message: str, level: str = "info", **values: Any) -> None:
 
 
 def _save(context: Context) -> None:
-    if len(context.args) != 1:
-        raise bad_args("snapshot save expects one argument")
+    context.need_args(1, "snapshot save expects one argument")
     settings = context.settings
     if len(settings.endpoints) != 1:
         endpoints = " ".join(settings.endpoints)
@@ -99,8 +97,7 @@ def save(connection: Connection, path: Path, endpoint: str, timeout_s: float) ->
 
 def status(context: Context) -> None:
     """`snapshot status`."""
-    if len(context.args) != 1:
-        raise bad_args("snapshot status requires exactly one argument")
+    context.need_args(1, "snapshot status requires exactly one argument")
     from kubette.etcd.storage import snapshot_files
 
     _ = context.style
@@ -113,8 +110,7 @@ def status(context: Context) -> None:
 
 def restore(context: Context) -> None:
     """`snapshot restore`."""
-    if len(context.args) != 1:
-        raise bad_args("snapshot restore requires exactly one argument")
+    context.need_args(1, "snapshot restore requires exactly one argument")
     from kubette.etcd.storage import snapshot_files
 
     options = context.options

@@ -11,7 +11,6 @@ import signal
 import sys
 from collections.abc import Callable, Sequence
 from pathlib import Path
-from typing import Any
 
 from kubette.component_base import logs
 from kubette.component_base.installation import programs
@@ -40,10 +39,7 @@ INHERITED_PREFIX = "KUBETTE_"
 
 
 def main(argv: Sequence[str] | None = None, ready: Callable[[], None] = lambda: None) -> int:
-    """Be init until the machine goes down.
-
-    `ready` is called when `systemctl` and whoever has the power switch are answered.
-    """
+    """Run init until the machine goes down. `ready` is called once `systemctl` and the power switch work."""
     words = sys.argv[1:] if argv is None else list(argv)
     if words:
         print(f"kubette-init: unknown argument {words[0]}", file=sys.stderr)
@@ -89,7 +85,7 @@ async def _run(ready: Callable[[], None]) -> int:
 
 
 def base_environment() -> dict[str, str]:
-    """What every service's environment starts from."""
+    """Return the variables that every service starts with."""
     inherited = {
         name: value
         for name, value in os.environ.items()
@@ -98,10 +94,10 @@ def base_environment() -> dict[str, str]:
     return {"PATH": os.environ.get("PATH", spawn.DEFAULT_PATH), "LANG": "C.UTF-8", **inherited}
 
 
-def _report(loop: asyncio.AbstractEventLoop, context: dict[str, Any]) -> None:
+def _report(loop: asyncio.AbstractEventLoop, context: dict[str, object]) -> None:
     """An exception in a callback: PID 1 says so and goes on."""
     error = context.get("exception")
-    log.error("Callback failed", err=error if isinstance(error, BaseException) else context.get("message", ""))
+    log.error("Callback failed", err=error if isinstance(error, BaseException) else str(context.get("message", "")))
     if isinstance(error, BaseException):
         import traceback
 

@@ -1,11 +1,10 @@
-"""Reads that see everything acknowledged before they came: one round of heartbeats serves all that came before it began
-(diss. §6.4, ReadIndex).
-"""
+"""Makes reads linearizable. One round of heartbeats serves all reads that came before it (diss. §6.4, ReadIndex)."""
 
 import asyncio
 import heapq
 from collections.abc import Callable, Sequence
 
+from kubette.etcd.member import futures
 from kubette.etcd.member.measures import Measures
 from kubette.etcd.state.apply import State
 from kubette.etcd_api import errors
@@ -18,10 +17,7 @@ _Read = tuple[float, "asyncio.Future[None]"]  # when it came, and who waits for 
 
 
 class LinearizableReads:
-    """Those of one member.
-
-    `ask` takes a context to Raft, whose response comes to `indexed`; `timeout_s` is what a read waits at most.
-    """
+    """`ask` passes a context to Raft, which responds through `indexed`. A read waits for at most `timeout_s`."""
 
     def __init__(
         self,
@@ -76,7 +72,7 @@ class LinearizableReads:
         self._measures.counts["slow_read_indexes"] += 1
         overdue = [future for came, future in reads + self._queue if now - came > self._timeout_s and not future.done()]
         for future in overdue:
-            future.set_exception(errors.error(errors.TIMEOUT if has_leader else errors.NO_LEADER))
+            futures.fail(future, errors.error(errors.TIMEOUT if has_leader else errors.NO_LEADER))
         self.failed += bool(overdue)
         if all(future.done() for _, future in reads):
             self._begin()

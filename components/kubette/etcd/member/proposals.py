@@ -7,6 +7,7 @@ from collections.abc import Callable, Sequence
 
 from google.protobuf.message import Message
 
+from kubette.etcd.member import futures
 from kubette.etcd.member.callers import Callers
 from kubette.etcd.member.limits import Limits
 from kubette.etcd.member.raft_loop import RaftLoop
@@ -60,8 +61,7 @@ class Proposals:
     def propose(
         self, number: int, body: bytes, as_root: bool = False, as_leader_of: int = 0
     ) -> "asyncio.Future[bytes]":
-        """Put a request (field `number` of InternalRaftRequest, encoded) into the log; the future is its response,
-        applied. Raises RpcError.
+        """Propose an encoded field `number` of InternalRaftRequest. The future gets the response. Raises RpcError.
 
         With `as_leader_of` a term it is void once this member leads no more in that term.
         """
@@ -92,14 +92,11 @@ class Proposals:
             return
         if (NOSPACE, self._member_id) not in state.alarms:
             alarm = AlarmRequest(action=AlarmRequest.ACTIVATE, memberID=self._member_id, alarm=NOSPACE)
-            self.propose(10, alarm.SerializeToString(), as_root=True).add_done_callback(unawaited)
+            self.propose(10, alarm.SerializeToString(), as_root=True)
         raise errors.error(errors.NO_SPACE)
 
     def propose_message(self, number: int, kind: type[Message], body: bytes) -> "asyncio.Future[bytes]":
-        """The same for a request that came encoded and goes on so: what cannot be read must not get into the log.
-
-        Raises DecodeError as well.
-        """
+        """Propose an encoded request, or raise DecodeError, because an unreadable one must not enter the log."""
         kind.FromString(body)
         return self.propose(number, body)
 
@@ -118,7 +115,7 @@ class Proposals:
         if future is None or future.done():
             return False
         if isinstance(result, RpcError):
-            future.set_exception(result)
+            futures.fail(future, result)
         else:
             future.set_result(result)
         return True
@@ -132,11 +129,9 @@ class Proposals:
             self._proposed.popleft()
 
     def fail_lost(self, term: int) -> None:
-        """The first entry of `term` is applied: what went to an earlier leader and is not applied by now is lost with
-        it.
+        """Fail the open proposals to earlier leaders, now that the first entry of `term` is applied.
 
-        Or nearly so (a deposed leader may pass it on): the error is not definite. Upstream lets the client wait for its
-        timeout.
+        The error is not definite, because a deposed leader may pass them on. Upstream lets the client time out.
         """
         while self._proposed and self._proposed[0][0] < term:
             for request_id in self._proposed.popleft()[1]:
@@ -168,6 +163,6 @@ class Proposals:
 
 
 def unawaited(future: "asyncio.Future[bytes]") -> None:
-    """The callback of a proposal whose response nobody waits for."""
+    """Mark a future's error as seen. Proposals do not need it, because `futures.fail` does that."""
     if not future.cancelled():
         future.exception()  # what is still to be done will be asked for again

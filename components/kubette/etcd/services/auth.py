@@ -4,7 +4,6 @@ import asyncio
 import base64
 import secrets
 from collections.abc import Callable
-from typing import Any
 
 from kubette.etcd import version
 from kubette.etcd.member import passwords
@@ -65,9 +64,7 @@ class Auth:
         return lambda body: self._server.proposals.propose_message(number, kind, body)
 
     async def status(self, body: bytes) -> bytes:
-        """Read here: upstream asks by way of the log, where a member of 3.4 would end at a request that it does not
-        know.
-        """
+        """Read the status locally. Upstream proposes the request, which would crash a member of 3.4."""
         request = pb.AuthStatusRequest.FromString(body)
         self._server.callers.check_admin()
         await self._server.linearizable()
@@ -84,7 +81,7 @@ class Auth:
         await self._hash(request)
         return await self._server.proposals.propose(USER_CHANGE_PASSWORD, request.SerializeToString())
 
-    async def _hash(self, request: Any) -> None:
+    async def _hash(self, request: pb.AuthUserAddRequest | pb.AuthUserChangePasswordRequest) -> None:
         """Here, once: neither the log nor another member shall see the password, and all shall hold the same hash."""
         hashed = await asyncio.to_thread(passwords.hash_password, request.password, self._bcrypt_cost)
         request.hashedPassword = base64.b64encode(hashed).decode()

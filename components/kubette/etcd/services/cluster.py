@@ -1,6 +1,5 @@
 """The Cluster service: who is a member, and changes of that, one at a time."""
 
-import asyncio
 import math
 from collections.abc import Awaitable, Callable, Sequence
 
@@ -13,15 +12,13 @@ from kubette.etcd.wire import bytes_field
 from kubette.etcd_api import errors, raft_pb2
 from kubette.etcd_api import rpc_pb2 as pb
 from kubette.raft.messages import ConfChangeType
+from kubette.stdx import polling
 
 LEARNER_READY = 0.9  # of the leader's log must have arrived (upstream's readyPercentThreshold)
 
 
 class Cluster:
-    """One instance a server.
-
-    `forward` asks the leader: path and body; `connected_s` tells for how long another member has been heard of.
-    """
+    """`forward` sends a path and a body to the leader. `connected_s` returns how long a member has been connected."""
 
     def __init__(
         self,
@@ -113,11 +110,11 @@ class Cluster:
                 await self._forward(f"/members/promote/{node}", b"")
             except (OSError, TimeoutError) as error:
                 raise errors.error(errors.TIMEOUT) from error
-            for _ in range(100):
+            async for _ in polling.Attempts(pause=0.02, count_max=100):
                 known = self._server.state.membership.members.get(node)
                 if known is not None and not known.is_learner:
                     break
-                await asyncio.sleep(0.02)
+
             return self._with_members()
         await self.promote_as_leader(node)
         return self._with_members()

@@ -164,7 +164,7 @@ def _error(error: RpcError) -> bytes:
     return _dump({"error": error.message, "message": error.message, "code": int(error.code)})
 
 
-def _dump(document: Any) -> bytes:
+def _dump(document: object) -> bytes:
     return json.dumps(document, separators=(",", ":"), ensure_ascii=False).encode()
 
 
@@ -182,10 +182,7 @@ class _Codec:
         self._json: Any = json_format
 
     def decode(self, body: bytes) -> bytes:
-        """Raises RpcError on what is no JSON object of the request.
-
-        An empty body is an empty request; unknown names are skipped.
-        """
+        """Convert a JSON request, which may be empty. Unknown names are skipped. Raises RpcError."""
         if not body.strip():
             return b""
         try:
@@ -195,7 +192,7 @@ class _Codec:
         except RecursionError:
             raise RpcError(Code.INVALID_ARGUMENT, _TOO_DEEP) from None
 
-    def pack(self, document: Any) -> bytes:
+    def pack(self, document: object) -> bytes:
         with contextlib.suppress(self._json.ParseError, ValueError, RecursionError):
             if isinstance(document, dict):
                 packed: bytes = self._json.ParseDict(
@@ -206,7 +203,7 @@ class _Codec:
 
         raise RpcError(Code.INVALID_ARGUMENT, json_faults.fault(document, self._request.DESCRIPTOR))
 
-    def document(self, answer: bytes) -> Any:
+    def document(self, answer: bytes) -> object:
         return self._json.MessageToDict(self._answer.FromString(answer), preserving_proto_field_name=True)
 
     def encode(self, answer: bytes) -> bytes:
@@ -224,10 +221,7 @@ def _syntax_error(error: ValueError, body: bytes) -> str:
 
 
 class _HttpStream:
-    """A streaming call whose messages are JSON documents in an HTTP/1.1 body, either way.
-
-    Looks like serving.grpc's Call to a method.
-    """
+    """Stands in for a gRPC `Call`, and streams its messages as JSON documents in both HTTP/1.1 bodies."""
 
     def __init__(self, codec: _Codec, metadata: list[Header]) -> None:
         self.metadata = metadata
@@ -354,7 +348,7 @@ class _HttpStream:
             self.finish()
 
 
-async def _documents(request: Request, reader: asyncio.StreamReader) -> AsyncIterator[Any]:
+async def _documents(request: Request, reader: asyncio.StreamReader) -> AsyncIterator[object]:
     """The JSON documents of a body, each as soon as it is complete. Raises ValueError."""
     decoder = json.JSONDecoder()
     buffer = b""

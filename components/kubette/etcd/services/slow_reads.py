@@ -1,6 +1,4 @@
-"""Pure: what the log says of a read that took too long, in upstream's form: the first thing to look for when a cluster
-is slow.
-"""
+"""Pure: formats upstream's log line about a read that took too long."""
 
 from typing import Any
 
@@ -12,7 +10,7 @@ from kubette.etcd_api import rpc_pb2 as pb
 MESSAGE = "apply request took too long"
 
 
-def fields(request: pb.RangeRequest, answer: bytes | None, took_s: float, expected_s: float) -> dict[str, Any]:
+def fields(request: pb.RangeRequest, answer: bytes | None, took_s: float, expected_s: float) -> dict[str, str]:
     """Of the line; without a response the read has failed."""
     told = (
         ""

@@ -10,7 +10,7 @@ import os
 import socket
 import ssl
 from collections.abc import Callable, Coroutine
-from typing import Any, Protocol
+from typing import Protocol
 from urllib.parse import urlsplit
 
 from kubette.component_base.crypto import tls_port
@@ -31,16 +31,13 @@ class Gatekeeper(Protocol):
     def refusal(self, transport: asyncio.BaseTransport) -> str | None:
         """Why not; empty to let in, None when `looked_up` must be asked."""
 
-    def looked_up(self, transport: asyncio.BaseTransport) -> Coroutine[Any, Any, str]: ...
+    def looked_up(self, transport: asyncio.BaseTransport) -> Coroutine[object, object, str]: ...
 
     def refuse(self, transport: asyncio.BaseTransport, reason: str) -> None: ...
 
 
 class Sniffer(asyncio.Protocol):
-    """Decides by the first bytes, then hands the connection over.
-
-    Without `http` there is gRPC only, and the reverse.
-    """
+    """Hands a connection to the HTTP or the gRPC server, according to its first bytes. Either may be absent."""
 
     def __init__(
         self,
@@ -132,9 +129,7 @@ class Sniffer(asyncio.Protocol):
 
 
 class _Greeter(asyncio.Protocol):
-    """Takes a new connection from the server, unread, to where its handshake is counted: the loop's own handshakes can
-    be neither seen nor ended.
-    """
+    """Takes over a new connection before its handshake, because the loop's own cannot be counted or ended."""
 
     def __init__(
         self, handshakes: tls_port.Handshakes, new_protocol: tls_port.NewProtocol, context: ssl.SSLContext
@@ -171,8 +166,7 @@ async def listen(
     reuse_port: bool = False,
     later: bool = False,
 ) -> asyncio.Server:
-    """Listen on a URL; a port in use is a StartupError in Go's words. With `later`, who connects waits until the
-    server's `start_serving`.
+    """Listen on a URL, or raise StartupError in Go's words. With `later`, clients wait until `start_serving`.
 
     Bodies over HTTP/1.1 may be so large that a request of `max_request_bytes` fits in, however it is written.
     """

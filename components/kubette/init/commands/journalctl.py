@@ -12,7 +12,7 @@ from collections.abc import Iterable, Iterator, Sequence
 from pathlib import Path
 
 from kubette.init.commands import bus, catalog
-from kubette.init.commands.systemctl_options import mangle
+from kubette.init.commands.systemctl_options import UsageError, mangle
 from kubette.init.output import journal, journal_text
 from kubette.init.output.journal_text import Filter, Record
 from kubette.init.unit_files import unit_file
@@ -88,15 +88,8 @@ _OPTIONS = {
 }
 
 
-class UsageError(Exception):
-    """The text is journalctl's."""
-
-
 def parse_options(argv: Sequence[str]) -> tuple[dict[str, list[str]], list[str]]:
-    """Options by attribute, and FIELD=value matches.
-
-    Short options may be bundled (`-xeu kubelet`). Raises UsageError.
-    """
+    """Return the options and the FIELD=value matches. Short options may be bundled (`-xeu`). Raises UsageError."""
     found: dict[str, list[str]] = {}
     matches: list[str] = []
     rest = list(argv)
@@ -305,7 +298,7 @@ def _vacuum(wishes: dict[str, str], directory: str) -> int:
 
 
 def _bytes(text: str) -> int:
-    """`500M`; the units are powers of 1024. Raises ValueError."""
+    """Parse a size such as `500M`, whose unit is a power of 1024. Raises ValueError."""
     found = re.fullmatch(r"(\d+)([KMGT]?)B?", text.strip())
     if found is None:
         raise ValueError(text)
@@ -313,7 +306,7 @@ def _bytes(text: str) -> int:
 
 
 def _count(options: dict[str, list[str]], follow: bool) -> int | None:
-    """How many lines; None for all."""
+    """Return the number of lines to show, or None for all."""
     if "lines" in options:
         text = options["lines"][-1] or str(_DEFAULT_FOLLOW_LINES)
         if text == "all":
@@ -357,7 +350,7 @@ def _filter(options: dict[str, list[str]], matches: list[str], directory: str) -
 
 
 def _boot(text: str, directory: str) -> str:
-    """`0` the current boot, `-1` the one before, `1` the first, or an id."""
+    """Resolve a boot: `0` is the current one, `-1` the one before and `1` the first. An ID stands for itself."""
     boots = [boot_id for boot_id, _, _ in journal.boots(directory)]
     if re.fullmatch(r"[0-9a-f]{32}", text):
         return text
@@ -372,7 +365,7 @@ def _boot(text: str, directory: str) -> str:
 
 @dataclasses.dataclass(frozen=True, slots=True)
 class Look:
-    """How records are shown."""
+    """Holds the options that decide how records are shown."""
 
     mode: str
     zone: datetime.tzinfo | None
@@ -425,7 +418,7 @@ class Follower:
             raise UsageError(f"Failed to watch {directory}: {error.strerror}") from error
 
     def records(self, accept: Filter, last: Record | None) -> Iterable[Record]:
-        """For ever: the wanted records after `last`."""
+        """Yield the wanted records after `last`, without end."""
         since_us = last.time_us if last is not None else 0
         # Records of the same microsecond as the last one shown are told apart by equality.
         shown = {last} if last is not None else set[Record]()

@@ -2,7 +2,7 @@
 
 import datetime
 from collections.abc import Mapping, Sequence
-from typing import Any
+from typing import Any, TypedDict
 
 from kubette.init.units import exit_status
 
@@ -11,8 +11,44 @@ COLORS = {"active": "32", "reloading": "32", "failed": "31"}
 _TREE_WIDTH = 120
 
 
+class Unit(TypedDict, total=False):
+    """The properties of a unit that the commands read by name."""
+
+    Id: str
+    Description: str
+    Documentation: list[str]
+    LoadState: str
+    ActiveState: str
+    SubState: str
+    Result: str
+    FragmentPath: str
+    DropInPaths: list[str]
+    UnitFileState: str
+    UnitFilePreset: str
+    Transient: bool
+    ConditionResult: bool
+    ActiveEnterTimestamp: float
+    ActiveExitTimestamp: float
+    InactiveEnterTimestamp: float
+    InactiveExitTimestamp: float
+    NextElapseUSecRealtime: float
+    Unit: str
+    MainPID: int
+    ControlPID: int
+    ExecMainPID: int
+    ExecMainCode: str
+    ExecMainStatus: int
+    ExecStart: list[dict[str, Any]]
+    StatusText: str
+    Processes: list[dict[str, Any]]
+    TasksCurrent: int
+    MemoryCurrent: int
+    CPUUsageNSec: int
+    ControlGroup: str
+
+
 def format_bytes(count: int) -> str:
-    """`912.0K`, `12.3M` as systemd writes sizes."""
+    """Format a size as systemd does, such as `912.0K` or `12.3M`."""
     if count < 1024:
         return f"{count}B"
     size = float(count)
@@ -24,7 +60,7 @@ def format_bytes(count: int) -> str:
 
 
 def format_cpu(nanoseconds: int) -> str:
-    """`56ms`, `1.123s`, `2min 3.500s`."""
+    """Format a CPU time, such as `56ms`, `1.123s` or `2min 3.500s`."""
     milliseconds = nanoseconds // 1_000_000
     if milliseconds < 1000:
         return f"{milliseconds}ms"
@@ -43,7 +79,7 @@ _SPANS = (
 
 
 def format_ago(seconds: float) -> str:
-    """`5s ago`, `3min 4s ago`, `2h 3min ago`, `4 days ago` (systemd's format_timestamp_relative)."""
+    """Format an age, such as `3min 4s ago` or `4 days ago` (systemd's format_timestamp_relative)."""
     s = max(0, int(seconds))
     for length, one, many in _SPANS:
         if s >= length:
@@ -57,7 +93,7 @@ def format_ago(seconds: float) -> str:
 
 
 def format_time(seconds: float, zone: datetime.tzinfo | None = None) -> str:
-    """`Mon 2024-01-15 10:00:00 UTC`; `n/a` for never."""
+    """Format a time, such as `Mon 2024-01-15 10:00:00 UTC`. Zero is `n/a`."""
     if not seconds:
         return "n/a"
     return datetime.datetime.fromtimestamp(int(seconds), zone).astimezone(zone).strftime("%a %Y-%m-%d %H:%M:%S %Z")
@@ -68,14 +104,14 @@ def _color(text: str, code: str, colored: bool) -> str:
 
 
 def status(
-    unit: Mapping[str, Any],
+    unit: Unit,
     logs: Sequence[str],
     now: float,
     zone: datetime.tzinfo | None = None,
     colored: bool = False,
     full: bool = False,
 ) -> str:
-    """`systemctl status` of one unit; `full` does not cut long command lines."""
+    """Format `systemctl status` for one unit. With `full`, long command lines are not cut."""
     state = unit["ActiveState"]
     color = COLORS.get(state, "")
     title = unit["Id"] if unit["Description"] == unit["Id"] else f"{unit['Id']} - {unit['Description']}"
@@ -97,7 +133,7 @@ def status(
     return "\n".join(lines)
 
 
-def _loaded(unit: Mapping[str, Any]) -> str:
+def _loaded(unit: Unit) -> str:
     state = unit["LoadState"]
     path = unit["FragmentPath"]
     if state == "not-found":
@@ -132,13 +168,11 @@ def _drop_ins(paths: Sequence[str]) -> list[str]:
     return lines
 
 
-def _active(unit: Mapping[str, Any], now: float, zone: datetime.tzinfo | None, color: str, colored: bool) -> str:
+def _active(unit: Unit, now: float, zone: datetime.tzinfo | None, color: str, colored: bool) -> str:
     state = unit["ActiveState"]
     sub = unit["SubState"]
     result = unit.get("Result", "success")
-    inside = (
-        f" (Result: {result})" if state == "failed" or (state == "activating" and result != "success") else f" ({sub})"
-    )
+    inside = f" (Result: {result})" if state == "failed" else f" ({sub})"
     if state == "activating" and result != "success":
         inside = f" ({sub}) (Result: {result})"
     text = _color(state + (inside if state != "inactive" else " (dead)"), color, colored)
@@ -153,7 +187,7 @@ def _active(unit: Mapping[str, Any], now: float, zone: datetime.tzinfo | None, c
     return f"{text} since {format_time(since, zone)}; {format_ago(now - since)}" if since else text
 
 
-def _service_lines(unit: Mapping[str, Any], full: bool) -> list[str]:
+def _service_lines(unit: Unit, full: bool) -> list[str]:
     lines: list[str] = []
     main = unit["MainPID"]
     processes = unit.get("Processes") or []
@@ -190,7 +224,7 @@ def _program(command: str) -> str:
     return command.split(" ")[0].rpartition("/")[2][:15] if command else "n/a"
 
 
-def _exec_start(unit: Mapping[str, Any]) -> str:
+def _exec_start(unit: Unit) -> str:
     commands = unit.get("ExecStart") or []
     return "ExecStart=" + " ".join(commands[0]["argv"]) if commands else ""
 
@@ -207,39 +241,23 @@ def table(rows: Sequence[Sequence[str]], headings: Sequence[str]) -> list[str]:
 def list_timers(
     timers: Sequence[Mapping[str, Any]], now: float, show_all: bool, legend: bool, zone: datetime.tzinfo | None = None
 ) -> str:
-    """`systemctl list-timers`: what is due first stands first."""
+    """Format `systemctl list-timers`, with the next timer first."""
     rows = []
     for each in sorted(timers, key=lambda one: (one["next"] or float("inf"), one["name"])):
         due = each["next"]
         last = each["last"]
         left = format_ago(due - now).replace(" ago", " left") if due else "n/a"
-        rows.append(
-            (
-                format_time(due or 0.0, zone),
-                left,
-                format_time(last, zone),
-                format_ago(now - last) if last else "n/a",
-                each["name"],
-                each["unit"],
-            )
-        )
+        passed = format_ago(now - last) if last else "n/a"
+        rows.append((format_time(due or 0.0, zone), left, format_time(last, zone), passed, each["name"], each["unit"]))
     lines = table(rows, ("NEXT", "LEFT", "LAST", "PASSED", "UNIT", "ACTIVATES")) if rows else [""]
     if not legend:
         return "\n".join(lines[1:])
-    return "\n".join(
-        [
-            *lines,
-            *([""] if rows else []),
-            f"{len(rows)} timers listed.",
-            *([] if show_all else ["Pass --all to see loaded but inactive timers, too."]),
-        ]
-    ).lstrip("\n")
+    hint = [] if show_all else ["Pass --all to see loaded but inactive timers, too."]
+    return "\n".join([*lines, "", f"{len(rows)} timers listed.", *hint]).lstrip("\n")
 
 
-def list_units(
-    units: Sequence[Mapping[str, Any]], show_all: bool, legend: bool, plain: bool, by_state: bool = False
-) -> str:
-    """`systemctl list-units`; `by_state` when only units of some states were asked for."""
+def list_units(units: Sequence[Unit], show_all: bool, legend: bool, plain: bool, by_state: bool = False) -> str:
+    """Format `systemctl list-units`. `by_state` says that the units were filtered by state."""
     rows = []
     for unit in units:
         bad = unit["ActiveState"] == "failed" or unit["LoadState"] not in ("loaded",)
@@ -263,8 +281,8 @@ def list_units(
     return "\n".join([*lines, count, "To show all installed unit files use 'systemctl list-unit-files'."])
 
 
-def show(unit: Mapping[str, Any], wanted: Sequence[str], values_only: bool = False) -> str:
-    """`systemctl show`: Key=value lines."""
+def show(unit: Mapping[str, object], wanted: Sequence[str], values_only: bool = False) -> str:
+    """Format the Key=value lines of `systemctl show`."""
     names = wanted or list(unit)
     lines = [(name, _value(name, unit[name])) for name in names if name in unit and name != "Processes"]
     return "\n".join(value if values_only else f"{name}={value}" for name, value in lines)

@@ -1,5 +1,4 @@
-"""Carries a service's sandbox out: a mount namespace of its own, made by the process that is about to become the
-service.
+"""Builds a service's sandbox in a new mount namespace. The forked process does it, so init's mounts stay as they are.
 
 What is mounted read-only stays so for whatever is mounted below it; paths that may be written are mounted once more on
 themselves.
@@ -28,8 +27,8 @@ def enter(sandbox: Sandbox, private: str) -> None:
     if sandbox.has_mounts:
         with syscalls.errors_about("mount namespace"):
             syscalls.unshare(syscalls.CLONE_NEWNS)
-        _mount("none", "/", MS_REC | MS_SLAVE)
-        # Sources are what they were before anything lay over them.
+        _mount("none", "/", MS_REC | MS_SLAVE)  # The machine's later mounts still arrive, and none of ours goes back.
+        # The sources are opened first, because the following mounts may cover them.
         sources = {
             bind: os.open(bind.source, os.O_PATH)
             for bind in sandbox.binds
@@ -53,7 +52,7 @@ def enter(sandbox: Sandbox, private: str) -> None:
                 _mount("/dev/null", path, MS_BIND)
         writable = [*_present(sandbox.read_write), *(TEMPORARY if sandbox.private_tmp else ())]
         for path in _present(sandbox.read_only):
-            if not os.path.ismount(path):
+            if not os.path.ismount(path):  # Only a mount point can be remounted read-only.
                 _mount(path, path, MS_BIND | MS_REC)
             for mount_point in _mounts_below(path):
                 if not mount_point.startswith(_API) and mount_point not in writable:

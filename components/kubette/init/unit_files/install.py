@@ -1,11 +1,10 @@
-"""`systemctl enable`, `disable`, `mask`, `unmask`:
-the symbolic links in /etc/systemd/system that [Install] asks for.
-"""
+"""Makes and removes the links in /etc/systemd/system for `systemctl enable`, `disable`, `mask` and `unmask`."""
 
 import os
 from collections.abc import Sequence
 from pathlib import Path
 
+from kubette.init.method_error import MethodError
 from kubette.init.unit_files import unit_file
 from kubette.init.unit_files.loader import CONFIG_DIRECTORY, Loader
 from kubette.init.unit_files.service_spec import UnitSpec
@@ -13,17 +12,11 @@ from kubette.init.unit_files.service_spec import UnitSpec
 Change = tuple[str, str, str]  # ("symlink", link, target) or ("unlink", link, "")
 
 
-class InstallError(Exception):
-    """Refused: D-Bus error name and systemctl's text."""
-
-    def __init__(self, name: str, message: str) -> None:
-        super().__init__(message)
-        self.name = name
-        self.message = message
+InstallError = MethodError  # A former name.
 
 
 def wanted_links(name: str, unit: UnitSpec, fragment: str, directory: str = CONFIG_DIRECTORY) -> list[tuple[str, str]]:
-    """(link, target) for every WantedBy, RequiredBy and Alias of a unit."""
+    """Return the link and its target for every WantedBy=, RequiredBy= and Alias= of a unit."""
     links: list[tuple[str, str]] = []
     for suffix, targets in (("wants", unit.wanted_by), ("requires", unit.required_by)):
         links.extend((f"{directory}/{target}.{suffix}/{name}", fragment) for target in targets)
@@ -32,7 +25,7 @@ def wanted_links(name: str, unit: UnitSpec, fragment: str, directory: str = CONF
 
 
 def enable(loader: Loader, names: Sequence[str], directory: str = CONFIG_DIRECTORY) -> tuple[bool, list[Change]]:
-    """Make the links; returns whether the units have an [Install] section, and what changed. Raises InstallError."""
+    """Make the links; returns whether the units have an [Install] section, and what changed. Raises MethodError."""
     changes: list[Change] = []
     carries = False
     pending = list(names)
@@ -44,18 +37,18 @@ def enable(loader: Loader, names: Sequence[str], directory: str = CONFIG_DIRECTO
         seen.add(name)
         loaded = loader.load(name)
         if loaded.load_state == "not-found" and loader.find_fragment(name) is None:
-            raise InstallError(
+            raise MethodError(
                 "org.freedesktop.systemd1.NoSuchUnit", f"Failed to enable unit: Unit file {name} does not exist."
             )
         if loaded.load_state == "masked":
-            raise InstallError(
+            raise MethodError(
                 "org.freedesktop.systemd1.UnitMasked",
                 f"Failed to enable unit: Unit file {loaded.fragment_path} is masked.",
             )
         target_name = name
         if "@." in name:
             if not loaded.unit.default_instance:
-                raise InstallError(
+                raise MethodError(
                     "org.freedesktop.DBus.Error.InvalidArgs",
                     f"Failed to enable unit: Unit name {name} is missing the instance name.",
                 )
@@ -74,7 +67,7 @@ def _symlink(link: Path, target: str) -> Change | None:
     if link.is_symlink():
         link.unlink()
     elif link.exists():
-        raise InstallError(
+        raise MethodError(
             "org.freedesktop.DBus.Error.FileExists", f"Failed to enable unit: File {link} already exists."
         )
     link.symlink_to(target)
@@ -82,12 +75,12 @@ def _symlink(link: Path, target: str) -> Change | None:
 
 
 def disable(loader: Loader, names: Sequence[str], directory: str = CONFIG_DIRECTORY) -> list[Change]:
-    """Remove every link to the units in `.wants`, `.requires` and as aliases. Raises InstallError."""
+    """Remove every link to the units in `.wants`, `.requires` and as aliases. Raises MethodError."""
     changes: list[Change] = []
     for name in names:
         fragment = loader.find_fragment(name)
         if fragment is None:
-            raise InstallError(
+            raise MethodError(
                 "org.freedesktop.systemd1.NoSuchUnit", f"Failed to disable unit: Unit file {name} does not exist."
             )
         base = Path(directory)
@@ -109,14 +102,14 @@ def disable(loader: Loader, names: Sequence[str], directory: str = CONFIG_DIRECT
 
 
 def mask(names: Sequence[str], directory: str = CONFIG_DIRECTORY) -> list[Change]:
-    """Link the units to /dev/null. Raises InstallError when a real file is in the way."""
+    """Link the units to /dev/null. Raises MethodError when a real file is in the way."""
     changes: list[Change] = []
     for name in names:
         path = Path(directory, name)
         if path.is_symlink() and os.readlink(path) == "/dev/null":
             continue
         if path.exists() and not path.is_symlink():
-            raise InstallError(
+            raise MethodError(
                 "org.freedesktop.DBus.Error.FileExists", f"Failed to mask unit: File {path} already exists."
             )
         path.unlink(missing_ok=True)

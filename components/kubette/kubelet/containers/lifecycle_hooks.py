@@ -6,9 +6,8 @@ A tcpSocket handler is refused, as upstream refuses it.
 import asyncio
 import dataclasses
 import ssl
-from typing import Any
 
-from kubette.apimachinery import go_values
+from kubette.apimachinery import go_values, k8s
 from kubette.kubelet.cri.cri_client import CriClient, CriError
 from kubette.kubelet.pods import pod_spec
 from kubette.kubelet.probes import http_probe
@@ -28,15 +27,12 @@ class HookError(Exception):
 async def run(
     cri: CriClient,
     container_id: str,
-    pod: pod_spec.Pod,
-    container: dict[str, Any],
-    handler: dict[str, Any],
+    pod: k8s.Pod,
+    container: k8s.Container,
+    handler: k8s.LifecycleHandler,
     pod_ip: str,
 ) -> str:
-    """Run one handler to its end, and return the text of a LifecycleHTTPFallback event if one is due.
-
-    Raises HookError.
-    """
+    """Run one handler, and return the text of a LifecycleHTTPFallback event if one is due. Raises HookError."""
     failed = f'for Container "{container["name"]}" in Pod "{pod_spec.described(pod)}" failed - error'
     if "exec" in handler:
         await _execute(cri, container_id, handler["exec"].get("command") or [], failed)

@@ -1,5 +1,4 @@
-"""The container runtime as the kubelet sees it: CRI calls with timeouts, errors in gRPC's Go words (upstream's
-cri-client).
+"""Calls the container runtime over CRI, and words errors as Go's gRPC does (upstream: cri-client).
 
 Every call names its limit; a pull is limited by its progress, not by the clock. Nothing here retries: the pod's next
 sync does.
@@ -10,7 +9,7 @@ import contextlib
 import json
 from collections.abc import AsyncIterator, Awaitable, Callable
 from dataclasses import dataclass
-from typing import Any
+from typing import Any, TypeVar
 
 import grpc
 
@@ -25,6 +24,9 @@ PULL_TIMEOUT_S = 3600.0
 POD_UID_LABEL = "io.kubernetes.pod.uid"
 _CODE_NAMES = {"CANCELLED": "Canceled"}
 _STATES = (ContainerState.CREATED, ContainerState.RUNNING, ContainerState.EXITED, ContainerState.UNKNOWN)
+
+
+_Result = TypeVar("_Result")
 
 
 class CriError(Exception):
@@ -62,7 +64,7 @@ def _detail(document: str, *path: str) -> Any:
 
 
 class CriClient:
-    """Both services over one channel; use as an async context manager."""
+    """Calls both CRI services over one channel. Use it as an async context manager."""
 
     def __init__(self, endpoint: str, timeout_s: float = CALL_TIMEOUT_S) -> None:
         self.endpoint = endpoint
@@ -212,14 +214,14 @@ class CriClient:
         return status
 
     async def container_pid(self, container_id: str) -> int:
-        """Of its first process, where the runtime tells it as containerd does; else 0."""
+        """Return the PID of the first process if the runtime reports it as containerd does, and otherwise 0."""
         with contextlib.suppress(CriError):
             if details := await self.container_details(container_id):
                 return details.pid
         return 0
 
     async def container_details(self, container_id: str) -> ContainerDetails | None:
-        """None if the container is gone."""
+        """Return the container's status and PID, or None if it is gone."""
         request = api_pb2.ContainerStatusRequest(container_id=container_id, verbose=True)
         response = await self._or_gone(self._call, self._runtime.ContainerStatus, request)
         if response is None:
@@ -237,7 +239,7 @@ class CriClient:
         return status
 
     async def pod(self, uid: str) -> PodRuntime:
-        """Everything about one pod, newest first. What disappears while we ask is left out."""
+        """Return a pod's sandboxes and containers, newest first. Those that disappear meanwhile are left out."""
         sandboxes, containers = await asyncio.gather(self.list_sandboxes(uid), self.list_containers(uid))
         sandbox_states = await asyncio.gather(*(self._or_gone(self.sandbox_status, s.id) for s in sandboxes))
         container_states = await asyncio.gather(*(self._or_gone(self.container_status, c.id) for c in containers))
@@ -251,7 +253,7 @@ class CriClient:
         found_containers.sort(key=lambda c: (c.restart_count, c.created_at), reverse=True)
         return PodRuntime(uid, name, namespace, tuple(found_sandboxes), tuple(found_containers))
 
-    async def _or_gone(self, call: Callable[..., Awaitable[Any]], *args: object) -> Any:
+    async def _or_gone(self, call: Callable[..., Awaitable[_Result]], *args: object) -> _Result | None:
         """The call is made in here, because a task that is cancelled before its start would never await it."""
         try:
             return await call(*args)
@@ -379,7 +381,7 @@ def _container(status: api_pb2.ContainerStatus, sandbox_id: str) -> Container:
     )
 
 
-def _signal_name(number: Any) -> str:
+def _signal_name(number: int) -> str:
     """`SIGTERM`, `SIGRTMIN+3`, or nothing when the runtime says none."""
     name = api_pb2.Signal.Name(number).removeprefix("SIGNAL_")
     return "" if name == "RUNTIME_DEFAULT" else name.replace("PLUS", "+").replace("MINUS", "-")
@@ -391,7 +393,7 @@ FALLBACK_LINES_MAX = 80
 
 
 def termination_message(status: api_pb2.ContainerStatus, annotations: dict[str, str]) -> str:
-    """What the container wrote to its terminationMessagePath, or with FallbackToLogsOnError the end of its log."""
+    """Return the text at terminationMessagePath, or with FallbackToLogsOnError the end of the log."""
     path = annotations.get("io.kubernetes.container.terminationMessagePath")
     text = ""
     if path:

@@ -9,6 +9,7 @@ from collections.abc import Callable
 from dataclasses import dataclass
 
 from kubette.api import hollow_nodes
+from kubette.apimachinery import k8s
 from kubette.client.controller import Controller, Result
 from kubette.client.events import Recorder
 from kubette.client.informer import Informer
@@ -42,7 +43,7 @@ class Nodes:
     """`resumed(name)` is called when a node can see to its pods, at last or again."""
 
     def __init__(
-        self, client: Client, informer: Informer, plan: hollow_nodes.Plan, common: Config, clock: Clock
+        self, client: Client, informer: Informer[k8s.Node], plan: hollow_nodes.Plan, common: Config, clock: Clock
     ) -> None:
         self.informer = informer
         self._plan = plan

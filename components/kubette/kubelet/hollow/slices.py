@@ -3,23 +3,23 @@
 from collections.abc import Sequence
 
 from kubette.api import hollow_nodes
-from kubette.apimachinery import meta, status
+from kubette.apimachinery import k8s, meta, status
 from kubette.apimachinery.objects import Object
 from kubette.client import resources
 from kubette.client.controller import Controller
 from kubette.client.informer import Informer
 from kubette.client.rest import Client
-from kubette.client.store import by_node
 from kubette.kubelet.hollow.nodes import RETRIES
+from kubette.kubelet.sources import static_pods
 
 
 class Slices:
-    def __init__(self, client: Client, nodes: Informer, plan: hollow_nodes.Plan) -> None:
+    def __init__(self, client: Client, nodes: Informer[k8s.Node], plan: hollow_nodes.Plan) -> None:
         self._client = client
         self._nodes = nodes
         self._groups = {node.name: node.devices for node in plan.nodes}
         self.informer = Informer(client, resources.RESOURCESLICES, label_selector=hollow_nodes.LABEL)
-        self.informer.store.add_index("node", by_node)
+        self.informer.store.add_index("node", lambda one: [one["spec"].get("nodeName", "")])
         self.controller = Controller("resource slices", self._reconcile, [nodes, self.informer], 16, RETRIES)
         nodes.on_change(self.controller.enqueue)
         self.informer.on_change(lambda changed: self.controller.enqueue_key(changed["spec"].get("nodeName", "")))
@@ -42,19 +42,19 @@ class Slices:
                     raise
 
 
-def slices_of(node: Object, groups: Sequence[Object]) -> list[Object]:
+def slices_of(node: k8s.Node, groups: Sequence[Object]) -> list[k8s.ResourceSlice]:
     """Pure: one slice for each group of devices. The groups of one driver make a pool."""
     name = meta.name(node)
-    owner = {"apiVersion": "v1", "kind": "Node", "name": name, "uid": meta.uid(node), "controller": True}
-    slices = []
+
+    slices: list[k8s.ResourceSlice] = []
     for group in groups:
         count = sum(other["driver"] == group["driver"] for other in groups)
-        metadata = {
+        metadata: k8s.ObjectMeta = {
             "name": f"{name}-{group['name']}",
             "labels": {hollow_nodes.LABEL: "true"},
-            "ownerReferences": [owner],
+            "ownerReferences": [static_pods.owned_by(node)],
         }
-        spec = {
+        spec: k8s.ResourceSliceSpec = {
             "driver": group["driver"],
             "nodeName": name,
             "pool": {"name": name, "generation": 1, "resourceSliceCount": count},
@@ -64,9 +64,9 @@ def slices_of(node: Object, groups: Sequence[Object]) -> list[Object]:
     return slices
 
 
-def _device(group: Object, number: int) -> Object:
+def _device(group: Object, number: int) -> k8s.Device:
     attributes = {"index": {"int": number}, **group.get("attributes", {})}
-    device: Object = {"name": f"{group['name']}-{number}", "attributes": attributes}
+    device: k8s.Device = {"name": f"{group['name']}-{number}", "attributes": attributes}
     if capacity := group.get("capacity"):
         device["capacity"] = {name: {"value": amount} for name, amount in capacity.items()}
     return device

@@ -1,5 +1,4 @@
-"""Keeps the node's object and its lease: registration, status, heartbeats, and the runtime's pod network
-(kubelet_node_status, nodelease).
+"""Keeps the Node, its lease and the runtime's pod CIDR up to date (upstream: kubelet_node_status and nodelease).
 
 The status is computed every `nodeStatusUpdateFrequency` and after each change that is told, but written only if it
 differs or the last report is `nodeStatusReportFrequency` old. The lease is the heartbeat.
@@ -8,7 +7,7 @@ differs or the last report is `nodeStatusReportFrequency` old. The lease is the 
 import asyncio
 from collections.abc import Callable
 
-from kubette.apimachinery.objects import Object
+from kubette.apimachinery import k8s
 from kubette.client.rest import FAILURES, Client
 from kubette.component_base import logs, version
 from kubette.kubelet.configuration.config import Config
@@ -31,9 +30,7 @@ RUNTIME_CHECK_NOT_READY_S = 0.5
 
 
 class NodeAgent:
-    """`pleg_error` answers why the PLEG is unhealthy;
-    `network_ready` is called when the pods' network became usable.
-    """
+    """`pleg_error` returns why the PLEG is unhealthy. `network_ready` is called when pods can have a network."""
 
     def __init__(
         self,
@@ -61,7 +58,7 @@ class NodeAgent:
         self._pod_cidr = ""
         self._is_cordoned = False
         self._extended: dict[str, str] = {}
-        self._images: tuple[Object, ...] = ()
+        self._images: tuple[k8s.ContainerImage, ...] = ()
         self._reporter = NodeReporter(config, client, recorder, clock) if client else None
         self._has_node = asyncio.Event()
         self._check_runtime = asyncio.Event()
@@ -102,7 +99,7 @@ class NodeAgent:
             except TimeoutError:
                 continue
 
-    def _observed(self, node: Object) -> None:
+    def _observed(self, node: k8s.Node) -> None:
         extended = node_status.extended_resources(node.get("status") or {})
         if extended != self._extended:
             self._extended = extended
@@ -120,7 +117,7 @@ class NodeAgent:
     # Registration and status
 
     def facts(self) -> node_status.Facts:
-        """All that the status is made of, now."""
+        """Gather the current facts for the node's status."""
         conditions = self._state.runtime_conditions
         problems = (
             [self._runtime_failure]

@@ -7,7 +7,7 @@ import asyncio
 from collections.abc import Mapping
 from dataclasses import dataclass
 
-from kubette.apimachinery.objects import Object
+from kubette.apimachinery import k8s, meta
 from kubette.client import resources
 from kubette.client.informer import Informer
 from kubette.client.rest import Client
@@ -49,17 +49,14 @@ class NodeState:
         self.devices: dict[str, DeviceCount] = {}  # by devices/assignments
         self.changed = asyncio.Event()
 
-    def registered(self) -> Object | None:
+    def registered(self) -> k8s.Node | None:
         """The node's object as the API server has it."""
         return self.informer.get(self.name) if self.informer is not None else None
 
     def labels(self) -> Mapping[str, str]:
-        """Those of its object; before there is one, those that it will be registered with."""
-        own = {
-            **node_status.default_labels(self._config.hostname, self.machine.architecture),
-            **self._config.node_labels,
-        }
-        return (self.registered() or {}).get("metadata", {}).get("labels") or own
+        """Return the Node's labels, or before its registration those that it will get."""
+        own = node_status.default_labels(self._config.hostname, self.machine.architecture)
+        return meta.labels(self.registered() or {}) or {**own, **self._config.node_labels}
 
     def allocatable(self) -> Mapping[str, str]:
         """The machine's resources for pods, and the extended resources that somebody has added to the node's status."""
@@ -69,12 +66,12 @@ class NodeState:
         return {**node_status.extended_resources((self.registered() or {}).get("status") or {}), **devices, **own}
 
     def network_error(self) -> str:
-        """Why pods cannot have a network, empty if they can."""
+        """Return why pods cannot have a network, or an empty string."""
         return node_status.network_error(self.runtime_conditions.get("NetworkReady"))
 
-    def admit(self, pod: Object, others: list[Object]) -> admission.Rejection | None:
-        """Why the pod cannot run here beside the others."""
+    def admit(self, pod: k8s.Pod, others: list[k8s.Pod]) -> admission.Rejection | None:
+        """Return why the pod cannot run here beside the others, or None."""
         if self.shutting_down:
             return SHUTTING_DOWN
-        node = self.registered() or {"metadata": {"name": self.name, "labels": self.labels()}}
+        node = self.registered() or {"metadata": {"name": self.name, "labels": dict(self.labels())}}
         return admission.admit(pod, others, node, self.allocatable(), self._config.unsafe_sysctls)

@@ -1,5 +1,4 @@
-"""One ordered stream of work a pod (kubelet's pod_workers): it is synced, then terminating, then terminated, never
-back.
+"""Runs one worker for each pod, which only moves from syncing to terminating to terminated (kubelet's pod_workers).
 
     SYNC ──(deleted, removed, evicted, all containers done)──► TERMINATING
         ──(no container runs)──► TERMINATED ──(cleaned up)──► FINISHED
@@ -17,10 +16,10 @@ from dataclasses import dataclass, field
 from enum import StrEnum
 from typing import Protocol
 
+from kubette.apimachinery import k8s
 from kubette.component_base import logs
 from kubette.kubelet.measures import Measures
 from kubette.kubelet.pods import pod_spec
-from kubette.kubelet.pods.pod_spec import Pod
 from kubette.stdx import cluster_time
 from kubette.stdx.clock import SYSTEM_CLOCK
 from kubette.stdx.tasks import Scope
@@ -39,7 +38,7 @@ class Phase(StrEnum):
 
 @dataclass(slots=True)
 class Termination:
-    """Why and how a pod ends. `grace_s` None is the pod's own period."""
+    """Says why and how a pod ends. Without `grace_s`, the pod's own period applies."""
 
     grace_s: int | None = None
     reason: tuple[str, str] | None = None  # of the status: Evicted, DeadlineExceeded, …
@@ -57,37 +56,37 @@ class SyncOutcome:
 
 
 class Syncer(Protocol):
-    """What a stream does, step by step. Each may raise; it is then tried again."""
+    """Declares the steps of a worker. A step that raises is tried again."""
 
-    async def sync_pod(self, pod: Pod) -> SyncOutcome: ...
+    async def sync_pod(self, pod: k8s.Pod) -> SyncOutcome: ...
 
-    async def sync_terminating_pod(self, pod: Pod, termination: Termination) -> None: ...
+    async def sync_terminating_pod(self, pod: k8s.Pod, termination: Termination) -> None: ...
 
-    async def sync_terminated_pod(self, pod: Pod, termination: Termination) -> None: ...
+    async def sync_terminated_pod(self, pod: k8s.Pod, termination: Termination) -> None: ...
 
 
 @dataclass(slots=True)
 class _Worker:
-    pod: Pod
+    pod: k8s.Pod
     phase: Phase = Phase.SYNC
     termination: Termination | None = None
     wake: asyncio.Event = field(default_factory=asyncio.Event)
     step: "asyncio.Task[object] | None" = None
-    restart_with: Pod | None = None
+    restart_with: k8s.Pod | None = None
     started: bool = False
     grace_s: int = 0  # The grace period in force, once the pod terminates.
     is_protected: bool = False  # See `PodWorkers.uninterrupted`.
 
 
 class PodWorkers:
-    """All streams. `scope` owns their tasks."""
+    """Holds the workers of all pods. `scope` owns their tasks."""
 
     def __init__(
         self,
         scope: Scope,
         syncer: Syncer,
         resync_s: float = 60.0,
-        finished: Callable[[Pod], None] | None = None,
+        finished: Callable[[k8s.Pod], None] | None = None,
         measures: Measures | None = None,
     ) -> None:
         self._scope = scope
@@ -100,7 +99,7 @@ class PodWorkers:
 
     # Requests
 
-    def update(self, pod: Pod) -> None:
+    def update(self, pod: k8s.Pod) -> None:
         """The pod is new or changed."""
         uid = pod_spec.uid(pod)
         worker = self._workers.get(uid)
@@ -120,7 +119,7 @@ class PodWorkers:
         if pod_spec.is_deleted(pod):
             self.terminate(uid, Termination())
 
-    def remove(self, pod: Pod) -> None:
+    def remove(self, pod: k8s.Pod) -> None:
         """The pod is gone from its source."""
         worker = self._workers.get(pod_spec.uid(pod))
         if worker is None:
@@ -187,12 +186,12 @@ class PodWorkers:
         return worker is not None and worker.termination is not None
 
     def is_finished(self, uid: str) -> bool:
-        """Nothing of it runs and everything is cleaned up (or it was never known)."""
+        """Return whether the pod has stopped and is cleaned up, or was never known."""
         worker = self._workers.get(uid)
         return worker is None or worker.phase is Phase.FINISHED
 
     async def wait_finished(self, uids: Collection[str]) -> None:
-        """Until nothing of these pods is left."""
+        """Wait until nothing of these pods is left."""
         while not all(map(self.is_finished, uids)):
             self._changed.clear()
             await self._changed.wait()
@@ -208,7 +207,7 @@ class PodWorkers:
     def uids(self) -> list[str]:
         return list(self._workers)
 
-    def working(self) -> list[tuple[Pod, Phase]]:
+    def working(self) -> list[tuple[k8s.Pod, Phase]]:
         return [(worker.pod, worker.phase) for worker in self._workers.values()]
 
     def statistics(self) -> dict[str, int]:
@@ -290,9 +289,7 @@ class PodWorkers:
             await self._changed.wait()
 
     async def _step(self, worker: _Worker, work: Callable[[], object], on_error: object) -> object:
-        """Run one step so that `terminate` can cancel it without ending the stream;
-        returns `on_error` when it failed.
-        """
+        """Run one step so that `terminate` can cancel it alone. Return `on_error` if it fails."""
         worker.step = self._scope.start(_guarded(work, on_error, worker.pod), name=f"step {pod_spec.key(worker.pod)}")
         try:
             await asyncio.wait({worker.step})
@@ -311,7 +308,7 @@ class PodWorkers:
             await _wait(worker.wake, TRANSIENT_RETRY_S)
 
 
-async def _guarded(work: Callable[[], object], on_error: object, pod: Pod) -> object:
+async def _guarded(work: Callable[[], object], on_error: object, pod: k8s.Pod) -> object:
     """The outermost level of a step: what it raises is logged, and tried again later."""
     try:
         return await work()  # type: ignore[misc]
@@ -320,7 +317,7 @@ async def _guarded(work: Callable[[], object], on_error: object, pod: Pod) -> ob
         return on_error
 
 
-def _grace(pod: Pod, termination: Termination) -> int:
+def _grace(pod: k8s.Pod, termination: Termination) -> int:
     """The shorter of the deletion's and the request's grace period. The pod's own counts only if there is neither."""
     if termination.grace_s is None:
         return pod_spec.grace_period_s(pod)

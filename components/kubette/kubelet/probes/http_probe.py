@@ -1,5 +1,4 @@
-"""One HTTP request as the kubelet's probes make it: HTTP/1.1, no proxy, certificates not verified, redirects of the
-same host followed.
+"""Sends a probe's HTTP/1.1 request. It uses no proxy, verifies no certificate, and follows same-host redirects.
 
 Written on a plain connection: an HTTP client library for a GET each second would cost more than the probe.
 """
@@ -12,8 +11,8 @@ import string
 import urllib.parse
 from collections.abc import Mapping
 from dataclasses import dataclass, field
-from typing import Any
 
+from kubette.apimachinery import k8s
 from kubette.component_base import version
 from kubette.component_base.crypto import tls
 from kubette.component_base.http import http1
@@ -28,7 +27,7 @@ class ProbeError(Exception):
 
 @dataclass(frozen=True, slots=True)
 class Request:
-    """Where to ask, and with what."""
+    """Holds the address, path and headers of a probe's request."""
 
     scheme: str
     host: str
@@ -63,7 +62,7 @@ def described(error: OSError, address: str) -> str:
     return f"dial tcp {address}: connect: {cause}"
 
 
-def resolve_port(port: Any, container: dict[str, Any]) -> int:
+def resolve_port(port: int | str, container: k8s.Container) -> int:
     """A number, or the name of one of the container's ports. Raises ProbeError."""
     if isinstance(port, int) or str(port).isdigit():
         number = int(port)
@@ -77,7 +76,7 @@ def resolve_port(port: Any, container: dict[str, Any]) -> int:
     raise ProbeError(f'strconv.Atoi: parsing "{port}": invalid syntax')
 
 
-def request_of(action: dict[str, Any], container: dict[str, Any], pod_ip: str, purpose: str = "probe") -> Request:
+def request_of(action: k8s.HTTPGetAction, container: k8s.Container, pod_ip: str, purpose: str = "probe") -> Request:
     """The request of an httpGet action. Raises ProbeError for a port that does not exist."""
     path = str(action.get("path") or "/")
     headers: dict[str, str] = {}
@@ -98,10 +97,7 @@ def request_of(action: dict[str, Any], container: dict[str, Any], pod_ip: str, p
 
 
 def unverified() -> ssl.SSLContext:
-    """The TLS context of probes: they ask whether a container works, not who it is.
-
-    Made once by each user: making it costs more than a probe.
-    """
+    """Return a TLS context that verifies nothing. Callers keep it, because it costs more to make than a probe."""
     context = tls.Context(ssl.PROTOCOL_TLS_CLIENT)
     context.check_hostname = False
     context.verify_mode = ssl.CERT_NONE

@@ -2,6 +2,7 @@
 
 from dataclasses import dataclass
 
+from kubette.apimachinery import k8s
 from kubette.component_base.monitoring.metrics import Counter, Histogram
 from kubette.kubelet.decisions.probe_state import Kind, Result
 from kubette.kubelet.pods import pod_spec
@@ -28,15 +29,13 @@ def _empty() -> _OfPod:
 
 
 class ProbeMeasures:
-    """A `counter` of the caller's also gets every result, labelled by probe type, result, container, pod, namespace and
-    uid.
-    """
+    """Counts probe results. The caller's `counter` gets them too, by type, result, container, pod, namespace, UID."""
 
     def __init__(self, counter: Counter | None = None) -> None:
         self._counter = counter
         self._pods: dict[str, _OfPod] = {}
 
-    def probed(self, pod: pod_spec.Pod, container: str, kind: Kind, result: Result, seconds: float) -> None:
+    def probed(self, pod: k8s.Pod, container: str, kind: Kind, result: Result, seconds: float) -> None:
         uid = pod_spec.uid(pod)
         if uid not in self._pods:
             self._pods[uid] = _empty()

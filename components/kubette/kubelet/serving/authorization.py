@@ -1,13 +1,12 @@
-"""Who may talk to the kubelet: client certificates of the cluster's CA, bearer tokens by TokenReview, rights by
-SubjectAccessReview (server/auth.go).
-"""
+"""Checks the kubelet's clients by certificate or TokenReview, and then by SubjectAccessReview (server/auth.go)."""
 
 import hashlib
+from collections.abc import Iterable, Mapping
 from dataclasses import dataclass
-from typing import Any
 
 from aiohttp import web
 
+from kubette.apimachinery import k8s
 from kubette.apimachinery.status import ApiError
 from kubette.client import resources
 from kubette.client.rest import Client
@@ -15,6 +14,7 @@ from kubette.client.transport import TransportError
 from kubette.component_base import logs
 from kubette.kubelet.configuration.config import Config
 from kubette.stdx.clock import Clock
+from kubette.stdx.expiring_cache import ExpiringCache
 from kubette.stdx.mappings import get_in
 
 log = logs.logger(__name__)
@@ -25,7 +25,7 @@ _VERBS = {"POST": "create", "GET": "get", "HEAD": "get", "PUT": "update", "PATCH
 
 @dataclass(frozen=True, slots=True)
 class User:
-    """Who asks."""
+    """Identifies the sender of a request."""
 
     name: str
     uid: str = ""
@@ -55,11 +55,11 @@ class Gatekeeper:
         self._config = config
         self._client = client
         self._clock = clock
-        self._tokens: dict[str, tuple[float, User | None]] = {}
-        self._rights: dict[tuple[str, ...], tuple[float, bool]] = {}
+        self._tokens: ExpiringCache[k8s.TokenReviewStatus] = ExpiringCache(CACHE_MAX)
+        self._rights: ExpiringCache[bool] = ExpiringCache(CACHE_MAX)
 
     async def check(self, request: web.Request) -> web.Response | None:
-        """None if the request may go on."""
+        """Return the response that refuses the request, or None if it is allowed."""
         try:
             user = await self._authenticate(request)
         except (ApiError, TransportError) as error:
@@ -90,10 +90,7 @@ class Gatekeeper:
             return user_of_certificate(certificate)
         authorization = request.headers.get("Authorization", "")
         if authorization.lower().startswith("bearer ") and self._config.webhook_authentication:
-            user = await self._review_token(authorization[7:].strip())
-            if user is not None:
-                return user
-            return None
+            return await self._review_token(authorization[7:].strip())
         if self._config.anonymous:
             return User("system:anonymous", "", ("system:unauthenticated",))
         return None
@@ -103,61 +100,56 @@ class Gatekeeper:
             return None
         key = hashlib.sha256(token.encode()).hexdigest()
         now = self._clock.monotonic()
-        known = self._tokens.get(key)
-        if known is not None and known[0] > now:
-            return known[1]
-        body = {"apiVersion": "authentication.k8s.io/v1", "kind": "TokenReview", "spec": {"token": token}}
-        status = (await self._client.create(resources.TOKENREVIEWS, "", body)).get("status") or {}
-        user = None
-        if status.get("authenticated"):
-            found = status.get("user") or {}
-            user = User(found.get("username", ""), found.get("uid", ""), tuple(found.get("groups") or ()))
-        _bound(self._tokens, now)
-        self._tokens[key] = (now + self._config.webhook_authentication_ttl_s, user)
-        return user
+        if (status := self._tokens.get(key, now)) is None:
+            body: k8s.TokenReview = {
+                "apiVersion": "authentication.k8s.io/v1",
+                "kind": "TokenReview",
+                "spec": {"token": token},
+            }
+            status = (await self._client.create(resources.TOKENREVIEWS, "", body)).get("status") or {}
+            self._tokens.put(key, status, now, self._config.webhook_authentication_ttl_s)
+        if not status.get("authenticated"):
+            return None
+        found = status.get("user") or {}
+        return User(found.get("username", ""), found.get("uid", ""), tuple(found.get("groups") or ()))
 
     async def _allowed(self, user: User, verb: str, subresource: str) -> bool:
         if self._client is None:
             return False
         key = (user.name, user.uid, *user.groups, verb, subresource)
         now = self._clock.monotonic()
-        known = self._rights.get(key)
-        if known is not None and known[0] > now:
-            return known[1]
-        attributes = {
+        if (known := self._rights.get(key, now)) is not None:
+            return known
+        attributes: k8s.ResourceAttributes = {
             "verb": verb,
             "version": "v1",
             "resource": "nodes",
             "subresource": subresource,
             "name": self._config.node_name,
         }
-        spec: dict[str, Any] = {"user": user.name, "groups": list(user.groups), "resourceAttributes": attributes}
+        spec: k8s.SubjectAccessReviewSpec = {
+            "user": user.name,
+            "groups": list(user.groups),
+            "resourceAttributes": attributes,
+        }
         if user.uid:
             spec["uid"] = user.uid
-        body = {"apiVersion": "authorization.k8s.io/v1", "kind": "SubjectAccessReview", "spec": spec}
+        body: k8s.SubjectAccessReview = {
+            "apiVersion": "authorization.k8s.io/v1",
+            "kind": "SubjectAccessReview",
+            "spec": spec,
+        }
         allowed = bool(get_in(await self._client.create(resources.SUBJECTACCESSREVIEWS, "", body), "status", "allowed"))
-        _bound(self._rights, now)
-        self._rights[key] = (
-            now + (self._config.authorized_ttl_s if allowed else self._config.unauthorized_ttl_s),
-            allowed,
-        )
+        ttl_s = self._config.authorized_ttl_s if allowed else self._config.unauthorized_ttl_s
+        self._rights.put(key, allowed, now, ttl_s)
         return allowed
-
-
-def _bound(table: dict[Any, tuple[float, Any]], now: float) -> None:
-    """Keep a cache small: drop what has expired, or everything."""
-    if len(table) >= CACHE_MAX:
-        for key in [k for k, (until, _) in table.items() if until <= now]:
-            del table[key]
-        if len(table) >= CACHE_MAX:
-            table.clear()
 
 
 def _list(names: list[str]) -> str:
     return f"[{' '.join(names)}]"
 
 
-def user_of_certificate(certificate: Any) -> User:
+def user_of_certificate(certificate: Mapping[str, Iterable[Iterable[tuple[str, str]]]]) -> User:
     """Common name and organizations of a verified client certificate (ssl's getpeercert)."""
     name = ""
     groups = []

@@ -1,5 +1,4 @@
-"""The kubelet's own certificates: the client's by TLS bootstrap and rotation, the server's self-signed or from the
-cluster (kubelet/certificate).
+"""Obtains and rotates the kubelet's client and serving certificates (upstream: kubelet/certificate).
 
 Bootstrap: with the credentials of the bootstrap kubeconfig a CertificateSigningRequest for `system:node:<name>` is
 made, approved and signed by the cluster; key and certificate go into one file, `kubelet-client-current.pem` is a link
@@ -19,6 +18,7 @@ from collections.abc import Callable, Iterable
 from pathlib import Path
 from typing import TYPE_CHECKING, Any
 
+from kubette.apimachinery import k8s
 from kubette.apimachinery.status import ApiError
 from kubette.client import kubeconfig, resources
 from kubette.client.kubeconfig import ClientConfig
@@ -28,7 +28,7 @@ from kubette.component_base import logs
 from kubette.component_base.crypto import private_keys
 from kubette.component_base.run import StartupError
 from kubette.kubelet.configuration.config import Config
-from kubette.stdx import cluster_time, files
+from kubette.stdx import cluster_time, files, polling
 from kubette.stdx.clock import Clock
 
 if TYPE_CHECKING:
@@ -55,14 +55,11 @@ class _Certificates:
         self.current = Path(config.cert_dir) / f"kubelet-{self.role}-current.pem"
 
     def _names(self) -> "list[x509.GeneralName]":
-        """What the certificate is for, beside its subject."""
+        """Return the subject alternative names."""
         return []
 
     async def _request(self, client: Client) -> bytes:
-        """A new key and its signed certificate, as one PEM.
-
-        A key not yet certified is kept, so that a restart asks for the same.
-        """
+        """Return a key and its signed certificate as one PEM. A pending key is stored, so a restart reuses it."""
         from cryptography import x509
         from cryptography.hazmat.primitives import hashes, serialization
         from cryptography.hazmat.primitives.asymmetric import ec
@@ -92,17 +89,14 @@ class _Certificates:
         return certificate.rstrip(b"\n") + b"\n" + bytes(key_pem)
 
     async def _sign(self, client: Client, request_pem: bytes) -> bytes:
-        """Send the request and wait until it is signed.
-
-        Raises ApiError, TransportError; StartupError if it is denied.
-        """
+        """Send the request, and return its certificate. Raises the client's errors, or StartupError on denial."""
         digest = hashlib.sha256(request_pem).digest()
-        spec = {
+        spec: k8s.CertificateSigningRequestSpec = {
             "request": base64.b64encode(request_pem).decode(),
             "signerName": self.signer,
             "usages": list(self.usages),
         }
-        body = {"metadata": {"generateName": "csr-"}, "spec": spec}
+        body: k8s.CertificateSigningRequest = {"metadata": {"generateName": "csr-"}, "spec": spec}
         if self.role == "client" and self._config.bootstrap_kubeconfig and not self.current.exists():
             # A name made of the request: a kubelet that restarts while it waits asks for the same object.
             suffix = base64.urlsafe_b64encode(digest).decode().rstrip("=")
@@ -133,25 +127,25 @@ class _Certificates:
         os.replace(temporary, self.current)
 
     async def rotate(self, client: Client, renewed: Callable[[], None] = lambda: None) -> None:
-        """Renew the certificate in time, for ever.
-
-        The client reads the file again when it changes; a server is told by `renewed`.
-        """
+        """Keep renewing the certificate. A client rereads the file itself, and `renewed` tells a server."""
         rng = random.Random()
-        while True:
-            if not self.current.exists():
-                return
+        while self.current.exists():
             begin, end = _validity(self.current.read_bytes())
             deadline = begin + (end - begin) * (0.7 + 0.2 * rng.random())
             log.info("Certificate rotation is planned", expiration=int(end), rotation=int(deadline))
             await cluster_time.sleep(max(0.0, deadline - self._clock.wall()))
-            try:
-                self._store(await self._request(client))
+            if await self._maybe_renew(client):
                 renewed()
                 log.info("Certificate was rotated", certificate=str(self.current))
-            except (ApiError, TransportError, StartupError) as error:
-                log.error("Certificate request was not signed", err=error)
-                await asyncio.sleep(ROTATION_RETRY_S)
+
+    async def _maybe_renew(self, client: Client) -> bool:
+        try:
+            self._store(await self._request(client))
+        except (ApiError, TransportError, StartupError) as error:
+            log.error("Certificate request was not signed", err=error)
+            await asyncio.sleep(ROTATION_RETRY_S)
+            return False
+        return True
 
 
 class ClientCertificates(_Certificates):
@@ -193,10 +187,7 @@ class ClientCertificates(_Certificates):
     # Bootstrap
 
     async def bootstrap(self) -> None:
-        """Make sure that the kubeconfig exists and is valid.
-
-        Raises StartupError if there is nothing to bootstrap with.
-        """
+        """Create the kubeconfig unless a valid one exists. Raises StartupError without bootstrap credentials."""
         if self._valid():
             log.info("Kubeconfig exists and is valid, skipping bootstrap")
             return
@@ -207,13 +198,12 @@ class ClientCertificates(_Certificates):
             raise StartupError(f"failed to run Kubelet: unable to load bootstrap kubeconfig: {error}") from error
         log.info("Using bootstrap kubeconfig to generate TLS client cert, key and kubeconfig file")
         async with Client(found, "kubelet-bootstrap") as client:
-            while True:
+            async for _ in polling.Attempts(pause=RETRY_S):
                 try:
                     pem = await self._request(client)
                     break
                 except (ApiError, TransportError) as error:
                     log.error("Failed while requesting a signed certificate from the control plane", err=error)
-                    await asyncio.sleep(RETRY_S)
         self._store(pem)
         self._write_kubeconfig(document)
         log.info("Bootstrap is done", certificate=str(self.current))
@@ -250,9 +240,7 @@ class ClientCertificates(_Certificates):
 
 
 class ServingCertificates(_Certificates):
-    """The server's certificate where the cluster is to sign it (serverTLSBootstrap). Somebody has to approve the
-    request: until then the server keeps the certificate that it has made itself, where upstream's answers nobody.
-    """
+    """Implements serverTLSBootstrap. Unlike upstream's, the server uses a self-signed certificate until approval."""
 
     role = "server"
     signer = "kubernetes.io/kubelet-serving"
@@ -272,11 +260,7 @@ class ServingCertificates(_Certificates):
             context.load_cert_chain(self.current)
 
         while not self.current.exists() or _not_after(self.current.read_bytes()) <= self._clock.wall():
-            try:
-                self._store(await self._request(client))
-            except (ApiError, TransportError, StartupError) as error:
-                log.error("Certificate request was not signed", err=error)
-                await asyncio.sleep(ROTATION_RETRY_S)
+            await self._maybe_renew(client)
         load()
         log.info("The server has a certificate of the cluster", certificate=str(self.current))
         await self.rotate(client, load)
@@ -285,7 +269,7 @@ class ServingCertificates(_Certificates):
 async def _certificate_of(client: Client, name: str) -> bytes:
     """Watch a signing request until it has a certificate. Raises StartupError if it is denied."""
     resource = resources.CERTIFICATESIGNINGREQUESTS
-    while True:
+    async for _ in polling.Attempts(pause=RETRY_S):
         async with client.watch(resource, field_selector=f"metadata.name={name}", bookmarks=False) as events:
             async for kind, request in events:
                 if certificate := _issued(request):
@@ -293,10 +277,10 @@ async def _certificate_of(client: Client, name: str) -> bytes:
                 if kind == "DELETED":
                     break
         await client.get(resource, "", name)  # This raises NotFound if the request is gone.
-        await asyncio.sleep(RETRY_S)
+    raise AssertionError("the attempts never end")
 
 
-def _issued(request: dict[str, Any]) -> bytes:
+def _issued(request: k8s.CertificateSigningRequest) -> bytes:
     status = request.get("status") or {}
     for condition in status.get("conditions") or []:
         if condition["type"] in ("Denied", "Failed"):
@@ -335,7 +319,7 @@ def _not_after(pem: bytes) -> float:
 
 
 def seconds_left(path: str | Path, now: float) -> float:
-    """How long a certificate still holds, as the metrics say it: +Inf when there is none to read."""
+    """Return how long a certificate is still valid, or infinity if it cannot be read."""
     try:
         return _validity(Path(path).read_bytes())[1] - now
     except (OSError, ValueError):
@@ -343,9 +327,7 @@ def seconds_left(path: str | Path, now: float) -> float:
 
 
 def serving_pair(config: Config, names: tuple[str, ...], now: float) -> tuple[str, str]:
-    """The server's certificate and key files: those configured, or a self-signed pair made once,
-    as upstream makes it.
-    """
+    """Return the configured certificate and key files, or a self-signed pair that is created once, as upstream."""
     if config.tls_cert_file:
         return config.tls_cert_file, config.tls_key_file
     directory = Path(config.cert_dir)

@@ -9,6 +9,7 @@ import asyncio
 import contextlib
 from collections.abc import Awaitable, Callable, Mapping
 
+from kubette.apimachinery import k8s
 from kubette.component_base import logs
 from kubette.kubelet.agent import Agent
 from kubette.kubelet.configuration.config import Config
@@ -18,7 +19,6 @@ from kubette.kubelet.node import machine
 from kubette.kubelet.node.node_state import NodeState
 from kubette.kubelet.pods import pod_spec
 from kubette.kubelet.pods.pod_manager import PodManager
-from kubette.kubelet.pods.pod_spec import Pod
 from kubette.kubelet.pods.pod_workers import Termination
 from kubette.kubelet.pods.recorder import WARNING, EventRecorder
 from kubette.kubelet.upkeep.pod_usage import PodUsage
@@ -35,9 +35,7 @@ MEMORY = "memory.available"
 
 
 class EvictionManager:
-    """`volumes_of(pod)` measures a pod's local volumes by name, and `free_images()` removes the images that no
-    container uses.
-    """
+    """`volumes_of(pod)` measures a pod's local volumes by name, and `free_images()` removes unused images."""
 
     def __init__(
         self,
@@ -47,7 +45,7 @@ class EvictionManager:
         pods: PodManager,
         node: NodeState,
         clock: Clock,
-        volumes_of: Callable[[Pod], Awaitable[Mapping[str, Usage]]],
+        volumes_of: Callable[[k8s.Pod], Awaitable[Mapping[str, Usage]]],
         recorder: EventRecorder | None = None,
         free_images: Callable[[], Awaitable[None]] | None = None,
     ) -> None:
@@ -70,7 +68,7 @@ class EvictionManager:
     async def run(self) -> None:
         while True:
             self._wake.clear()
-            evicted: list[Pod] = []
+            evicted: list[k8s.Pod] = []
             try:
                 due = self._observe()
                 evicted = await self._evict_writers() or await self._relieve(due)
@@ -85,7 +83,7 @@ class EvictionManager:
                 async with asyncio.timeout(CLEANUP_TIMEOUT_S):
                     await self._agent.workers.wait_finished([pod_spec.uid(pod) for pod in evicted])
 
-    def _candidates(self) -> list[Pod]:
+    def _candidates(self) -> list[k8s.Pod]:
         workers = self._agent.workers
         running = [
             pod
@@ -97,9 +95,7 @@ class EvictionManager:
     # For the node's sake
 
     def _observe(self) -> list[eviction.Threshold]:
-        """Update the node's conditions, and return the thresholds that call for an eviction now,
-        the most urgent first.
-        """
+        """Update the node's conditions, and return the thresholds that evict now, the most urgent first."""
         met = eviction.thresholds_met(self._config.evictions, machine.signals(self._config.root_dir), self._met_since)
         now = self._clock.monotonic()
         self._met_since = {threshold: self._met_since.get(threshold, now) for threshold in met}
@@ -114,7 +110,7 @@ class EvictionManager:
         # Memory comes first, and then hard thresholds, which leave the pod no time.
         return sorted(due, key=lambda one: (one.signal != MEMORY, one.grace_s is not None))
 
-    async def _relieve(self, due: list[eviction.Threshold]) -> list[Pod]:
+    async def _relieve(self, due: list[eviction.Threshold]) -> list[k8s.Pod]:
         """Free the resource of the first threshold, and return the pod that was evicted for it, if one was."""
         if not due:
             return []
@@ -143,7 +139,7 @@ class EvictionManager:
 
     # For its own excess
 
-    async def _evict_writers(self) -> list[Pod]:
+    async def _evict_writers(self) -> list[k8s.Pod]:
         """Evict the pods that use more local storage than their limits, and return them.
 
         Only pods with such a limit are measured.

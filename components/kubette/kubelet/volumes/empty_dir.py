@@ -1,13 +1,12 @@
 """Pure: how large a memory-backed emptyDir may become (volume/emptydir's calculateEmptyDirMemorySize)."""
 
-from kubette.apimachinery import quantity
-from kubette.apimachinery.objects import Object
+from kubette.apimachinery import k8s, quantity
 from kubette.kubelet.pods import pod_spec
 from kubette.stdx.mappings import get_in
 
 
-def memory_size(pod: Object, source: Object, allocatable: int) -> int:
-    """In bytes: the least of what the volume, the pod's memory limit and the node allow."""
+def memory_size(pod: k8s.Pod, source: k8s.EmptyDirVolumeSource, allocatable: int) -> int:
+    """Return the smallest of the volume's, the pod's and the node's limits, in bytes."""
     sizes = [allocatable]
     limits = [get_in(c, "resources", "limits", "memory") for c in pod_spec.containers(pod)]
     if limits and all(limits):
@@ -19,6 +18,6 @@ def memory_size(pod: Object, source: Object, allocatable: int) -> int:
     return min((size for size in sizes if size > 0), default=0)
 
 
-def limit_of(source: Object) -> int:
+def limit_of(source: k8s.EmptyDirVolumeSource) -> int:
     """`sizeLimit` in bytes; 0 when there is none."""
     return quantity.parse(source.get("sizeLimit") or "0").value

@@ -1,12 +1,10 @@
-"""Pure: what volumes take, as `/stats/summary` and `/metrics` show it (server/stats/volume_stat_calculator.go,
-metrics/collectors/volume_stats.go).
-"""
+"""Pure: formats the usage of volumes for `/stats/summary` and `/metrics` (upstream: volume_stat_calculator.go)."""
 
 from collections.abc import Iterable
 from dataclasses import dataclass
+from typing import TypedDict, cast
 
 from kubette.apimachinery import meta, timestamps
-from kubette.apimachinery.objects import Object
 from kubette.kubelet.volumes.persistent import Claimed
 
 _METRICS = {
@@ -31,18 +29,36 @@ class Usage:
     inodes_free: int
 
 
-def entry(name: str, usage: Usage, held: Claimed | None, now: float) -> Object:
-    """One of `volume` of a pod in the summary."""
-    found: Object = {
-        "time": timestamps.format_time(now),
+class FsStats(TypedDict, total=False):
+    time: str
+    availableBytes: int
+    capacityBytes: int
+    usedBytes: int
+    inodesFree: int
+    inodes: int
+    inodesUsed: int
+
+
+class VolumeStats(FsStats, total=False):
+    name: str
+    pvcRef: dict[str, str]
+
+
+def fs_stats(usage: Usage, stamp: str) -> FsStats:
+    return {
+        "time": stamp,
         "availableBytes": usage.available,
         "capacityBytes": usage.capacity,
         "usedBytes": usage.used,
         "inodesFree": usage.inodes_free,
         "inodes": usage.inodes,
         "inodesUsed": usage.inodes_used,
-        "name": name,
     }
+
+
+def entry(name: str, usage: Usage, held: Claimed | None, now: float) -> VolumeStats:
+    """Return one volume's entry in the summary."""
+    found = cast(VolumeStats, {**fs_stats(usage, timestamps.format_time(now)), "name": name})
     if held is not None:
         found["pvcRef"] = {"name": meta.name(held.claim), "namespace": meta.namespace(held.claim)}
     return found

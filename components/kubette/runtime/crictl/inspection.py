@@ -24,7 +24,7 @@ def _shown(options: Options, statuses: list[Any], responses: list[Any]) -> str:
     return output.formatted(options, documents[0] if len(documents) == 1 else documents, sort_keys=True)
 
 
-def _details(status: Any, *lines: str) -> str:
+def _details(status: api_pb2.ContainerStatus | api_pb2.PodSandboxStatus, *lines: str) -> str:
     head = [f"ID: {status.id}", f"Name: {status.metadata.name}"]
     created = f"Created: {output.age(status.created_at, output.now_ns())}"
     return "\n".join([*head, *lines, created, *output.metadata_lines(status)])
@@ -102,8 +102,8 @@ def info(client: Client, options: Options) -> str:
     response = client.call("Status", api_pb2.StatusRequest(verbose=not options.quiet))
     fields = output.document(response)
     # cri-tools puts the verbose keys at the top. They are also kept under `info`, where scripts have read them.
-    fields["info"] = output.verbose_info(response.info)
-    return output.formatted(options, {**fields["info"], **fields}, sort_keys=True)
+    verbose = fields["info"] = output.verbose_info(response.info)
+    return output.formatted(options, {**verbose, **fields}, sort_keys=True)
 
 
 def version(client: Client, options: Options) -> str:

@@ -1,6 +1,4 @@
-"""What containers from the catalogue get from the machine, written at each boot: Python may be elsewhere than when
-their image was pulled.
-"""
+"""Writes what catalogue containers get from the machine. Each boot does it, because Python may have moved."""
 
 import json
 import os
@@ -9,13 +7,12 @@ import shutil
 import sys
 from collections.abc import Iterable
 from pathlib import Path
-from typing import Any
 
 from kubette.component_base.installation import programs
 from kubette.runtime import config
 from kubette.runtime.for_containerd import bundle
 from kubette.runtime.image import image_catalogue
-from kubette.runtime.launch import launch_spec, rootfs
+from kubette.runtime.launch import launch_spec, rootfs, specs
 from kubette.stdx import files
 
 # What a machine lays over the host's /usr/bin, and an overlay of /usr does not see.
@@ -46,7 +43,7 @@ def _is_part(path: str, content: launch_spec.Content) -> bool:
     return path.startswith("/usr/") or path in content.programs
 
 
-def layer_files(image: image_catalogue.Image) -> dict[str, dict[str, Any]]:
+def layer_files(image: image_catalogue.Image) -> dict[str, specs.File]:
     """The rest, which is in the image itself, as `launch_spec.image_files` has them."""
     content = _content(image)
     return {
@@ -62,7 +59,7 @@ def layer_files(image: image_catalogue.Image) -> dict[str, dict[str, Any]]:
 
 
 def write(images: Iterable[image_catalogue.Image]) -> None:
-    """Those that are there stay: containers may have them mounted."""
+    """Write the parts. Existing ones stay, because containers may have them mounted."""
     for image in images:
         folder = Path(bundle.PARTS, name_of(image))
         if not (folder / "mounts.json").exists():

@@ -26,9 +26,7 @@ VERSION_VARIABLE = "KUBETTE_KUBERNETES_VERSION"
 
 @dataclass(frozen=True, slots=True)
 class Image:
-    """An image's configuration as the runtime needs it; what `config` of an OCI image holds, and what stands for its
-    layers.
-    """
+    """Holds the `config` of an OCI image, and the files and programs that stand in for its layers."""
 
     repository: str
     entrypoint: tuple[str, ...] = ()
@@ -49,7 +47,7 @@ class Image:
     pinned: bool = False
 
     def digest(self, tag: str) -> str:
-        """`sha256:…` of what this image is at a tag."""
+        """Return the `sha256:…` digest of this image at a tag."""
         # Which other tags there are says nothing of what is at this one.
         content = json.dumps({**asdict(self), "tags": [], "tag": tag}, sort_keys=True).encode()
         return "sha256:" + hashlib.sha256(content).hexdigest()
@@ -68,7 +66,7 @@ class Image:
 
 @dataclass(frozen=True, slots=True)
 class Host:
-    """What the machine has; decides between the real program and its stand-in."""
+    """Says which programs the machine has, which decides between a real program and its stand-in."""
 
     has: Callable[[str], bool] = field(default=lambda _: False)
 
@@ -255,9 +253,8 @@ def _of_the_task_pages() -> list[Image]:
     ]
 
 
-def entries(host: Host) -> dict[str, Image]:
-    """The catalogue of a machine, by repository."""
-    images = [
+def _of_the_cluster() -> list[Image]:
+    return [
         _kubernetes("kube-apiserver", 27_100_000),
         _kubernetes("kube-controller-manager", 22_800_000),
         _kubernetes("kube-scheduler", 17_400_000),
@@ -291,6 +288,13 @@ def entries(host: Host) -> dict[str, Image]:
             tags=image_tags.PAUSE,
             pinned=True,
         ),
+    ]
+
+
+def entries(host: Host) -> dict[str, Image]:
+    """Return the catalogue of a machine, by repository."""
+    images = [
+        *_of_the_cluster(),
         _shell("docker.io/library/busybox", image_tags.BUSYBOX, "sh", 2_160_000),
         _shell("docker.io/library/alpine", image_tags.ALPINE, "/bin/sh", 3_640_000),
         _shell("docker.io/library/debian", image_tags.DEBIAN, "bash", 49_300_000),

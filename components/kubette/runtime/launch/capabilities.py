@@ -67,8 +67,7 @@ DEFAULT = [
 ]
 
 
-class UnknownCapability(ValueError):
-    """A name that is not a capability."""
+UnknownCapability = ValueError  # A former name.
 
 
 def _short(name: str) -> str:
@@ -84,14 +83,14 @@ def recognized(names: Iterable[str]) -> list[str]:
 
 
 def effective(add: Iterable[str], drop: Iterable[str], privileged: bool = False) -> list[str]:
-    """The names a container keeps, in the kernel's order."""
+    """Return the capabilities that a container keeps, in the kernel's order."""
     if privileged:
         return list(NAMES)
     adds = [_short(n) for n in add]
     drops = [_short(n) for n in drop]
     for name in (*adds, *drops):
         if name != "ALL" and name not in NAMES:
-            raise UnknownCapability(f'unknown capability "CAP_{name}"')
+            raise ValueError(f'unknown capability "CAP_{name}"')
     kept = set(() if "ALL" in drops else NAMES if "ALL" in adds else DEFAULT)
     kept.update(n for n in adds if n != "ALL")
     kept.difference_update(n for n in drops if n != "ALL")
@@ -99,5 +98,5 @@ def effective(add: Iterable[str], drop: Iterable[str], privileged: bool = False)
 
 
 def mask(names: Iterable[str]) -> int:
-    """The kernel's bit mask of some names."""
+    """Return the kernel's bit mask for these capabilities."""
     return sum(1 << NAMES.index(name) for name in names)

@@ -16,7 +16,7 @@ from kubette.component_base import error_text, logs
 from kubette.component_base.configuration import config_file
 from kubette.cri import api_pb2
 from kubette.runtime.errors import CriError
-from kubette.runtime.launch import hooks
+from kubette.runtime.launch import hooks, specs
 
 log = logs.logger(__name__)
 
@@ -36,7 +36,7 @@ class _Definition:
 
 def inject(
     config: api_pb2.ContainerConfig, names: list[str], node_directory: Path, has_own_users: bool = False
-) -> list[Object]:
+) -> list[specs.Hook]:
     """Edit `config` as the devices demand, and return their hooks.
 
     Nodes that the machine lacks are made in `node_directory`. Raises CriError.
@@ -65,7 +65,7 @@ def inject(
 
 
 def start_poststop_hooks(spec_file: Path) -> None:
-    """The container of this launch specification has ended. Nothing waits for its hooks, and a failure is logged."""
+    """Start the hooks of a container that has ended. Nothing waits for them, and a failure is logged."""
     try:
         spec = json.loads(spec_file.read_bytes())
     except (OSError, ValueError):
@@ -74,7 +74,7 @@ def start_poststop_hooks(spec_file: Path) -> None:
         threading.Thread(target=_run_poststop_hooks, args=(spec,), daemon=True).start()
 
 
-def _run_poststop_hooks(spec: Object) -> None:
+def _run_poststop_hooks(spec: specs.Spec) -> None:
     try:
         hooks.run_poststop(spec)
     except OSError as error:
@@ -86,7 +86,7 @@ def _failure(cause: str) -> CriError:
 
 
 def _read_directory(directory: Path) -> dict[str, _Definition]:
-    """A name that two files of one directory define cannot be resolved."""
+    """Return the devices of a directory, except those that two of its files define."""
     found: dict[str, _Definition] = {}
     conflicts = set()
     for file in sorted([*directory.glob("*.json"), *directory.glob("*.yaml")]):
@@ -139,7 +139,7 @@ def _add_mount(mount: Object, config: api_pb2.ContainerConfig) -> None:
 
 
 def _source_of(node: Object, node_directory: Path) -> str:
-    """A node of the machine for the device. A specification that gives the device's numbers needs none to exist."""
+    """Return a device node on the machine. It is created if the specification gives the device's numbers."""
     source: str = node.get("hostPath") or node["path"]
     if not node.get("major") or node.get("type") not in _NODE_TYPES:
         return source

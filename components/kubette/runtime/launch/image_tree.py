@@ -1,6 +1,4 @@
-"""The root tree of a container whose image has layers: an overlay of them, or, where the kernel refuses one, a copy
-(containerd's `native` snapshotter).
-"""
+"""Mounts an image's layers as an overlay. If the kernel refuses, it copies them, as containerd's `native` does."""
 
 import contextlib
 import errno
@@ -8,7 +6,7 @@ import os
 import shutil
 import stat
 from collections.abc import Collection
-from typing import Any
+from typing import TYPE_CHECKING
 
 from kubette.kernel import syscalls
 from kubette.oci import layers
@@ -16,8 +14,11 @@ from kubette.runtime.user_namespaces import idmapped
 from kubette.runtime.user_namespaces.membership import UserNamespace
 from kubette.stdx import id_maps
 
+if TYPE_CHECKING:
+    from kubette.runtime.launch import specs
 
-def mount(image: dict[str, Any], layer: str, root: str, users: UserNamespace | None = None) -> None:
+
+def mount(image: "specs.Image", layer: str, root: str, users: UserNamespace | None = None) -> None:
     """Show the image at `root`; what is written there goes to the directory `layer`.
 
     With `users`, the files have the image's owners as seen from that namespace.
@@ -50,11 +51,9 @@ def clear_mount_points(root: str) -> None:
             _remove(f"{root}/{name}")
 
 
-def volumes(paths: list[str], layer: str, root: str) -> list[dict[str, Any]]:
-    """Mounts for an image's VOLUMEs: they begin with what the image has there, and can be written also when the root
-    cannot.
-    """
-    mounts = []
+def volumes(paths: list[str], layer: str, root: str) -> list["specs.Mount"]:
+    """Return mounts for an image's VOLUMEs. They start as copies, and are writable even if the root is not."""
+    mounts: list[specs.Mount] = []
     for number, path in enumerate(paths):
         source = f"{layer}/volumes/{number}"
         original = layers.inside(root, path)

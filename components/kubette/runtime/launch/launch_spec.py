@@ -1,5 +1,4 @@
-"""Pure: what the launcher is told: a CRI configuration and an image in, one JSON-able dict out (the OCI runtime
-specification's place).
+"""Pure: turns a CRI configuration and an image into a launch specification, our form of OCI's config.json.
 
 Kept apart from the runtime's I/O so that every rule about namespaces, users, capabilities and paths is a plain function
 of its input.
@@ -7,13 +6,13 @@ of its input.
 
 import posixpath
 from dataclasses import dataclass
-from typing import Any
+from typing import Any, cast
 
 from kubette.component_base.installation import programs
 from kubette.cri import api_pb2
 from kubette.runtime.errors import CriError
 from kubette.runtime.image import image_catalogue
-from kubette.runtime.launch import accounts, capabilities
+from kubette.runtime.launch import accounts, capabilities, specs
 
 # containerd's own lists, used when the kubelet gives none (proc mount type Default gives them).
 MASKED_PATHS = [
@@ -52,7 +51,7 @@ DIRECTORIES = {
 
 
 def resolv_conf(dns: api_pb2.DNSConfig) -> str:
-    """The sandbox's /etc/resolv.conf; empty when the machine's is to be used."""
+    """Return the sandbox's /etc/resolv.conf, or an empty string if it uses the machine's."""
     lines = []
     if dns.searches:
         lines.append("search " + " ".join(dns.searches))
@@ -70,8 +69,11 @@ def hosts_file(hostname: str, address: str) -> str:
 
 def sandbox(
     config: api_pb2.PodSandboxConfig, network_namespace: str | None, hostname: str, files: dict[str, str]
-) -> dict[str, Any]:
-    """The pause process: it holds ipc, uts and, when shared, pid. `files` names pid_file, error_file and pause."""
+) -> specs.Spec:
+    """Describe the pause process, which keeps the pod's namespaces alive while its containers come and go.
+
+    `files` has the paths `pid_file`, `error_file` and `pause`.
+    """
     options = config.linux.security_context.namespace_options
     own_network = options.network != api_pb2.NODE
     return {
@@ -87,14 +89,12 @@ def sandbox(
         "sysctls": dict(config.linux.sysctls),
         "cgroups": [],
         "process": {"tty": False, "oom_score_adj": PAUSE_OOM_SCORE, "env": {"PATH": image_catalogue.PATH}},
-        **files,
+        **cast(specs.Spec, files),
     }
 
 
 def argv(config: api_pb2.ContainerConfig, image: image_catalogue.Image) -> list[str]:
-    """Docker's table of entrypoint, cmd and Kubernetes' command, args: a command replaces both, args alone replace the
-    image's command.
-    """
+    """Return the command line. `command` replaces the image's ENTRYPOINT and CMD, and `args` only its CMD."""
     entrypoint = list(config.command) or list(image.entrypoint)
     arguments = list(config.args)
     if not arguments and not config.command:
@@ -107,7 +107,7 @@ def argv(config: api_pb2.ContainerConfig, image: image_catalogue.Image) -> list[
 def environment(
     config: api_pb2.ContainerConfig, image: image_catalogue.Image, tag: str, hostname: str
 ) -> dict[str, str]:
-    """The runtime's defaults, the image's variables, then the pod's. A later value wins."""
+    """Merge the runtime's defaults, the image's variables and the pod's. A later value wins."""
     values = {"PATH": image_catalogue.PATH}
     if config.tty:
         values["TERM"] = "xterm"
@@ -119,8 +119,8 @@ def environment(
 
 def process(
     config: api_pb2.ContainerConfig, image: image_catalogue.Image, tables: accounts.Tables = CATALOGUE_ACCOUNTS
-) -> dict[str, Any]:
-    """Who the container's processes are: shared by its first process and by exec."""
+) -> specs.Process:
+    """Return the user, capabilities and directory that the first process and every exec share."""
     context = config.linux.security_context
     its_user, _, its_group = image.user.partition(":")
     user = context.run_as_username or (
@@ -196,7 +196,7 @@ def check_supported(config: api_pb2.ContainerConfig, loads_profiles: bool = Fals
 
 
 def cdi_names(config: api_pb2.ContainerConfig) -> list[str]:
-    """The CDI devices that a container asks for. Older device plugins name them in annotations."""
+    """Return the CDI devices that a container asks for. Older device plugins name them in annotations."""
     names = [device.name for device in config.CDI_devices]
     for key, value in sorted(config.annotations.items()):
         if key.startswith("cdi.k8s.io/"):
@@ -227,7 +227,7 @@ def has_default_seccomp(config: api_pb2.ContainerConfig) -> bool:
     return is_asked and not context.privileged
 
 
-def _mount(mount: api_pb2.Mount) -> dict[str, Any]:
+def _mount(mount: api_pb2.Mount) -> specs.Mount:
     kinds = {api_pb2.PROPAGATION_HOST_TO_CONTAINER: "rslave", api_pb2.PROPAGATION_BIDIRECTIONAL: "rshared"}
     return {
         "source": mount.host_path,
@@ -240,9 +240,9 @@ def _mount(mount: api_pb2.Mount) -> dict[str, Any]:
 
 def program_files(
     image: image_catalogue.Image, interpreter: str, entry_points: dict[str, str]
-) -> tuple[dict[str, dict[str, Any]], dict[str, str]]:
-    """The files that stand for an image's programs, and which of them can be started warm (path -> module:function)."""
-    files: dict[str, dict[str, Any]] = {}
+) -> tuple[dict[str, specs.File], dict[str, str]]:
+    """Return the scripts for an image's programs, and by path the `module:function` that starts each one warm."""
+    files: dict[str, specs.File] = {}
     warm: dict[str, str] = {}
     for path, program in image.programs:
         target = entry_points.get(program.removeprefix("ours:"), "") if program.startswith("ours:") else program
@@ -255,9 +255,9 @@ def program_files(
     return files, warm
 
 
-def image_files(image: image_catalogue.Image) -> dict[str, dict[str, Any]]:
-    """What every image has in /etc, and the entry's own files."""
-    files: dict[str, dict[str, Any]] = {
+def image_files(image: image_catalogue.Image) -> dict[str, specs.File]:
+    """Return the entry's own files, and those that every image has in /etc."""
+    files: dict[str, specs.File] = {
         "/etc/passwd": {"content": _PASSWD},
         "/etc/group": {"content": _GROUP},
         "/etc/nsswitch.conf": {"content": _NSSWITCH},
@@ -275,11 +275,9 @@ def image_files(image: image_catalogue.Image) -> dict[str, dict[str, Any]]:
 
 @dataclass(frozen=True, slots=True)
 class Content:
-    """What an image puts into a container: its part of the specification's `root`, the programs that start warm, and
-    its users.
-    """
+    """Holds an image's part of the specification's `root`, its programs that start warm, and its users."""
 
-    root: dict[str, Any]
+    root: specs.Root
     programs: dict[str, str]
     tables: accounts.Tables
     hidden: tuple[str, ...] = ()  # directories of the machine that the image does not have
@@ -301,7 +299,7 @@ def catalogue_content(
 
 
 def own_volumes(config: api_pb2.ContainerConfig, declared: list[str]) -> list[str]:
-    """The image's volumes for which the pod mounts nothing."""
+    """Return the image's volumes for which the pod mounts nothing."""
     taken = {posixpath.normpath(f"/./{mount.container_path}") for mount in config.mounts}
     return sorted({posixpath.normpath(f"/./{path}") for path in declared} - taken)
 
@@ -314,7 +312,7 @@ def container(
     namespaces: dict[str, str | None],
     places: dict[str, Any],
     content: Content,
-) -> dict[str, Any]:
+) -> specs.Spec:
     """A container's specification.
 
     `places` carries layer, fallback_layer, rootfs, shm, pid_file, error_file, the sandbox's files in /etc,

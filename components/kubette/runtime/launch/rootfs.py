@@ -14,7 +14,7 @@ import os
 import stat
 import sys
 from collections.abc import Callable, Iterable
-from typing import Any
+from typing import TYPE_CHECKING
 
 from kubette.kernel import syscalls
 from kubette.oci.layers import inside
@@ -22,6 +22,9 @@ from kubette.runtime.launch import image_tree, kernel_mounts
 from kubette.runtime.user_namespaces import idmapped, membership
 from kubette.runtime.user_namespaces.membership import UserNamespace
 from kubette.stdx import beneath, host_paths
+
+if TYPE_CHECKING:
+    from kubette.runtime.launch import specs
 
 # Directories every node has and no image brings here: shared, read-only.
 SYSTEM_DIRECTORIES = tuple(name for name in host_paths.SYSTEM_DIRECTORIES if name != "usr")
@@ -36,7 +39,7 @@ DEVICES = kernel_mounts.DEVICES
 
 
 def _make_target(root: str, path: str, source: str) -> str:
-    """The mount point for `source` at `path`, made if missing: a file for a file, a directory for a directory."""
+    """Return the mount point at `path`, and create it if needed. The kernel binds a file only onto a file."""
     target = inside(root, path)
     if os.path.isdir(source):
         os.makedirs(target, exist_ok=True)
@@ -47,9 +50,9 @@ def _make_target(root: str, path: str, source: str) -> str:
 
 
 def _own_directories(lower: str, upper: str, writable: list[str]) -> None:
-    """Make the directories that are to be written into ours. The kernel copies up no directory whose owner the user
-    namespace does not map, and the host's root is not mapped for an ordinary user; a directory that is in the upper
-    layer already needs no copy.
+    """Create the directories that will be written to in the upper layer, so that they need no copy-up.
+
+    The kernel refuses to copy up a directory whose owner is unmapped, as the host's root is for an ordinary user.
     """
     for path in writable:
         here = ""
@@ -133,7 +136,7 @@ def _share_directories(root: str, names: Iterable[str]) -> None:
 
 
 def _system(root: str, layers: list[str], writable: list[str]) -> None:
-    """The machine's system directories; `writable` are paths that the image or a volume needs to make."""
+    """Mount the machine's system directories. `writable` are the paths that the image or a volume must create."""
     _share_directories(root, SYSTEM_DIRECTORIES)
     os.makedirs(f"{root}/usr", exist_ok=True)
     if _overlay("/usr", f"{root}/usr", layers, writable):
@@ -149,8 +152,8 @@ def _system(root: str, layers: list[str], writable: list[str]) -> None:
             syscalls.bind(f"/etc/{name}", _make_target(root, f"/etc/{name}", f"/etc/{name}"), readonly=True)
 
 
-def write_files(root: str, files: dict[str, dict[str, Any]]) -> None:
-    """The image's own files: `{path: {content, mode} | {link} | {directory: true, mode}}`."""
+def write_files(root: str, files: dict[str, "specs.File"]) -> None:
+    """Create an image's own files, links and directories below `root`."""
     for path, file in files.items():
         target = inside(root, os.path.dirname(path)) + "/" + os.path.basename(path)
         os.makedirs(os.path.dirname(target), exist_ok=True)
@@ -170,7 +173,7 @@ def write_files(root: str, files: dict[str, dict[str, Any]]) -> None:
 
 
 def _volumes(
-    root: str, mounts: list[dict[str, Any]], shared: dict[str, int], users: UserNamespace | None = None
+    root: str, mounts: list["specs.Mount"], shared: dict[str, int], users: UserNamespace | None = None
 ) -> None:
     # Parents before children, as containerd orders them.
     for volume in sorted(mounts, key=lambda m: m["target"].rstrip("/").count("/")):
@@ -206,7 +209,7 @@ def _volumes(
             syscalls.remount_readonly(target)
 
 
-def _mount_image_volume(content: dict[str, Any], directory: str, users: UserNamespace | None) -> str:
+def _mount_image_volume(content: "specs.ImageVolume", directory: str, users: UserNamespace | None) -> str:
     """Show an image below `directory`. Return the path that the volume's read-only bind mount takes."""
     tree = f"{directory}/tree"
     os.makedirs(tree)
@@ -233,7 +236,7 @@ def _hide(root: str, masked: list[str], readonly: list[str]) -> None:
             syscalls.bind(null, target)
 
 
-def _lay_catalogue_image(spec: dict[str, Any]) -> None:
+def _lay_catalogue_image(spec: "specs.Spec") -> None:
     tree = spec["root"]
     layer = tree["layer"]
     root = tree["rootfs"]
@@ -253,6 +256,7 @@ def build_for_pause(program: str) -> None:
     with open(program, "rb") as file:
         content = file.read()
     root = os.path.dirname(program)
+    # A new mount namespace still shares mounts with the machine, which must not see the following ones.
     syscalls.mount("", "/", "", syscalls.MS_REC | syscalls.MS_SLAVE)
     syscalls.mount("tmpfs", root, "tmpfs", 0, "mode=755")
     _share_directories(root, host_paths.SYSTEM_DIRECTORIES)
@@ -263,7 +267,7 @@ def build_for_pause(program: str) -> None:
     syscalls.pivot_root(root)
 
 
-def build(spec: dict[str, Any], mounted: Callable[[], None] | None = None) -> None:
+def build(spec: "specs.Spec", mounted: Callable[[], None] | None = None) -> None:
     """Build the tree of `spec["root"]` and make it this mount namespace's root.
 
     The caller is alone in a new mount namespace. `mounted` is called while the tree can still be changed.
@@ -282,11 +286,11 @@ def build(spec: dict[str, Any], mounted: Callable[[], None] | None = None) -> No
     os.makedirs(root, exist_ok=True)
     image = tree.get("image")
     if image is None:
-        syscalls.bind(f"{layer}/root", root, recursive=False)
+        syscalls.bind(f"{layer}/root", root, recursive=False)  # pivot_root needs a mount point.
     else:
         image_tree.mount(image, layer, root, users)
         image_tree.clear_mount_points(root)
-    syscalls.mount("", root, "", syscalls.MS_PRIVATE)
+    syscalls.mount("", root, "", syscalls.MS_PRIVATE)  # pivot_root refuses a shared mount.
     os.chmod(root, 0o755)
     if image is None:
         _lay_catalogue_image(spec)

@@ -1,5 +1,4 @@
-"""Ports of the machine that lead to a pod: upstream's CNI plugin portmap, in the kernel's packet filter, without a
-program.
+"""Forwards ports of the machine to a pod with nf_tables rules (upstream: the CNI plugin portmap).
 
 Each sandbox has a table of its own, so that opening and closing know nothing of other pods. A port answers on every
 address of the machine, or on its `hostIP`, from outside, from the machine itself (127.0.0.1 too) and from the pod that
@@ -9,7 +8,7 @@ it leads to.
 import contextlib
 import socket
 from pathlib import Path
-from typing import Any
+from typing import TypedDict
 
 from kubette.component_base import logs
 from kubette.runtime.errors import CriError
@@ -18,7 +17,14 @@ from kubette.stdx import conntrack, nftables
 log = logs.logger(__name__)
 
 
-def open_ports(sandbox_id: str, address: str, ports: list[dict[str, Any]], bridge: str) -> None:
+class Port(TypedDict):
+    protocol: str
+    host_ip: str
+    host_port: int
+    container_port: int
+
+
+def open_ports(sandbox_id: str, address: str, ports: list[Port], bridge: str) -> None:
     """Lead the host ports of a sandbox to its address. Raises CriError when the kernel cannot."""
     try:
         # A packet from 127.0.0.1 leaves the machine only by an interface that is allowed to carry such addresses.
@@ -29,7 +35,7 @@ def open_ports(sandbox_id: str, address: str, ports: list[dict[str, Any]], bridg
     _delete_udp_flows(ports)
 
 
-def _delete_udp_flows(ports: list[dict[str, Any]]) -> None:
+def _delete_udp_flows(ports: list[Port]) -> None:
     """A client that already sends to one of these ports would otherwise never reach the new pod."""
     numbers = {port["host_port"] for port in ports if port["protocol"] == "UDP"}
     if not numbers:
@@ -41,7 +47,7 @@ def _delete_udp_flows(ports: list[dict[str, Any]]) -> None:
 
 
 def close_ports(sandbox_id: str) -> None:
-    """They may be closed already, or never have been opened."""
+    """Delete the rules of a sandbox's host ports, if it has any."""
     batch = nftables.Batch(_name(sandbox_id))
     batch.delete_table()
     with contextlib.suppress(OSError):
@@ -52,7 +58,7 @@ def _name(sandbox_id: str) -> str:
     return f"kubette-hostport-{sandbox_id[:12]}"
 
 
-def _table(sandbox_id: str, address: str, ports: list[dict[str, Any]]) -> nftables.Batch:
+def _table(sandbox_id: str, address: str, ports: list[Port]) -> nftables.Batch:
     batch = nftables.Batch(_name(sandbox_id))
     batch.replace_table()
     pod = socket.inet_aton(address)

@@ -29,7 +29,7 @@ NOT_READY = "Network plugin returns error: cni plugin not initialized"
 
 
 def conflist(pod_cidr: str) -> dict[str, Any]:
-    """The CNI configuration list of a pod CIDR."""
+    """Return the CNI configuration list for a pod CIDR."""
     return {
         "cniVersion": "1.0.0",
         "name": NAME,
@@ -91,7 +91,7 @@ class PodNetwork:
         log.info("Wrote CNI configuration", path=str(self._configuration), podCIDR=first)
 
     def pod_cidr(self) -> str:
-        """The CIDR of the configuration, nothing while there is none or it cannot be read."""
+        """Return the configured CIDR, or an empty string if it cannot be read."""
         try:
             plugins = json.loads(self._configuration.read_text())["plugins"]
             return str(plugins[0]["ipam"]["ranges"][0][0]["subnet"])
@@ -132,7 +132,7 @@ class PodNetwork:
 
     # -- attachment
 
-    def attach(self, sandbox_id: str, namespace: str, ports: list[dict[str, Any]]) -> str:
+    def attach(self, sandbox_id: str, namespace: str, ports: list[host_ports.Port]) -> str:
         """Give a namespace its interface and address; returns the address. Undone on failure."""
         addresses = self._addresses()
         address = addresses.reserve(sandbox_id)
@@ -145,7 +145,7 @@ class PodNetwork:
             raise
         return address
 
-    def result(self, sandbox_id: str, namespace: str, address: str) -> dict[str, Any]:
+    def result(self, sandbox_id: str, namespace: str, address: str) -> dict[str, object]:
         """Describe an attachment as a CNI plugin does for the next one in its chain."""
         return {
             "cniVersion": "1.0.0",
@@ -204,13 +204,13 @@ class PodNetwork:
     def _host_end(self, sandbox_id: str) -> str:
         return f"veth{sandbox_id[:8]}"
 
-    def detach(self, sandbox_id: str, ports: list[dict[str, Any]]) -> None:
+    def detach(self, sandbox_id: str, ports: list[host_ports.Port]) -> None:
         """Take interface, ports and address back; each may be gone already."""
         self.unplug(sandbox_id, ports)
         self.release(sandbox_id)
 
-    def unplug(self, sandbox_id: str, ports: list[dict[str, Any]]) -> None:
-        """The first half of `detach`. It changes only the kernel's state, so any thread may call it."""
+    def unplug(self, sandbox_id: str, ports: list[host_ports.Port]) -> None:
+        """Do the first half of `detach`. It changes only the kernel's state, so any thread may call it."""
         if ports:
             host_ports.close_ports(sandbox_id)
         with netlink.Netlink() as link:
@@ -221,7 +221,7 @@ class PodNetwork:
             self._addresses().release(sandbox_id)
 
     def release_leftovers(self, alive: set[str]) -> None:
-        """After a reboot: addresses whose sandbox is no longer known are free."""
+        """Free the addresses of unknown sandboxes, which a reboot leaves behind."""
         if self.pod_cidr():
             addresses = self._addresses()
             for owner in addresses.owners() - alive:

@@ -17,7 +17,6 @@ import signal
 import stat
 import sys
 from pathlib import Path
-from typing import Any
 
 from google.protobuf import json_format
 
@@ -27,11 +26,11 @@ from kubette.oci import layers, store_protocol
 from kubette.runtime import config as settings_module
 from kubette.runtime.errors import CriError
 from kubette.runtime.image import images
-from kubette.runtime.launch import accounts, device_access, launch_spec, seccomp
+from kubette.runtime.launch import accounts, device_access, launch_spec, seccomp, specs
 from kubette.runtime.one_id import interception
 from kubette.runtime.pods import cgroups, records, sandboxes, units, volume_sources
 from kubette.runtime.user_namespaces import requests as user_namespaces
-from kubette.stdx import clock, control_groups, files, id_maps, tree_removal
+from kubette.stdx import clock, control_groups, files, id_maps, polling, tree_removal
 
 log = logs.logger(__name__)
 
@@ -71,7 +70,7 @@ class Containers:
         self._entry_points = entry_points
         self._cgroups = groups
         self._exited: dict[str, asyncio.Event] = {}
-        self._starting: dict[str, dict[str, Any]] = {}  # what init has told meanwhile of those that are being started
+        self._starting: dict[str, units.Unit] = {}  # what init has told meanwhile of those that are being started
         self._signalled: set[str] = set()  # those that have been sent their stop signal
         self._start_ended: dict[str, asyncio.Event] = {}
 
@@ -83,10 +82,8 @@ class Containers:
 
     # -- life
 
-    def create(
-        self, sandbox: records.Sandbox, config: api_pb2.ContainerConfig, sandbox_config: api_pb2.PodSandboxConfig
-    ) -> str:
-        """CreateContainer: check everything that can be checked before a process exists, and remember it."""
+    def _check_room(self, sandbox: records.Sandbox, config: api_pb2.ContainerConfig) -> None:
+
         meta = config.metadata
         if not sandbox.status.ready:
             raise CriError("UNKNOWN", f'failed to find sandbox id "{sandbox.id}": sandbox container is not running')
@@ -104,6 +101,12 @@ class Containers:
                 raise CriError(
                     "UNKNOWN", f'failed to reserve container name "{name}": name "{name}" is reserved for "{other.id}"'
                 )
+
+    def create(
+        self, sandbox: records.Sandbox, config: api_pb2.ContainerConfig, sandbox_config: api_pb2.PodSandboxConfig
+    ) -> str:
+        """Check everything that can be checked before a process exists, and record the container."""
+        self._check_room(sandbox, config)
         image = self._images.find(config.image.image)
         if image is None:
             raise CriError(
@@ -166,15 +169,15 @@ class Containers:
         return container.id
 
     def _tell_images_in_use(self) -> None:
-        """The host deletes no layer under a container."""
+        """List the images in use for the host, so that it deletes no layer under a container."""
         used: set[str] = set()
         for container in self.store:
             used.update([container.status.image_id, *container.status.volume_image_ids])
         files.write_atomic(self._settings.root / store_protocol.IN_USE, "".join(f"{image_id}\n" for image_id in used))
 
-    def _volume_sources(self, container: records.Container) -> dict[str, dict[str, Any]]:
+    def _volume_sources(self, container: records.Container) -> dict[str, specs.Mount]:
         """Find or create what each of the container's mounts shows."""
-        sources: dict[str, dict[str, Any]] = {}
+        sources: dict[str, specs.Mount] = {}
         for mount in container.config.mounts:
             if mount.HasField("image"):
                 image = volume_sources.find_image(mount, self._images)
@@ -188,7 +191,7 @@ class Containers:
 
     def _specification(
         self, container: records.Container, sandbox: records.Sandbox, image: images.Pulled
-    ) -> dict[str, Any]:
+    ) -> specs.Spec:
         bundle = self._settings.task(container.id)
         namespaces = self._sandboxes.namespaces(sandbox)
         wanted = container.config.linux.security_context.namespace_options
@@ -225,7 +228,7 @@ class Containers:
                 image.entry, sys.executable, settings_module.machine_paths(image.entry), self._entry_points
             )
         stack = layers.Stack(image.layers)
-        tree = {
+        tree: specs.Image = {
             "layers": image.layers,
             "directories": image.stored.directories,
             "volumes": launch_spec.own_volumes(config, image.stored.configuration.volumes),
@@ -242,10 +245,7 @@ class Containers:
         return f"/proc/{target.status.pid}/ns/pid"
 
     async def start(self, container: records.Container) -> None:
-        """StartContainer.
-
-        A container whose program cannot be executed has exited with 128, StartError, as containerd shows it.
-        """
+        """Start a container. As in containerd, a failed exec shows as StartError with the exit code 128."""
         status = container.status
         if status.state != api_pb2.CONTAINER_CREATED or container.id in self._starting:
             shown = api_pb2.ContainerState.Name(status.state)
@@ -288,7 +288,7 @@ class Containers:
         # Its end may have been told before it was known as started.
         self.unit_changed(container, told)
 
-    def _confine(self, container: records.Container, spec: dict[str, Any]) -> None:
+    def _confine(self, container: records.Container, spec: specs.Spec) -> None:
         """Create the container's cgroup, and name it in the specification."""
         group = self._group(container)
         resources = json_format.ParseDict(container.status.resources, api_pb2.LinuxContainerResources())
@@ -328,27 +328,25 @@ class Containers:
             ) from error
 
     async def _ask_to_stop(self, container: records.Container, exited: asyncio.Event) -> None:
-        """The stop signal. The kernel throws away what the first process of a pid namespace does not catch, so a
-        program that has just been started and has not got to its handlers would never hear of it: it is told again when
-        it has.
+        """Send the stop signal, and send it again if a new program installs its handler only afterwards.
+
+        The kernel discards a signal for the first process of a PID namespace unless that process catches it.
         """
         number = self.stop_signal(container)
         pid = container.status.pid
         unheard = not _catches(pid, number)
         await self._init.kill(container.unit, number)
         self._signalled.add(container.id)
-        while (
-            unheard
-            and not exited.is_set()
-            and self._now_ns() - container.status.started_at < STARTING_S_MAX * 1_000_000_000
-        ):
-            await asyncio.sleep(STARTING_LOOK_S)
-            if _catches(pid, number):
+
+        async for pauses in polling.Attempts(pause=STARTING_LOOK_S):
+            if pauses and _catches(pid, number):
                 await self._init.kill(container.unit, number)
+                return
+            if not unheard or exited.is_set() or self._now_ns() - container.status.started_at >= STARTING_S_MAX * 1e9:
                 return
 
     def stop_signal(self, container: records.Container) -> int:
-        """The pod's own, else the image's, else SIGTERM."""
+        """Return the stop signal of the pod's spec, or else the image's, or else SIGTERM."""
         own = api_pb2.Signal.Name(container.config.stop_signal).removeprefix("SIGNAL_")
         return signal_number(container.status.stop_signal if own == "RUNTIME_DEFAULT" else own)
 
@@ -411,7 +409,7 @@ class Containers:
 
     # -- what init tells
 
-    def unit_changed(self, container: records.Container, unit: dict[str, Any]) -> bool:
+    def unit_changed(self, container: records.Container, unit: units.Unit) -> bool:
         """Take over what init says of a container's unit; returns whether it has now ended."""
         status = container.status
         if container.id in self._starting:
@@ -530,7 +528,7 @@ def _own_rlimits() -> list[list[int]]:
 
 
 def signal_number(name: str) -> int:
-    """`SIGQUIT`, `quit`, `SIGRTMIN+3` or a number; SIGTERM for what is none."""
+    """Parse `SIGQUIT`, `quit`, `SIGRTMIN+3` or a number. Anything else means SIGTERM."""
     found = re.fullmatch(
         r"(?:SIG)?([A-Z][A-Z0-9]*)?([+-]?[0-9]{1,2})?", name.upper().replace("PLUS", "+").replace("MINUS", "-")
     )
@@ -539,7 +537,7 @@ def signal_number(name: str) -> int:
 
 
 def _signal_name(number: int) -> str:
-    """As CRI calls it."""
+    """Return the name that CRI has for a signal."""
     if number in set(signal.Signals):
         return f"SIGNAL_{signal.Signals(number).name}"
     names = api_pb2.Signal.keys()

@@ -12,11 +12,11 @@ import sys
 import termios
 from collections.abc import AsyncIterator, Collection
 from pathlib import Path
-from typing import Any
 
 from kubette.kernel import descriptors
 from kubette.runtime import exec_helper
 from kubette.runtime.errors import CriError
+from kubette.runtime.launch import specs
 from kubette.runtime.streams.sessions import Command
 
 CHUNK_BYTES = 32 << 10
@@ -31,7 +31,7 @@ NOT_STARTED = (
 
 
 async def _ready(fds: Collection[int], write: bool = False) -> None:
-    """Until one of them can be read, or written."""
+    """Wait until one of the descriptors is readable, or writable."""
     loop = asyncio.get_running_loop()
     ready = asyncio.Event()
     add, remove = (loop.add_writer, loop.remove_writer) if write else (loop.add_reader, loop.remove_reader)
@@ -54,7 +54,7 @@ class Execution:
         self._ends: dict[str, int] = {}  # by the names of `Order`
         self._end: bytes | None = None  # what `life` has said
 
-    def order(self, request: dict[str, Any], handed_over: contextlib.ExitStack) -> exec_helper.Order:
+    def order(self, request: specs.Spec, handed_over: contextlib.ExitStack) -> exec_helper.Order:
         """Make the descriptors; those for the helper are closed with `handed_over`."""
         theirs = []
         for name in exec_helper.Order._fields:
@@ -139,7 +139,7 @@ class Execution:
         return self._end[0]
 
     async def kill(self) -> None:
-        """Unless it has ended."""
+        """Kill the process, unless it has ended."""
         if self._end is not None:
             return
         with socket.socket(fileno=os.dup(self._ends["life"])) as life:
@@ -154,7 +154,7 @@ class Execution:
 
 
 class Executor:
-    """Has the helper, from the first exec on: a node without any pays nothing."""
+    """Runs commands in containers. It starts the helper at the first exec, so an idle node has none."""
 
     def __init__(self) -> None:
         self._helper: tuple[subprocess.Popen[bytes], socket.socket] | None = None
@@ -185,21 +185,18 @@ class Executor:
                     await _ready([orders.fileno()], write=True)
 
     def close(self) -> None:
-        """The helper ends, and with it what it has started."""
+        """End the helper, which kills the processes that it has started."""
         if self._helper is not None:
             self._helper[1].close()
 
     @contextlib.asynccontextmanager
     async def executing(self, pid: int, spec_path: Path, command: Command) -> AsyncIterator[Execution]:
-        """Run a command beside process `pid` for the length of the block; leaving it early kills it.
-
-        Raises CriError when it cannot be executed.
-        """
-        spec = json.loads(spec_path.read_text())
-        process = {**spec["process"], "argv": command.argv, "tty": command.tty}
+        """Run a command beside process `pid`, and kill it when the block ends. Raises CriError if it cannot start."""
+        spec: specs.Spec = json.loads(spec_path.read_text())
+        process: specs.Process = {**spec["process"], "argv": list(command.argv), "tty": command.tty}
         if command.tty:
             process["env"]["TERM"] = "xterm"
-        request = {"pid": pid, "process": process, "programs": spec["programs"], "cgroups": spec["cgroups"]}
+        request: specs.Spec = {"pid": pid, "process": process, "programs": spec["programs"], "cgroups": spec["cgroups"]}
         with contextlib.closing(Execution(command)) as execution:
             async with asyncio.timeout(START_TIMEOUT_S):
                 with contextlib.ExitStack() as handed_over:
@@ -213,10 +210,7 @@ class Executor:
     async def run_to_end(
         self, pid: int, spec_path: Path, argv: list[str], timeout_s: float
     ) -> tuple[bytes, bytes, int]:
-        """ExecSync: stdout, stderr, exit code.
-
-        Raises CriError DEADLINE_EXCEEDED when the time is up; the process is killed.
-        """
+        """Return a command's stdout, stderr and exit code. A timeout kills it, and raises CriError."""
         collected = {"stdout": bytearray(), "stderr": bytearray()}
         try:
             async with asyncio.timeout(timeout_s or None), self.executing(pid, spec_path, Command(argv)) as execution:

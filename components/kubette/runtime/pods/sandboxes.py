@@ -1,5 +1,4 @@
-"""Pod sandboxes: a pause process that holds the pod's namespaces, a pinned network namespace, an address, and the pod's
-files in /etc.
+"""Manages pod sandboxes. Each has a pause process, a pinned network namespace, an address and files for /etc.
 
 Counterpart of containerd's sandbox_run.go, sandbox_stop.go, sandbox_remove.go. A sandbox is ready exactly as long as
 its pause process lives, which init tells; so a reboot makes every sandbox NotReady, as on a real node, and the kubelet
@@ -81,7 +80,7 @@ class Sandboxes:
         return str(self.state_directory(sandbox.id) / "shm")
 
     def etc_files(self, sandbox: records.Sandbox) -> dict[str, str]:
-        """The sandbox's files that its containers see in /etc."""
+        """Return the sandbox's files that its containers see in /etc."""
         directory = self.store.path(sandbox.id)
         return {f"/etc/{name}": str(directory / name) for name in ("hostname", "hosts", "resolv.conf")}
 
@@ -90,9 +89,7 @@ class Sandboxes:
         return (sandbox.config.hostname if own else "") or socket.gethostname()
 
     def namespaces(self, sandbox: records.Sandbox) -> dict[str, str | None]:
-        """What a container of the sandbox joins; pid is the container's own unless the pod shares one or uses the
-        machine's.
-        """
+        """Return the namespaces that a container joins. A PID namespace is among them only if the pod shares one."""
         options = sandbox.config.linux.security_context.namespace_options
         held = f"/proc/{sandbox.status.pid}/ns"
         own_network = options.network != api_pb2.NODE
@@ -207,10 +204,7 @@ class Sandboxes:
             self._network.make_namespace(sandbox.id)
 
     async def stop(self, sandbox: records.Sandbox) -> None:
-        """Kill the pause process and give the network back; doing it again is no error.
-
-        The containers are stopped already.
-        """
+        """Kill the pause process and release the network, after the containers have stopped. This is idempotent."""
         sandbox.status.ready = False
         await self._take_back(sandbox)
         self.store.save(sandbox)
@@ -243,7 +237,7 @@ class Sandboxes:
     # -- what init tells
 
     def unit_gone(self, sandbox: records.Sandbox) -> None:
-        """The pause process has ended."""
+        """Note that the pause process has ended."""
         if sandbox.status.ready:
             sandbox.status.ready = False
             sandbox.status.pid = 0
@@ -280,8 +274,7 @@ class Sandboxes:
 
 
 async def launch(init: units.Units, unit: str, description: str, bundle: Path, stdin: str, stdout: str) -> None:
-    """Have init run the launcher for the bundle's specification. Raises CriError with the launcher's text when the
-    container does not start.
+    """Have init run the launcher on a bundle. Raises CriError with the launcher's text if the start fails.
 
     Whatever it raises, the caller ends the unit. It is cancelled when who asked is gone: a kubelet that is restarted,
     for instance.

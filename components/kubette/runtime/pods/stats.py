@@ -1,5 +1,4 @@
-"""Usage of containers and pods, from /proc: CPU by processes' own clocks, memory by their proportional share, network
-by the pod's interface.
+"""Reads the CPU time, proportional memory and network traffic of containers and pods from /proc.
 
 Cgroups are not asked: without root there are none to ask, and the figures must mean the same on every machine.
 Processes belong to a container by its PID namespace, or, where it shares one, by descent. What a process shares with
@@ -8,7 +7,6 @@ others (a warm-started program shares most of it) counts proportionally.
 
 import os
 from pathlib import Path
-from typing import Any
 
 from kubette.cri import api_pb2
 from kubette.runtime.pods import records
@@ -27,7 +25,7 @@ DESCRIPTORS = [
 
 
 class _Process:
-    """One line of a walk over /proc."""
+    """Holds what /proc says about one process."""
 
     __slots__ = ("cpu_ns", "namespace", "parent", "pid")
 
@@ -205,9 +203,11 @@ def _interface(sandbox: records.Sandbox) -> api_pb2.NetworkInterfaceUsage | None
 
 
 def metrics(pod: api_pb2.PodSandboxStats) -> api_pb2.PodSandboxMetrics:
-    """The pod's containers as the metrics of `DESCRIPTORS`."""
+    """Return the metrics of `DESCRIPTORS` for the pod's containers."""
 
-    def metric(name: str, kind: Any, container: api_pb2.ContainerStats, value: int, at: int) -> api_pb2.Metric:
+    def metric(
+        name: str, kind: api_pb2.MetricType, container: api_pb2.ContainerStats, value: int, at: int
+    ) -> api_pb2.Metric:
         labels = [container.attributes.id, container.attributes.metadata.name]
         return api_pb2.Metric(name=name, timestamp=at, metric_type=kind, label_values=labels, value=_value(value))
 

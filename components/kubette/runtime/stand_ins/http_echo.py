@@ -1,18 +1,14 @@
-"""hashicorp/http-echo: every request gets the text of `-text` (or of the environment variable ECHO_TEXT) on `-listen`
-(:5678).
-"""
+"""Stands in for hashicorp/http-echo, which serves the text of `-text` or ECHO_TEXT on `-listen` (:5678)."""
 
 import http.server
 import os
 import signal
-import socketserver
 import sys
 import time
 from collections.abc import Sequence
 
 
-class _Server(socketserver.ThreadingMixIn, http.server.HTTPServer):
-    daemon_threads = True
+class _Server(http.server.ThreadingHTTPServer):
     request_queue_size = 128
 
 

@@ -10,8 +10,9 @@ import base64
 import contextlib
 import json
 from collections.abc import AsyncIterator, Callable, Sequence
-from typing import Any, Protocol
+from typing import Protocol
 
+from kubette.apimachinery import k8s
 from kubette.runtime.errors import CriError
 from kubette.runtime.streams import sessions, wire
 from kubette.stdx import tasks
@@ -49,7 +50,7 @@ DROPPED_BYTES_MAX = 64 << 10
 SessionOpener = Callable[[], contextlib.AbstractAsyncContextManager[sessions.Session]]
 
 
-def status(code: int, argv: Sequence[str] = ()) -> dict[str, Any]:
+def status(code: int, argv: Sequence[str] = ()) -> k8s.Status:
     """The Status of an exit code, as remotecommand's v4 writes it."""
     if code == 0:
         return {"metadata": {}, "status": "Success"}
@@ -63,7 +64,7 @@ def status(code: int, argv: Sequence[str] = ()) -> dict[str, Any]:
     }
 
 
-def failure(message: str) -> dict[str, Any]:
+def failure(message: str) -> k8s.Status:
     """The Status of a command that could not be run."""
     return {
         "metadata": {},
@@ -80,10 +81,10 @@ class Client(Protocol):
 
     async def output(self, stream: str, data: bytes) -> None: ...
 
-    async def finish(self, result: dict[str, Any], code: int | None) -> None: ...
+    async def finish(self, result: k8s.Status, code: int | None) -> None: ...
 
     def input(self) -> AsyncIterator[tuple[str, bytes]]:
-        """`("stdin", data)`, `("stdin", b"")` at its end, `("resize", json)`; ends when the client has gone."""
+        """Yield `("stdin", data)` and `("resize", json)` until the client leaves. Empty data ends the input."""
         ...
 
 
@@ -96,22 +97,12 @@ async def serve(
     """Upgrade the connection and carry one session over it."""
     client: Client
     if request.is_websocket:
-        protocol = wire.choose(request.listed("sec-websocket-protocol"), WEBSOCKET_PROTOCOLS)
-        if protocol is None:
-            await request.refuse(400, "unable to upgrade: unsupported protocol")
+        if (protocol := await request.websocket_protocol(WEBSOCKET_PROTOCOLS)) is None:
             return
         client = _WebSocketClient(await request.accept_websocket(protocol), protocol)
         await client.greet(command)
     elif request.is_spdy:
-        protocol = wire.choose(request.listed("x-stream-protocol-version"), SPDY_PROTOCOLS)
-        if protocol is None:
-            await request.refuse(
-                403,
-                (
-                    "unable to upgrade: unable to negotiate protocol: client supports "
-                    f"{request.listed('x-stream-protocol-version')}"
-                ),
-            )
+        if (protocol := await request.spdy_protocol(SPDY_PROTOCOLS)) is None:
             return
         client = _SpdyClient(wire.SpdyServer(await request.accept_spdy(protocol)), protocol)
         await client.collect(command)
@@ -192,7 +183,7 @@ async def _resize(session: sessions.Session, sizes: bytes) -> None:
 
 
 class _WebSocketClient:
-    """One message a chunk, its first byte (or digit) the channel."""
+    """Carries each chunk in one message, whose first byte or digit names the channel."""
 
     def __init__(self, messages: wire.Messages, protocol: str) -> None:
         self._messages = messages
@@ -215,7 +206,7 @@ class _WebSocketClient:
     async def output(self, stream: str, data: bytes) -> None:
         await self._send(STDOUT if stream == "stdout" else STDERR, data)
 
-    async def finish(self, result: dict[str, Any], code: int | None) -> None:
+    async def finish(self, result: k8s.Status, code: int | None) -> None:
         if self._v4:
             await self._send(ERROR, json.dumps(result).encode())
         elif result["status"] != "Success":
@@ -240,10 +231,9 @@ class _WebSocketClient:
 
 
 class _SpdyClient:
-    """One stream a channel."""
+    """Carries each channel in a stream of its own."""
 
     def __init__(self, server: wire.SpdyServer, protocol: str) -> None:
-        self._server = server
         self._streams: dict[str, wire.SpdyStream] = {}
         self._opened = aiter(server)
         self._v4 = protocol.startswith(("v4", "v5"))
@@ -265,7 +255,7 @@ class _SpdyClient:
         if stream in self._streams:
             await self._streams[stream].send(data)
 
-    async def finish(self, result: dict[str, Any], code: int | None) -> None:
+    async def finish(self, result: k8s.Status, code: int | None) -> None:
         if self._v4:
             await self._streams["error"].send(json.dumps(result).encode())
         elif result["status"] != "Success":

@@ -1,13 +1,12 @@
-"""One conversation with a process in a container: exec starts it, attach finds it running. What streaming carries,
-whatever the protocol.
+"""Defines a session with a process in a container, for any protocol. Exec starts the process, and attach joins it.
 
 Exec is in `executions`; attaching goes through init, which holds the container's pipes.
 """
 
 import contextlib
-from collections.abc import AsyncIterator
+from collections.abc import AsyncIterator, Awaitable, Callable
 from dataclasses import dataclass
-from typing import Any, Protocol
+from typing import Protocol
 
 from kubette.component_base.node import init_client
 
@@ -35,7 +34,7 @@ class Session(Protocol):
 
 @dataclass(frozen=True, slots=True)
 class Command:
-    """What to execute, and which streams are wanted."""
+    """Names the program to execute and the streams that the client wants."""
 
     argv: list[str]
     tty: bool = False
@@ -45,12 +44,11 @@ class Command:
 
 
 class Attached:
-    """A container's own streams, through init.
+    """Joins a container's own streams through init. With `is_input_once`, its stdin ends with the first client's."""
 
-    With `is_input_once` its input ends with the first who gave some; else it stays open for the next.
-    """
-
-    def __init__(self, attachment: init_client.Attachment, exit_code: Any, is_input_once: bool) -> None:
+    def __init__(
+        self, attachment: init_client.Attachment, exit_code: Callable[[], Awaitable[int]], is_input_once: bool
+    ) -> None:
         self._attachment = attachment
         self._exit_code = exit_code
         self._is_input_once = is_input_once

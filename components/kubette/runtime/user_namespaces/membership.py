@@ -3,10 +3,13 @@
 import contextlib
 import os
 import stat
-from typing import Any, NamedTuple
+from typing import TYPE_CHECKING, NamedTuple
 
 from kubette.kernel import syscalls
 from kubette.stdx import id_maps
+
+if TYPE_CHECKING:
+    from kubette.runtime.launch import specs
 
 
 class UserNamespace(NamedTuple):
@@ -27,7 +30,7 @@ class UserNamespace(NamedTuple):
         return os.open(self.path, os.O_RDONLY | os.O_CLOEXEC)
 
 
-def of_process(process: dict[str, Any]) -> UserNamespace | None:
+def of_process(process: "specs.Process") -> UserNamespace | None:
     """Return the namespace that a process of a launch specification belongs in, if its pod has one."""
     fields = process.get("user_namespace")
     return UserNamespace(**fields) if fields else None
@@ -35,10 +38,15 @@ def of_process(process: dict[str, Any]) -> UserNamespace | None:
 
 def hand_over_streams(users: UserNamespace) -> None:
     """Give the standard streams to the pod's root, who cannot take them once inside the namespace."""
+    give_streams(users.root_uid, users.root_gid)
+
+
+def give_streams(uid: int, gid: int = -1) -> None:
+    """Change the streams' owner, because images link their logs to /dev/stdout and only the owner can open a pipe."""
     for stream in range(3):
         with contextlib.suppress(OSError):
             if stat.S_ISFIFO(os.fstat(stream).st_mode) or os.isatty(stream):
-                os.fchown(stream, users.root_uid, users.root_gid)
+                os.fchown(stream, uid, gid)
 
 
 def enter(namespace_fd: int) -> None:
