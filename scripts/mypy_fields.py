@@ -1,6 +1,6 @@
 """A mypy plugin that checks the names of optional fields.
 
-mypy reports `pod["spce"]`, but it accepts `pod.get("spce")` and `"spce" in pod`, and it cannot follow `get_in`.
+mypy reports `pod["spce"]`, but it accepts `pod.get("spce")`, and it cannot follow `get_in`.
 Nearly every field of an API object is optional, so those are the usual ways to read one.
 """
 
@@ -42,14 +42,9 @@ def _field_type(owner: Type, key: Expression, context: FunctionContext | MethodC
     return owner.items.get(key.value, _UNKNOWN)
 
 
-def _check_key(context: MethodContext) -> Type:
+def _check_get(context: MethodContext) -> Type:
     if context.args and context.args[0]:
         _field_type(context.type, context.args[0][0], context)
-    return context.default_return_type
-
-
-def _check_get(context: MethodContext) -> Type:
-    _check_key(context)
     return typed_dict_get_callback(context)
 
 
@@ -78,7 +73,7 @@ class FieldsPlugin(Plugin):
         return _signature_of_write if fullname in _WRITES else None
 
     def get_method_hook(self, fullname: str) -> Callable[[MethodContext], Type] | None:
-        return {"typing.Mapping.get": _check_get, "typing.Mapping.__contains__": _check_key}.get(fullname)
+        return _check_get if fullname == "typing.Mapping.get" else None
 
     def get_function_hook(self, fullname: str) -> Callable[[FunctionContext], Type] | None:
         return _check_get_in if fullname == "kubette.stdx.mappings.get_in" else None

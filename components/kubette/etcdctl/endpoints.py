@@ -14,6 +14,7 @@ from kubette.etcdctl.cobra import Command
 from kubette.etcdctl.connection import Connection, Response, RpcFailure, all_endpoints
 from kubette.etcdctl.context import Context
 from kubette.etcdctl.errors import CommandError, bad_args
+from kubette.stdx import polling
 
 _AT_ONCE = 16  # endpoints asked in parallel
 
@@ -140,21 +141,18 @@ def defragment_offline(data_dir: str) -> None:
     """The database of a member that does not run; waits for one that is about to end."""
     from kubette.etcd.storage import snapshot_files
 
-    told = False
-    while True:
+    for attempt in polling.Attempts(pause=0.2):
         try:
             snapshot_files.defragment(Path(data_dir))
             return
         except BlockingIOError:
-            if not told:
+            if not attempt:
                 path = Path(data_dir) / "member" / "snap" / "db"
                 text = (
                     f'waiting for etcd to close and release its lock on "{path}". To defrag a running etcd instance, '
                     "omit --data-dir."
                 )
                 print(text, file=sys.stderr, flush=True)
-            told = True
-            time.sleep(0.2)
         except (snapshot_files.SnapshotFileError, OSError) as error:
             why = (
                 f"stat {error.filename}: {(error.strerror or '').lower()}" if isinstance(error, OSError) else str(error)

@@ -125,7 +125,7 @@ def _loader() -> Any:
     import yaml
 
     class Loader(getattr(yaml, "CSafeLoader", yaml.SafeLoader)):  # type: ignore[misc]
-        def resolve(self, kind: object, value: object, implicit: object) -> str:
+        def resolve(self, kind: object, value: object, implicit: tuple[bool, bool]) -> str:
             if kind is yaml.ScalarNode:
                 return _PLAIN if implicit[0] else _TAG + "str"
             return _TAG + ("seq" if kind is yaml.SequenceNode else "map")

@@ -431,7 +431,7 @@ _HELP = Flag("help", "bool", False, "", parse_bool, "h")
 _VERSION = Flag("version", "bool", False, "", parse_bool)
 
 
-def _value_of(flag: Flag, text: str, is_go_flag: bool = False) -> object:
+def _value_of(flag: Flag, text: str, is_go_flag: bool = False) -> Any:
     try:
         return flag.parse(text)
     except ValueError as error:

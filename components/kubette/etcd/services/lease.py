@@ -15,6 +15,7 @@ from kubette.etcd_api import errors
 from kubette.etcd_api import rpc_pb2 as pb
 from kubette.etcd_api.errors import RpcError
 from kubette.etcd_api.lease_pb2 import LeaseInternalRequest, LeaseInternalResponse
+from kubette.stdx import polling
 
 # fields of InternalRaftRequest
 GRANT = 8
@@ -79,7 +80,7 @@ class Lease:
         """The new TTL; 0 when the lease is gone."""
         body = pb.LeaseKeepAliveRequest(ID=lease_id).SerializeToString()
         deadline = self._server.clock.monotonic() + self._server.limits.request_timeout_s
-        while True:
+        async for _ in polling.Attempts(pause=0.05):
             try:
                 if self._server.is_leader:
                     return await self.renew_as_leader(lease_id)
@@ -88,15 +89,17 @@ class Lease:
                 if isinstance(error, RpcError) and error.message == errors.LEASE_NOT_FOUND[1]:
                     return 0
                 if self._server.clock.monotonic() > deadline:
-                    raise errors.error(errors.TIMEOUT if self._server.lead else errors.NO_LEADER) from None
-                await asyncio.sleep(0.05)
+                    break
+        raise errors.error(errors.TIMEOUT if self._server.lead else errors.NO_LEADER)
 
     async def renew_as_leader(self, lease_id: int) -> int:
         """Only a leader that a quorum confirms renews: another one may have let the lease expire already."""
         server = self._server
         await server.linearizable()
         deadline = server.clock.monotonic() + server.limits.request_timeout_s
-        while server.is_leader:
+        async for _ in polling.Attempts(pause=END_LOOK_S):
+            if not server.is_leader:
+                break
             server.leases.follow_cluster_clock()
             now = server.clock.monotonic()
             try:
@@ -106,9 +109,7 @@ class Lease:
                     return 0
                 if now > deadline:
                     raise errors.error(errors.TIMEOUT) from None
-                # Its time is over, and its end on the way through the log. Until then its keys are there, and another
-                # leader would let it live on.
-                await asyncio.sleep(END_LOOK_S)
+                # The lease has expired, but its end is not committed yet. Another leader would let it live on.
             else:
                 server.leases.renewed += 1
                 return ttl

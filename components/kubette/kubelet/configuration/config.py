@@ -13,7 +13,7 @@ from pathlib import Path
 from typing import Any
 
 from kubette.api.priorities import SYSTEM_CRITICAL_PRIORITY
-from kubette.apimachinery import quantity
+from kubette.apimachinery import k8s, quantity
 from kubette.apimachinery.objects import Object
 from kubette.component_base import feature_gates, logs, version
 from kubette.component_base.cli import common_options, flags, option
@@ -51,7 +51,7 @@ class Config:
     cert_dir: str = "/var/lib/kubelet/pki"
     node_ips: tuple[str, ...] = ()
     node_labels: dict[str, str] = field(default_factory=dict)
-    taints: list[Object] = field(default_factory=list)
+    taints: list[k8s.Taint] = field(default_factory=list)
     register_node: bool = True
     make_iptables_util_chains: bool = True
     runtime_endpoint: str = DEFAULT_RUNTIME_ENDPOINT
@@ -235,14 +235,14 @@ def _parse_headers(text: str) -> dict[str, list[str]]:
     return headers
 
 
-def _parse_taints(text: str) -> list[Object]:
-    taints = []
+def _parse_taints(text: str) -> list[k8s.Taint]:
+    taints: list[k8s.Taint] = []
     for part in filter(None, text.split(",")):
         body, colon, effect = part.rpartition(":")
         key, _, value = body.partition("=")
         if not colon or effect not in ("NoSchedule", "PreferNoSchedule", "NoExecute") or not key:
             raise ValueError(f"invalid taint spec: {part}")
-        taints.append({"key": key, **({"value": value} if value else {}), "effect": effect})
+        taints.append({"key": key, "value": value, "effect": effect} if value else {"key": key, "effect": effect})
     return taints
 
 
