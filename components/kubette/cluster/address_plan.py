@@ -24,7 +24,7 @@ def parse_network(text: str) -> str:
 
 
 def parse_domain(text: str) -> str:
-    """Raises ValueError."""
+    """Return the text if it is a DNS domain. Raises ValueError."""
     if problems := names.dns1123_subdomain(text.removesuffix(".")):
         raise ValueError(problems[0])
     return text

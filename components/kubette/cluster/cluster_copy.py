@@ -1,7 +1,4 @@
-"""One cluster's directory made from another's.
-
-To the copy it is as if all its machines had lost power in the same instant.
-"""
+"""Copies a cluster's directory. To the copy, it is as if all its machines had lost power at the same instant."""
 
 import contextlib
 import dataclasses
@@ -82,7 +79,7 @@ def machines_in(cluster_dir: layout.Layout, state: str) -> list[str]:
     if not cluster_dir.is_running():
         return []
     with client.Control(cluster_dir) as control:
-        return [machine["name"] for machine in control.status()["machines"] if machine["state"] == state]
+        return list(control.init_pids(state))
 
 
 def _cause(error: Exception) -> str:
@@ -107,9 +104,7 @@ def _be_copier(source: layout.Layout, target: layout.Layout, parent: int, keeps_
 
 
 def _become_owner(control: client.Control | None) -> None:
-    """Pods leave files of other users, which only root of the cluster's user namespace, or of its like, can read and
-    make.
-    """
+    """Become root of a user namespace like the cluster's, because only it can copy the files of the pods' users."""
     if os.geteuid() == 0:
         return
     if control is None:
@@ -120,9 +115,7 @@ def _become_owner(control: client.Control | None) -> None:
 
 
 def _tell_apart(cluster_dir: layout.Layout, image_store: Path) -> None:
-    """The store of images knows machines by their id: under the same one, an image removed from the copy would leave
-    the original too.
-    """
+    """Give the copied machines new IDs. Otherwise, removing an image from the copy would affect the original."""
     heirs = {}
     for root, user in zip(sorted(cluster_dir.root.glob("machines/*")), image_users.of(cluster_dir), strict=True):
         if user.id:

@@ -348,7 +348,7 @@ def stored_settings(cluster: spec.Cluster) -> dict[str, Any]:
     }
 
 
-def changed(cluster: spec.Cluster, changes: Mapping[str, Any]) -> spec.Cluster:
+def changed(cluster: spec.Cluster, changes: Mapping[str, object]) -> spec.Cluster:
     """Return an existing cluster's state with some settings changed.
 
     A new value for a fixed setting is refused, not ignored. The API port is left to whoever opens it, and machines

@@ -111,7 +111,7 @@ def document(config: ClusterConfig) -> dict[str, Any]:
     return {"apiVersion": API_VERSION, "kind": KIND, **_camel_cased(settings)}
 
 
-def _camel_cased(settings: dict[str, Any]) -> dict[str, Any]:
+def _camel_cased(settings: dict[str, object]) -> dict[str, object]:
     return {setting_types.camel_case(name): value for name, value in settings.items()}
 
 

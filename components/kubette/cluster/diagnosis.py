@@ -5,7 +5,6 @@ is named.
 """
 
 import re
-import time
 from collections.abc import Iterator
 from pathlib import Path
 
@@ -14,7 +13,7 @@ from kubette.cluster.access.machine_commands import tail
 from kubette.cluster.errors import PhaseError
 from kubette.cluster.provision import hard_way_files
 from kubette.machines import client, layout, spec
-from kubette.stdx.clock import SYSTEM_CLOCK
+from kubette.stdx import polling
 
 # A program that was killed may have died with its machine, whose PID 1 ends a moment later.
 DEATH_SEEN_S = 1.0
@@ -22,7 +21,7 @@ CONTROL_PLANE = ("etcd", "kube-apiserver", "kube-controller-manager", "kube-sche
 
 
 def first_failure(cluster_dir: layout.Layout, cluster: spec.Cluster) -> tuple[str, list[str]]:
-    """The component, and its last log lines; ("", []) when nothing looks broken."""
+    """Return the first failed component and its last log lines. Both are empty if nothing looks broken."""
     try:
         with client.Control(cluster_dir) as control:
             states = {m["name"]: m for m in control.status()["machines"]}
@@ -60,21 +59,20 @@ def first_failure(cluster_dir: layout.Layout, cluster: spec.Cluster) -> tuple[st
 
 
 def explain(cluster_dir: layout.Layout, cluster: spec.Cluster, error: PhaseError) -> PhaseError:
-    """The error with the first failed component in it, where one is found."""
+    """Return the error with the first failed component in it, if one is found."""
     if any("[ERROR " in line for line in error.tail):
         return error  # kubeadm's preflight checks: nothing has been started yet that could have failed
-    component, lines = first_failure(cluster_dir, cluster)
-    deadline = SYSTEM_CLOCK.monotonic() + DEATH_SEEN_S
-    while not component and error.killed and SYSTEM_CLOCK.monotonic() < deadline:
-        time.sleep(DEATH_SEEN_S / 10)
+    for _ in polling.Attempts(DEATH_SEEN_S if error.killed else 0.0, DEATH_SEEN_S / 10):
         component, lines = first_failure(cluster_dir, cluster)
-    if not component:
+        if component:
+            break
+    else:
         return error
     return PhaseError(component, f"{error}; the first component that failed is {component}", lines or error.tail)
 
 
 def has_failed(lines: list[str]) -> bool:
-    """Whether init said so of a unit in the last lines of its journal."""
+    """Return whether init said so of a unit in the last lines of its journal."""
     return any(
         re.search(
             r" systemd\[1\]: \S+: (Failed with result|Scheduled restart job)| systemd\[1\]: Failed to start ", line
@@ -84,9 +82,7 @@ def has_failed(lines: list[str]) -> bool:
 
 
 def restarted(root: Path) -> Iterator[tuple[str, Path | None]]:
-    """Containers that have been started again (`…/<container>/<restarts>.log`),
-    with the last log that says something.
-    """
+    """Yield each container that has restarted, with its last log that is not empty."""
     for folder in sorted((root / "var/log/pods").glob("*/*")):
         runs = sorted((int(log.stem), log) for log in folder.glob("*.log") if log.stem.isdigit())
         if runs and runs[-1][0] > 0:
@@ -95,6 +91,6 @@ def restarted(root: Path) -> Iterator[tuple[str, Path | None]]:
 
 
 def content(line: str) -> str:
-    """A line of the CRI log format without its time, stream and tag."""
+    """Return a line of the CRI log format without its time, stream and tag."""
     match = re.match(r"\S+ (?:stdout|stderr) [FP] (.*)", line)
     return match[1] if match else line

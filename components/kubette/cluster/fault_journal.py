@@ -29,7 +29,7 @@ def path(cluster_dir: layout.Layout) -> Path:
 
 
 def read(cluster_dir: layout.Layout) -> list[Record]:
-    """Oldest first; without a line that a full disk or a kill has torn."""
+    """Return the records, oldest first. Lines that a full disk or a kill has torn are skipped."""
     try:
         lines = path(cluster_dir).read_bytes().splitlines()
     except FileNotFoundError:
@@ -59,7 +59,7 @@ def append(cluster_dir: layout.Layout, record: Record) -> None:
 
 
 def shorten(cluster_dir: layout.Layout) -> None:
-    """One that is too long loses its older half."""
+    """Drop the older half of a journal that is too long."""
     if path(cluster_dir).exists() and path(cluster_dir).stat().st_size > BYTES_MAX:
         files.write_atomic(path(cluster_dir), path(cluster_dir).read_bytes()[-BYTES_MAX // 2 :].partition(b"\n")[2])
 
@@ -90,12 +90,12 @@ def daemon_socket(cluster_dir: layout.Layout) -> Path:
 
 
 def daemon_lock(cluster_dir: layout.Layout) -> Path:
-    """Locked as long as the daemon lives."""
+    """Return the file that the daemon locks as long as it lives."""
     return folder(cluster_dir) / "lock"
 
 
 def wait_for_daemon(cluster_dir: layout.Layout) -> None:
-    """Of a cluster that went down: it takes its faults off the disk and writes their last lines."""
+    """Wait until a stopped cluster's daemon has healed its disk faults and exited."""
 
     def is_gone() -> bool:
         try:

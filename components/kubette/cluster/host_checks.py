@@ -73,10 +73,7 @@ def check_rights() -> None:
 
 
 def reserve_api_port(name: str, wanted: int, is_chosen: bool, address: str = HOST_ADDRESS) -> socket.socket:
-    """Listen on `wanted` of the loopback.
-
-    Another cluster of ours there makes us take the next free port, unless the user chose this one.
-    """
+    """Listen on `wanted`. If another of our clusters has it and the user did not choose it, take the next free one."""
     if not 1 <= wanted <= 65535:
         raise CommandError(f'invalid argument "{wanted}" for "--api-port" flag: must be between 1 and 65535')
     for port in range(wanted, min(wanted + PORTS_TRIED_MAX, 65536)):
@@ -97,7 +94,7 @@ def reserve_api_port(name: str, wanted: int, is_chosen: bool, address: str = HOS
 
 
 def reserve_port_after(port: int, address: str = HOST_ADDRESS) -> socket.socket:
-    """The next free one that no stopped cluster will ask for either; failing that, any."""
+    """Listen on the next free port that no other cluster remembers, or else on any port."""
     remembered = _api_ports(layout.clusters())
     for candidate in range(port + 1, min(port + PORTS_TRIED_MAX, 65536)):
         if candidate not in remembered:
@@ -139,7 +136,7 @@ def _api_ports(clusters: list[layout.Layout]) -> set[int]:
 
 
 def _user_of(port: int) -> str:
-    """` by etcd (pid 42)`, as far as this user may see it."""
+    """Return a text such as ` by etcd (pid 42)`, if this user can see who holds the port."""
     import psutil
 
     try:

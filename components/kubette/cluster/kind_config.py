@@ -260,7 +260,7 @@ def _keep_own_patches(machine: dict[str, Any], is_first: bool) -> None:
             machine["name"] = registration["name"]
 
 
-def _patched_networking(patch: Mapping[str, Any]) -> dict[str, Any]:
+def _patched_networking(patch: dict[str, object]) -> dict[str, object]:
     networking = patch.get("networking")
     return networking if patch.get("kind") == "ClusterConfiguration" and isinstance(networking, dict) else {}
 
@@ -279,7 +279,7 @@ def _check_containerd(cluster: Mapping[str, Any]) -> None:
                 _refuse(path, ".".join(keys), f"configure registries with a mount at {_REGISTRY_DIRECTORY}")
 
 
-def _parse_toml(path: str, text: str) -> dict[str, Any]:
+def _parse_toml(path: str, text: str) -> dict[str, object]:
     too_deep = ConfigError(f"{path}: the patch is {nesting.TOO_DEEP}")
     try:
         table = tomllib.loads(text)
@@ -293,7 +293,7 @@ def _parse_toml(path: str, text: str) -> dict[str, Any]:
     return table
 
 
-def _leaves(table: Mapping[str, Any], keys: tuple[str, ...] = ()) -> Iterator[tuple[tuple[str, ...], Any]]:
+def _leaves(table: Mapping[str, object], keys: tuple[str, ...] = ()) -> Iterator[tuple[tuple[str, ...], object]]:
     for key, value in table.items():
         if isinstance(value, dict):
             yield from _leaves(value, (*keys, key))

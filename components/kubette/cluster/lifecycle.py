@@ -87,7 +87,7 @@ def with_upstream_programs(cluster: spec.Cluster, config: ClusterConfig, progres
 
 
 def start(
-    cluster_dir: layout.Layout, changes: Mapping[str, Any], progress: Progress, *, kubeconfig: str = ""
+    cluster_dir: layout.Layout, changes: Mapping[str, object], progress: Progress, *, kubeconfig: str = ""
 ) -> spec.Cluster:
     """Boot a stopped cluster and wait until its nodes are Ready. `changes` are fields of `ClusterConfig`.
 
@@ -113,7 +113,7 @@ def start(
         return cluster
 
 
-def _has_work_without_boot(current: session.Session, changes: Mapping[str, Any]) -> bool:
+def _has_work_without_boot(current: session.Session, changes: Mapping[str, object]) -> bool:
     """Whether a start adds machines or has settled an interrupted operation, and asks for nothing else."""
     cluster = current.cluster_dir.load()
     has_recovered = current.finished or current.rolled_back
@@ -126,7 +126,7 @@ def _has_work_without_boot(current: session.Session, changes: Mapping[str, Any])
     return is_unchanged and keeps_port and hollow_config in ("", *applied)
 
 
-def _boot_again(current: session.Session, changes: Mapping[str, Any], progress: Progress, kubeconfig: str) -> None:
+def _boot_again(current: session.Session, changes: Mapping[str, object], progress: Progress, kubeconfig: str) -> None:
     from kubette.cluster import boots, membership
     from kubette.cluster.provision import hollow_nodes
 
@@ -195,7 +195,7 @@ def _changing_machines(cluster_dir: layout.Layout, progress: Progress) -> Iterat
 def fork(
     source: layout.Layout,
     cluster_dir: layout.Layout,
-    changes: Mapping[str, Any],
+    changes: Mapping[str, object],
     progress: Progress,
     source_lock: contextlib.AbstractContextManager[object] | None = None,
     *,
@@ -272,7 +272,7 @@ def abandon(cluster_dir: layout.Layout, progress: Progress, confirm: Callable[[s
         return current.abandon(confirm)
 
 
-def resolve(cluster: spec.Cluster, changes: Mapping[str, Any]) -> spec.Cluster:
+def resolve(cluster: spec.Cluster, changes: Mapping[str, object]) -> spec.Cluster:
     """Return the state with which a cluster starts on this host, given changed settings and the environment."""
     text = os.environ.get(OFFLINE_VARIABLE)
     if text and changes.get("offline") is None:

@@ -48,8 +48,5 @@ def switch(
 
 def serving(control: client.Control, machines: Sequence[str]) -> set[str]:
     """Return those of the machines on which etcd is running."""
-    asked = {}
-    for machine in control.status()["machines"]:
-        if machine["name"] in machines and machine["state"] == "running":
-            asked[machine["name"]] = on_machines.start(machine["pid"], [_HAS_ETCD])
+    asked = {name: on_machines.start(pid, [_HAS_ETCD]) for name, pid in control.init_pids().items() if name in machines}
     return {name for name, started in asked.items() if on_machines.finish(started, LOOK_TIMEOUT_S).code == 0}

@@ -9,8 +9,8 @@ import dataclasses
 from collections.abc import Awaitable, Callable, Iterator, Sequence
 from typing import TypeVar
 
-from kubette.apimachinery import status
-from kubette.apimachinery.objects import Object
+from kubette.apimachinery import k8s, status
+from kubette.apimachinery.objects import Kind
 from kubette.client import resources, rest
 from kubette.cluster import causes, machine_list, machine_power
 from kubette.cluster.access import on_machines
@@ -130,16 +130,17 @@ def finish(cluster_dir: layout.Layout, name: str, progress: Progress) -> None:
 
 
 def has_node(cluster_dir: layout.Layout, machine: spec.Machine) -> bool:
-    """Whether the machine's kubelet has registered."""
+    """Return whether the machine's kubelet has registered."""
     addresses = get_in(_node(cluster_dir, machine.name), "status", "addresses") or ()
     return any(one["address"] == machine.address for one in addresses)
 
 
-def _node(cluster_dir: layout.Layout, name: str) -> Object:
+def _node(cluster_dir: layout.Layout, name: str) -> k8s.Node:
     """Return an empty object if there is no such Node, or if the Nodes are the user's business."""
     if cluster_dir.load().by_hand:
         return {}
-    return next(iter(_list(cluster_dir, resources.NODES, f"metadata.name={name}")), {})
+    nodes = _list(cluster_dir, resources.NODES, f"metadata.name={name}")
+    return nodes[0] if nodes else {}
 
 
 def _is_etcd_member(cluster: spec.Cluster, machine: spec.Machine) -> bool:
@@ -170,7 +171,7 @@ def _refusal(cluster_dir: layout.Layout, cluster: spec.Cluster, machine: spec.Ma
     return ""
 
 
-def _local_volumes(volumes: Sequence[Object], node: str) -> Iterator[str]:
+def _local_volumes(volumes: Sequence[k8s.PersistentVolume], node: str) -> Iterator[str]:
     """Yield a description of each persistent volume that is tied to the node."""
     for volume in volumes:
         terms = get_in(volume, "spec", "nodeAffinity", "required", "nodeSelectorTerms") or ()
@@ -183,7 +184,7 @@ def _local_volumes(volumes: Sequence[Object], node: str) -> Iterator[str]:
             yield f"the volume {volume['metadata']['name']}"
 
 
-def _selects(term: Object, node: str) -> bool:
+def _selects(term: k8s.NodeSelectorTerm, node: str) -> bool:
     requirements = [*(term.get("matchExpressions") or ()), *(term.get("matchFields") or ())]
     return any(
         one["key"] in (_HOSTNAME, "metadata.name") and one["operator"] == "In" and node in one["values"]
@@ -227,7 +228,7 @@ def _leave_etcd(cluster_dir: layout.Layout, cluster: spec.Cluster, machine: spec
 
 def _running(cluster_dir: layout.Layout) -> dict[str, int]:
     with client.Control(cluster_dir) as control:
-        return {one["name"]: one["pid"] for one in control.status()["machines"] if one["state"] == "running"}
+        return control.init_pids()
 
 
 def _sponsor_pid(cluster_dir: layout.Layout, cluster: spec.Cluster, leaver: str) -> int:
@@ -248,7 +249,7 @@ def _power_off(cluster_dir: layout.Layout, name: str) -> None:
             control.call("KillMachine", name=name)
 
 
-def _list(cluster_dir: layout.Layout, resource: resources.Resource, field_selector: str = "") -> list[Object]:
+def _list(cluster_dir: layout.Layout, resource: resources.Resource[Kind], field_selector: str = "") -> list[Kind]:
     purpose = f"list {resource.resource}"
     return _ask(cluster_dir, purpose, lambda api: api.list_all(resource, field_selector=field_selector))[0]
 

@@ -6,7 +6,6 @@ A machine is in `cluster.json` before it boots, and in its list `joined` when it
 import asyncio
 import dataclasses
 from collections.abc import Mapping, Sequence
-from typing import Any
 
 from kubette.client import rest
 from kubette.cluster import config as cluster_config
@@ -112,7 +111,7 @@ def add(cluster_dir: layout.Layout, wanted: MachineConfig, progress: Progress) -
         return cluster_dir.load().machines[-1]
 
 
-def grow(cluster_dir: layout.Layout, changes: Mapping[str, Any], progress: Progress) -> spec.Cluster:
+def grow(cluster_dir: layout.Layout, changes: Mapping[str, object], progress: Progress) -> spec.Cluster:
     """Add the machines that the settings ask for."""
     with session.recovered(cluster_dir, progress) as current:
         if wanted := cluster_config.missing_machines(cluster_dir.load(), changes):
@@ -138,7 +137,7 @@ def _upgraded_release(cluster_dir: layout.Layout, cluster: spec.Cluster) -> str:
 
     async def ask() -> str:
         async with cluster_api.connect(admin_kubeconfig.of_cluster(cluster_dir, cluster)) as api:
-            return str((await cluster_api.reachable(api, API_TIMEOUT_S))["gitVersion"])
+            return (await cluster_api.reachable(api, API_TIMEOUT_S))["gitVersion"]
 
     try:
         release = asyncio.run(ask())

@@ -25,7 +25,7 @@ def read(cluster_dir: layout.Layout) -> dict[str, Any]:
     }
 
 
-def _stopped(cluster: spec.Cluster) -> dict[str, Any]:
+def _stopped(cluster: spec.Cluster) -> dict[str, object]:
     powered_off = {"state": "off", "pid": 0, "startedAt": 0.0, "reason": ""}
     machines = [
         {"name": each.name, "role": each.role, "address": each.address, **powered_off} for each in cluster.machines

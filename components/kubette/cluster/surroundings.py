@@ -1,6 +1,4 @@
-"""Pure: what the host gives to a cluster, in words, and what it could not: ports that others have, a kernel that
-filters no packets.
-"""
+"""Pure: describes a cluster's network and host ports, and what the host could not provide."""
 
 from collections.abc import Iterator, Mapping
 from typing import Any
@@ -11,7 +9,7 @@ from kubette.stdx.mappings import get_in
 
 
 def network(cluster: spec.Cluster, status: Mapping[str, Any]) -> str:
-    """What the cluster reaches."""
+    """Return a line that says which networks the cluster can reach."""
     backend = status.get("gateway", {}).get("wayOut", {}).get("carrier")
     outside = (
         "offline (kubette up --offline=false opens it)"
@@ -41,7 +39,7 @@ def ports(status: Mapping[str, Any]) -> Iterator[str]:
 
 
 def complaints(status: Mapping[str, Any]) -> Iterator[str]:
-    """From the answer of a cluster's supervisor."""
+    """Yield the gateway's problems in the supervisor's status."""
     gateway = status.get("gateway") or {}
     for port in gateway.get("failedNodePorts") or ():
         yield f"node port {port['port']}/{port['protocol']} cannot be opened on the host: {port['error']}"

@@ -3,8 +3,9 @@
 from collections.abc import Awaitable, Callable
 from functools import partial
 from pathlib import Path
-from typing import Any, TypeVar
+from typing import TypeVar
 
+from kubette.apimachinery import k8s
 from kubette.apimachinery.status import ApiError
 from kubette.client import resources as r
 from kubette.client.kubeconfig import ClientConfig, KubeconfigError, from_document, from_file
@@ -12,9 +13,10 @@ from kubette.client.resources import Resource
 from kubette.client.rest import FAILURES, Client
 from kubette.client.transport import TransportError
 from kubette.kubeadm import dry_run
-from kubette.stdx import patience, tasks
+from kubette.kubeadm.certificates.kubeconfigs import Kubeconfig
+from kubette.stdx import patience, polling, tasks
 
-_KINDS = {
+_KINDS: dict[str, Resource] = {
     res.kind: res
     for res in (
         r.APISERVICES,
@@ -40,13 +42,11 @@ T = TypeVar("T")
 
 
 def connect(
-    kubeconfig: Path | ClientConfig | dict[str, Any], told: Callable[[str], None] | None = None, offline: bool = False
+    kubeconfig: Path | ClientConfig | Kubeconfig, told: Callable[[str], None] | None = None, offline: bool = False
 ) -> Client:
-    """A client that is closed by `async with`; with `told` one that only tells what it would write, and if `offline`
-    asks nothing either.
-    """
+    """Return a client for `async with`. With `told` it only prints its writes, and if `offline` it fakes its reads."""
     if isinstance(kubeconfig, dict):
-        kubeconfig = from_document(kubeconfig)
+        kubeconfig = from_document(dict(kubeconfig))
     if isinstance(kubeconfig, Path) and not kubeconfig.exists():
         raise KubeconfigError(f"failed to load admin kubeconfig: open {kubeconfig}: no such file or directory")
     settings = from_file(str(kubeconfig)) if isinstance(kubeconfig, Path) else kubeconfig
@@ -55,11 +55,11 @@ def connect(
     return Client(settings, user_agent="kubeadm", field_manager="kubeadm", max_connections=_CONNECTIONS)
 
 
-def resource_of(body: dict[str, Any]) -> Resource:
+def resource_of(body: k8s.KubeObject) -> Resource:
     return _KINDS[body["kind"]]
 
 
-async def ensure(client: Client, body: dict[str, Any]) -> None:
+async def ensure(client: Client, body: k8s.KubeObject) -> None:
     """Create `body`; where its name is taken, replace what is there (an unset ClusterIP or token stays)."""
     resource = resource_of(body)
     metadata = body["metadata"]
@@ -73,52 +73,44 @@ async def ensure(client: Client, body: dict[str, Any]) -> None:
         await client.update(resource, body)  # whatever it has become meanwhile: the signer writes into cluster-info too
 
 
-async def ensure_all(client: Client, bodies: list[dict[str, Any]]) -> None:
-    """All at once: none of them needs another to exist.
-
-    A server that breaks off is asked again: done twice is done once.
-    """
+async def ensure_all(client: Client, bodies: list[k8s.KubeObject]) -> None:
+    """Ensure all objects concurrently. That is idempotent, so a request that gets no response is repeated."""
     await tasks.together(_answered(partial(ensure, client, body), _RETRY_TIMEOUT_S) for body in bodies)
+
+
+async def retry_on(
+    failures: tuple[type[Exception], ...], work: Callable[[], Awaitable[T]], attempts: polling.Attempts
+) -> T:
+    """Repeat `work` while it raises one of `failures`. When the attempts are used up, raise the last one."""
+    async for _ in attempts:
+        try:
+            return await work()
+        except failures as error:
+            failure = error
+    raise failure
 
 
 async def retried(work: Callable[[], Awaitable[T]], timeout_s: float = _RETRY_TIMEOUT_S) -> T:
     """Repeat `work` while the API server is not there yet or refuses for now. Raises the last error."""
-    deadline = patience.Deadline(timeout_s)
-    while True:
-        try:
-            return await work()
-        except (*FAILURES, OSError, TimeoutError):
-            if deadline.has_passed():
-                raise
-        await deadline.pause(_RETRY_PAUSE_S)
+    return await retry_on((*FAILURES, OSError), work, patience.Deadline(timeout_s).attempts(_RETRY_PAUSE_S))
 
 
-async def reachable(client: Client, timeout_s: float = _RETRY_TIMEOUT_S) -> dict[str, Any]:
-    """The server's version, once it answers: after an upgrade that was broken off the API server may be on its way up.
-
-    Raises what the client raises.
-    """
+async def reachable(client: Client, timeout_s: float = _RETRY_TIMEOUT_S) -> dict[str, str]:
+    """Wait until the server responds, and return its version. After an interrupted upgrade it may be starting."""
     return await _answered(lambda: client.request("GET", "/version"), timeout_s)
 
 
 async def _answered(work: Callable[[], Awaitable[T]], timeout_s: float) -> T:
-    """Repeats what nobody answers, and only that. Raises TransportError in the end."""
-    deadline = patience.Deadline(timeout_s)
-    while True:
-        try:
-            return await work()
-        except TransportError:
-            if deadline.has_passed():
-                raise
-        await deadline.pause(_RETRY_PAUSE_S)
+    """Repeat `work` only while the server does not respond. Raises the last TransportError."""
+    return await retry_on((TransportError,), work, patience.Deadline(timeout_s).attempts(_RETRY_PAUSE_S))
 
 
-def config_map(name: str, namespace: str, data: dict[str, str]) -> dict[str, Any]:
+def config_map(name: str, namespace: str, data: dict[str, str]) -> k8s.ConfigMap:
     return {"apiVersion": "v1", "kind": "ConfigMap", "metadata": {"name": name, "namespace": namespace}, "data": data}
 
 
-def secret(name: str, namespace: str, kind: str, data: dict[str, str]) -> dict[str, Any]:
-    """`data` values are base64 text."""
+def secret(name: str, namespace: str, kind: str, data: dict[str, str]) -> k8s.Secret:
+    """Return a Secret. The values of `data` must already be in base64."""
     return {
         "apiVersion": "v1",
         "kind": "Secret",

@@ -1,15 +1,13 @@
-"""`--dry-run`: what would be written, to the API server and to files, is shown instead (upstream:
-app/util/apiclient/dryrun.go and app/util/dryrun).
-"""
+"""Prints what `--dry-run` would write to the API and to files (upstream: app/util/dryrun and apiclient/dryrun.go)."""
 
 import os
 import tempfile
 import textwrap
 from collections.abc import Callable, Iterable
 from pathlib import Path
-from typing import Any
+from typing import Any, cast
 
-from kubette.apimachinery.objects import Object
+from kubette.apimachinery.objects import Kind, Object
 from kubette.client.kubeconfig import ClientConfig
 from kubette.client.resources import Resource
 from kubette.client.rest import Client, PatchType
@@ -22,55 +20,59 @@ log = logs.logger(__name__)
 
 
 class DryRunClient(Client):
-    """Reads are real, writes are told.
-
-    `offline`: there is no cluster yet, and whoever asks for an object gets an empty one of that name.
-    """
+    """A client that only prints its writes. With `offline` there is no cluster yet, so `get` invents its object."""
 
     def __init__(self, config: ClientConfig, say: Say, offline: bool = False) -> None:
         super().__init__(config, user_agent="kubeadm", field_manager="kubeadm")
         self._say = say
         self._offline = offline
 
-    async def get(self, resource: Resource, namespace: str, name: str, subresource: str = "", **params: str) -> Object:
+    async def get(
+        self, resource: Resource[Kind], namespace: str, name: str, subresource: str = "", **params: str
+    ) -> Kind:
         if self._offline:
-            return {
-                "apiVersion": resource.api_version,
-                "kind": resource.kind,
-                "metadata": {"name": name, "resourceVersion": "0"},
-                "spec": {},
-            }
+            metadata = {"name": name, "resourceVersion": "0"}
+            return cast(
+                Kind, {"apiVersion": resource.api_version, "kind": resource.kind, "metadata": metadata, "spec": {}}
+            )
         return await super().get(resource, namespace, name, subresource, **params)
 
     async def create(
-        self, resource: Resource, namespace: str, body: Object, *, name: str = "", subresource: str = "", **params: str
-    ) -> Object:
+        self,
+        resource: Resource[Kind],
+        namespace: str,
+        body: Kind,
+        *,
+        name: str = "",
+        subresource: str = "",
+        **params: str,
+    ) -> Kind:
         self._told("CREATE", resource, body)
-        return {**body, "metadata": {"uid": "", "resourceVersion": "0", **body["metadata"]}}
+        return cast(Kind, {**body, "metadata": {"uid": "", "resourceVersion": "0", **body["metadata"]}})
 
-    async def update(self, resource: Resource, body: Object, subresource: str = "", **params: str) -> Object:
+    async def update(self, resource: Resource[Kind], body: Kind, subresource: str = "", **params: str) -> Kind:
         self._told("UPDATE", resource, body)
         return body
 
     async def patch(
         self,
-        resource: Resource,
+        resource: Resource[Kind],
         namespace: str,
         name: str,
-        patch: Any,
+        patch: object,
         type: PatchType = PatchType.MERGE,
         subresource: str = "",
         **params: str,
-    ) -> Object:
+    ) -> Kind:
         self._told("PATCH", resource, patch, name, namespace, "patch")
-        return {"metadata": {"name": name}}
+        return cast(Kind, {"metadata": {"name": name}})
 
     async def delete(self, resource: Resource, namespace: str, name: str, **options: Any) -> Object:
         self._told("DELETE", resource, None, name, namespace)
         return {}
 
     def _told(
-        self, action: str, resource: Resource, body: Any, name: str = "", namespace: str = "", what: str = "object"
+        self, action: str, resource: Resource, body: object, name: str = "", namespace: str = "", what: str = "object"
     ) -> None:
         self._say(
             f'[dryrun] Would perform action {action} on resource "{resource.resource}" in API group '
@@ -78,25 +80,20 @@ class DryRunClient(Client):
         )
         if name:
             self._say(f'[dryrun] Resource name "{name}"' + (f', namespace "{namespace}"' if namespace else ""))
+        if resource.kind == "Secret" and isinstance(body, dict) and "data" in body:
+            body = {**body, "data": dict.fromkeys(body["data"], "(not shown)")}
         if body is not None:
-            shown = (
-                {**body, "data": dict.fromkeys(body["data"], "(not shown)")}
-                if resource.kind == "Secret" and "data" in body
-                else body
-            )
-            self._say(f"[dryrun] Attached {what}:\n{_indented(go_yaml.dump(shown))}")
+            self._say(f"[dryrun] Attached {what}:\n{_indented(go_yaml.dump(body))}")
 
 
 def show_files(files: Iterable[tuple[Path, str]], say: Say) -> None:
-    """(where the file would be, its content)."""
+    """Print the path and the content of each file that would be written."""
     for path, content in files:
         say(f'[dryrun] Would write file "{path}" with content:\n{_indented(content)}')
 
 
 def new_directory(command: str) -> Path:
-    """Where the files of a dry run of `init` or `join` go: what the variable says, or a new directory below
-    /etc/kubernetes/tmp.
-    """
+    """Return the directory for a dry run's files: the one that the environment names, or else a new one."""
     variable = f"KUBEADM_{command.upper()}_DRYRUN_DIR"
     if chosen := os.environ.get(variable):
         return Path(chosen)
@@ -120,7 +117,7 @@ _SHOWN = {
 
 
 def show_directory(directory: Path, say: Say) -> None:
-    """What a dry run wrote, as init shows it at the point where it would wait for the control plane."""
+    """Print the files that a dry run has written, apart from the secret ones."""
     say(f'[dryrun] Wrote certificates, kubeconfig files and control plane manifests to the "{directory}" directory')
     say("[dryrun] The certificates or kubeconfig files would not be printed due to their sensitive nature")
     say(f'[dryrun] Please examine the "{directory}" directory for details about what would be written')

@@ -1,8 +1,4 @@
-"""Pure: the words kubeadm changed from release to release, so that what is on the screen is what that release's users
-know.
-
-Until v1.31 an upgrade is one piece, since v1.32 it is a list of phases like init and join, and says so.
-"""
+"""Pure: the messages that differ between releases of kubeadm, mostly because upgrades have phases since v1.32."""
 
 from typing import NamedTuple
 
@@ -12,7 +8,7 @@ SHORT_FAILURE_SINCE_MINOR = 34  # preflight prints its findings itself, and the 
 
 
 class Words(NamedTuple):
-    """Of one release's kubeadm. `{}` is a version."""
+    """The messages of one release. `{}` stands for a version."""
 
     phased: bool
     config_read: str
@@ -47,12 +43,12 @@ _NEW = Words(
 
 
 def of(minor: int) -> Words:
-    """Of the kubeadm of a minor line."""
+    """Return the messages of a minor release."""
     return _NEW if minor >= PHASED_SINCE_MINOR else _OLD
 
 
 def success(minor: int, release: str) -> str:
-    """What `upgrade apply` ends with."""
+    """Return what `upgrade apply` ends with."""
     if minor >= PHASED_SINCE_MINOR:
         return (
             f'\n[upgrade] SUCCESS! A control plane node of your cluster was upgraded to "{release}".\n\n'
@@ -66,7 +62,7 @@ def success(minor: int, release: str) -> str:
 
 
 def by_hand(minor: int) -> str:
-    """What `reset` leaves to its user."""
+    """Return what `reset` leaves to its user."""
     if minor >= SHORT_CLEANUP_SINCE_MINOR:
         return """
 The reset process does not perform cleanup of CNI plugin configuration,

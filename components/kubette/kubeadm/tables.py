@@ -7,14 +7,14 @@ _PADDING = 3
 
 
 def render(rows: Sequence[Sequence[str]]) -> str:
-    """One line a row. The last cell of a row ends its line and widens no column."""
+    """Return the rows as aligned lines. The last cell of a row widens no column."""
     columns = max((len(row) for row in rows), default=0)
     widths = [max([_LEAST, *(len(row[i]) + _PADDING for row in rows if len(row) > i + 1)]) for i in range(columns)]
     return "\n".join("".join(cell.ljust(widths[i]) for i, cell in enumerate(row[:-1])) + row[-1] for row in rows)
 
 
 def short_duration(seconds: float) -> str:
-    """apimachinery's ShortHumanDuration: `5m`, `364d`, `9y`."""
+    """Format a duration like apimachinery's ShortHumanDuration, as in `5m`, `364d` or `9y`."""
     if seconds < -1:
         return "<invalid>"
     if seconds < 0:

@@ -1,9 +1,8 @@
-"""Machines out of Linux namespaces (what kind does with containers, and a hypervisor with virtual machines).
+"""Builds machines from Linux namespaces, as kind builds them from containers.
 
-One *supervisor* process a cluster (`supervisor.py`) is the warm parent and the power switch of its machines. A machine
-is a set of namespaces (`namespaces.py`) with its own root tree (`root_tree.py`), its own place on the cluster's switch
-(`network.py`) and its own PID 1, forked out of the warm parent (`machine.py`). The *gateway* (`gateway/`) is what a
-cloud gives to a cluster: an API load balancer, routes to the pod networks and node ports on the host's loopback.
-Everything works as root and as an ordinary user; the latter inside one user namespace. The other programs are known by
-name alone (`component_base/installation/programs.py`), never by import.
+A machine has its own namespaces (`isolation/`), root directory (`disk/`) and PID 1, so every node can use upstream's
+paths and ports. A cluster's supervisor (`supervision/`) forks its machines, so that they share its imported modules.
+The gateway (`gateway/`) provides what a cloud would: load balancers, routes and storage.
+
+For an ordinary user, all this runs inside one user namespace, which grants the right to mount and to create networks.
 """

@@ -10,13 +10,12 @@ import socket
 from typing import Any
 
 from kubette.machines import layout, os_errors
-from kubette.machines.errors import ClusterError
+from kubette.machines.errors import ControlError
+from kubette.machines.statuses import MachineStatus, SupervisorStatus
+
+__all__ = ["ANSWER_TIMEOUT_S", "Control", "ControlError"]
 
 ANSWER_TIMEOUT_S = 120.0  # a stop waits for the machine's own time limit
-
-
-class ControlError(ClusterError):
-    """The supervisor refused, or there is none; the text is for the user."""
 
 
 class Control:
@@ -53,14 +52,14 @@ class Control:
         self._file.close()
         self._sock.close()
 
-    def send(self, method: str, **params: Any) -> int:
+    def send(self, method: str, **params: object) -> int:
         """Send a request without waiting; returns its id."""
         self._last_id += 1
         self._sock.sendall(json.dumps({"id": self._last_id, "method": method, "params": params}).encode() + b"\n")
         return self._last_id
 
     def receive(self) -> dict[str, Any]:
-        """The next answer, whichever request it belongs to."""
+        """Return the next response, whichever request it belongs to."""
         try:
             line = self._file.readline()
         except TimeoutError:
@@ -72,8 +71,8 @@ class Control:
         answer: dict[str, Any] = json.loads(line)
         return answer
 
-    def call(self, method: str, **params: Any) -> Any:
-        """Send and wait. Raises ControlError with the supervisor's words."""
+    def call(self, method: str, **params: object) -> Any:
+        """Send a request and return its result. Raises ControlError with the supervisor's message."""
         self.send(method, **params)
         return self.result(self.receive())
 
@@ -82,15 +81,18 @@ class Control:
             raise ControlError(answer["error"]["message"])
         return answer["result"]
 
-    def status(self) -> dict[str, Any]:
-        status: dict[str, Any] = self.call("Status")
+    def status(self) -> SupervisorStatus:
+        status: SupervisorStatus = self.call("Status")
         return status
 
-    def machine(self, name: str) -> dict[str, Any]:
-        """A machine's line of the status. Raises ControlError for an unknown name."""
+    def init_pids(self, state: str = "running") -> dict[str, int]:
+        """Return the PID 1 of each machine in this state, by the machine's name."""
+        return {each["name"]: each["pid"] for each in self.status()["machines"] if each["state"] == state}
+
+    def machine(self, name: str) -> MachineStatus:
+        """Return a machine's status. Raises ControlError for an unknown name."""
         machines = self.status()["machines"]
         for machine in machines:
             if machine["name"] == name:
-                found: dict[str, Any] = machine
-                return found
+                return machine
         raise ControlError(f'machine "{name}" not found (the cluster has {", ".join(m["name"] for m in machines)})')

@@ -8,5 +8,9 @@ class ClusterError(Exception):
     """
 
 
+class ControlError(ClusterError):
+    """The supervisor has refused a request, or is not running."""
+
+
 class OwnershipError(ClusterError):
     """Something that kubette did not make is in the way."""

@@ -16,13 +16,13 @@ IMAGE_STORE = ".images"  # no cluster can have this name
 
 
 def home() -> Path:
-    """The directory of all clusters."""
+    """Return the directory of all clusters."""
     configured = os.environ.get("KUBETTE_HOME")
     return Path(configured).absolute() if configured else Path.home() / ".kubette"
 
 
 def image_store() -> Path:
-    """The images of all clusters."""
+    """Return the directory of the images that all clusters share."""
     return home() / IMAGE_STORE
 
 
@@ -56,12 +56,16 @@ class Layout:
 
     @property
     def lock_file(self) -> Path:
-        """Locked by the supervisor as long as it lives."""
+        """The supervisor holds a lock on this file as long as it lives."""
         return self.root / "lock"
 
     @property
     def supervisor_log(self) -> Path:
         return self.root / "logs" / "supervisor.log"
+
+    @property
+    def up_log(self) -> Path:
+        return self.root / "logs" / "up.log"
 
     @property
     def gateway_log(self) -> Path:
@@ -111,7 +115,7 @@ class Layout:
         return self.cluster_file.exists()
 
     def load(self) -> spec.Cluster:
-        """Raises SpecError when there is no such cluster."""
+        """Read `cluster.json`. Raises SpecError if it is missing or damaged."""
         try:
             return spec.from_json(json.loads(self.cluster_file.read_text()))
         except FileNotFoundError:
@@ -123,7 +127,7 @@ class Layout:
         files.write_atomic(self.cluster_file, json.dumps(cluster.to_json(), indent=2) + "\n", durable=True)
 
     def is_running(self) -> bool:
-        """Whether a supervisor lives. The lock tells the truth even after a `kill -9`."""
+        """Return whether a supervisor lives. The lock tells the truth even after a `kill -9`."""
         try:
             fd = os.open(self.lock_file, os.O_RDONLY | os.O_CLOEXEC)
         except (FileNotFoundError, NotADirectoryError):
@@ -151,7 +155,7 @@ def clusters(directory: Path | None = None) -> list[Layout]:
 
 @contextlib.contextmanager
 def in_directory_of(path: Path) -> Iterator[str]:
-    """A short name for a socket whose full path may exceed the 108 bytes of sockaddr_un."""
+    """Yield a short name for a socket whose full path may exceed the 108 bytes of sockaddr_un."""
     fd = os.open(path.parent, os.O_RDONLY | os.O_DIRECTORY | os.O_CLOEXEC)
     try:
         yield f"/proc/self/fd/{fd}/{path.name}"

@@ -83,7 +83,7 @@ class Machine:
         # Stable over reboots (a locally administered address), so that nobody's neighbour table goes stale.
         return "02:6b:00:" + ipaddress.IPv4Address(self.address).packed[1:].hex(":")
 
-    def to_json(self) -> dict[str, Any]:
+    def to_json(self) -> dict[str, object]:
         optional = {
             "labels": dict(self.labels),
             "mounts": [str(mount) for mount in self.mounts],
@@ -113,10 +113,10 @@ class Components:
 
 @dataclass(frozen=True, slots=True)
 class Cluster:
-    """The whole of `cluster.json`. `initialized`: there is a control plane (`kubeadm init` has succeeded); `joined`:
-    machines that are nodes; `by_hand`: neither is our business, kubeadm is typed on the machines. `has_storage`: it was
-    given the default StorageClass. `offline`: nothing of it leaves the computer, else `way_out` carries it;
-    `host_ports`: what it may reach of the host's loopback.
+    """The content of `cluster.json`.
+
+    `initialized` means that `kubeadm init` has succeeded, and `joined` lists the nodes. With `by_hand`, the user runs
+    kubeadm, and neither is kept. `has_storage` means that the default StorageClass was created.
     """
 
     name: str
@@ -187,7 +187,7 @@ class Cluster:
 
     @property
     def network(self) -> ipaddress.IPv4Network:
-        """The switch's: wider only where the machines need it, since it hides the same addresses outside."""
+        """Return the switch's network. It is widened only when needed, as it hides the same addresses outside."""
         return _NETWORK if all(FIRST_HOST + m.index < 255 for m in self.machines) else _NETWORK.supernet(2)
 
     @property
@@ -230,7 +230,7 @@ class Cluster:
 
     @property
     def servers(self) -> tuple[Machine, ...]:
-        """The control planes that have joined; of those set up by hand nobody keeps a list."""
+        """Return the control planes that have joined, or all of them if the user runs kubeadm."""
         return tuple(m for m in self.control_planes if self.by_hand or m.name in self.joined)
 
     @property
@@ -252,7 +252,7 @@ class Cluster:
         return self.name if self.name == "kubette" else f"kubette-{self.name}"
 
     def machine(self, name: str) -> Machine:
-        """Raises SpecError for a name the cluster does not have."""
+        """Return the machine of this name. Raises SpecError if there is none."""
         for machine in self.machines:
             if machine.name == name:
                 return machine
@@ -260,7 +260,7 @@ class Cluster:
             f'machine "{name}" not found in cluster "{self.name}" (it has {", ".join(m.name for m in self.machines)})'
         )
 
-    def to_json(self) -> dict[str, Any]:
+    def to_json(self) -> dict[str, object]:
         return {
             "name": self.name,
             "kubernetesVersion": self.kubernetes_version,
@@ -296,7 +296,7 @@ class Cluster:
 
 
 def from_json(data: dict[str, Any]) -> Cluster:
-    """The inverse of `to_json`; raises SpecError when the file is not ours."""
+    """Read the content of `cluster.json`. Raises SpecError if it is malformed."""
     try:
         return Cluster(
             name=data["name"],
@@ -355,7 +355,7 @@ def _machine_from_json(data: dict[str, Any]) -> Machine:
 
 
 def with_hollow_nodes(cluster: Cluster, count: int) -> Cluster:
-    """The cluster with so many, and a pod network that has a range for every node. Raises SpecError."""
+    """Return the cluster with `count` hollow nodes, and a pod network that is wide enough. Raises SpecError."""
     if not 0 <= count <= hollow_nodes.NODES_MAX:
         raise SpecError(
             f"--hollow-nodes must be between 0 and {hollow_nodes.NODES_MAX}, Kubernetes' own limit, not {count}"
@@ -376,9 +376,7 @@ def with_hollow_nodes(cluster: Cluster, count: int) -> Cluster:
 
 
 def check_name(name: str) -> None:
-    """A cluster's name is a DNS label of at most 40 characters: it becomes a directory, a context and part of process
-    titles.
-    """
+    """Raise SpecError unless the name is a short DNS label. It becomes a directory, a context and a process title."""
     if not _NAME.fullmatch(name) or len(name) > 40:
         raise SpecError(
             f'invalid name "{name}": a lowercase RFC 1123 label must consist of lower case alphanumeric '
@@ -388,7 +386,7 @@ def check_name(name: str) -> None:
 
 
 def parse_host_ports(text: str) -> tuple[int, ...]:
-    """`5432,8080`."""
+    """Parse a list such as `5432,8080`. Raises SpecError."""
     words = [word.strip() for word in text.split(",") if word.strip()]
     if not all(word.isdecimal() and 0 < int(word) < 1 << 16 for word in words):
         raise SpecError("ports are numbers between 1 and 65535")
@@ -407,9 +405,7 @@ def plan(
     api_port: int = API_PORT,
     etcd: str = "stacked",
 ) -> Cluster:
-    """A new cluster: controlplane, controlplane02, …, then node01, node02, …, then etcd's machine if it has one of its
-    own.
-    """
+    """Return a new cluster with its control planes, its workers and an external etcd's machine, in this order."""
     check_name(name)
     if not 1 <= control_planes <= CONTROL_PLANES_MAX:
         raise SpecError(f"--control-planes must be between 1 and {CONTROL_PLANES_MAX}, not {control_planes}")

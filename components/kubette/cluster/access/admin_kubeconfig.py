@@ -10,10 +10,7 @@ from kubette.stdx.clock_setting import UNSET
 
 
 def of_cluster(cluster_dir: layout.Layout, cluster: spec.Cluster) -> Path:
-    """The file for use on the host; of a cluster made by hand, or when its certificate has ended, it is made anew.
-
-    Raises CommandError when there is none yet.
-    """
+    """Return the host's kubeconfig, refreshed if it has expired or the user ran kubeadm. Raises CommandError."""
     if (cluster.by_hand or _is_outdated(cluster_dir)) and (
         cluster_dir.machine_root(cluster.control_planes[0].name) / cluster.admin_kubeconfig
     ).exists():

@@ -1,6 +1,4 @@
-"""Our own programs, called in this process instead of executed, for whoever asks several on a machine: to start a cold
-etcdctl takes ten times as long as its answer.
-"""
+"""Calls our programs inside this process, because starting etcdctl takes ten times as long as its request."""
 
 import contextlib
 import functools
@@ -16,15 +14,13 @@ from kubette.machines.isolation import enter
 
 
 class Programs:
-    """Made on the host, used in a process that has entered a machine."""
+    """Calls our programs in a process that has entered a machine."""
 
     def __init__(self, entry_points: Mapping[str, str] | None = None) -> None:
         self._entry_points = programs.PROGRAMS if entry_points is None else entry_points
 
     def command(self, words: Sequence[str]) -> enter.Command:
-        """The words themselves, or, for a program of ours, to be that:
-        the imports of this process are its own already.
-        """
+        """Return a function that runs one of our programs without new imports, or the words for any other program."""
         return functools.partial(self._be, words) if os.path.basename(words[0]) in self._entry_points else words
 
     def _be(self, words: Sequence[str]) -> int:
@@ -32,7 +28,7 @@ class Programs:
         return self.call(words)
 
     def call(self, words: Sequence[str], into: str = "", silent: bool = False) -> int:
-        """The exit code. What it prints goes `into` a file; `silent` drops its errors."""
+        """Run a program and return its exit code. `into` names a file for its output, and `silent` drops errors."""
         with contextlib.ExitStack() as stack:
             if into:
                 stack.enter_context(contextlib.redirect_stdout(stack.enter_context(open(into, "w"))))

@@ -28,7 +28,7 @@ def _add(file: IO[bytes], name: str, size: int, pieces: Iterable[bytes]) -> None
 
 
 def _save(file: IO[bytes], packed: archive.Packed, names: list[reference.Reference]) -> None:
-    """As `docker save` does."""
+    """Write an image in the format of `docker save`."""
     layers = {f"{number}.tar": source for number, source in enumerate(packed.sources)}
     listing = json.dumps(
         [{"Config": "config.json", "RepoTags": [str(name) for name in names], "Layers": list(layers)}]

@@ -30,7 +30,7 @@ def show(cluster_dir: layout.Layout, machine: str, unit: str, lines: int, follow
 
 
 def tail(root: Path, unit: str, lines: int = 20) -> list[str]:
-    """The last lines of a unit, as far as they can be read."""
+    """Return the last lines of a unit, as far as they can be read."""
     try:
         done = subprocess.run(
             command(root, unit, lines), capture_output=True, text=True, timeout=READ_TIMEOUT_S, check=False

@@ -1,6 +1,4 @@
-"""The user's kubeconfig: our context goes in and out without touching anybody else's entries (clientcmd's ModifyConfig,
-for one context).
-"""
+"""Adds our context to the user's kubeconfig and removes it, without touching other entries (upstream: clientcmd)."""
 
 import base64
 import contextlib
@@ -8,8 +6,7 @@ import copy
 import fcntl
 import os
 import stat
-import time
-from collections.abc import Iterable, Iterator
+from collections.abc import Iterable, Iterator, Mapping
 from pathlib import Path
 from typing import Any
 
@@ -18,7 +15,7 @@ import yaml
 from kubette.cluster.access import kubeconfig_owner
 from kubette.cluster.errors import CommandError
 from kubette.machines import layout, spec
-from kubette.stdx import files, go_yaml
+from kubette.stdx import files, go_yaml, polling
 
 SECTIONS = ("clusters", "users", "contexts")
 # The keys of a cluster entry that say how to reach and verify the server. Other keys are the user's.
@@ -48,7 +45,7 @@ def default_path(environ: dict[str, str]) -> Path:
 
 
 def current_context(environ: dict[str, str]) -> str:
-    """Where kubectl leads now: the first file that names a context decides. Empty when that context does not exist."""
+    """Return kubectl's current context, from the first file that names one, or "" if it does not exist."""
     configs = [read(path) for path in all_paths(environ)]
     found = next((str(config["current-context"]) for config in configs if config.get("current-context")), "")
     return (
@@ -57,7 +54,7 @@ def current_context(environ: dict[str, str]) -> str:
 
 
 def for_host(admin: dict[str, Any], context: str, api_port: int) -> dict[str, Any]:
-    """kubeadm's admin.conf as the host uses it: through the loopback port, under the cluster's own names."""
+    """Return admin.conf for the host, with the loopback port and the cluster's own names."""
     cluster = dict(admin["clusters"][0]["cluster"]) | {"server": f"https://127.0.0.1:{api_port}"}
     return {
         "apiVersion": "v1",
@@ -71,7 +68,7 @@ def for_host(admin: dict[str, Any], context: str, api_port: int) -> dict[str, An
 
 
 def of_cluster(cluster_dir: layout.Layout, cluster: spec.Cluster) -> Path:
-    """The cluster's own file for use on the host, made of what lies on its first control plane."""
+    """Write the cluster's kubeconfig for the host from that of its first control plane, and return its path."""
     admin = cluster_dir.machine_root(cluster.control_planes[0].name) / cluster.admin_kubeconfig
     config = for_host(read(admin), cluster.context, cluster.api_port)
     if cluster.by_hand:  # whoever typed `kubeadm init` had no reason to have 127.0.0.1 in the server's certificate
@@ -113,10 +110,7 @@ def _with_user_settings(current: dict[str, Any], addition: dict[str, Any]) -> di
 
 
 def without(current: dict[str, Any], context: str, sections: Iterable[str] = SECTIONS) -> dict[str, Any]:
-    """`current` without our context, its cluster and its user.
-
-    Was it the current one, then the only other cluster of ours becomes that; somebody else's never does.
-    """
+    """Return `current` without our entries. If they were current, a sole other context of ours takes over."""
     result = dict(current)
     for section in sections:
         result[section] = [e for e in current.get(section) or [] if e.get("name") != context]
@@ -127,7 +121,7 @@ def without(current: dict[str, Any], context: str, sections: Iterable[str] = SEC
 
 
 def ca_certificate(config: dict[str, Any]) -> bytes:
-    """The cluster's CA, PEM."""
+    """Return the cluster's CA in PEM."""
     return base64.b64decode(config["clusters"][0]["cluster"]["certificate-authority-data"])
 
 
@@ -151,7 +145,7 @@ def read(path: Path) -> dict[str, Any]:
 
 
 def check_writable(path: Path) -> None:
-    """Before a cluster is started: its context can be written in the end."""
+    """Raise CommandError if the context could not be written, so that a start fails early."""
     read(path)
     folder = path.parent
     while not folder.exists() and folder != folder.parent:
@@ -162,10 +156,10 @@ def check_writable(path: Path) -> None:
 
 @contextlib.contextmanager
 def locked(path: Path) -> Iterator[None]:
-    """kubectl's own lock, so that a `kubectl config` at the same moment loses nothing."""
+    """Hold kubectl's own lock, so that a concurrent `kubectl config` loses nothing."""
     path.parent.mkdir(parents=True, exist_ok=True, mode=0o750)
     lock = path.with_name(path.name + ".lock")
-    for attempt in range(LOCK_ATTEMPTS):
+    for attempt in polling.Attempts(pause=LOCK_PAUSE_S, count_max=LOCK_ATTEMPTS):
         try:
             # Earlier releases hold no flock, so they get some time to finish.
             fd = _maybe_lock(lock, may_take_over=attempt >= LOCK_ATTEMPTS // 4)
@@ -173,7 +167,6 @@ def locked(path: Path) -> Iterator[None]:
             raise CommandError(f"cannot write kubeconfig {path}: {error.strerror}") from error
         if fd is not None:
             break
-        time.sleep(LOCK_PAUSE_S)
     else:
         raise CommandError(f"cannot write kubeconfig {path}: {lock} exists; remove it if no kubectl is running")
     try:
@@ -205,7 +198,7 @@ def _maybe_lock(lock: Path, may_take_over: bool) -> int | None:
     return None
 
 
-def write(path: Path, config: dict[str, Any]) -> None:
+def write(path: Path, config: Mapping[str, object]) -> None:
     """Replace the file atomically. It keeps its mode and owner, and a link stays a link. A new file is private."""
     target = path.resolve()
     text = yaml.safe_dump(config, sort_keys=False)
@@ -227,7 +220,7 @@ def check_free(paths: Path | Iterable[Path], cluster_dir: layout.Layout, context
     _check_free(named, cluster_dir, context, kubeconfig_owner.own_config(cluster_dir))
 
 
-def _check_free(paths: list[Path], cluster_dir: layout.Layout | None, name: str, own: dict[str, Any]) -> None:
+def _check_free(paths: list[Path], cluster_dir: layout.Layout | None, name: str, own: dict[str, object]) -> None:
     of_kubectl = all_paths(dict(os.environ))
     if set(paths) & set(of_kubectl):
         paths = paths + of_kubectl

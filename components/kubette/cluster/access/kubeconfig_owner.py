@@ -38,16 +38,15 @@ class Verdict:
     rival: layout.Layout | None = None  # This other cluster of kubette's has the name.
 
 
-def entry(config: dict[str, Any], kind: str, name: str | None) -> dict[str, Any]:
+def entry(config: dict[str, object], kind: str, name: str | None) -> dict[str, Any]:
     """Return the settings of the cluster, user or context with this name. They are empty if there is none."""
     for candidate in _mappings(config.get(f"{kind}s")):
-        if candidate.get("name") == name and isinstance(candidate.get(kind), dict):
-            settings: dict[str, Any] = candidate[kind]
+        if candidate.get("name") == name and isinstance(settings := candidate.get(kind), dict):
             return settings
     return {}
 
 
-def marked(config: dict[str, Any], name: str, cluster_dir: layout.Layout | None) -> dict[str, Any]:
+def marked(config: dict[str, object], name: str, cluster_dir: layout.Layout | None) -> dict[str, object]:
     """Return `config` with the mark on the entries of this name."""
     result = copy.deepcopy(config)
     cluster = entry(result, "cluster", name)
@@ -63,7 +62,7 @@ def marked(config: dict[str, Any], name: str, cluster_dir: layout.Layout | None)
     return result
 
 
-def own_config(cluster_dir: layout.Layout) -> dict[str, Any]:
+def own_config(cluster_dir: layout.Layout) -> dict[str, object]:
     """Return the cluster's own kubeconfig. It is empty if the file is missing or damaged."""
     try:
         config = go_yaml.load(cluster_dir.kubeconfig.read_bytes())
@@ -72,7 +71,7 @@ def own_config(cluster_dir: layout.Layout) -> dict[str, Any]:
     return config if isinstance(config, dict) else {}
 
 
-def find_cluster(config: dict[str, Any], name: str) -> layout.Layout | None:
+def find_cluster(config: dict[str, object], name: str) -> layout.Layout | None:
     """Return the cluster, in this home or the default one, that the entries of this name were copied from."""
     for cluster_dir in layout.clusters() + layout.clusters(Path(os.path.expanduser("~/.kubette"))):
         if _is_same_cluster(config, own_config(cluster_dir), name):
@@ -80,7 +79,7 @@ def find_cluster(config: dict[str, Any], name: str) -> layout.Layout | None:
     return None
 
 
-def judge(config: dict[str, Any], name: str, cluster_dir: layout.Layout | None, own: dict[str, Any]) -> Verdict:
+def judge(config: dict[str, object], name: str, cluster_dir: layout.Layout | None, own: dict[str, object]) -> Verdict:
     """Judge the entries of this name for a cluster whose own kubeconfig is `own`."""
     present = tuple(kind for kind in KINDS if entry(config, kind, name))
     cluster = entry(config, "cluster", name)
@@ -115,7 +114,7 @@ def judge(config: dict[str, Any], name: str, cluster_dir: layout.Layout | None, 
     return Verdict(tuple(kind for kind in present if is_proven and is_by_kubette[kind]), foreign)
 
 
-def _mappings(value: object) -> list[dict[str, Any]]:
+def _mappings(value: object) -> list[dict[str, object]]:
     return [each for each in value if isinstance(each, dict)] if isinstance(value, list) else []
 
 
@@ -123,7 +122,7 @@ def _digest(value: object) -> str:
     return "sha256:" + hashlib.sha256(json.dumps(value, sort_keys=True, default=str).encode()).hexdigest()[:32]
 
 
-def _valid_mark(cluster: dict[str, Any], name: str) -> dict[str, Any]:
+def _valid_mark(cluster: dict[str, object], name: str) -> dict[str, object]:
     """Return the mark, unless the user has copied the entry or has pointed it at another cluster."""
     mark = entry(cluster, "extension", _EXTENSION)
     if cluster.get(_CA):
@@ -133,7 +132,7 @@ def _valid_mark(cluster: dict[str, Any], name: str) -> dict[str, Any]:
     return mark if is_unchanged and mark.get("context") == name else {}
 
 
-def _is_same_cluster(config: dict[str, Any], own: dict[str, Any], name: str) -> bool:
+def _is_same_cluster(config: dict[str, object], own: dict[str, object], name: str) -> bool:
     cluster = entry(config, "cluster", name)
     own_cluster = entry(own, "cluster", name)
     if cluster.get(_CA):
@@ -150,7 +149,7 @@ def _uses_name(cluster_dir: layout.Layout, name: str) -> bool:
         return True
 
 
-def _has_address(cluster_dir: layout.Layout, name: str, cluster: dict[str, Any]) -> bool:
+def _has_address(cluster_dir: layout.Layout, name: str, cluster: dict[str, object]) -> bool:
     try:
         state = cluster_dir.load()
     except (OSError, spec.SpecError):
@@ -158,7 +157,7 @@ def _has_address(cluster_dir: layout.Layout, name: str, cluster: dict[str, Any])
     return state.initialized and state.context == name and cluster.get("server") == f"{_LOOPBACK}{state.api_port}"
 
 
-def _is_of_earlier_release(cluster: dict[str, Any]) -> bool:
+def _is_of_earlier_release(cluster: dict[str, str]) -> bool:
     """Return whether the entry leads to the loopback address and has a CA that kubette generated.
 
     The real kind writes the same names and addresses. Like kubeadm's CA, ours repeats its name as a DNS name. But
@@ -177,7 +176,7 @@ def _is_of_earlier_release(cluster: dict[str, Any]) -> bool:
     return subject == alternatives.get_values_for_type(x509.DNSName) and authority.serial_number.bit_length() > 64
 
 
-def _is_administrator(user: dict[str, Any], cluster: dict[str, Any]) -> bool:
+def _is_administrator(user: dict[str, str], cluster: dict[str, str]) -> bool:
     """Return whether the entry holds just the cluster's admin certificate, which may have been renewed since."""
     if user.keys() != {"client-certificate-data", "client-key-data"}:
         return False

@@ -72,7 +72,7 @@ class Batch:
         self._selector.register(one.pidfd, selectors.EVENT_READ, one)
 
     def wait_any(self) -> Running | None:
-        """The next program that ends well; None when none is left. Raises PhaseError for one that ends badly."""
+        """Return the next program that succeeds, or None if none is left. A failure raises PhaseError."""
         if not self._running:
             return None
         while not (ended := self._selector.select(causes.DISK_CHECK_PERIOD_S)):
@@ -99,7 +99,7 @@ class Batch:
 
 
 def tail(path: Path, lines: int = TAIL_LINES) -> list[str]:
-    """The last lines of a log, as far as it exists."""
+    """Return the last lines of a log, as far as it exists."""
     try:
         with path.open("rb") as file:
             file.seek(max(0, path.stat().st_size - (64 << 10)))

@@ -1,6 +1,4 @@
-"""Commands on machines whose output is wanted: several at once, each with a time limit, in the same way as
-`kubette ssh`.
-"""
+"""Runs commands on machines concurrently, each with a time limit, and collects their output."""
 
 import contextlib
 import os
@@ -83,7 +81,7 @@ def run(init_pid: int, command: enter.Command, timeout_s: float) -> Done:
 
 
 def init_pid(cluster: str, machine: str) -> int:
-    """PID 1 of a machine that can be entered. Raises CommandError for one that cannot."""
+    """Return a machine's PID 1. Raises CommandError if the machine cannot be entered."""
     spec.check_name(cluster)
     with client.Control(layout.of(cluster)) as control:
         status = control.machine(machine)
@@ -93,5 +91,4 @@ def init_pid(cluster: str, machine: str) -> int:
         )
         reason = f" ({status['reason']})" if status["reason"] else ""
         raise CommandError(f'machine "{machine}" is {status["state"]}{reason}; {remedy}')
-    pid: int = status["pid"]
-    return pid
+    return status["pid"]

@@ -1,6 +1,4 @@
-"""How a command gets at the image store: as root of a user namespace like a cluster's, because the files in it are of
-many owners.
-"""
+"""Opens the image store as root of a user namespace, because its files belong to many subordinate users."""
 
 import contextlib
 import os
@@ -14,7 +12,7 @@ from kubette.oci import errors, store
 
 @contextlib.contextmanager
 def entered(doing: str) -> Iterator[store.Store]:
-    """The process stays in that namespace. What fails in the block becomes "cannot `doing`: why"."""
+    """Enter the namespace for good, and yield the store. A failure in the block becomes a CommandError."""
     root = layout.image_store()
     os.umask(0o022)
     try:

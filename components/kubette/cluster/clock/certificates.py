@@ -49,15 +49,12 @@ def ended(cluster_dir: layout.Layout) -> list[Certificate]:
 
 
 def has_ended(cluster_dir: layout.Layout, path: Path) -> bool:
-    """Whether a certificate in this file has."""
+    """Return whether a certificate in this file has expired by the cluster's clock."""
     return any(each.not_valid_after_utc < _now(cluster_dir) for each in _certificates({path: path.read_bytes()}))
 
 
 def renew(cluster_dir: layout.Layout, cluster: spec.Cluster) -> int:
-    """Of a cluster that is down; returns how many.
-
-    Those of a CA whose key is elsewhere stay as they are. Raises CommandError.
-    """
+    """Renew a stopped cluster's expired certificates, unless their CA is external. Return how many there were."""
     contents = _files(cluster_dir, cluster)
     now = _now(cluster_dir)
     found = _certificates(contents)
@@ -87,7 +84,7 @@ def _now(cluster_dir: layout.Layout) -> datetime.datetime:
 
 
 def _files(cluster_dir: layout.Layout, cluster: spec.Cluster) -> dict[Path, bytes]:
-    """No link is followed: it means a path of the machine."""
+    """Read the files that may hold certificates. Links are skipped, because their targets are the machine's paths."""
     contents = {}
     for machine in cluster.machines:
         root = cluster_dir.machine_root(machine.name).resolve()
@@ -143,7 +140,7 @@ def _key_of(authority: Certificate, contents: Mapping[Path, bytes]) -> pki.Key |
 def _signed(
     old: Certificate, public: CertificatePublicKeyTypes, authority: Certificate, key: pki.Key, now: datetime.datetime
 ) -> Certificate:
-    """It begins when the CA did, so that programs on the host, whose clock is behind, take it."""
+    """Sign a certificate again. It is valid from the CA's start, because the host's clock is behind the cluster's."""
     end = now + (pki.CA_VALIDITY if old == authority else pki.LEAF_VALIDITY)
     builder = x509.CertificateBuilder(authority.subject, old.subject, public, x509.random_serial_number())
     builder = builder.not_valid_before(authority.not_valid_before_utc).not_valid_after(end)

@@ -1,14 +1,11 @@
-"""Where a long step has to halt: a kubelet renews its certificate with the old one, so it must see the last part of
-that one's life.
-"""
+"""Finds where a step of the clock must pause, because a kubelet can renew its certificate only while that is valid."""
 
-import time
 from collections.abc import Collection, Sequence
 from dataclasses import dataclass
 from pathlib import Path
 
 from kubette.machines import client, layout
-from kubette.stdx.clock import SYSTEM_CLOCK
+from kubette.stdx import polling
 
 CERTIFICATES = "var/lib/kubelet/pki"
 CURRENT = "kubelet-client-current.pem"
@@ -28,9 +25,7 @@ class Rotation:
 
 
 def next_due(cluster_dir: layout.Layout, until: float, now: float, but: Collection[str]) -> list[Rotation]:
-    """Of the certificates that would end by `until`, on machines that run: all that are to be renewed before the first
-    of them ends.
-    """
+    """Return the rotations that running kubelets must make before the first certificate that ends by `until`."""
     planned = (
         _planned(m.name, cluster_dir.machine_root(m.name) / CERTIFICATES)
         for m in cluster_dir.load().machines
@@ -43,13 +38,9 @@ def next_due(cluster_dir: layout.Layout, until: float, now: float, but: Collecti
 
 
 def wait_done(rotations: Sequence[Rotation]) -> list[str]:
-    """Returns the machines whose certificate does not last longer than before."""
-    deadline = SYSTEM_CLOCK.monotonic() + PATIENCE_S
-    while (
-        waiting := [each.machine for each in rotations if not _is_done(each)]
-    ) and SYSTEM_CLOCK.monotonic() < deadline:
-        time.sleep(LOOK_S)
-    return waiting
+    """Wait for the rotations, and return the machines that did not renew their certificates in time."""
+    polling.wait_for(lambda: all(map(_is_done, rotations)), PATIENCE_S, LOOK_S)
+    return [each.machine for each in rotations if not _is_done(each)]
 
 
 def _is_done(rotation: Rotation) -> bool:
@@ -61,7 +52,7 @@ def _running(cluster_dir: layout.Layout) -> set[str]:
     if not cluster_dir.is_running():
         return set()
     with client.Control(cluster_dir) as control:
-        return {machine["name"] for machine in control.status()["machines"] if machine["state"] == "running"}
+        return set(control.init_pids())
 
 
 def _planned(machine: str, folder: Path) -> Rotation | None:

@@ -10,7 +10,7 @@ _SPAN = re.compile(r"([+-]?)(?:(\d{1,9}(?:\.\d+)?)y)?(?:(\d{1,9}(?:\.\d+)?)d)?([
 
 
 def parse(text: str) -> float:
-    """Seconds. Raises ValueError."""
+    """Return a span in seconds. Raises ValueError."""
     found = _SPAN.fullmatch(text)
     try:
         if found is None or not any(found.groups()[1:]):
@@ -22,7 +22,7 @@ def parse(text: str) -> float:
 
 
 def text(seconds: float) -> str:
-    """With its sign, to the second: `+1y2d5m`."""
+    """Format a span with its sign and in whole seconds, as in `+1y2d5m`."""
     left = round(abs(seconds))
     parts = ""
     for unit, size in (("y", YEAR_S), ("d", DAY_S), ("h", 3600), ("m", 60), ("s", 1)):

@@ -7,7 +7,7 @@ from kubette.stdx.clock_setting import UNSET
 
 
 def renew_certificates(cluster_dir: layout.Layout, cluster: spec.Cluster, progress: Progress) -> None:
-    """Before the machines boot. Raises CommandError, SpecError."""
+    """Renew the certificates that a moved clock has made expire. Call this before the machines boot."""
     if clocks.read(cluster_dir) is UNSET:
         return
     from kubette.cluster.clock import certificates

@@ -5,7 +5,7 @@ import dataclasses
 import enum
 import pkgutil
 from collections.abc import Callable
-from typing import Any, ClassVar
+from typing import ClassVar
 
 from kubette.cluster.errors import CommandError
 from kubette.cluster.operations.journal import Entry
@@ -99,7 +99,7 @@ class Operation(abc.ABC):
         name = f"{type(self).__module__}:{type(self).__name__}"
         return next(kind for kind, listed in KINDS.items() if listed == name)
 
-    def arguments(self) -> dict[str, Any]:
+    def arguments(self) -> dict[str, object]:
         stored = [field.name for field in dataclasses.fields(self) if field.metadata != TRANSIENT]
         return {name: getattr(self, name) for name in stored}
 

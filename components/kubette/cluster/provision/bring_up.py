@@ -1,15 +1,12 @@
-"""The phases of `kubette up`: machines, then `kubeadm init` and `kubeadm join` on them, in the same way as
-`kubette ssh`.
-"""
+"""The phases of `kubette up`, which boot the machines and run `kubeadm init` and `kubeadm join` on them."""
 
 import contextlib
 import dataclasses
 import datetime
-import hashlib
 import secrets
 import socket
-import string
 from collections.abc import Callable, Iterator, Sequence
+from typing import Any
 
 import yaml
 
@@ -29,6 +26,7 @@ from kubette.cluster.provision import (
     tree_writer,
 )
 from kubette.cluster.provision.hard_way_files import Tree
+from kubette.kubeadm.bootstrap import tokens
 from kubette.kubeadm.certificates import pki
 from kubette.machines import client, layout, spec
 from kubette.machines.disk import clocks
@@ -46,21 +44,14 @@ ROOT_KUBECONFIG = "kubeconfig of root"
 KUBECTL_FOR_ROOT = "mkdir -p /root/.kube && cp /etc/kubernetes/admin.conf /root/.kube/config"
 
 
-def new_token() -> str:
-    """A bootstrap token: six characters and sixteen."""
-    letters = string.ascii_lowercase + string.digits
-    return (
-        "".join(secrets.choice(letters) for _ in range(6)) + "." + "".join(secrets.choice(letters) for _ in range(16))
-    )
+new_token = tokens.new  # A former name.
 
 
 def ca_hash(ca_pem: bytes) -> str:
-    """The pin of the cluster's CA (RFC 7469: its public key)."""
+    """Return the pin of the cluster's CA (RFC 7469: its public key)."""
     from cryptography import x509
-    from cryptography.hazmat.primitives.serialization import Encoding, PublicFormat
 
-    key = x509.load_pem_x509_certificate(ca_pem).public_key()
-    return "sha256:" + hashlib.sha256(key.public_bytes(Encoding.DER, PublicFormat.SubjectPublicKeyInfo)).hexdigest()
+    return pki.public_key_hash(x509.load_pem_x509_certificate(ca_pem))
 
 
 def init_command(cluster: spec.Cluster) -> list[str]:
@@ -113,7 +104,7 @@ class BringUp:
         self._cluster_dir = cluster_dir
         self.cluster = cluster
         self._progress = progress
-        self._token = new_token()
+        self._token = tokens.new()
         self._certificate_key = secrets.token_hex(32)
         self._token_is_known = False
         self._pids: dict[str, int] = {}
@@ -121,7 +112,7 @@ class BringUp:
         self._spare_keys: spare_keys.SpareKeys | None = None
 
     def run(self, api_socket: socket.socket) -> None:
-        """Everything up to Ready nodes. Raises PhaseError."""
+        """Run all phases until the nodes are Ready. Raises PhaseError."""
         with contextlib.closing(self):
             self.boot(api_socket)
             self.start_control_plane()
@@ -206,12 +197,12 @@ class BringUp:
         for machine in machines:
             self._has_joined(machine)
 
-    def _write_configuration(self) -> None:
+    def _write_configuration(self, machine: spec.Machine, path: str) -> None:
         """Write the file for `kubeadm init`, with this run's token."""
         made = Tree()
         documents = kubeadm_config.configuration(self.cluster, self._token, self._certificate_key)
-        made.add(kubeadm_config.CONFIG, yaml.safe_dump_all(documents, sort_keys=False), 0o600)
-        tree_writer.write(self._cluster_dir.machine_root(self.cluster.control_planes[0].name), made)
+        made.add(path, yaml.safe_dump_all(documents, sort_keys=False), 0o600)
+        tree_writer.write(self._cluster_dir.machine_root(machine.name), made)
 
     def _write_join_configuration(self, machine: spec.Machine, pin: str) -> None:
         made = Tree()
@@ -223,7 +214,7 @@ class BringUp:
         tree_writer.write(self._cluster_dir.machine_root(machine.name), made)
 
     def _write_external_etcd(self, machine: spec.Machine) -> None:
-        """Before they have power: then its first boot is a boot like any other, and kubeadm finds what it asks for."""
+        """Write the files of an external etcd before the machines boot, so that the first boot is like any other."""
         root = self._cluster_dir.machine_root(machine.name)
         pairs = external_etcd.issue(machine, datetime.datetime.fromtimestamp(SYSTEM_CLOCK.host_wall(), datetime.UTC))
         for each in self.cluster.control_planes:
@@ -273,17 +264,10 @@ class BringUp:
             leader_leases.release(self._cluster_dir.kubeconfig, self._started)
 
     def _wait_runtimes(self, machines: Sequence[spec.Machine]) -> None:
-        """kubeadm's preflight asks the container runtime: the machines are up when theirs is."""
+        """Wait for the container runtimes, because kubeadm's preflight checks connect to them."""
         with Batch() as batch:
             for machine in machines:
-                command = ["systemctl", "start", "containerd.service"]
-                batch.start(
-                    machine.name,
-                    self._pids[machine.name],
-                    "containerd",
-                    command,
-                    self._cluster_dir.root / "logs" / "up.log",
-                )
+                self._start_on(batch, machine, "containerd", ["systemctl", "start", "containerd.service"])
             batch.wait_all()
 
     def _batch_start(self, batch: Batch, machine: spec.Machine, command: list[str], keys: int) -> None:
@@ -295,37 +279,29 @@ class BringUp:
     def _initialize(self) -> None:
         first = self.cluster.control_planes[0]
         with self._progress.phase(f"Starting the control plane: kubeadm init on {first.name}"), Batch() as batch:
-            self._write_configuration()
+            self._write_configuration(first, kubeadm_config.CONFIG)
             again = [_IGNORE_LEFTOVERS] if self._has_begun(first) else []
             self._batch_start(batch, first, init_command(self.cluster) + again, spare_keys.FOR_INIT)
             batch.wait_all()
             self._token_is_known = True
-            self._prepare_root(batch, first)
+            self._start_on(batch, first, ROOT_KUBECONFIG, [KUBECTL_FOR_ROOT])
             batch.wait_all()
             self._write_kubeconfig()
             node_labels.apply(self._cluster_dir.kubeconfig, first.name, first.labels)
-            self.cluster = dataclasses.replace(self.cluster, initialized=True, joined=(first.name,))
-            self._cluster_dir.save(self.cluster)
+            self._remember(initialized=True, joined=(first.name,))
             with client.Control(self._cluster_dir) as control:
                 control.call("ReloadGateway")
 
-    def _prepare_root(self, batch: Batch, machine: spec.Machine) -> None:
-        """kubectl works for root on a control plane."""
-        batch.start(
-            machine.name,
-            self._pids[machine.name],
-            ROOT_KUBECONFIG,
-            [KUBECTL_FOR_ROOT],
-            self._cluster_dir.root / "logs" / "up.log",
-        )
+    def _start_on(self, batch: Batch, machine: spec.Machine, title: str, command: Sequence[str]) -> None:
+        batch.start(machine.name, self._pids[machine.name], title, command, self._cluster_dir.up_log)
 
     def _admit(
         self, machines: Sequence[spec.Machine], meanwhile: Callable[[], None], joined: Callable[[spec.Machine], None]
     ) -> None:
         """Join the machines, and call `meanwhile` while they do.
 
-        No thread does it: a program that is forked while a thread is in the middle of a TLS handshake may wait for its
-        locks for ever.
+        This uses no thread, because a child that is forked during a thread's TLS handshake inherits locks that are
+        held.
         """
         with self._progress.phase(f"Joining: {', '.join(m.name for m in machines)}"), Batch() as batch:
             pin = ca_hash(kubeconfig_file.ca_certificate(go_yaml.load(self._cluster_dir.kubeconfig.read_bytes())))
@@ -354,7 +330,7 @@ class BringUp:
             node_labels.apply(self._cluster_dir.kubeconfig, machine.name, machine.labels)
             joined(machine)
             if machine.role == "control-plane":
-                self._prepare_root(batch, machine)
+                self._start_on(batch, machine, ROOT_KUBECONFIG, [KUBECTL_FOR_ROOT])
 
     def _resuming_flags(self, machine: spec.Machine) -> list[str]:
         """Return the flags with which `kubeadm join` goes on after an interrupted one. Its other phases can repeat."""
@@ -364,22 +340,18 @@ class BringUp:
         return [_IGNORE_LEFTOVERS] if self._has_begun(machine) else []
 
     def _has_begun(self, machine: spec.Machine) -> bool:
-        """Whether an earlier kubeadm has got past its preflight checks on the machine."""
+        """Return whether an earlier kubeadm has got past its preflight checks on the machine."""
         return (self._cluster_dir.machine_root(machine.name) / "etc/kubernetes/pki/ca.crt").exists()
 
     def _offer_storage(self) -> None:
-        """While the machines join: it needs no node."""
+        """Create the default StorageClass once. It needs no node, so this can run while the machines join."""
         if not self.cluster.has_storage:
             default_storage.offer(self._cluster_dir.kubeconfig)
-            self.cluster = dataclasses.replace(self.cluster, has_storage=True)
-            self._cluster_dir.save(self.cluster)
+            self._remember(has_storage=True)
 
     def _has_joined(self, machine: spec.Machine) -> None:
         joined = {*self.cluster.joined, machine.name}
-        self.cluster = dataclasses.replace(
-            self.cluster, joined=tuple(m.name for m in self.cluster.machines if m.name in joined)
-        )
-        self._cluster_dir.save(self.cluster)
+        self._remember(joined=tuple(m.name for m in self.cluster.machines if m.name in joined))
 
     def _make_secrets_known(self, batch: Batch, machines: Sequence[spec.Machine]) -> None:
         """Unless this run did `kubeadm init`, the cluster does not know its token and its certificate key yet."""
@@ -390,22 +362,17 @@ class BringUp:
         if all(machine.role != "control-plane" for machine in machines):
             return
         # Without a file, this phase assumes a stacked etcd.
-        made = Tree()
-        documents = kubeadm_config.configuration(self.cluster, self._token, self._certificate_key)
-        made.add(UPLOAD_CONFIG, yaml.safe_dump_all(documents, sort_keys=False), 0o600)
-        root = self._cluster_dir.machine_root(sponsor.name)
-        tree_writer.write(root, made)
+        self._write_configuration(sponsor, UPLOAD_CONFIG)
         try:
             self._type(
                 batch, sponsor, "kubeadm init phase upload-certs", "--upload-certs", f"--config=/{UPLOAD_CONFIG}"
             )
         finally:
-            (root / UPLOAD_CONFIG).unlink(missing_ok=True)
+            (self._cluster_dir.machine_root(sponsor.name) / UPLOAD_CONFIG).unlink(missing_ok=True)
 
     def _type(self, batch: Batch, machine: spec.Machine, command: str, *arguments: str) -> None:
         """Run a command to its end. An error names it without the arguments, which may be secret."""
-        log = self._cluster_dir.root / "logs" / "up.log"
-        batch.start(machine.name, self._pids[machine.name], command, [*command.split(), *arguments], log)
+        self._start_on(batch, machine, command, [*command.split(), *arguments])
         batch.wait_all()
 
     def _wait_ready(self, machines: Sequence[spec.Machine]) -> None:
@@ -421,6 +388,10 @@ class BringUp:
                     f"nodes not Ready in time: {', '.join(missing)}",
                     journal.tail(self._cluster_dir.machine_root(missing[0]), "kubelet"),
                 )
+
+    def _remember(self, **changes: Any) -> None:
+        self.cluster = dataclasses.replace(self.cluster, **changes)
+        self._cluster_dir.save(self.cluster)
 
     def _write_kubeconfig(self) -> None:
         kubeconfig_file.of_cluster(self._cluster_dir, self.cluster)

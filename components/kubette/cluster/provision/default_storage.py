@@ -1,8 +1,6 @@
-"""The default StorageClass, which a cluster is given once: a new one while its machines join, one of an earlier release
-when it starts again.
+"""Gives a cluster its default StorageClass, the metrics API and the rights for network policies.
 
-What a person has made of it since is his: no class is written where there is any, and never a second time. With it
-comes what else an earlier release did not have: the resource metrics among it.
+This happens only once, and adds no class where one exists, so that the user's changes stay.
 """
 
 import asyncio
@@ -17,7 +15,7 @@ from kubette.stdx.mappings import get_in
 
 
 def offer(kubeconfig: Path) -> None:
-    """Raises PhaseError."""
+    """Create the objects. Raises PhaseError."""
     try:
         asyncio.run(_offer(kubeconfig))
     except rest.FAILURES as error:
@@ -39,7 +37,7 @@ async def _offer(kubeconfig: Path) -> None:
 
 
 async def _wants_metrics(api: rest.Client) -> bool:
-    """Where nobody else serves them, and the API server has a front proxy to name its users."""
+    """Return whether nobody else serves the metrics, and the API server has a front proxy to name its users."""
     registered, _ = await api.list_all(resources.APISERVICES, field_selector="metadata.name=v1beta1.metrics.k8s.io")
     published = await api.get(resources.CONFIGMAPS, client_certificates.NAMESPACE, client_certificates.CONFIG_MAP)
     return not registered and bool(get_in(published, "data", "requestheader-client-ca-file"))

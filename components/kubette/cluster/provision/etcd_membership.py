@@ -1,14 +1,13 @@
 """Changes etcd's members with etcdctl, on a control plane that stays. Every method can be repeated."""
 
 import json
-import time
 from collections.abc import Callable
-from typing import Any
+from typing import TypedDict, TypeVar
 
 from kubette.cluster.access import on_machines
 from kubette.cluster.errors import CommandError
 from kubette.machines import spec
-from kubette.stdx.clock import SYSTEM_CLOCK
+from kubette.stdx import polling
 
 TIMEOUT_S = 120.0
 _CALL_TIMEOUT_S = 60.0
@@ -17,6 +16,15 @@ _CREDENTIALS = {
     "kubeadm": ("/etc/kubernetes/pki/etcd/ca", "/etc/kubernetes/pki/etcd/healthcheck-client"),
     "systemd": ("/var/lib/kubernetes/etcd-ca", "/var/lib/kubernetes/etcd-client"),
 }
+
+
+T = TypeVar("T")
+
+
+class _Member(TypedDict, total=False):
+    ID: int
+    peerURLs: list[str]
+    isLearner: bool
 
 
 class _Refused(Exception):
@@ -38,8 +46,7 @@ class Members:
                 self._etcdctl("member", "add", machine.name, "--learner", f"--peer-urls={_peer_url(machine)}")
 
         self._retry(f'add "{machine.name}" to etcd', add)
-        urls: set[str] = set()
-        self._retry("list the members of etcd", lambda: urls.update(m["peerURLs"][0] for m in self._list()))
+        urls = {member["peerURLs"][0] for member in self._retry("list the members of etcd", self._list)}
         return [other for other in self._cluster.control_planes if _peer_url(other) in urls]
 
     def promote(self, machine: spec.Machine) -> None:
@@ -61,18 +68,14 @@ class Members:
 
     def voters(self) -> list[str]:
         """Return the names of the machines whose members vote."""
-        urls: set[str] = set()
-
-        def read() -> None:
-            urls.update(member["peerURLs"][0] for member in self._list() if not member.get("isLearner"))
-
-        self._retry("list the members of etcd", read)
+        members = self._retry("list the members of etcd", self._list)
+        urls = {member["peerURLs"][0] for member in members if not member.get("isLearner")}
         return [machine.name for machine in self._cluster.control_planes if _peer_url(machine) in urls]
 
-    def _member(self, machine: spec.Machine) -> dict[str, Any] | None:
+    def _member(self, machine: spec.Machine) -> _Member | None:
         return next((member for member in self._list() if _peer_url(machine) in member["peerURLs"]), None)
 
-    def _list(self) -> list[dict[str, Any]]:
+    def _list(self) -> list[_Member]:
         # Warnings of the client come before the result.
         return list(json.loads(self._etcdctl("member", "list", "--write-out=json").splitlines()[-1])["members"])
 
@@ -89,16 +92,13 @@ class Members:
             raise _Refused(done.output.strip().rpartition("\n")[2] or "etcdctl did not finish")
         return done.output
 
-    def _retry(self, what: str, attempt: Callable[[], None]) -> None:
-        deadline = SYSTEM_CLOCK.monotonic() + TIMEOUT_S
-        while True:
+    def _retry(self, what: str, attempt: Callable[[], T]) -> T:
+        for _ in polling.Attempts(TIMEOUT_S, _PAUSE_S):
             try:
-                attempt()
-                return
+                return attempt()
             except _Refused as error:
-                if SYSTEM_CLOCK.monotonic() > deadline:
-                    raise CommandError(f"cannot {what}: {error}") from None
-            time.sleep(_PAUSE_S)
+                refusal = str(error)
+        raise CommandError(f"cannot {what}: {refusal}")
 
 
 def _peer_url(machine: spec.Machine) -> str:

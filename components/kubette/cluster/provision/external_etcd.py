@@ -7,11 +7,11 @@ etcd.
 """
 
 import datetime
-from typing import Any
 
 from kubette.cluster.provision import hard_way_files
 from kubette.component_base.installation import shipped_files
 from kubette.kubeadm.certificates import pki
+from kubette.kubeadm.configuration.parts import ExternalEtcd
 from kubette.machines import spec
 
 PKI = "etc/kubernetes/pki"
@@ -19,7 +19,7 @@ UNIT = "etcd.service"
 
 
 def leaves(machine: spec.Machine) -> list[pki.Leaf]:
-    """What is signed by etcd's CA, by the stem below PKI."""
+    """Return the certificates that etcd's CA signs."""
     sans = (machine.name, "localhost", machine.address, "127.0.0.1", "::1")
     return [
         pki.Leaf("etcd/server", "etcd/ca", machine.name, client=True, server=True, sans=sans),
@@ -30,7 +30,7 @@ def leaves(machine: spec.Machine) -> list[pki.Leaf]:
 
 
 def issue(machine: spec.Machine, now: datetime.datetime) -> hard_way_files.Pairs:
-    """Stem to certificate and key, PEM."""
+    """Return each new certificate and its key in PEM, by the file's stem."""
     wanted = leaves(machine)
     keys = pki.new_keys(len(wanted) + 1)
     authority = pki.new_authority("etcd-ca", keys.pop(), now)
@@ -42,33 +42,25 @@ def issue(machine: spec.Machine, now: datetime.datetime) -> hard_way_files.Pairs
 
 
 def etcd_tree(machine: spec.Machine, pairs: hard_way_files.Pairs, unit: str) -> hard_way_files.Tree:
-    """The machine of etcd."""
+    """Return the files of etcd's machine."""
     made = hard_way_files.Tree()
     for stem, pair in pairs.items():
         made.add_pair(f"{PKI}/{stem}", pair)
-    made.add(f"{hard_way_files.UNITS_DIRECTORY}/{UNIT}", unit, 0o600)
-    made.links[f"{hard_way_files.UNITS_DIRECTORY}/multi-user.target.wants/{UNIT}"] = (
-        f"/{hard_way_files.UNITS_DIRECTORY}/{UNIT}"
-    )
-    values = f"Environment=NODE_NAME={machine.name}\nEnvironment=INTERNAL_IP={machine.address}\n"
-    made.add(
-        f"{hard_way_files.UNITS_DIRECTORY}/{UNIT}.d/10-machine.conf",
-        f"# What differs from machine to machine.\n[Service]\n{values}",
-        0o600,
-    )
+    made.add_enabled_unit(UNIT, unit)
+    made.add_environment(UNIT, {"NODE_NAME": machine.name, "INTERNAL_IP": machine.address})
     return made
 
 
 def control_plane_tree(pairs: hard_way_files.Pairs) -> hard_way_files.Tree:
-    """A control plane: etcd's CA without its key, the API server's certificate."""
+    """Return a control plane's files: etcd's CA without its key, and the API server's client certificate."""
     made = hard_way_files.Tree()
     made.add(f"{PKI}/etcd/ca.crt", pairs["etcd/ca"][0])
     made.add_pair(f"{PKI}/apiserver-etcd-client", pairs["apiserver-etcd-client"])
     return made
 
 
-def as_seen_by_kubeadm(cluster: spec.Cluster) -> dict[str, Any]:
-    """`etcd.external` of ClusterConfiguration."""
+def as_seen_by_kubeadm(cluster: spec.Cluster) -> ExternalEtcd:
+    """Return `etcd.external` of the ClusterConfiguration."""
     return {
         "endpoints": [f"https://{machine.address}:2379" for machine in cluster.etcd_members],
         "caFile": f"/{PKI}/etcd/ca.crt",

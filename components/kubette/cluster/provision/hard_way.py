@@ -7,14 +7,11 @@ made when it answers.
 """
 
 import asyncio
-import dataclasses
 import datetime
 import secrets
 import socket
 import sys
 from collections.abc import Callable, Sequence
-from string import Template
-from typing import Any
 
 from kubette.client import rest
 from kubette.cluster.access.machine_commands import Batch
@@ -24,11 +21,10 @@ from kubette.cluster.provision.bring_up import BringUp
 from kubette.component_base.installation import programs, shipped_files
 from kubette.kubeadm import cluster_api
 from kubette.kubeadm.configuration.config import ConfigError
-from kubette.kubeadm.control_plane import images
+from kubette.kubeadm.control_plane import addons, images
 from kubette.machines import client, spec
 from kubette.machines.disk import clocks
 from kubette.machines.supervision import launch
-from kubette.stdx import go_yaml
 from kubette.stdx.clock import SYSTEM_CLOCK
 
 LABELS = dict.fromkeys(
@@ -37,14 +33,11 @@ LABELS = dict.fromkeys(
 
 
 def unit_texts() -> dict[str, str]:
-    """The units of `systemd/hard-way/`, by name."""
+    """Return the units of `systemd/hard-way/`, by name."""
     return {path.name: path.read_text() for path in (shipped_files.UNITS / "hard-way").glob("*.service")}
 
 
-def addon(name: str, values: dict[str, str]) -> list[dict[str, Any]]:
-    """The objects of `manifests/addons/<name>.yaml` with `values` filled in."""
-    text = (shipped_files.MANIFESTS / "addons" / f"{name}.yaml").read_text()
-    return [document for document in go_yaml.load_all(Template(text).substitute(values)) if document]
+addon = addons.objects  # A former name.
 
 
 class HardWay(BringUp):
@@ -105,8 +98,7 @@ class HardWay(BringUp):
         tree_writer.write(self._cluster_dir.machine_root(machine.name), made)
         with Batch() as batch:
             command = ["systemctl daemon-reload && systemctl restart --no-block etcd"]
-            log = self._cluster_dir.root / "logs" / "up.log"
-            batch.start(machine.name, self._pids[machine.name], "systemctl restart etcd", command, log)
+            self._start_on(batch, machine, "systemctl restart etcd", command)
             batch.wait_all()
         members.promote(machine)
 
@@ -126,10 +118,7 @@ class HardWay(BringUp):
         self._remember(initialized=True)
 
     def _put_programs(self) -> None:
-        """The programs where the units look for them; anew at each start, since our own may have moved.
-
-        What a user has put there stays.
-        """
+        """Write our programs' scripts at each start, because kubette may have moved. A user's programs stay."""
         for machine in self.cluster.machines:
             root = self._cluster_dir.machine_root(machine.name)
             made = hard_way_files.Tree()
@@ -158,14 +147,11 @@ class HardWay(BringUp):
             "dns_domain": self.cluster.dns_domain,
             "dns_ip": self.cluster.dns_address,
         }
-        addons = [addon(name, {}) for name in ("kube-apiserver-to-kubelet", "network-policies", "storage-class")]
-        objects = [*addon("coredns", coredns), *(each for found in addons for each in found)]
+        objects = addons.objects("coredns", coredns)
+        for name in ("kube-apiserver-to-kubelet", "network-policies", "storage-class"):
+            objects += addons.objects(name, {})
         async with cluster_api.connect(self._cluster_dir.kubeconfig) as api:
             await cluster_api.retried(lambda: cluster_api.ensure_all(api, objects))
-
-    def _remember(self, **changes: Any) -> None:
-        self.cluster = dataclasses.replace(self.cluster, **changes)
-        self._cluster_dir.save(self.cluster)
 
 
 def _labels(machine: spec.Machine) -> dict[str, str]:

@@ -27,7 +27,7 @@ SERVICE_NAMES = (
 
 
 def leaves(cluster: spec.Cluster) -> list[pki.Leaf]:
-    """All of them; the stem of a machine's own ends with its name."""
+    """Return all leaf certificates. The stem of a machine's own certificate ends with its name."""
     api_names = [*SERVICE_NAMES, cluster.service_address, *_EVERYWHERE, spec.LOAD_BALANCER_ADDRESS, spec.HOST_NAME]
     if cluster.dns_domain != spec.DNS_DOMAIN:
         api_names.append(f"kubernetes.default.svc.{cluster.dns_domain}")
@@ -64,7 +64,7 @@ def leaves(cluster: spec.Cluster) -> list[pki.Leaf]:
 
 
 def issue(cluster: spec.Cluster, now: datetime.datetime) -> dict[str, tuple[bytes, bytes]]:
-    """Stem (of a CA or a leaf) to certificate and key, PEM."""
+    """Return each new certificate and its key in PEM, by the file's stem."""
     wanted = leaves(cluster)
     count = len(AUTHORITIES) + len(wanted)
     with spare_keys.from_stock(count):

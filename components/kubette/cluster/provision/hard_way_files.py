@@ -10,7 +10,6 @@ import json
 import re
 from collections.abc import Sequence
 from dataclasses import dataclass, field
-from typing import Any
 
 import yaml
 
@@ -45,8 +44,17 @@ class Tree:
     def add(self, path: str, content: str | bytes, mode: int = 0o644) -> None:
         self.files[path] = (content.encode() if isinstance(content, str) else content, mode)
 
-    def add_yaml(self, path: str, document: Any, mode: int = 0o644) -> None:
+    def add_yaml(self, path: str, document: object, mode: int = 0o644) -> None:
         self.add(path, yaml.safe_dump(document, sort_keys=False), mode)
+
+    def add_enabled_unit(self, unit: str, text: str) -> None:
+        self.add(f"{UNITS_DIRECTORY}/{unit}", text, 0o600)
+        self.links[f"{UNITS_DIRECTORY}/multi-user.target.wants/{unit}"] = f"/{UNITS_DIRECTORY}/{unit}"
+
+    def add_environment(self, unit: str, values: dict[str, str]) -> None:
+        lines = "".join(f"Environment={name}={value}\n" for name, value in values.items())
+        text = f"# What differs from machine to machine.\n[Service]\n{lines}"
+        self.add(f"{UNITS_DIRECTORY}/{unit}.d/10-machine.conf", text, 0o600)
 
     def add_pair(self, stem: str, pair: tuple[bytes, bytes]) -> None:
         self.add(f"{stem}.crt", pair[0])
@@ -54,7 +62,7 @@ class Tree:
 
 
 def units_of(machine: spec.Machine) -> tuple[str, ...]:
-    """In the order in which they need each other."""
+    """Return a machine's units, each after those that it needs."""
     return (*CONTROL_PLANE_UNITS, *NODE_UNITS) if machine.role == "control-plane" else NODE_UNITS
 
 
@@ -70,14 +78,10 @@ def tree(
     audit_policy: str,
     encryption_key: bytes,
 ) -> Tree:
-    """All that `machine` needs.
-
-    `units` is unit name → text, `pairs` what `hard_way_certificates.issue` made; the key is that of the whole cluster.
-    """
+    """Return all files of a machine. `units` has the units' texts by name, and `pairs` the issued certificates."""
     made = Tree()
     for unit in units_of(machine):
-        made.add(f"{UNITS_DIRECTORY}/{unit}", _unit(cluster, unit, units[unit]), 0o600)
-        made.links[f"{UNITS_DIRECTORY}/multi-user.target.wants/{unit}"] = f"/{UNITS_DIRECTORY}/{unit}"
+        made.add_enabled_unit(unit, _unit(cluster, unit, units[unit]))
     # The kubeadm packages' drop-in would give this kubelet the flags of a kubeadm machine.
     made.links[f"{UNITS_DIRECTORY}/kubelet.service.d/10-kubeadm.conf"] = "/dev/null"
     if machine.role == "control-plane":
@@ -117,7 +121,7 @@ def add_etcd_environment(made: Tree, machine: spec.Machine, members: Sequence[sp
     initial = ",".join(f"{m.name}=https://{m.address}:2380" for m in members)
     # Not ETCD_…: those names are etcd's own flags.
     values = {"NODE_NAME": machine.name, "INTERNAL_IP": machine.address, "INITIAL_CLUSTER": initial}
-    _environment(made, "etcd.service", values)
+    made.add_environment("etcd.service", values)
 
 
 def add_api_server_environment(made: Tree, machine: spec.Machine, control_planes: Sequence[spec.Machine]) -> None:
@@ -125,19 +129,10 @@ def add_api_server_environment(made: Tree, machine: spec.Machine, control_planes
     others = [m.address for m in control_planes if m != machine]
     etcd_servers = ",".join(f"https://{address}:2379" for address in ("127.0.0.1", *others))
     values = {"INTERNAL_IP": machine.address, "ETCD_SERVERS": etcd_servers, "API_SERVERS": str(len(others) + 1)}
-    _environment(made, "kube-apiserver.service", values)
+    made.add_environment("kube-apiserver.service", values)
 
 
-def _environment(made: Tree, unit: str, values: dict[str, str]) -> None:
-    lines = "".join(f"Environment={name}={value}\n" for name, value in values.items())
-    made.add(
-        f"{UNITS_DIRECTORY}/{unit}.d/10-machine.conf",
-        f"# What differs from machine to machine.\n[Service]\n{lines}",
-        0o600,
-    )
-
-
-def _kubeconfig(server: str, user: str, pairs: Pairs, stem: str) -> dict[str, Any]:
+def _kubeconfig(server: str, user: str, pairs: Pairs, stem: str) -> kubeconfigs.Kubeconfig:
     return kubeconfigs.with_certificate(f"https://{server}", "kubernetes", user, pairs["ca"][0], *pairs[stem])
 
 
@@ -175,7 +170,7 @@ def _node(made: Tree, cluster: spec.Cluster, machine: spec.Machine, pairs: Pairs
     made.add_yaml("var/lib/kube-proxy/kube-proxy-config.yaml", proxy_configuration(cluster))
 
 
-def encryption_configuration(key: bytes) -> dict[str, Any]:
+def encryption_configuration(key: bytes) -> dict[str, object]:
     """Secrets are encrypted in etcd; those that were written before are still read."""
     keys = [{"name": "key1", "secret": base64.b64encode(key).decode()}]
     providers = [{"aescbc": {"keys": keys}}, {"identity": {}}]
@@ -186,7 +181,7 @@ def encryption_configuration(key: bytes) -> dict[str, Any]:
     }
 
 
-def scheduler_configuration() -> dict[str, Any]:
+def scheduler_configuration() -> dict[str, object]:
     return {
         "apiVersion": "kubescheduler.config.k8s.io/v1",
         "kind": "KubeSchedulerConfiguration",
@@ -196,10 +191,8 @@ def scheduler_configuration() -> dict[str, Any]:
     }
 
 
-def kubelet_configuration(cluster: spec.Cluster, machine: spec.Machine) -> dict[str, Any]:
-    """Control planes take no pods but those that tolerate them, as on a kubeadm cluster;
-    unless there are no workers.
-    """
+def kubelet_configuration(cluster: spec.Cluster, machine: spec.Machine) -> dict[str, object]:
+    """Return a machine's KubeletConfiguration. A control plane is tainted, unless there are no workers."""
     taints = [TAINT] if machine.role == "control-plane" and cluster.workers else []
     if machine.taints is not None:
         taints = [label_syntax.parse_taint(taint) for taint in machine.taints]
@@ -225,7 +218,7 @@ def kubelet_configuration(cluster: spec.Cluster, machine: spec.Machine) -> dict[
     }
 
 
-def proxy_configuration(cluster: spec.Cluster) -> dict[str, Any]:
+def proxy_configuration(cluster: spec.Cluster) -> dict[str, object]:
     """By default the mode is left to kube-proxy: iptables where the machine has that program."""
     return {
         "kind": "KubeProxyConfiguration",

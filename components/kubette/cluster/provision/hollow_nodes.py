@@ -1,6 +1,4 @@
-"""The last phase of `kubette up --hollow-nodes`: a unit on the first control plane plays the nodes, under an identity
-of its own.
-"""
+"""Starts the unit on the first control plane that simulates the nodes of `kubette up --hollow-nodes`."""
 
 import asyncio
 import contextlib
@@ -10,21 +8,21 @@ from pathlib import Path
 from string import Template
 
 from kubette.api import hollow_nodes
-from kubette.apimachinery import meta, status
-from kubette.apimachinery.objects import Object
+from kubette.apimachinery import k8s, meta, status
 from kubette.client import resources, rest
 from kubette.client.informer import Informer
 from kubette.cluster.access import journal
 from kubette.cluster.access.machine_commands import Batch
 from kubette.cluster.errors import CommandError, PhaseError
 from kubette.cluster.progress import Progress
-from kubette.cluster.provision import hard_way, hard_way_files, readiness, tree_writer
+from kubette.cluster.provision import hard_way_files, readiness, tree_writer
 from kubette.component_base.configuration import config_file
 from kubette.component_base.configuration.config_shape import ShapeError
 from kubette.component_base.installation import shipped_files
 from kubette.kubeadm import cluster_api
 from kubette.kubeadm.certificates import kubeconfigs, pki
 from kubette.kubeadm.configuration.config import ConfigError
+from kubette.kubeadm.control_plane import addons
 from kubette.machines import client, layout, spec
 from kubette.machines.disk import clocks
 from kubette.stdx.clock import SYSTEM_CLOCK
@@ -37,7 +35,7 @@ _FOLDER = f"etc/{NAME}"
 _UNIT = f"{hard_way_files.UNITS_DIRECTORY}/{NAME}.service"
 _NOT_YET = ("node.kubernetes.io/not-ready", "node.kubernetes.io/unreachable")
 # They are of use only where they really run.
-_ADDONS = ((resources.DEPLOYMENTS, "coredns"), (resources.DAEMONSETS, "kube-proxy"))
+_ADDONS: dict[str, resources.Resource] = {"coredns": resources.DEPLOYMENTS, "kube-proxy": resources.DAEMONSETS}
 _ON_MACHINES = {"nodeSelectorTerms": [{"matchExpressions": [{"key": hollow_nodes.LABEL, "operator": "DoesNotExist"}]}]}
 
 
@@ -48,7 +46,7 @@ class Wanted:
 
 
 def read(cluster_dir: layout.Layout, cluster: spec.Cluster, path: str) -> Wanted:
-    """By the file that is named, else by the one that the cluster has. Raises CommandError."""
+    """Read the plan from `path`, or else from the file that the cluster has kept. Raises CommandError."""
     if path and not cluster.hollow_nodes:
         raise CommandError("--hollow-config needs --hollow-nodes")
     kept = cluster_dir.machine_root(cluster.control_planes[0].name) / _FOLDER / "config.yaml"
@@ -65,7 +63,7 @@ def read(cluster_dir: layout.Layout, cluster: spec.Cluster, path: str) -> Wanted
 
 
 def bring_up(cluster_dir: layout.Layout, cluster: spec.Cluster, wanted: Wanted, progress: Progress) -> None:
-    """Afterwards these hollow nodes are there, and no others. Raises PhaseError."""
+    """Start the wanted hollow nodes, and remove all others. Raises PhaseError."""
     machine = cluster.control_planes[0]
     root = cluster_dir.machine_root(machine.name)
     count = cluster.hollow_nodes
@@ -128,12 +126,10 @@ def _files(cluster_dir: layout.Layout, cluster: spec.Cluster, config: bytes) -> 
 
 def _systemctl(cluster_dir: layout.Layout, machine: spec.Machine, *commands: list[str]) -> None:
     with client.Control(cluster_dir) as control:
-        pid = next(one["pid"] for one in control.status()["machines"] if one["name"] == machine.name)
+        pid = control.machine(machine.name)["pid"]
     with Batch() as batch:
         for words in commands:
-            batch.start(
-                machine.name, pid, f"systemctl {words[0]}", ["systemctl", *words], cluster_dir.root / "logs" / "up.log"
-            )
+            batch.start(machine.name, pid, f"systemctl {words[0]}", ["systemctl", *words], cluster_dir.up_log)
             batch.wait_all()
 
 
@@ -146,9 +142,9 @@ async def _prepare(cluster_dir: layout.Layout) -> None:
         }
     }
     async with cluster_api.connect(cluster_dir.kubeconfig) as api:
-        for body in hard_way.addon(NAME, {"user": USER}):
+        for body in addons.objects(NAME, {"user": USER}):
             await cluster_api.ensure(api, body)
-        for resource, name in _ADDONS:
+        for name, resource in _ADDONS.items():
             try:
                 await api.patch(resource, "kube-system", name, patch)
             except status.ApiError as error:
@@ -157,12 +153,12 @@ async def _prepare(cluster_dir: layout.Layout) -> None:
 
 
 async def settle(kubeconfig: Path, plan: hollow_nodes.Plan) -> set[str]:
-    """Deletes the nodes of an earlier plan, and waits for those of this one; returns who did not come."""
+    """Delete the nodes of an earlier plan, wait for those of this one, and return those that are still missing."""
     names = {node.name for node in plan.nodes}
     missing = set(names)
     progressed = asyncio.Event()
 
-    def seen(node: Object) -> None:
+    def seen(node: k8s.Node) -> None:
         if meta.name(node) in missing and _is_settled(node, plan):
             missing.remove(meta.name(node))
             progressed.set()
@@ -181,8 +177,8 @@ async def settle(kubeconfig: Path, plan: hollow_nodes.Plan) -> set[str]:
     return missing
 
 
-def _is_settled(node: Object, plan: hollow_nodes.Plan) -> bool:
-    """It takes pods, or is not meant to."""
+def _is_settled(node: k8s.Node, plan: hollow_nodes.Plan) -> bool:
+    """Return whether a node accepts pods, or is not meant to be Ready."""
     if plan.of_node(node, SYSTEM_CLOCK.wall()).settings.get("state", hollow_nodes.READY) != hollow_nodes.READY:
         return True
     return (

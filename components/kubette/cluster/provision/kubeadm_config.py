@@ -1,9 +1,6 @@
-"""What `kubette up` tells kubeadm in a file, because flags cannot say it: audit logs of the API servers, kubelets on a
-shared disk, etcd elsewhere, and the user's own flags and patches.
-"""
+"""Builds kubeadm's configuration for `kubette up`, with the audit log, an external etcd and the user's settings."""
 
 from collections.abc import Sequence
-from typing import Any
 
 from kubette.api import releases
 from kubette.cluster import label_syntax
@@ -80,7 +77,7 @@ def patches_of(cluster: spec.Cluster, machine: spec.Machine) -> list[kubeadm_pat
 
 
 def joins_by_file(cluster: spec.Cluster, machine: spec.Machine) -> bool:
-    """Whether the machine needs something that no flag of `kubeadm join` can say."""
+    """Return whether the machine needs something that no flag of `kubeadm join` can say."""
     return bool(patches_of(cluster, machine)) or _node(cluster, machine) != {"nodeRegistration": {"name": machine.name}}
 
 
@@ -101,7 +98,7 @@ def _node(cluster: spec.Cluster, machine: spec.Machine) -> Document:
 
 def join_configuration(
     cluster: spec.Cluster, machine: spec.Machine, token: str, pin: str, certificate_key: str
-) -> dict[str, Any]:
+) -> dict[str, object]:
     """JoinConfiguration for any machine but the first control plane."""
     join = {
         "apiVersion": _version(cluster),
@@ -115,7 +112,7 @@ def join_configuration(
     return _in_its_version(cluster, _patched(join, patches_of(cluster, machine)))
 
 
-def configuration(cluster: spec.Cluster, token: str, certificate_key: str) -> list[dict[str, Any]]:
+def configuration(cluster: spec.Cluster, token: str, certificate_key: str) -> list[dict[str, object]]:
     """InitConfiguration, ClusterConfiguration and the components' documents for the first control plane."""
     first = cluster.control_planes[0]
     patches = patches_of(cluster, first)
@@ -210,7 +207,7 @@ def _patched(document: Document, patches: Sequence[kubeadm_patches.Patch]) -> Do
     return result
 
 
-def _at(document: Any, path: str) -> Any:
+def _at(document: object, path: str) -> object:
     for key in path.split("."):
         document = document.get(key) if isinstance(document, dict) else None
     return document

@@ -41,7 +41,7 @@ def check(patch: Patch, kinds: Sequence[str], owner: str) -> None:
         raise ConfigError(f'the patch of {patch["target"]} takes a "patch", and a "type" of {", ".join(_TYPES)}')
 
 
-def files(patches: Iterable[Patch]) -> Iterator[tuple[str, Any]]:
+def files(patches: Iterable[Patch]) -> Iterator[tuple[str, object]]:
     """Yield the path and content of each patch that kubeadm applies itself, numbered to keep the order."""
     for number, patch in enumerate(patch for patch in patches if "target" in patch):
         yield f"{DIRECTORY}/{patch['target']}{number:03d}+{patch.get('type', 'strategic')}.yaml", patch["patch"]
@@ -88,8 +88,8 @@ def with_mapped_flags(value: Any) -> Any:
     }
 
 
-def _mapped(flags: list[Any]) -> dict[str, Any]:
-    values: dict[str, list[Any]] = {}
+def _mapped(flags: list[dict[str, str]]) -> dict[str, object]:
+    values: dict[str, list[str]] = {}
     for flag in flags:
         values.setdefault(flag["name"], []).append(flag["value"])
     return {name: found[0] if len(found) == 1 else found for name, found in values.items()}
@@ -105,7 +105,7 @@ def with_listed_flags(value: Any) -> Any:
     }
 
 
-def _listed(flags: Mapping[str, Any]) -> Iterator[dict[str, Any]]:
+def _listed(flags: Mapping[str, object]) -> Iterator[dict[str, object]]:
     for name, values in flags.items():
         for value in values if isinstance(values, list) else [values]:
             yield {"name": name, "value": value}

@@ -1,15 +1,12 @@
-"""The leases of leaders that went down with their machines.
-
-A candidate has to wait until such a one has run out; whoever gave the machines power knows at once.
-"""
+"""Releases the leases of leaders that went down with their machines, so that no candidate waits for them to expire."""
 
 import asyncio
 import contextlib
 import datetime
 from collections.abc import Mapping
 from pathlib import Path
-from typing import Any
 
+from kubette.apimachinery import k8s
 from kubette.client import resources, rest
 from kubette.client.kubeconfig import from_file
 
@@ -17,8 +14,8 @@ NAMESPACE = "kube-system"
 NAMES = ("kube-controller-manager", "kube-scheduler")
 
 
-def is_orphaned(lease: dict[str, Any], started: Mapping[str, float]) -> bool:
-    """Its holder (`machine_uuid`) last renewed it before that machine started."""
+def is_orphaned(lease: k8s.Lease, started: Mapping[str, float]) -> bool:
+    """Return whether the holder last renewed the lease before its machine started."""
     spec = lease.get("spec") or {}
     since = started.get(str(spec.get("holderIdentity") or "").partition("_")[0])
     return (
@@ -29,7 +26,7 @@ def is_orphaned(lease: dict[str, Any], started: Mapping[str, float]) -> bool:
 
 
 def release(kubeconfig: Path, started: Mapping[str, float]) -> None:
-    """As their holders would have, had the API outlived them. It only saves time, so that a failure is none."""
+    """Release the orphaned leases. This only saves time, so failures are ignored."""
     asyncio.run(_release(kubeconfig, started))
 
 

@@ -6,11 +6,15 @@ Without processes, a limit is exact. A wait ends with CommandError when the clus
 """
 
 import asyncio
+import contextlib
 import datetime
+import math
 from collections.abc import Awaitable, Callable
 from pathlib import Path
-from typing import Any, TypeVar
+from typing import Generic, TypeVar
 
+from kubette.apimachinery import k8s, meta
+from kubette.apimachinery.objects import Kind
 from kubette.client import reflector, resources, rest
 from kubette.client.kubeconfig import from_file
 from kubette.cluster import causes
@@ -22,16 +26,16 @@ API_PAUSE_S = 0.1
 T = TypeVar("T")
 
 
-class _Mirror:
+class _Mirror(Generic[Kind]):
     def __init__(self, changed: Callable[[], None]) -> None:
-        self.objects: dict[str, dict[str, Any]] = {}
+        self.objects: dict[str, Kind] = {}
         self._changed = changed
 
-    def replace(self, objects: list[dict[str, Any]]) -> None:
+    def replace(self, objects: list[Kind]) -> None:
         self.objects = {obj["metadata"]["name"]: obj for obj in objects}
         self._changed()
 
-    def apply(self, kind: str, obj: dict[str, Any]) -> None:
+    def apply(self, kind: str, obj: Kind) -> None:
         if kind == "DELETED":
             self.objects.pop(obj["metadata"]["name"], None)
         else:
@@ -39,15 +43,12 @@ class _Mirror:
         self._changed()
 
 
-def is_ready(
-    node: dict[str, Any] | None, lease: dict[str, Any] | None, since: float, needs_network: bool = True
-) -> bool:
+def is_ready(node: k8s.Node | None, lease: k8s.Lease | None, since: float, needs_network: bool = True) -> bool:
     """Ready, and alive after `since` (Unix time): the kubelet renewed its lease since the machine started.
 
     Without `needs_network`, a node also counts that waits for a network plugin.
     """
-    conditions = get_in(node, "status", "conditions") or []
-    ready: dict[str, Any] = next((c for c in conditions if c.get("type") == "Ready"), {})
+    ready = meta.condition(node or {}, "Ready") or {}
     lacks_network = "NetworkPluginNotReady" in ready.get("message", "")
     if ready.get("status") != "True" and (needs_network or not lacks_network):
         return False
@@ -72,8 +73,8 @@ async def _wait_nodes(
     kubeconfig: Path, since: dict[str, float], timeout_s: float, processes: patience.Processes, needs_network: bool
 ) -> list[str]:
     changed = asyncio.Event()
-    nodes = _Mirror(changed.set)
-    leases = _Mirror(changed.set)
+    nodes = _Mirror[k8s.Node](changed.set)
+    leases = _Mirror[k8s.Lease](changed.set)
 
     def waiting() -> list[str]:
         return [
@@ -102,31 +103,26 @@ def wait_nodes(
     processes: patience.Processes = tuple,
     needs_network: bool = True,
 ) -> list[str]:
-    """Wait until every node named in `since` is Ready and has been alive since then; returns those that are not in
-    time.
-    """
+    """Wait until each node is Ready and has been alive after its time in `since`. Return those that are late."""
     waiting = _wait_nodes(kubeconfig, since, timeout_s, processes, needs_network)
     return asyncio.run(while_writable(kubeconfig.parent, waiting))
 
 
 async def _wait_api(kubeconfig: Path, timeout_s: float, processes: patience.Processes) -> str:
     last = "no answer"
-    now = asyncio.get_running_loop().time
-    started = now()
-    try:
+    with contextlib.suppress(TimeoutError):
         async with (
             patience.timeout(timeout_s, processes),
             rest.Client(from_file(str(kubeconfig)), user_agent="kubette", timeout_s=5.0) as api,
         ):
-            while True:
+            # The limit is outside the loop, so that it also ends a request that hangs.
+            async for _ in patience.Deadline(math.inf, processes=tuple).attempts(API_PAUSE_S):
                 try:
                     await api.list(resources.NODES, limit=1)
                     return ""
                 except rest.FAILURES as error:
                     last = str(error) or type(error).__name__
-                await asyncio.sleep(patience.pause_s(now() - started, API_PAUSE_S))
-    except TimeoutError:
-        return last
+    return last
 
 
 def wait_api(kubeconfig: Path, timeout_s: float, processes: patience.Processes = tuple) -> str:

@@ -43,14 +43,12 @@ def adopt(cluster_dir: layout.Layout, cluster: spec.Cluster) -> None:
         for name in names:
             _replace_in(cluster_dir.machine_root(machine.name) / name, old, new)
     with client.Control(cluster_dir) as control:
-        pids = {one["name"]: one["pid"] for one in control.status()["machines"] if one["state"] == "running"}
+        pids = control.init_pids()
     with Batch() as batch:
         for machine in moving:
             if machine.name in pids:
                 command = ["systemctl", "try-restart", *_NODE_UNITS[cluster.style]]
-                batch.start(
-                    machine.name, pids[machine.name], "systemctl", command, cluster_dir.root / "logs" / "up.log"
-                )
+                batch.start(machine.name, pids[machine.name], "systemctl", command, cluster_dir.up_log)
         batch.wait_all()
 
 

@@ -2,7 +2,6 @@
 
 import dataclasses
 import os
-from typing import Any
 
 from kubette.component_base.installation import foreign_program
 from kubette.component_base.installation.foreign_program import ForeignProgram
@@ -19,7 +18,7 @@ def machines_of(cluster: spec.Cluster, component: str) -> tuple[spec.Machine, ..
     return cluster.control_planes
 
 
-def programs(cluster_dir: layout.Layout, cluster: spec.Cluster) -> list[dict[str, Any]]:
+def programs(cluster_dir: layout.Layout, cluster: spec.Cluster) -> list[dict[str, object]]:
     """Return the `programs` of a cluster's status. During a swap, a component has two entries."""
     entries = []
     for component in foreign_program.COMPONENTS:

@@ -1,1 +1,1 @@
-"""How a joining machine and the cluster come to trust each other."""
+"""Lets a joining machine and the cluster come to trust each other."""

@@ -8,7 +8,6 @@ import base64
 import hashlib
 import hmac
 from pathlib import Path
-from typing import Any
 
 from kubette.client import kubeconfig, resources
 from kubette.client.kubeconfig import ClientConfig
@@ -23,7 +22,7 @@ _DOWNLOAD_BYTES_MAX = 1 << 20
 
 
 def jws_signature(kubeconfig: str, token: str) -> str:
-    """The detached JWS (RFC 7515, HS256) that the bootstrap signer puts beside the kubeconfig."""
+    """Return the detached JWS (RFC 7515, HS256) that the bootstrap signer puts beside the kubeconfig."""
     token_id, token_secret = parse_token(token)
 
     def encode(data: bytes) -> bytes:
@@ -35,10 +34,7 @@ def jws_signature(kubeconfig: str, token: str) -> str:
 
 
 def check_pin(ca: bytes, pins: list[str]) -> None:
-    """Raises ConfigError when no certificate of the bundle matches a pin.
-
-    Without pins everything is trusted (unsafe, asked for).
-    """
+    """Raise ConfigError unless a certificate of the bundle matches a pin. Without pins, any CA is trusted."""
     if not pins:
         return
     from cryptography import x509
@@ -54,13 +50,13 @@ def check_pin(ca: bytes, pins: list[str]) -> None:
 
 
 async def discover(endpoint: str, token: str, pins: list[str], timeout_s: float) -> tuple[str, bytes]:
-    """(server URL, CA bundle) of the cluster behind `host:port`. Raises ConfigError."""
+    """Return the server's URL and the CA bundle of the cluster at `host:port`. Raises ConfigError."""
     token_id, _ = parse_token(token)
     signature_key = f"jws-kubeconfig-{token_id}"
 
     async def signed(client: Client) -> dict[str, str]:
-        found: dict[str, Any] = await client.get(resources.CONFIGMAPS, "kube-public", "cluster-info")
-        data: dict[str, str] = found.get("data") or {}
+        found = await client.get(resources.CONFIGMAPS, "kube-public", "cluster-info")
+        data = found.get("data") or {}
         if signature_key not in data:
             # The signer has not seen a token that was just created.
             raise TimeoutError(
@@ -104,11 +100,8 @@ def _downloaded(url: str) -> str:
     return downloads.read(transport.Transport(patience_s=_DOWNLOAD_TIMEOUT_S), url, _DOWNLOAD_BYTES_MAX).decode()
 
 
-def from_file(path: str, tls_bootstrap_token: str) -> dict[str, Any]:
-    """The kubeconfig of `--discovery-file`, a file or an https URL, with the token as its user when it has none.
-
-    Raises ConfigError.
-    """
+def from_file(path: str, tls_bootstrap_token: str) -> kubeconfigs.Kubeconfig:
+    """Return the bootstrap kubeconfig for `--discovery-file`, which is a file or an HTTPS URL. Raises ConfigError."""
     try:
         document = go_yaml.load(_downloaded(path)) if path.startswith("https://") else kubeconfig.read_document(path)
         if not document.get("contexts"):

@@ -11,7 +11,7 @@ from kubette.stdx import go_yaml
 
 
 async def text(client: Client, token: str, certificate_key: str = "") -> str:
-    """From cluster-info: the endpoint and the pin that a joining machine needs."""
+    """Return the join command, with the endpoint and the CA pin from cluster-info."""
     info = await client.get(resources.CONFIGMAPS, "kube-public", "cluster-info")
     cluster = go_yaml.load(info["data"]["kubeconfig"])["clusters"][0]["cluster"]
     ca = x509.load_pem_x509_certificate(base64.b64decode(cluster["certificate-authority-data"]))

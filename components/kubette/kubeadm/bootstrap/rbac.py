@@ -1,8 +1,6 @@
-"""Pure: the objects that let a joining machine in (upstream: cmd/kubeadm/app/phases/bootstraptoken, uploadconfig,
-kubelet).
-"""
+"""Pure: the RBAC objects that let a machine join (upstream: phases/bootstraptoken, uploadconfig and kubelet)."""
 
-from typing import Any
+from kubette.apimachinery import k8s
 
 _RBAC = "rbac.authorization.k8s.io"
 BOOTSTRAP_GROUP = "system:bootstrappers:kubeadm:default-node-token"
@@ -10,84 +8,74 @@ NODES_GROUP = "system:nodes"
 ADMINS_GROUP = "kubeadm:cluster-admins"
 
 
-def _subject(kind: str, name: str) -> dict[str, str]:
+def _subject(kind: str, name: str) -> k8s.Subject:
     return {"apiGroup": _RBAC, "kind": kind, "name": name}
 
 
-def _binding(
-    kind: str, name: str, role_kind: str, role: str, subjects: list[dict[str, str]], namespace: str = ""
-) -> dict[str, Any]:
-    metadata = {"name": name} | ({"namespace": namespace} if namespace else {})
-    role_ref = {"apiGroup": _RBAC, "kind": role_kind, "name": role}
-    return {"apiVersion": f"{_RBAC}/v1", "kind": kind, "metadata": metadata, "roleRef": role_ref, "subjects": subjects}
+def _cluster_binding(name: str, role: str, group: str) -> k8s.ClusterRoleBinding:
+    return {
+        "apiVersion": f"{_RBAC}/v1",
+        "kind": "ClusterRoleBinding",
+        "metadata": {"name": name},
+        "roleRef": {"apiGroup": _RBAC, "kind": "ClusterRole", "name": role},
+        "subjects": [_subject("Group", group)],
+    }
 
 
-def _role(kind: str, name: str, rules: list[dict[str, Any]], namespace: str = "") -> dict[str, Any]:
-    metadata = {"name": name} | ({"namespace": namespace} if namespace else {})
-    return {"apiVersion": f"{_RBAC}/v1", "kind": kind, "metadata": metadata, "rules": rules}
+def _readable(
+    role_name: str, resource: str, name: str, subjects: list[k8s.Subject], namespace: str = "kube-system"
+) -> list[k8s.KubeObject]:
+    """Return the Role and the RoleBinding that let the subjects get one object."""
+    role: k8s.Role = {
+        "apiVersion": f"{_RBAC}/v1",
+        "kind": "Role",
+        "metadata": {"name": role_name, "namespace": namespace},
+        "rules": [{"apiGroups": [""], "resourceNames": [name], "resources": [resource], "verbs": ["get"]}],
+    }
+    binding: k8s.RoleBinding = {
+        "apiVersion": f"{_RBAC}/v1",
+        "kind": "RoleBinding",
+        "metadata": {"name": role_name, "namespace": namespace},
+        "roleRef": {"apiGroup": _RBAC, "kind": "Role", "name": role_name},
+        "subjects": subjects,
+    }
+    return [role, binding]
 
 
-def _readable_configmap(
-    role: str, configmap: str, namespace: str, subjects: list[dict[str, str]]
-) -> list[dict[str, Any]]:
-    rule = {"apiGroups": [""], "resourceNames": [configmap], "resources": ["configmaps"], "verbs": ["get"]}
-    return [_role("Role", role, [rule], namespace), _binding("RoleBinding", role, "Role", role, subjects, namespace)]
+def cluster_admins() -> k8s.ClusterRoleBinding:
+    """Return the binding that gives admin.conf its rights. Only super-admin.conf can create it."""
+    return _cluster_binding(ADMINS_GROUP, "cluster-admin", ADMINS_GROUP)
 
 
-def cluster_admins() -> dict[str, Any]:
-    """Makes admin.conf's group an administrator; applied with super-admin.conf."""
-    return _binding(
-        "ClusterRoleBinding", ADMINS_GROUP, "ClusterRole", "cluster-admin", [_subject("Group", ADMINS_GROUP)]
-    )
-
-
-def config_readers() -> list[dict[str, Any]]:
-    """Joining machines and nodes read `kubeadm-config` and `kubelet-config`."""
+def config_readers() -> list[k8s.KubeObject]:
+    """Return the objects that let nodes and joining machines read `kubeadm-config` and `kubelet-config`."""
     groups = [_subject("Group", BOOTSTRAP_GROUP), _subject("Group", NODES_GROUP)]
     return [
-        *_readable_configmap("kubeadm:nodes-kubeadm-config", "kubeadm-config", "kube-system", groups),
-        *_readable_configmap("kubeadm:kubelet-config", "kubelet-config", "kube-system", [groups[1], groups[0]]),
+        *_readable("kubeadm:nodes-kubeadm-config", "configmaps", "kubeadm-config", groups),
+        *_readable("kubeadm:kubelet-config", "configmaps", "kubelet-config", [groups[1], groups[0]]),
     ]
 
 
-def bootstrap() -> list[dict[str, Any]]:
-    """What a bootstrap token may do: look at nodes, post a CSR, have it approved;
-    and certificate rotation for nodes.
-    """
-    bootstrappers = [_subject("Group", BOOTSTRAP_GROUP)]
-    nodes = [_subject("Group", NODES_GROUP)]
+def bootstrap() -> list[k8s.KubeObject]:
+    """Return the objects that let a bootstrap token get a node's certificate, and let a node renew it."""
     anonymous = [_subject("User", "system:anonymous")]
     approver = "system:certificates.k8s.io:certificatesigningrequests:"
+    get_nodes: k8s.ClusterRole = {
+        "apiVersion": f"{_RBAC}/v1",
+        "kind": "ClusterRole",
+        "metadata": {"name": "kubeadm:get-nodes"},
+        "rules": [{"apiGroups": [""], "resources": ["nodes"], "verbs": ["get"]}],
+    }
     return [
-        _role("ClusterRole", "kubeadm:get-nodes", [{"apiGroups": [""], "resources": ["nodes"], "verbs": ["get"]}]),
-        _binding("ClusterRoleBinding", "kubeadm:get-nodes", "ClusterRole", "kubeadm:get-nodes", bootstrappers),
-        _binding(
-            "ClusterRoleBinding", "kubeadm:kubelet-bootstrap", "ClusterRole", "system:node-bootstrapper", bootstrappers
-        ),
-        _binding(
-            "ClusterRoleBinding",
-            "kubeadm:node-autoapprove-bootstrap",
-            "ClusterRole",
-            approver + "nodeclient",
-            bootstrappers,
-        ),
-        _binding(
-            "ClusterRoleBinding",
-            "kubeadm:node-autoapprove-certificate-rotation",
-            "ClusterRole",
-            approver + "selfnodeclient",
-            nodes,
-        ),
-        *_readable_configmap("kubeadm:bootstrap-signer-clusterinfo", "cluster-info", "kube-public", anonymous),
+        get_nodes,
+        _cluster_binding("kubeadm:get-nodes", "kubeadm:get-nodes", BOOTSTRAP_GROUP),
+        _cluster_binding("kubeadm:kubelet-bootstrap", "system:node-bootstrapper", BOOTSTRAP_GROUP),
+        _cluster_binding("kubeadm:node-autoapprove-bootstrap", approver + "nodeclient", BOOTSTRAP_GROUP),
+        _cluster_binding("kubeadm:node-autoapprove-certificate-rotation", approver + "selfnodeclient", NODES_GROUP),
+        *_readable("kubeadm:bootstrap-signer-clusterinfo", "configmaps", "cluster-info", anonymous, "kube-public"),
     ]
 
 
-def kubeadm_certs_readers() -> list[dict[str, Any]]:
-    """Joining control planes read the encrypted certificates."""
-    rule = {"apiGroups": [""], "resourceNames": ["kubeadm-certs"], "resources": ["secrets"], "verbs": ["get"]}
-    name = "kubeadm:kubeadm-certs"
-    subjects = [_subject("Group", BOOTSTRAP_GROUP)]
-    return [
-        _role("Role", name, [rule], "kube-system"),
-        _binding("RoleBinding", name, "Role", name, subjects, "kube-system"),
-    ]
+def kubeadm_certs_readers() -> list[k8s.KubeObject]:
+    """Return the objects that let joining control planes read the encrypted certificates."""
+    return _readable("kubeadm:kubeadm-certs", "secrets", "kubeadm-certs", [_subject("Group", BOOTSTRAP_GROUP)])

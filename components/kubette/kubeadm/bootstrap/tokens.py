@@ -4,10 +4,9 @@ import base64
 import datetime
 import secrets
 import string
-from collections.abc import Mapping
 from dataclasses import dataclass
-from typing import Any
 
+from kubette.apimachinery import k8s
 from kubette.apimachinery.status import ApiError
 from kubette.client import resources
 from kubette.client.rest import Client
@@ -16,6 +15,7 @@ from kubette.kubeadm import cluster_api
 from kubette.kubeadm.bootstrap import rbac
 from kubette.kubeadm.configuration import config
 from kubette.kubeadm.configuration.config import ConfigError
+from kubette.kubeadm.configuration.parts import BootstrapToken
 
 USAGES = ("signing", "authentication")
 TYPE = "bootstrap.kubernetes.io/token"
@@ -32,15 +32,15 @@ class Token:
     description: str
     groups: tuple[str, ...]
 
-    def document(self) -> dict[str, Any]:
-        """The fields of kubeadm's BootstrapToken."""
+    def document(self) -> dict[str, object]:
+        """Return the fields of kubeadm's BootstrapToken."""
         expires = {"expires": self.expires.strftime("%Y-%m-%dT%H:%M:%SZ")} if self.expires else {}
         described = {"description": self.description} if self.description else {}
         return {"token": self.token, **described, **expires, "usages": list(self.usages), "groups": list(self.groups)}
 
 
 def new() -> str:
-    """A bootstrap token, `abcdef.0123456789abcdef`."""
+    """Return a bootstrap token, `abcdef.0123456789abcdef`."""
     alphabet = string.ascii_lowercase + string.digits
     return ".".join("".join(secrets.choice(alphabet) for _ in range(n)) for n in (6, 16))
 
@@ -51,8 +51,8 @@ def body(
     now: datetime.datetime,
     description: str = "",
     groups: tuple[str, ...] = (rbac.BOOTSTRAP_GROUP,),
-) -> dict[str, Any]:
-    """The Secret of a token for signing and authentication. Raises ConfigError for a malformed token."""
+) -> k8s.Secret:
+    """Return the Secret of a token for signing and authentication. Raises ConfigError for a malformed token."""
     token_id, token_secret = config.parse_token(token)
     fields = {
         "token-id": token_id,
@@ -70,11 +70,8 @@ def body(
     return cluster_api.secret(f"bootstrap-token-{token_id}", "kube-system", TYPE, encoded)
 
 
-def from_wish(wish: Mapping[str, Any], ttl_s: float, now: datetime.datetime) -> dict[str, Any]:
-    """The Secret of one of InitConfiguration's bootstrapTokens; `ttl_s` is for one that says nothing of its end.
-
-    Raises ConfigError.
-    """
+def from_wish(wish: BootstrapToken, ttl_s: float, now: datetime.datetime) -> k8s.Secret:
+    """Return the Secret for an entry of `bootstrapTokens`, with `ttl_s` as its default TTL. Raises ConfigError."""
     groups = wish.get("groups")
     if wish.get("expires"):
         ttl_s = (datetime.datetime.fromisoformat(wish["expires"]) - now).total_seconds()
@@ -93,8 +90,8 @@ def from_wish(wish: Mapping[str, Any], ttl_s: float, now: datetime.datetime) -> 
     return made
 
 
-def parse(secret: dict[str, Any]) -> Token | None:
-    """The token in a Secret; None when the Secret is not a whole one."""
+def parse(secret: k8s.Secret) -> Token | None:
+    """Return the token in a Secret, or None if its ID or its secret is missing."""
     fields = {
         key: base64.b64decode(value).decode(errors="replace") for key, value in (secret.get("data") or {}).items()
     }
@@ -116,8 +113,8 @@ async def list_tokens(client: Client) -> list[Token]:
     return [token for token in map(parse, items) if token is not None]
 
 
-async def create(client: Client, body: dict[str, Any]) -> None:
-    """Raises ConfigError for an id that is taken: whoever has that token would lose it."""
+async def create(client: Client, body: k8s.Secret) -> None:
+    """Create a token's Secret. A taken ID raises ConfigError, because its holder would lose the token."""
     try:
         await client.create(resources.SECRETS, "kube-system", body)
     except ApiError as error:

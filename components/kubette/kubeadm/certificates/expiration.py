@@ -1,11 +1,8 @@
-"""Pure: the certificates kubeadm manages, and what is said about their expiry (upstream: phases/certs/renewal,
-cmd/certs.go).
-"""
+"""Pure: the certificates that kubeadm manages, and the report on their expiry (upstream: phases/certs/renewal)."""
 
 import datetime
 from collections.abc import Sequence
 from dataclasses import dataclass
-from typing import Any
 
 from kubette.apimachinery import timestamps
 from kubette.kubeadm import tables
@@ -60,7 +57,7 @@ MANAGED = (
 
 
 def managed(with_etcd: bool) -> list[Managed]:
-    """Those of a cluster whose etcd is kubeadm's own, or is not."""
+    """Return the managed certificates, with or without those of a stacked etcd."""
     return [each for each in MANAGED if with_etcd or each.authority != "etcd/ca"]
 
 
@@ -75,7 +72,7 @@ class Finding:
 
 
 def report(leaves: Sequence[Finding], authorities: Sequence[Finding], now: datetime.datetime) -> str:
-    """The two tables of `kubeadm certs check-expiration`."""
+    """Return the two tables of `kubeadm certs check-expiration`."""
     head = ("CERTIFICATE", "EXPIRES", "RESIDUAL TIME", "CERTIFICATE AUTHORITY", "EXTERNALLY MANAGED")
     rows = [head]
     for leaf in leaves:
@@ -96,8 +93,8 @@ def report(leaves: Sequence[Finding], authorities: Sequence[Finding], now: datet
     return f"{tables.render(rows)}\n\n{tables.render(authority_rows)}"
 
 
-def document(leaves: Sequence[Finding], authorities: Sequence[Finding], now: datetime.datetime) -> dict[str, Any]:
-    """The same as an object, for `-o json` and `-o yaml`."""
+def document(leaves: Sequence[Finding], authorities: Sequence[Finding], now: datetime.datetime) -> dict[str, object]:
+    """Return the report as a document for `-o json` and `-o yaml`."""
     return {
         "kind": "CertificateExpirationInfo",
         "apiVersion": "output.kubeadm.k8s.io/v1alpha3",
@@ -106,7 +103,7 @@ def document(leaves: Sequence[Finding], authorities: Sequence[Finding], now: dat
     }
 
 
-def _entry(found: Finding, now: datetime.datetime) -> dict[str, Any]:
+def _entry(found: Finding, now: datetime.datetime) -> dict[str, object]:
     if found.expires is None:
         return {
             "name": found.name,

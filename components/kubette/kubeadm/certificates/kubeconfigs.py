@@ -1,15 +1,37 @@
 """Pure: kubeconfig documents (upstream: cmd/kubeadm/app/util/kubeconfig)."""
 
 import base64
-from typing import Any
+from typing import TypedDict
+
+
+class _Entry(TypedDict, total=False):
+    name: str
+    cluster: dict[str, str]
+    context: dict[str, str]
+    user: dict[str, str]
+
+
+Kubeconfig = TypedDict(
+    "Kubeconfig",
+    {
+        "apiVersion": str,
+        "clusters": list[_Entry],
+        "contexts": list[_Entry],
+        "current-context": str,
+        "kind": str,
+        "preferences": dict[str, object],
+        "users": list[_Entry],
+    },
+    total=False,
+)
 
 
 def _encode(data: bytes) -> str:
     return base64.b64encode(data).decode()
 
 
-def document(server: str, cluster: str, user: str, ca: bytes, credentials: dict[str, Any]) -> dict[str, Any]:
-    """A kubeconfig with one cluster, one user, one context."""
+def document(server: str, cluster: str, user: str, ca: bytes, credentials: dict[str, str]) -> Kubeconfig:
+    """Return a kubeconfig with one cluster, one user, one context."""
     context = f"{user}@{cluster}"
     return {
         "apiVersion": "v1",
@@ -22,10 +44,10 @@ def document(server: str, cluster: str, user: str, ca: bytes, credentials: dict[
     }
 
 
-def with_certificate(server: str, cluster: str, user: str, ca: bytes, certificate: bytes, key: bytes) -> dict[str, Any]:
+def with_certificate(server: str, cluster: str, user: str, ca: bytes, certificate: bytes, key: bytes) -> Kubeconfig:
     credentials = {"client-certificate-data": _encode(certificate), "client-key-data": _encode(key)}
     return document(server, cluster, user, ca, credentials)
 
 
-def with_token(server: str, cluster: str, user: str, ca: bytes, token: str) -> dict[str, Any]:
+def with_token(server: str, cluster: str, user: str, ca: bytes, token: str) -> Kubeconfig:
     return document(server, cluster, user, ca, {"token": token})

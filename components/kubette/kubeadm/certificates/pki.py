@@ -59,7 +59,7 @@ AUTHORITIES = {"ca": "kubernetes", "front-proxy-ca": "front-proxy-ca", "etcd/ca"
 
 
 def leaves(cluster: Cluster, local: Local) -> list[Leaf]:
-    """The certificates of a control-plane machine, in the order kubeadm makes them."""
+    """Return the certificates of a control-plane machine, in the order kubeadm makes them."""
     api_sans = [
         local.node_name,
         "kubernetes",
@@ -92,7 +92,7 @@ def leaves(cluster: Cluster, local: Local) -> list[Leaf]:
 
 
 def validities(cluster: Cluster) -> tuple[datetime.timedelta, datetime.timedelta]:
-    """How long a new CA and a new leaf are valid in this cluster."""
+    """Return how long a new CA and a new leaf are valid in this cluster."""
     periods = (cluster.ca_validity, cluster.certificate_validity)
     authority, leaf = (datetime.timedelta(seconds=flags.parse_duration(period)) for period in periods)
     return authority, leaf
@@ -156,7 +156,7 @@ def _key_usage(*, authority: bool) -> x509.KeyUsage:
 def new_authority(
     common_name: str, key: Key, now: datetime.datetime, validity: datetime.timedelta = CA_VALIDITY
 ) -> Authority:
-    """A self-signed CA, valid for ten years unless told otherwise."""
+    """Return a self-signed CA, valid for ten years unless told otherwise."""
     subject = _name(common_name)
     identifier = x509.SubjectKeyIdentifier.from_public_key(key.public_key())
     certificate = (
@@ -181,7 +181,7 @@ def new_authority(
 def sign(
     leaf: Leaf, key: Key, authority: Authority, now: datetime.datetime, validity: datetime.timedelta = LEAF_VALIDITY
 ) -> x509.Certificate:
-    """A leaf certificate, valid for a year unless told otherwise."""
+    """Return a leaf certificate, valid for a year unless told otherwise."""
     uses = [ExtendedKeyUsageOID.SERVER_AUTH] * leaf.server + [ExtendedKeyUsageOID.CLIENT_AUTH] * leaf.client
     names = _alternative_names(leaf.sans) if leaf.sans else None
     return _issue(_name(leaf.common_name, *leaf.organizations), uses, names, key, authority, now + validity)
@@ -194,7 +194,7 @@ def renewed(
     now: datetime.datetime,
     validity: datetime.timedelta = LEAF_VALIDITY,
 ) -> x509.Certificate:
-    """The same subject, uses and names with a new key, valid for another year unless told otherwise."""
+    """Return the same subject, uses and names with a new key, valid for another year unless told otherwise."""
     uses = list(_extension(certificate, x509.ExtendedKeyUsage) or [])
     return _issue(
         certificate.subject, uses, _extension(certificate, x509.SubjectAlternativeName), key, authority, now + validity
@@ -239,7 +239,7 @@ def _issue(
 
 
 def request(leaf: Leaf, key: Key) -> bytes:
-    """A certificate signing request in PEM, for a CA that is elsewhere."""
+    """Return a certificate signing request in PEM, for a CA that is elsewhere."""
     builder = x509.CertificateSigningRequestBuilder().subject_name(_name(leaf.common_name, *leaf.organizations))
     if leaf.sans:
         builder = builder.add_extension(_alternative_names(leaf.sans), critical=False)
@@ -261,7 +261,7 @@ def public_key_pem(key: Key) -> bytes:
 
 
 def public_key_hash(certificate: x509.Certificate) -> str:
-    """The pin of `--discovery-token-ca-cert-hash`: SHA-256 of the public key's DER (RFC 7469)."""
+    """Return the pin of `--discovery-token-ca-cert-hash`: SHA-256 of the public key's DER (RFC 7469)."""
     der = certificate.public_key().public_bytes(
         serialization.Encoding.DER, serialization.PublicFormat.SubjectPublicKeyInfo
     )
@@ -269,14 +269,14 @@ def public_key_hash(certificate: x509.Certificate) -> str:
 
 
 def write_pair(directory: Path, stem: str, certificate: x509.Certificate, key: Key) -> None:
-    """`stem.crt` readable by all, `stem.key` by the owner alone."""
+    """Write `stem.crt`, which everybody may read, and `stem.key`, which only its owner may read."""
     (directory / stem).parent.mkdir(parents=True, exist_ok=True)
     files.write_atomic(directory / f"{stem}.crt", pem(certificate))
     files.write_atomic(directory / f"{stem}.key", key_pem(key), mode=0o600)
 
 
 def is_external(directory: Path, stem: str) -> bool:
-    """A CA whose key is kept elsewhere: we can use its certificates, not make new ones."""
+    """Return whether a CA's key is kept elsewhere, so that kubeadm cannot sign with it."""
     return (directory / f"{stem}.crt").exists() and not (directory / f"{stem}.key").exists()
 
 
@@ -288,7 +288,7 @@ def load_certificate(path: Path) -> x509.Certificate:
 
 
 def load_authority(directory: Path, stem: str) -> Authority:
-    """A CA whose key is on this machine. Raises ConfigError."""
+    """Load a CA with its key. Raises ConfigError."""
     certificate = load_certificate(directory / f"{stem}.crt")
     try:
         key = private_keys.load((directory / f"{stem}.key").read_bytes())

@@ -1,8 +1,7 @@
-"""Certificates read and renewed where they are: pairs of files, or inside a kubeconfig file (upstream:
-phases/certs/renewal).
+"""Reads and renews certificates, in files of their own or inside kubeconfigs (upstream: phases/certs/renewal).
 
-A renewed certificate keeps its subject, names and uses; its key is new. CAs are never renewed: everything that trusts
-them would have to change at the same moment.
+A renewed certificate keeps its subject, names and uses, but gets a new key. CAs are never renewed, because everything
+that trusts them would have to change at the same moment.
 """
 
 import base64
@@ -11,12 +10,12 @@ import os
 from collections.abc import Callable
 from dataclasses import dataclass
 from pathlib import Path
-from typing import Any
 
 from cryptography import x509
 
 from kubette.kubeadm.certificates import expiration, pki
 from kubette.kubeadm.certificates.expiration import Finding, Managed
+from kubette.kubeadm.certificates.kubeconfigs import Kubeconfig
 from kubette.kubeadm.configuration import config
 from kubette.kubeadm.configuration.config import ConfigError
 from kubette.stdx import files, go_yaml
@@ -24,13 +23,13 @@ from kubette.stdx import files, go_yaml
 
 @dataclass(frozen=True, slots=True)
 class Place:
-    """Where the certificates of this machine are."""
+    """The directories that hold this machine's certificates."""
 
     certificates: Path
     kubernetes_dir: Path
 
     def read(self, managed: Managed) -> x509.Certificate | None:
-        """None when it is missing. Raises ConfigError for one that cannot be read."""
+        """Return a certificate, or None if it is missing. Raises ConfigError if it cannot be read."""
         if not managed.in_kubeconfig:
             path = self.certificates / f"{managed.stem}.crt"
             return pki.load_certificate(path) if path.exists() else None
@@ -46,10 +45,7 @@ class Place:
             ) from error
 
     def write(self, managed: Managed, certificate: x509.Certificate, key: pki.Key, authority: x509.Certificate) -> None:
-        """The secret stays its owner's.
-
-        A kubeconfig file keeps its server and names; it gets the CA's certificate as it is now.
-        """
+        """Replace a certificate and its key, and keep the key's owner. A kubeconfig also gets the current CA."""
         path = (
             self.kubernetes_dir / managed.name if managed.in_kubeconfig else self.certificates / f"{managed.stem}.key"
         )
@@ -75,14 +71,13 @@ class Place:
         return pki.is_external(self.certificates, authority)
 
 
-def _current_user(document: dict[str, Any]) -> dict[str, Any]:
+def _current_user(document: Kubeconfig) -> dict[str, str]:
     current = next(c["context"] for c in document["contexts"] if c["name"] == document["current-context"])
-    user: dict[str, Any] = next(u["user"] for u in document["users"] if u["name"] == current["user"])
-    return user
+    return next(u["user"] for u in document["users"] if u["name"] == current["user"])
 
 
 def findings(place: Place, with_etcd: bool = True) -> tuple[list[Finding], list[Finding]]:
-    """(leaves, CAs) of this machine; those for an etcd elsewhere are not kubeadm's."""
+    """Return the expiry of this machine's leaf certificates, and that of its CAs."""
     leaves = []
     for managed in expiration.managed(with_etcd):
         found = place.read(managed)
@@ -106,7 +101,7 @@ def renew(
     validity: datetime.timedelta = pki.LEAF_VALIDITY,
     algorithm: str = config.ENCRYPTION_ALGORITHMS[0],
 ) -> None:
-    """Renew what is there, and say of each what happened. Raises ConfigError when a CA cannot be used."""
+    """Renew the chosen certificates that exist, and report on each. Raises ConfigError if a CA is unusable."""
     found = {managed: place.read(managed) for managed in chosen}
     keys = iter(pki.new_keys(sum(certificate is not None for certificate in found.values()), algorithm))
     for managed, certificate in found.items():

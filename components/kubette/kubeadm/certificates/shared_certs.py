@@ -21,7 +21,7 @@ _NONCE_BYTES = 12
 
 
 def new_key() -> str:
-    """A certificate key: 32 bytes in hex."""
+    """Return a certificate key: 32 bytes in hex."""
     return secrets.token_hex(32)
 
 
@@ -36,21 +36,16 @@ def _cipher(key: str) -> AESGCM:
 
 
 def files_of(cluster: Cluster, directory: Path) -> dict[str, Path]:
-    """Key of the Secret -> file.
-
-    An etcd elsewhere is reached with the certificate of the first control plane; its CA's key is not here.
-    """
+    """Return the shared files by their keys in the Secret. For an external etcd, its client certificate is shared."""
     external = {
-        name: Path(str(cluster.etcd_external[key]))
-        for key, name in _EXTERNAL_ETCD.items()
-        if cluster.etcd_external.get(key)
+        name: Path(str(path)) for key, name in _EXTERNAL_ETCD.items() if (path := cluster.etcd_external.get(key))
     }
     own = () if cluster.etcd_external else _OWN_ETCD
     return {name.replace("/", "-"): directory / name for name in (*NAMES, *own)} | external
 
 
 def missing(cluster: Cluster, directory: Path) -> str:
-    """Why a control plane cannot be made with what is on this machine, if so. A CA's key may be elsewhere."""
+    """Return an error text if a file that a control plane needs is missing. A CA's key is not needed."""
     wanted = {
         "certificate for CA": "ca.crt",
         "key for service account": "sa.key",
@@ -70,7 +65,7 @@ def missing(cluster: Cluster, directory: Path) -> str:
 
 
 def encrypt(shared: Mapping[str, Path], key: str) -> dict[str, str]:
-    """Secret data: key -> base64 of the encrypted file."""
+    """Return the Secret's data, in which each file is encrypted and then encoded in base64."""
     cipher = _cipher(key)
     data = {}
     for name, path in shared.items():

@@ -1,10 +1,7 @@
-"""`kubeadm certs generate-csr`: keys, and a request for each certificate, for a CA whose key is elsewhere (upstream:
-cmd/certs.go, phases/certs).
-"""
+"""Generates keys and signing requests for an external CA, for `kubeadm certs generate-csr` (upstream: cmd/certs.go)."""
 
 import base64
 from pathlib import Path
-from typing import Any
 
 from kubette.kubeadm.certificates import kubeconfigs, pki
 from kubette.kubeadm.phases import kubeconfig
@@ -13,11 +10,7 @@ from kubette.stdx import files
 
 
 def generate(context: Context, kubeconfig_dir: Path) -> None:
-    """`<stem>.key` and `<stem>.csr` below the certificates directory; each kubeconfig file with its key and beside it
-    `<file>.csr`.
-
-    Raises ConfigError.
-    """
+    """Write a key and a `.csr` file for each certificate and for each kubeconfig. Raises ConfigError."""
     leaves = pki.leaves(context.cluster, context.local)
     names = list(kubeconfig.PHASES.values())
     keys = iter(pki.new_keys(len(leaves) + len(names), context.cluster.key_algorithm))
@@ -31,7 +24,7 @@ def generate(context: Context, kubeconfig_dir: Path) -> None:
         leaf = kubeconfig.leaf(name, context.local.node_name)
         key = next(keys)
         ca = context.pki / "ca.crt"
-        credentials: dict[str, Any] = {"client-key-data": base64.b64encode(pki.key_pem(key)).decode()}
+        credentials = {"client-key-data": base64.b64encode(pki.key_pem(key)).decode()}
         document = kubeconfigs.document(
             kubeconfig.server_of(context, name),
             context.cluster.cluster_name,

@@ -1,6 +1,4 @@
-"""kubeadm's command line: the table of its commands; each is a function of one of the modules here, imported when it is
-asked for.
-"""
+"""Dispatches kubeadm's commands. A command's module is imported only when it runs, to keep the start quick."""
 
 import contextlib
 import functools
@@ -113,7 +111,7 @@ _TRACE_HINT = "To see the stack trace of this error execute with --v=5 or higher
 
 
 def main(argv: Sequence[str] | None = None) -> int:
-    """kubeadm. Exit codes: 0, 1 for a failure, 2 for failed preflight checks."""
+    """Run kubeadm, and return 0 for success, 1 for a failure or 2 for failed preflight checks."""
     words = sys.argv[1:] if argv is None else list(argv)
     if words and not words[0].startswith("__"):
         words = _commands_first(words)
@@ -155,7 +153,7 @@ def _flags_before_subcommand(node: "command_tree.Node") -> FlagSet:
 
 
 def _failed(error: Exception) -> int:
-    """Tell what went wrong; the exit code."""
+    """Print the error, and return the exit code."""
     failure = _innermost(error)
     code = 1
     if isinstance(failure, BrokenPipeError):
@@ -180,20 +178,17 @@ def _failed(error: Exception) -> int:
 
 
 def _prefix() -> str:
-    """What stands before every failure since v1.34."""
+    """Return the prefix that error messages have since v1.34."""
     return "error: " if major_minor()[1] >= release_words.SHORT_FAILURE_SINCE_MINOR else ""
 
 
 def _find(words: list[str]) -> str | None:
-    """The longest command that the words begin with."""
+    """Return the longest command that the words begin with."""
     return next((name for n in (3, 2, 1) if (name := " ".join(words[:n])) in _COMMANDS and len(words) >= n), None)
 
 
 def _group(words: list[str]) -> int:
-    """A group of commands shows what it has; alone it fails, as upstream's does.
-
-    Raises FlagError for a word that is none of them.
-    """
+    """Print a group's help and fail, as upstream does. Raises FlagError for an unknown subcommand."""
     from kubette.kubeadm.cli import command_tree
 
     node, rest = command_tree.find(_tree(), words)
@@ -263,7 +258,7 @@ def _help(words: list[str]) -> int:
 
 
 def _flags(node: "command_tree.Node") -> tuple[FlagSet, FlagSet]:
-    """(the command's own flags, those of every command)."""
+    """Return the command's own flags and the global flags."""
     from kubette.kubeadm.cli import command_line
 
     own = FlagSet(" ".join(node.path), positional=True)
@@ -283,7 +278,7 @@ def _flags(node: "command_tree.Node") -> tuple[FlagSet, FlagSet]:
 
 
 def _complete(words: list[str]) -> int:
-    """What cobra's completion scripts ask a program: a candidate a line, then how they are to be used."""
+    """Respond to cobra's completion scripts with one candidate a line, followed by a directive."""
     from kubette.kubeadm.cli import command_tree
 
     *before, begun = words[1:] or [""]

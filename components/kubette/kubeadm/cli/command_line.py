@@ -4,9 +4,10 @@ import asyncio
 import datetime
 import json
 import os
+import sys
 from collections.abc import Callable, Coroutine, Sequence
 from dataclasses import replace
-from typing import Any, TypeVar
+from typing import TypeVar
 
 from kubette.api import releases
 from kubette.api.releases import Release
@@ -39,8 +40,15 @@ def say(line: str) -> None:
     print(line, flush=True)
 
 
-def run(work: Coroutine[Any, Any, T]) -> T:
+def run(work: Coroutine[object, None, T]) -> T:
     return asyncio.run(work)
+
+
+def confirm(prefix: str) -> None:
+    """Ask the user whether to proceed, and raise ConfigError unless the answer is yes."""
+    print(f"[{prefix}] Are you sure you want to proceed? [y/N]: ", end="", flush=True)
+    if sys.stdin.readline().strip().lower() not in ("y", "yes"):
+        raise ConfigError("won't proceed; the user didn't answer (Y|y) in order to continue")
 
 
 def now() -> datetime.datetime:
@@ -48,7 +56,7 @@ def now() -> datetime.datetime:
 
 
 def global_flags(flag_set: FlagSet) -> None:
-    """Those of every command."""
+    """Declare the flags that every command has."""
     flag_set.int("v", 0, "number for the log level verbosity", shorthand="v")
     flag_set.string(
         "rootfs",
@@ -65,7 +73,7 @@ def _klog_flags() -> list[Flag]:
 
 
 def parse(flag_set: FlagSet, words: list[str], arguments: int = 0) -> Options:
-    """Raises FlagError for an unknown flag or more than `arguments` arguments."""
+    """Parse a command line. Raises FlagError for an unknown flag, or for more than `arguments` arguments."""
     global_flags(flag_set)
     flag_set.undeclared = _klog_flags
     try:
@@ -87,13 +95,13 @@ def parse(flag_set: FlagSet, words: list[str], arguments: int = 0) -> Options:
 
 
 def only_of_phase(flag_set: FlagSet, workflow: str, phase: Sequence[str]) -> None:
-    """Of the workflow's flags a phase that is run alone takes its own."""
+    """Remove the flags that a phase does not take when it runs alone."""
     if phase:
         flag_set.keep(phase_flags.of(workflow, phase))
 
 
 def ignored_checks(flags: Sequence[str], configured: Sequence[str] | None) -> frozenset[str]:
-    """--ignore-preflight-errors and `ignorePreflightErrors` together. Raises ConfigError."""
+    """Combine --ignore-preflight-errors with `ignorePreflightErrors`. Raises ConfigError."""
     found = frozenset(check.lower() for check in (*flags, *(configured or ())))
     if "all" in found and len(found) > 1:
         shown = ",".join(sorted(found))
@@ -138,7 +146,7 @@ def own_release() -> Release:
 
 
 def chosen_version(text: str) -> str:
-    """Which release --kubernetes-version means to this kubeadm. Raises ConfigError."""
+    """Return the release that --kubernetes-version means to this kubeadm. Raises ConfigError."""
     own = own_release()
     chosen = documents.resolve_version(text, own)
     newest = documents.resolve_version(text)
@@ -159,11 +167,7 @@ _TEMPLATES = (
 
 
 def forms() -> tuple[str, ...]:
-    """What -o may be.
-
-    KYAML came with v1.34 for those who ask for it by KUBECTL_KYAML, with v1.35 for those who do not refuse it, with
-    v1.37 for all.
-    """
+    """Return the formats of -o. KYAML is opt-in in v1.34, opt-out from v1.35 and always there from v1.37."""
     minor = version.major_minor()[1]
     wish = os.environ.get("KUBECTL_KYAML", "").lower()
     has_kyaml = minor >= 37 or (minor >= 35 and wish != "false") or (minor == 34 and wish == "true")
@@ -175,29 +179,29 @@ def output_flag(flag_set: FlagSet) -> None:
 
 
 def check_output(options: Options) -> None:
-    """Before anything is done. Raises ConfigError for a form that there is not, or a template that is none."""
+    """Raise ConfigError for an unknown format or a broken template, before the command has any effect."""
     formatted({}, options.output)
 
 
-def output(kind: str, **fields: Any) -> dict[str, Any]:
-    """A document of kubeadm's output API."""
+def output(kind: str, **fields: object) -> dict[str, object]:
+    """Return a document of kubeadm's output API."""
     return {"kind": kind, "apiVersion": "output.kubeadm.k8s.io/v1alpha3", **fields}
 
 
-def print_as(options: Options, text: str, document: Callable[[], dict[str, Any]]) -> None:
-    """The text, or the document as -o wants it. Raises ConfigError."""
+def print_as(options: Options, text: str, document: Callable[[], dict[str, object]]) -> None:
+    """Print the text, or the document if -o names another format. Raises ConfigError."""
     if options.output == "text":
         say(text)
     else:
         show(document(), options.output)
 
 
-def show(document: dict[str, Any], form: str) -> None:
+def show(document: dict[str, object], form: str) -> None:
     print(formatted(document, form), end="", flush=True)
 
 
-def formatted(document: dict[str, Any], form: str) -> str:
-    """A document as -o wants it. Raises ConfigError for what is no form, or no template."""
+def formatted(document: dict[str, object], form: str) -> str:
+    """Return a document in a format of -o. Raises ConfigError for an unknown format or a broken template."""
     kind, _, template = form.partition("=")
     if kind not in forms():
         raise ConfigError(
@@ -229,7 +233,7 @@ def formatted(document: dict[str, Any], form: str) -> str:
 
 
 def read_text(path: str) -> str:
-    """The file of `--config`. Raises ConfigError."""
+    """Read the file of `--config`. Raises ConfigError."""
     try:
         return config_file.read_text(path)
     except ConfigFileError as error:

@@ -1,7 +1,6 @@
-"""What `kubeadm help`, `--help` and `completion` show of the tree of commands, in cobra's layout and upstream's words.
+"""Builds the tree of commands for help and completion, in cobra's layout and with upstream's texts.
 
-A command declares its flags and then parses; asked for help it ends there. That is how its flags are learnt here, once,
-when somebody asks.
+A command's flags are found by calling it with `--help`: it declares them, and stops when it parses that flag.
 """
 
 from collections.abc import Callable, Sequence
@@ -47,10 +46,7 @@ _WORKFLOWS = {"init": "init", "join": "join", "reset": "reset", "upgrade apply":
 
 @dataclass(slots=True)
 class Node:
-    """A command: what it is called (with its parents), what is said of it, what is below it.
-
-    `runs` when it does something by itself.
-    """
+    """A command with its help and its subcommands. `runs` is false for a mere group."""
 
     path: tuple[str, ...]
     short: str
@@ -60,7 +56,7 @@ class Node:
     children: dict[str, "Node"] = field(default_factory=dict)
 
     def show(self, flags: FlagSet, inherited: FlagSet) -> str:
-        """cobra's default template."""
+        """Return the command's help in cobra's default layout."""
         name = " ".join(self.path)
         lines = [(self.long or self.short).rstrip("\n"), "", "Usage:"]
         # A group runs too: it shows this. Only the root does not.
@@ -86,7 +82,7 @@ HELP = "Help about any command"
 
 
 def tree(groups: dict[str, str], commands: dict[str, tuple[str, str, str]]) -> Node:
-    """All commands, with the phases of the workflows as commands of their own."""
+    """Return the tree of all commands, in which each phase of a workflow is a subcommand."""
     root = Node(("kubeadm",), "", ROOT)
     for name, text in sorted({**groups, **{name: text for name, (_, _, text) in commands.items()}}.items()):
         words = name.split()
@@ -151,7 +147,7 @@ def _list(workflow: str, phases: Sequence[Phase[object]]) -> str:
 
 
 def find(root: Node, words: Sequence[str]) -> tuple[Node, list[str]]:
-    """The command that the words begin with, and the rest."""
+    """Return the command that the words begin with, and the remaining words."""
     node = root
     rest = list(words)
     while rest and rest[0] in node.children:
@@ -160,7 +156,7 @@ def find(root: Node, words: Sequence[str]) -> tuple[Node, list[str]]:
 
 
 def resembles(typed: str, name: str) -> bool:
-    """Two letters too many, missing or changed, or only begun (cobra's rule)."""
+    """Return whether cobra would suggest `name`: it begins with `typed`, or is at most two edits away."""
     if name.startswith(typed.lower()):
         return True
     costs = list(range(len(name) + 1))
@@ -175,7 +171,7 @@ def resembles(typed: str, name: str) -> bool:
 def candidates(
     root: Node, words: Sequence[str], begun: str, flags_of: Callable[[Node], FlagSet]
 ) -> list[tuple[str, str]]:
-    """What the word that is begun could become, with what is said of each."""
+    """Return the completions of the word `begun`, each with its description."""
     node, rest = find(root, words)
     if begun.startswith("-"):
         flags = flags_of(node).flags.values()

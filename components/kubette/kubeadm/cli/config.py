@@ -19,8 +19,8 @@ from kubette.stdx.mappings import get_in
 log = logs.logger(__name__)
 
 
-def _images(flag_set: FlagSet, words: list[str]) -> tuple[list[str], str, Any]:
-    """(the images of the release that was asked for, the CRI socket, all options)."""
+def _images(flag_set: FlagSet, words: list[str]) -> tuple[list[str], str, Options]:
+    """Parse the command line, and return the required images, the CRI socket and the options."""
     flag_set.string("config", "", "Path to a kubeadm configuration file.")
     command_line.version_flag(flag_set)
     flag_set.string(
@@ -47,12 +47,12 @@ def _images(flag_set: FlagSet, words: list[str]) -> tuple[list[str], str, Any]:
 
 
 def _version(allow_experimental: bool = False) -> str:
-    """Of kubeadm's API, as this release writes it."""
+    """Return the version of kubeadm's API that this release writes."""
     return schemas.LATEST if allow_experimental else schemas.written_by(command_line.own_release().minor)
 
 
 def load(path: str, allow_experimental: bool = False) -> documents.Documents:
-    """The file of `--config`; its warnings are printed beside what the command says."""
+    """Load the file of `--config`, and log its warnings."""
     loaded = documents.load(command_line.read_text(path), _version(allow_experimental), path)
     for warning in loaded.warnings:
         log.line("W", warning)
@@ -60,10 +60,7 @@ def load(path: str, allow_experimental: bool = False) -> documents.Documents:
 
 
 def load_beside(options: Options, allowed: Collection[str], kind: str = "") -> documents.Documents | None:
-    """The file of --config, if there is one.
-
-    Raises ConfigError for a flag beside it that is not `allowed` there, or a file without `kind`.
-    """
+    """Load the file of --config, if any. Raises ConfigError if it lacks `kind`, or if a flag is not `allowed`."""
     if not options.config:
         return None
     mixed = sorted(options.changed - {"rootfs", "v", *allowed})
@@ -148,7 +145,7 @@ def print_upgrade_defaults(flag_set: FlagSet, words: list[str]) -> int:
 
 
 def _complete(path: str, flag: str, allow_experimental: bool) -> list[dict[str, Any]]:
-    """The file as kubeadm reads it on this machine. Raises ConfigError."""
+    """Return a file's documents with this machine's defaults filled in. Raises ConfigError."""
     from kubette.kubeadm.bootstrap import tokens
     from kubette.kubeadm.configuration import migration
     from kubette.kubeadm.host import local_address

@@ -13,6 +13,7 @@ from kubette.kubeadm.cli.command_line import say
 from kubette.kubeadm.cli.options import Options
 from kubette.kubeadm.configuration import config, joining, patches, timeouts, validation
 from kubette.kubeadm.configuration.config import Cluster, Local
+from kubette.kubeadm.configuration.parts import APIEndpoint
 from kubette.kubeadm.host import local_address
 from kubette.stdx.mappings import get_in
 
@@ -73,8 +74,8 @@ def _local_flags(flag_set: FlagSet) -> None:
         flag_set.strings("skip-phases", (), "List of phases to be skipped")
 
 
-def _local(options: Options, document: dict[str, Any], endpoint: dict[str, Any], address: str) -> Local:
-    """This machine, out of flags or of the document's nodeRegistration and localAPIEndpoint."""
+def _local(options: Options, document: dict[str, Any], endpoint: APIEndpoint, address: str) -> Local:
+    """Return this machine's settings, from the flags or from nodeRegistration and localAPIEndpoint."""
     registration = document.get("nodeRegistration") or {}
     name = options.node_name or registration.get("name") or socket.gethostname().lower()
     taints = registration.get("taints")
@@ -132,7 +133,7 @@ def init_phase(flag_set: FlagSet, words: list[str]) -> int:
     return 0
 
 
-def _init_context(flag_set: FlagSet, words: list[str], phase: Sequence[str] = ()) -> "tuple[Context, Any]":
+def _init_flags(flag_set: FlagSet, phase: Sequence[str]) -> None:
     _local_flags(flag_set)
     flag_set.strings(
         "apiserver-cert-extra-sans",
@@ -179,6 +180,10 @@ def _init_context(flag_set: FlagSet, words: list[str], phase: Sequence[str] = ()
         flag_set.string("kubeconfig-dir", config.KUBERNETES_DIR, "The path where to save the kubeconfig file.")
         flag_set.bool("print-manifest", False, "Print the addon manifests to STDOUT instead of installing them")
     command_line.only_of_phase(flag_set, "init", phase)
+
+
+def _init_context(flag_set: FlagSet, words: list[str], phase: Sequence[str] = ()) -> "tuple[Context, Options]":
+    _init_flags(flag_set, phase)
     options = command_line.parse(flag_set, words)
     from kubette.kubeadm.configuration import cluster_config
     from kubette.kubeadm.phases.context import Context
@@ -205,7 +210,7 @@ def _init_context(flag_set: FlagSet, words: list[str], phase: Sequence[str] = ()
         if token:
             config.parse_token(token)
     options.skip_phases = getattr(options, "skip_phases", []) or document.get("skipPhases") or []
-    endpoint = document.get("localAPIEndpoint") or {}
+    endpoint = document.get("localAPIEndpoint") or APIEndpoint()
     address = local_address.chosen(options.apiserver_advertise_address or endpoint.get("advertiseAddress") or "")
     local_address.check(address)
     context = Context(
@@ -231,7 +236,7 @@ def _init_context(flag_set: FlagSet, words: list[str], phase: Sequence[str] = ()
 
 
 def _equip(context: "Context", options: Options, document: dict[str, Any], command: str) -> None:
-    """What init and join share: timeouts, patches, and where a dry run puts its files."""
+    """Set the timeouts, the patches and the directory of a dry run, for init and join alike."""
     context.timeouts = timeouts.seconds(document.get("timeouts"))
     context.patches = patches.load(options.patches or get_in(document, "patches", "directory") or "", say)
     context.dry_run = options.dry_run or bool(document.get("dryRun"))
@@ -263,7 +268,7 @@ def join_phase(flag_set: FlagSet, words: list[str]) -> int:
     return 0
 
 
-def _join_context(flag_set: FlagSet, words: list[str], phase: Sequence[str] = ()) -> "tuple[Context, Any]":
+def _join_context(flag_set: FlagSet, words: list[str], phase: Sequence[str] = ()) -> "tuple[Context, Options]":
     _local_flags(flag_set)
     flag_set.bool("control-plane", False, "Create a new control plane instance on this node")
     flag_set.string(
@@ -303,7 +308,7 @@ def _join_context(flag_set: FlagSet, words: list[str], phase: Sequence[str] = ()
     document = loaded.by_kind["JoinConfiguration"] if loaded else _join_document(options)
     discovery, bootstrap_token = joining.discovery(document)
     control_plane = document.get("controlPlane")
-    endpoint = (control_plane or {}).get("localAPIEndpoint") or {}
+    endpoint = (control_plane or {}).get("localAPIEndpoint") or APIEndpoint()
     address = options.apiserver_advertise_address or endpoint.get("advertiseAddress")
     if not address and discovery.endpoint:
         address = command_line.run(phases.stable_address(discovery.endpoint))
@@ -327,7 +332,7 @@ def _join_context(flag_set: FlagSet, words: list[str], phase: Sequence[str] = ()
 
 
 def _join_document(options: Options) -> dict[str, Any]:
-    """The flags as the JoinConfiguration they stand for, so that both are judged alike."""
+    """Turn the flags into a JoinConfiguration, so that flags and files are validated in the same way."""
     its_own = ("certificate-key", "apiserver-advertise-address", "apiserver-bind-port")
     if not options.control_plane and not options.changed.isdisjoint(its_own):
         flags = ", ".join(its_own)

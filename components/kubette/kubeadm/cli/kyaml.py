@@ -1,11 +1,9 @@
-"""Pure: `-o kyaml`: YAML that hangs on no white space, with every text in quotes (upstream: KEP-5295,
-sigs.k8s.io/yaml/kyaml).
+"""Pure: writes `-o kyaml`, which is YAML with brackets and quoted strings (upstream: KEP-5295).
 
-For kubeadm's own documents, whose keys are names of fields: those need no quotes.
+The keys of kubeadm's documents are names of fields, so they need no quotes.
 """
 
 import json
-from typing import Any
 
 _ESCAPES = {
     '"': '\\"', "\\": "\\\\", "\0": "\\0", "\a": "\\a", "\b": "\\b", "\t": "\t", "\v": "\\v", "\f": "\\f", "\r": "\\r",
@@ -13,11 +11,11 @@ _ESCAPES = {
 }  # fmt: skip
 
 
-def dump(document: dict[str, Any]) -> str:
+def dump(document: dict[str, object]) -> str:
     return f"---\n{_node(document, 0)}\n"
 
 
-def _node(value: Any, level: int) -> str:
+def _node(value: object, level: int) -> str:
     inside = "  " * (level + 1)
     here = "  " * level
     match value:
@@ -39,9 +37,7 @@ def _node(value: Any, level: int) -> str:
 
 
 def _text(value: str, indent: str) -> str:
-    """Of several lines each gets its own, one column further in; a space that begins one is escaped, or it would be
-    lost.
-    """
+    """Quote a string, and keep its lines apart. A leading space is escaped, because YAML would drop it."""
     if "\n" not in value:
         return f'"{_escaped(value)}"'
     *lines, last = value.split("\n")

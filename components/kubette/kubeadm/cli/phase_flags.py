@@ -93,6 +93,6 @@ _OF = {
 
 
 def of(workflow: str, phase: Sequence[str]) -> list[str]:
-    """Of `init`, `["certs", "apiserver"]`; for words that name no phase none."""
+    """Return the flags of a phase such as `["certs", "apiserver"]`. An unknown phase has none."""
     rows = _OF[workflow]
     return rows.get(" ".join(phase), rows.get(phase[0] if phase else "", "")).split()

@@ -1,6 +1,5 @@
 """`kubeadm reset`."""
 
-import sys
 from collections.abc import Sequence
 from pathlib import Path
 from typing import TYPE_CHECKING, Any
@@ -11,8 +10,9 @@ from kubette.kubeadm import release_words
 from kubette.kubeadm.cli import command_line
 from kubette.kubeadm.cli import config as config_commands
 from kubette.kubeadm.cli.command_line import say
+from kubette.kubeadm.cli.options import Options
 from kubette.kubeadm.configuration import config
-from kubette.kubeadm.configuration.config import Cluster, ConfigError
+from kubette.kubeadm.configuration.config import Cluster
 
 if TYPE_CHECKING:
     from kubette.kubeadm.phases.reset import Reset
@@ -42,7 +42,7 @@ def reset_phase(flag_set: FlagSet, words: list[str]) -> int:
     return 0
 
 
-def _options(flag_set: FlagSet, words: list[str], phase: Sequence[str] = ()) -> "tuple[Reset, Any]":
+def _options(flag_set: FlagSet, words: list[str], phase: Sequence[str] = ()) -> "tuple[Reset, Options]":
     command_line.admin_flags(flag_set)
     flag_set.string(
         "cert-dir",
@@ -85,7 +85,7 @@ def _options(flag_set: FlagSet, words: list[str], phase: Sequence[str] = ()) -> 
 
 
 def _cluster(kubeconfig: Path) -> Cluster | None:
-    """As the cluster tells of itself, if this is a control plane and it still answers."""
+    """Return the cluster's configuration, if this is a control plane and the API server responds."""
     if not kubeconfig.exists():
         return None
     from kubette.kubeadm import cluster_api
@@ -104,6 +104,4 @@ def _cluster(kubeconfig: Path) -> Cluster | None:
 
 def _confirm() -> None:
     log.line("W", "[reset] WARNING: Changes made to this host by 'kubeadm init' or 'kubeadm join' will be reverted.")
-    print("[reset] Are you sure you want to proceed? [y/N]: ", end="", flush=True)
-    if sys.stdin.readline().strip().lower() not in ("y", "yes"):
-        raise ConfigError("won't proceed; the user didn't answer (Y|y) in order to continue")
+    command_line.confirm("reset")

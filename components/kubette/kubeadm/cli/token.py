@@ -5,7 +5,6 @@ import os
 import re
 from collections.abc import Sequence
 from pathlib import Path
-from typing import Any
 
 from kubette.apimachinery.status import ApiError
 from kubette.component_base.cli.flags import FlagSet
@@ -17,6 +16,7 @@ from kubette.kubeadm.cli.command_line import say
 from kubette.kubeadm.cli.options import Options
 from kubette.kubeadm.configuration import config
 from kubette.kubeadm.configuration.config import ConfigError
+from kubette.kubeadm.configuration.parts import BootstrapToken
 
 _GROUP = r"\Asystem:bootstrappers:[a-z0-9:-]{0,255}[a-z0-9]\Z"
 
@@ -24,13 +24,13 @@ _FORMS = r'"\\A([a-z0-9]{6})\\.([a-z0-9]{16})\\z" or "\\A([a-z0-9]{6})\\z"'
 
 
 def _flags(flag_set: FlagSet) -> None:
-    """Those of every command about tokens."""
+    """Declare the flags that all token commands have."""
     command_line.admin_flags(flag_set)
     flag_set.bool("dry-run", False, "Whether to enable dry-run mode or not.")
 
 
 def _kubeconfig(options: Options) -> Path:
-    """The flag's; else the first that is there of kubectl's and the administrator's."""
+    """Return the path of --kubeconfig, or else the first that exists of kubectl's files and admin.conf."""
     if "kubeconfig" in options.changed:
         return Path(options.kubeconfig)
     usual = [Path(name) for name in os.environ.get("KUBECONFIG", "").split(":") if name] or [
@@ -87,16 +87,14 @@ def create(flag_set: FlagSet, words: list[str]) -> int:
     return 0
 
 
-def _wishes(options: Options) -> list[dict[str, Any]]:
-    """The tokens of --config's InitConfiguration, or the one of the flags. Raises ConfigError."""
+def _wishes(options: Options) -> list[BootstrapToken]:
+    """Return the tokens that --config or the flags describe. Raises ConfigError."""
     loaded = config_commands.load_beside(
         options, {"config", "dry-run", "kubeconfig", "print-join-command"}, "InitConfiguration"
     )
     if loaded is not None:
-        found = [dict(wish) for wish in loaded.by_kind["InitConfiguration"].get("bootstrapTokens") or [{}]]
-        for wish in found:
-            wish["token"] = wish.get("token") or tokens.new()
-        return found
+        listed: list[BootstrapToken] = loaded.by_kind["InitConfiguration"].get("bootstrapTokens") or [{}]
+        return [{**wish, "token": wish.get("token") or tokens.new()} for wish in listed]
     for group in options.groups:
         if not re.fullmatch(_GROUP, group):
             raise ConfigError(
@@ -134,9 +132,7 @@ def list_all(flag_set: FlagSet, words: list[str]) -> int:
 
 
 def table(found: Sequence[tokens.Token], now: datetime.datetime) -> str:
-    """A row a token, each set for itself: so upstream's columns have least widths, and a longer text moves its own row
-    only.
-    """
+    """Return the table of tokens. As upstream, each row is aligned alone, so a long cell shifts only its own row."""
     rows = []
     for each in found:
         ttl = tables.short_duration((each.expires - now).total_seconds()) if each.expires else "<forever>"

@@ -1,12 +1,11 @@
 """`kubeadm upgrade plan|apply|diff|node`."""
 
 import difflib
-import sys
 import textwrap
 from collections.abc import Awaitable, Callable, Sequence
 from dataclasses import replace
 from pathlib import Path
-from typing import TYPE_CHECKING, Any
+from typing import TYPE_CHECKING
 
 from kubette.api import releases
 from kubette.api.releases import Release
@@ -45,6 +44,11 @@ def _policy_flags(flag_set: FlagSet) -> None:
         False,
         "Show release candidate versions as an upgrade alternative and allow upgrading to them.",
     )
+    flag_set.bool(
+        "print-config",
+        False,
+        "Specifies whether the configuration file that will be used in the upgrade should be printed or not.",
+    )
 
 
 def _config_flag(flag_set: FlagSet) -> None:
@@ -81,10 +85,7 @@ _FIELDS = {
 
 
 def _configure(options: Options, part: str) -> None:
-    """Put the file of --config where the flags would be: its part for this command and its timeouts.
-
-    Raises ConfigError.
-    """
+    """Copy this command's section and the timeouts from --config into the options. Raises ConfigError."""
     from kubette.kubeadm.configuration import timeouts
 
     options.timeouts = timeouts.seconds()
@@ -133,11 +134,6 @@ def plan(flag_set: FlagSet, words: list[str]) -> int:
     _common_flags(flag_set)
     _policy_flags(flag_set)
     _config_flag(flag_set)
-    flag_set.bool(
-        "print-config",
-        False,
-        "Specifies whether the configuration file that will be used in the upgrade should be printed or not.",
-    )
     flag_set.bool("etcd-upgrade", True, "Perform the upgrade of etcd.")
     command_line.output_flag(flag_set)
     options = command_line.parse(flag_set, words, arguments=1)
@@ -196,11 +192,8 @@ async def _plan(wanted: Release | None, options: Options) -> None:
 def apply(flag_set: FlagSet, words: list[str]) -> int:
     from kubette.kubeadm.phases import upgrade, workflow
 
-    async def work(run: "Upgrade") -> None:
-        await workflow.run(upgrade.APPLY, run, options.skip_phases)
-
     options = _apply_options(flag_set, words)
-    _apply(options, options.args[0] if options.args else "", work)
+    _apply(options, lambda run: workflow.run(upgrade.APPLY, run, options.skip_phases))
     if options.dry_run:
         say("[upgrade/successful] Finished dryrunning successfully!")
     else:
@@ -213,24 +206,15 @@ def apply_phase(flag_set: FlagSet, words: list[str]) -> int:
 
     phase, rest = workflow.split(upgrade.APPLY, words)
     options = _apply_options(flag_set, rest, phase)
-
-    async def work(run: "Upgrade") -> None:
-        await workflow.run_one(upgrade.APPLY, phase, run)
-
-    _apply(options, options.args[0] if options.args else "", work)
+    _apply(options, lambda run: workflow.run_one(upgrade.APPLY, phase, run))
     return 0
 
 
-def _apply_options(flag_set: FlagSet, words: list[str], phase: Sequence[str] = ()) -> Any:
+def _apply_options(flag_set: FlagSet, words: list[str], phase: Sequence[str] = ()) -> Options:
     _common_flags(flag_set)
     _policy_flags(flag_set)
     _config_flag(flag_set)
     _work_flags(flag_set)
-    flag_set.bool(
-        "print-config",
-        False,
-        "Specifies whether the configuration file that will be used in the upgrade should be printed or not.",
-    )
     flag_set.bool(
         "yes", False, "Perform the upgrade and do not prompt for confirmation (non-interactive mode).", shorthand="y"
     )
@@ -246,10 +230,11 @@ def _apply_options(flag_set: FlagSet, words: list[str], phase: Sequence[str] = (
     return options
 
 
-def _apply(options: Options, text: str, work: "Callable[[Upgrade], Awaitable[None]]") -> None:
+def _apply(options: Options, work: "Callable[[Upgrade], Awaitable[None]]") -> None:
     from kubette.kubeadm import cluster_api
     from kubette.kubeadm.phases import preflight, upgrade
 
+    text = options.args[0] if options.args else ""
     if not text:
         raise FlagError("missing one or more required arguments. Required arguments: [version]")
     wanted = str(_version(text))
@@ -270,7 +255,7 @@ def _apply(options: Options, text: str, work: "Callable[[Upgrade], Awaitable[Non
             context = await upgrade.context_of(client, replace(cluster, kubernetes_version=wanted), say)
             _equip(context, options)
             asks = not (options.yes or options.force or options.dry_run)
-            confirm = _confirm if asks else lambda: None
+            confirm = (lambda: command_line.confirm("upgrade")) if asks else lambda: None
             await work(upgrade.Upgrade(client, context, releases.parse(version.git_version()), chosen, words, confirm))
 
     command_line.run(run())
@@ -298,7 +283,7 @@ def _print_config(cluster: Cluster, options: Options) -> None:
 
 
 async def _fetch(client: "Client", prefix: str, tell: Callable[[str], None] = say) -> Cluster:
-    """Raises ConfigError for a cluster that this kubeadm is too new for."""
+    """Fetch the cluster's configuration. Raises ConfigError if the cluster is too old for this kubeadm."""
     from kubette.kubeadm.configuration import cluster_config
 
     try:
@@ -308,20 +293,11 @@ async def _fetch(client: "Client", prefix: str, tell: Callable[[str], None] = sa
         raise ConfigError(f"[{part}] FATAL: {error}") from error
 
 
-def _confirm() -> None:
-    print("[upgrade] Are you sure you want to proceed? [y/N]: ", end="", flush=True)
-    if sys.stdin.readline().strip().lower() not in ("y", "yes"):
-        raise ConfigError("won't proceed; the user didn't answer (Y|y) in order to continue")
-
-
 def node(flag_set: FlagSet, words: list[str]) -> int:
     from kubette.kubeadm.phases import upgrade, workflow
 
-    async def work(run: "Upgrade") -> None:
-        await workflow.run(upgrade.NODE, run, options.skip_phases)
-
     options = _node_options(flag_set, words)
-    _node(options, work)
+    _node(options, lambda run: workflow.run(upgrade.NODE, run, options.skip_phases))
     if options.dry_run:
         say("[upgrade/successful] Finished dryrunning successfully!")
     elif not release_words.of(version.major_minor()[1]).phased:
@@ -335,15 +311,11 @@ def node_phase(flag_set: FlagSet, words: list[str]) -> int:
 
     phase, rest = workflow.split(upgrade.NODE, words)
     options = _node_options(flag_set, rest, phase)
-
-    async def work(run: "Upgrade") -> None:
-        await workflow.run_one(upgrade.NODE, phase, run)
-
-    _node(options, work)
+    _node(options, lambda run: workflow.run_one(upgrade.NODE, phase, run))
     return 0
 
 
-def _node_options(flag_set: FlagSet, words: list[str], phase: Sequence[str] = ()) -> Any:
+def _node_options(flag_set: FlagSet, words: list[str], phase: Sequence[str] = ()) -> Options:
     flag_set.string("kubeconfig", "", "The kubeconfig file to use when talking to the cluster.")
     flag_set.strings("ignore-preflight-errors", (), command_line.IGNORED)
     _config_flag(flag_set)
@@ -355,24 +327,24 @@ def _node_options(flag_set: FlagSet, words: list[str], phase: Sequence[str] = ()
 
 
 def node_config(flag_set: FlagSet, words: list[str]) -> int:
-    """The spelling before v1.15: the kubelet's configuration alone, for a kubelet of the version that is named."""
+    """Upgrade only the kubelet's configuration, as this command did before v1.15."""
     from kubette.kubeadm.phases import upgrade, workflow
 
     flag_set.string("kubelet-version", "", "The *desired* version for the kubelet config after the upgrade.")
     options = _node_options(flag_set, words)
     command_line.required(options, "kubelet-version")
-
-    async def work(run: "Upgrade") -> None:
-        await workflow.run_one(upgrade.NODE, ["kubelet-config"], run)
-
-    _node(options, work, str(_version(options.kubelet_version)))
+    _node(
+        options,
+        lambda run: workflow.run_one(upgrade.NODE, ["kubelet-config"], run),
+        str(_version(options.kubelet_version)),
+    )
     say("[upgrade] The configuration for this node was successfully updated!")
     say("[upgrade] Now you should go ahead and upgrade the kubelet package using your package manager.")
     return 0
 
 
 def _node(options: Options, work: "Callable[[Upgrade], Awaitable[None]]", kubelet_version: str = "") -> None:
-    """Raises ConfigError on a machine that is of no cluster."""
+    """Run `work` as an upgrade of this node. Raises ConfigError if the machine has joined no cluster."""
     from kubette.kubeadm import cluster_api
     from kubette.kubeadm.configuration import cluster_config, config
     from kubette.kubeadm.phases import preflight, upgrade

@@ -21,13 +21,13 @@ UNREADABLE = (ApiError, TransportError, KubeconfigError, ConfigError, OSError, T
 
 
 def stored(cluster: Cluster, waits: Mapping[str, float]) -> str:
-    """As this release of kubeadm writes it."""
+    """Return the ClusterConfiguration as YAML, in the version that this release writes."""
     texts = {name: timeouts.text(wait_s) for name, wait_s in waits.items()}
     return go_yaml.dump(schemas.to_version(cluster.to_dict(), schemas.written_by(version.major_minor()[1]), texts))
 
 
 async def fetch(client: Client, prefix: str, say: Callable[[str], None]) -> Cluster:
-    """Raises ApiError, ConfigError for a cluster that is too old for this kubeadm, or what the connection raises."""
+    """Read the cluster's configuration. Raises ConfigError if the cluster is too old for this kubeadm."""
     words = release_words.of(version.major_minor()[1])
     say(f"[{prefix}] {words.config_read}")
     found = await client.get(resources.CONFIGMAPS, "kube-system", "kubeadm-config")
@@ -38,18 +38,14 @@ async def fetch(client: Client, prefix: str, say: Callable[[str], None]) -> Clus
 
 
 def check_age(cluster: Cluster) -> None:
-    """Raises ConfigError."""
+    """Raise ConfigError if the cluster is too old for this kubeadm."""
     against = upgrade_policy.too_old(releases.parse(cluster.kubernetes_version), releases.parse(version.git_version()))
     if against:
         raise ConfigError(against)
 
 
 async def fetch_or_default(kubeconfig: Path, prefix: str, say: Callable[[str], None]) -> Cluster:
-    """What concerns this machine's files must work without the cluster: an expired certificate is a reason to ask.
-
-    What is said ends with an empty line. A machine that has no such kubeconfig is no control plane, and nobody is
-    asked.
-    """
+    """Fetch the configuration or return the defaults, because expired certificates must be renewable offline."""
     if not kubeconfig.exists():
         return Cluster(version.git_version())
     try:

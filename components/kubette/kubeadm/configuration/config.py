@@ -10,7 +10,9 @@ from collections.abc import Iterable, Iterator, Mapping
 from dataclasses import dataclass, field, replace
 from typing import Any
 
+from kubette.apimachinery import k8s
 from kubette.kubeadm.configuration import feature_gates, schemas, validation
+from kubette.kubeadm.configuration.parts import ExternalEtcd, HostPathMount
 from kubette.kubeadm.control_plane import images
 from kubette.stdx.mappings import get_in
 
@@ -38,14 +40,12 @@ Arguments = tuple[tuple[str, str], ...]
 
 
 def arguments(listed: Iterable[Mapping[str, str]] | None) -> Arguments:
-    """What `extraArgs` says."""
+    """Return a list of `extraArgs` as pairs of name and value."""
     return tuple((each["name"], each["value"]) for each in listed or ())
 
 
 def command_flags(defaults: Mapping[str, str], extra: Arguments = ()) -> list[str]:
-    """The flags of a command line: a name among the extra ones replaces the default; by name and value, as kubeadm
-    orders them.
-    """
+    """Return the flags of a command line, sorted as upstream's. An extra flag replaces the default of its name."""
     named = {name for name, _ in extra}
     return [
         f"--{name}={value}"
@@ -54,7 +54,7 @@ def command_flags(defaults: Mapping[str, str], extra: Arguments = ()) -> list[st
 
 
 def refuse(problems: Iterable[str]) -> None:
-    """Raises ConfigError that names them all, if there are any."""
+    """Raise one ConfigError that lists all the problems, if there are any."""
     found = list(dict.fromkeys(problems))
     if found:
         raise ConfigError(found[0] if len(found) == 1 else f"[{', '.join(found)}]")
@@ -62,7 +62,7 @@ def refuse(problems: Iterable[str]) -> None:
 
 @dataclass(frozen=True, slots=True)
 class Cluster:
-    """The same on every machine of the cluster; stored in the ConfigMap `kubeadm-config`."""
+    """The settings that all machines share. They are stored in the ConfigMap `kubeadm-config`."""
 
     kubernetes_version: str
     cluster_name: str = "kubernetes"
@@ -78,19 +78,19 @@ class Cluster:
     encryption_algorithm: str = ENCRYPTION_ALGORITHMS[0]
     feature_gates: Mapping[str, bool] = field(default_factory=dict)
     # etcd that is not kubeadm's: endpoints, caFile, certFile, keyFile (`etcd.external`).
-    etcd_external: Mapping[str, Any] = field(default_factory=dict)
+    etcd_external: ExternalEtcd = field(default_factory=lambda: ExternalEtcd())
     # What --config says of single components, in v1beta4's form: apiServer, controllerManager, scheduler, etcd (the
     # local one), dns, proxy.
     components: Mapping[str, Mapping[str, Any]] = field(default_factory=dict)
 
     def extra_args(self, component: str) -> Arguments:
-        """Flags that overrule ours."""
+        """Return the user's flags for a component, which override ours."""
         return arguments(self.components.get(component, {}).get("extraArgs"))
 
-    def extra_volumes(self, component: str) -> list[Mapping[str, Any]]:
+    def extra_volumes(self, component: str) -> list[HostPathMount]:
         return list(self.components.get(component, {}).get("extraVolumes") or ())
 
-    def extra_envs(self, component: str) -> list[Mapping[str, Any]]:
+    def extra_envs(self, component: str) -> list[k8s.EnvVar]:
         return sorted(self.components.get(component, {}).get("extraEnvs") or (), key=lambda one: str(one["name"]))
 
     @property
@@ -99,14 +99,12 @@ class Cluster:
 
     @property
     def has_local_kubelets(self) -> bool:
-        """Whether the kubelet of a control plane asks the API server beside it: through the balancer it may meet an
-        older one.
-        """
+        """Return whether a control plane's kubelet uses its own API server. The balancer may lead to an older one."""
         return self.feature_gates.get(feature_gates.LOCAL_KUBELET, images.minor_of(self.kubernetes_version) >= 33)
 
     @property
     def is_rootless(self) -> bool:
-        """Whether the static Pods of the control plane run as users of their own."""
+        """Return whether the static Pods of the control plane run as users of their own."""
         return bool(self.feature_gates.get(feature_gates.ROOTLESS))
 
     @property
@@ -114,12 +112,12 @@ class Cluster:
         return str(self.components.get("etcd", {}).get("dataDir") or ETCD_DATA_DIR)
 
     def image_of(self, component: str) -> tuple[str, str]:
-        """(repository, tag) of etcd's or dns's image where the configuration names them."""
+        """Return the configured repository and tag of `etcd` or `dns`. Each is empty if it is not set."""
         wanted = self.components.get(component, {})
         return str(wanted.get("imageRepository") or ""), str(wanted.get("imageTag") or "")
 
     def required_images(self) -> list[str]:
-        """What `kubeadm config images list` prints, in its order."""
+        """Return what `kubeadm config images list` prints, in its order."""
         version = self.kubernetes_version
         repository = self.image_repository
         own = [*images.CONTROL_PLANE, *([] if self.disabled("proxy") else ["kube-proxy"])]
@@ -131,18 +129,15 @@ class Cluster:
         ]
 
     def external_etcd_files(self) -> list[str]:
-        """Its CA, and the API server's certificate and key for it; none without TLS."""
-        return [
-            path
-            for path in (str(self.etcd_external.get(name) or "") for name in ("caFile", "certFile", "keyFile"))
-            if path
-        ]
+        """Return the paths of an external etcd's CA, client certificate and key, as far as they are set."""
+        etcd = self.etcd_external
+        return [path for path in (etcd.get("caFile"), etcd.get("certFile"), etcd.get("keyFile")) if path]
 
     def disabled(self, addon: str) -> bool:
         return bool(self.components.get(addon, {}).get("disabled"))
 
     def settled(self, bind_port: int = API_PORT) -> "Cluster":
-        """With what follows from the rest filled in, and checked. Raises ConfigError in upstream's words."""
+        """Return the configuration normalised and validated. Raises ConfigError with upstream's message."""
         endpoint = self.control_plane_endpoint
         if against := self._against_version() or validation.endpoint(endpoint):
             raise ConfigError(against)
@@ -208,7 +203,7 @@ class Cluster:
 
     @property
     def service_ip(self) -> str:
-        """The ClusterIP of the service `kubernetes`."""
+        """Return the ClusterIP of the service `kubernetes`."""
         return str(ipaddress.ip_network(self.service_subnet, strict=False)[1])
 
     @property
@@ -216,7 +211,7 @@ class Cluster:
         return str(ipaddress.ip_network(self.service_subnet, strict=False)[10])
 
     def to_dict(self) -> dict[str, Any]:
-        """The ClusterConfiguration document, kubeadm.k8s.io/v1beta4."""
+        """Return the ClusterConfiguration document, kubeadm.k8s.io/v1beta4."""
         parts = {name: dict(part) for name, part in self.components.items()}
         sans = {"certSANs": list(self.api_server_cert_sans)} if self.api_server_cert_sans else {}
         document: dict[str, Any] = {
@@ -249,7 +244,7 @@ class Cluster:
 
     @classmethod
     def from_dict(cls, document: dict[str, Any]) -> "Cluster":
-        """From what `to_dict` stored, or the document of a checked `--config` file."""
+        """Read a stored ClusterConfiguration, or one from a checked `--config` file."""
         if document.get("apiVersion") == "kubeadm.k8s.io/v1beta3":
             document = schemas.to_latest(document, "v1beta3")
         networking = document.get("networking") or {}
@@ -292,25 +287,25 @@ class Local:
     image_pull_serial: bool = True
 
     def registered_taints(self, *, control_plane: bool) -> list[dict[str, str]]:
-        """The taints of this machine's Node."""
+        """Return the taints of this machine's Node."""
         if self.taints is not None:
             return [dict(taint) for taint in self.taints]
         return [dict(CONTROL_PLANE_TAINT)] if control_plane else []
 
     def endpoint(self, cluster: Cluster) -> str:
-        """`host:port` that clients of the cluster use: the shared endpoint if there is one."""
+        """Return the `host:port` for clients, which is the shared endpoint if there is one."""
         endpoint = cluster.control_plane_endpoint
         if not endpoint:
             return f"{self.advertise_address}:{self.bind_port}"
         return endpoint if ":" in endpoint else f"{endpoint}:{self.bind_port}"
 
     def local_endpoint(self) -> str:
-        """The API server of this machine itself."""
+        """Return the API server of this machine itself."""
         return f"{self.advertise_address}:{self.bind_port}"
 
 
 def parse_token(token: str) -> tuple[str, str]:
-    """(id, secret). Raises ConfigError."""
+    """Return a token's ID and its secret. Raises ConfigError."""
     match = _TOKEN.fullmatch(token)
     if match is None:
         raise ConfigError(

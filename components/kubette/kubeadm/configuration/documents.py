@@ -13,6 +13,7 @@ from kubette.api.releases import Release
 from kubette.component_base.configuration import config_shape
 from kubette.kubeadm.configuration import config, schemas, timeouts, validation
 from kubette.kubeadm.configuration.config import API_PORT, Cluster, ConfigError
+from kubette.kubeadm.configuration.parts import BootstrapToken
 from kubette.stdx import go_yaml, nesting
 from kubette.stdx.mappings import get_in
 
@@ -34,7 +35,7 @@ class Documents:
     unknown: list[str] = field(default_factory=list)  # documents that are for somebody else, as Go shows what they are
 
     def cluster(self, own: Release | None = None) -> Cluster:
-        """Of a kubeadm of release `own`. Raises ConfigError for values that no cluster can have."""
+        """Return the validated cluster, as a kubeadm of release `own` reads it. Raises ConfigError."""
         document = dict(self.by_kind.get("ClusterConfiguration") or {})
         document["kubernetesVersion"] = resolve_version(document.get("kubernetesVersion") or DEFAULT_VERSION, own)
         endpoint = get_in(self.by_kind, "InitConfiguration", "localAPIEndpoint") or {}
@@ -42,11 +43,7 @@ class Documents:
 
 
 def resolve_version(text: str, own: Release | None = None) -> str:
-    """`v1.37.0` for itself, `1.37.0`, and the labels stable, stable-1, stable-1.37, latest, latest-1.37 of the release
-    list.
-
-    A kubeadm of release `own` installs no newer minor: there the newest stable one is the newest of its own.
-    """
+    """Return the release for a number or a label such as `stable-1.37`. `stable` stops at the minor of `own`."""
     label, _, line = text.partition("-")
     if label not in ("stable", "latest"):
         return text if text.startswith("v") else f"v{text}"
@@ -60,10 +57,7 @@ def resolve_version(text: str, own: Release | None = None) -> str:
 
 
 def load(text: str, newest: str = schemas.LATEST, path: str = "") -> Documents:
-    """`newest`: the version that this kubeadm writes; `path`: whose text it is.
-
-    Raises ConfigError for what is not a configuration, in the words of strict decoding.
-    """
+    """Decode a configuration strictly, or raise ConfigError. `newest` is the version that this kubeadm writes."""
     try:
         parts = go_yaml.load_all(text, strict=True)
     except go_yaml.YamlError as error:
@@ -120,7 +114,7 @@ def load(text: str, newest: str = schemas.LATEST, path: str = "") -> Documents:
     return Documents(found, warnings, unknown)
 
 
-def _identify(part: Any) -> tuple[str, str, str]:
+def _identify(part: object) -> tuple[str, str, str]:
     if (
         not isinstance(part, dict)
         or not isinstance(part.get("kind"), str)
@@ -177,7 +171,7 @@ def _problems(part: dict[str, Any]) -> Iterator[str]:
         if repository := get_in(part, *path.split(".")):
             yield from validation.repository(path, repository)
     for index, token in enumerate(part.get("bootstrapTokens") or ()):
-        yield from validation.token_settings(f"bootstrapTokens[{index}]", token or {})
+        yield from validation.token_settings(f"bootstrapTokens[{index}]", token or BootstrapToken())
     authority = part.get("caCertPath")
     if authority and not (authority.startswith("/") and authority.endswith(".crt")):
         yield validation.invalid("caCertPath", authority, "the ca certificate path must be an absolute path")
@@ -186,7 +180,7 @@ def _problems(part: dict[str, Any]) -> Iterator[str]:
             yield validation.invalid("unmountFlags", f"index {index}", f"unknown unmount flag {flag}")
 
 
-def registration(name: str) -> dict[str, Any]:
+def registration(name: str) -> dict[str, object]:
     return {
         "criSocket": config.CRI_SOCKET,
         "imagePullPolicy": "IfNotPresent",
@@ -197,7 +191,7 @@ def registration(name: str) -> dict[str, Any]:
 
 
 def init_defaults(kubernetes_version: str) -> list[dict[str, Any]]:
-    """InitConfiguration and ClusterConfiguration of `kubeadm config print init-defaults`."""
+    """Return the documents of `kubeadm config print init-defaults`."""
     token = {
         "groups": ["system:bootstrappers:kubeadm:default-node-token"],
         "token": PLACEHOLDER_TOKEN,
@@ -217,8 +211,8 @@ def init_defaults(kubernetes_version: str) -> list[dict[str, Any]]:
     return [init, cluster | {"kubernetesVersion": cluster["kubernetesVersion"].removeprefix("v")}]
 
 
-def join_defaults(node_name: str) -> list[dict[str, Any]]:
-    """JoinConfiguration of `kubeadm config print join-defaults`."""
+def join_defaults(node_name: str) -> list[dict[str, object]]:
+    """Return the document of `kubeadm config print join-defaults`."""
     token = {"apiServerEndpoint": "kube-apiserver:6443", "token": PLACEHOLDER_TOKEN, "unsafeSkipCAVerification": True}
     return [
         {
@@ -232,14 +226,14 @@ def join_defaults(node_name: str) -> list[dict[str, Any]]:
     ]
 
 
-def reset_defaults() -> list[dict[str, Any]]:
-    """ResetConfiguration of `kubeadm config print reset-defaults`."""
+def reset_defaults() -> list[dict[str, object]]:
+    """Return the document of `kubeadm config print reset-defaults`."""
     head = {"apiVersion": f"{schemas.GROUP}/{schemas.LATEST}", "kind": "ResetConfiguration"}
     return [head | {"certificatesDir": config.PKI_DIR, "criSocket": config.CRI_SOCKET, "timeouts": timeouts.DEFAULTS}]
 
 
-def upgrade_defaults() -> list[dict[str, Any]]:
-    """UpgradeConfiguration of `kubeadm config print upgrade-defaults`."""
+def upgrade_defaults() -> list[dict[str, object]]:
+    """Return the document of `kubeadm config print upgrade-defaults`."""
     work = {"certificateRenewal": True, "etcdUpgrade": True, "imagePullPolicy": "IfNotPresent", "imagePullSerial": True}
     head = {"apiVersion": f"{schemas.GROUP}/{schemas.LATEST}", "kind": "UpgradeConfiguration"}
     return [
@@ -249,7 +243,7 @@ def upgrade_defaults() -> list[dict[str, Any]]:
 
 
 def dump(documents: list[dict[str, Any]], version: str = schemas.LATEST) -> str:
-    """As the kubeadm that writes this version prints them: keys in order, one after the other."""
+    """Return the documents as a YAML stream, converted to `version`."""
     waits = dict(timeouts.DEFAULTS)
     texts = []
     for document in documents:

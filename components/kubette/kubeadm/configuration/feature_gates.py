@@ -14,16 +14,13 @@ from kubette.component_base.upstream import support
 
 @dataclass(frozen=True, slots=True)
 class Gate:
-    """`stages`: the minor from which on, how mature, and whether it is on by default.
-
-    `until` is the last minor that has it.
-    """
+    """A feature gate. Each stage has its first minor, its maturity and its default. `until` is the last minor."""
 
     stages: tuple[tuple[int, str, bool], ...]
     until: int = 99
 
     def at(self, minor: int) -> tuple[str, bool] | None:
-        """(stage, default)."""
+        """Return the gate's maturity and default in a minor, or None if it does not exist there."""
         reached = [stage[1:] for stage in self.stages if stage[0] <= minor <= self.until]
         return reached[-1] if reached else None
 
@@ -54,7 +51,7 @@ def fixed() -> list[str]:
 
 
 def explained(minor: int) -> str:
-    """What --help says of --feature-gates."""
+    """Return what --help says of --feature-gates."""
     options = [
         f"{name}=true|false ({f'{found[0]} - ' if found[0] else ''}default={str(found[1]).lower()})"
         for name, gate in sorted(GATES.items())
@@ -66,7 +63,7 @@ def explained(minor: int) -> str:
 
 
 def parse(text: str, minor: int) -> dict[str, bool]:
-    """Raises ValueError in upstream's words."""
+    """Parse the value of --feature-gates. Raises ValueError with upstream's message."""
     found = {}
     for part in filter(None, text.split(",")):
         name, separator, value = (word.strip() for word in part.partition("="))
@@ -82,7 +79,7 @@ def parse(text: str, minor: int) -> dict[str, bool]:
 
 
 def outdated(wanted: Mapping[str, bool], minor: int) -> Iterator[str]:
-    """What an upgrade says of gates that a cluster was made with."""
+    """Yield an upgrade's warnings about the cluster's unknown or deprecated gates."""
     for name in sorted(wanted):
         if name not in GATES or GATES[name].at(minor) is None:
             yield f"Unknown feature gate flag: {name}"
@@ -91,7 +88,7 @@ def outdated(wanted: Mapping[str, bool], minor: int) -> Iterator[str]:
 
 
 def problems(wanted: Mapping[str, bool], minor: int) -> Iterator[str]:
-    """What is wrong with the gates of a configuration."""
+    """Yield an error for each gate that is unknown or cannot have its value."""
     for name, value in wanted.items():
         known = GATES[name].at(minor) if name in GATES else None
         if known is None:

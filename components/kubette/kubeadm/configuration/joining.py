@@ -6,11 +6,12 @@ from dataclasses import dataclass
 from typing import Any
 
 from kubette.kubeadm.configuration import config, validation
+from kubette.kubeadm.configuration.parts import BootstrapTokenDiscovery
 
 
 @dataclass(frozen=True, slots=True)
 class Discovery:
-    """By `host:port`, token and pins, or by a kubeconfig file."""
+    """The way to find the cluster, which is either an endpoint with a token and pins, or a kubeconfig file."""
 
     endpoint: str = ""
     token: str = ""
@@ -19,10 +20,10 @@ class Discovery:
 
 
 def discovery(document: dict[str, Any]) -> tuple[Discovery, str]:
-    """(the way to the cluster, the token for the TLS bootstrap). Raises ConfigError in upstream's words."""
+    """Return how to find the cluster, and the token for the TLS bootstrap. Raises ConfigError."""
     found = document.get("discovery") or {}
-    by_token: dict[str, Any] | None = found.get("bootstrapToken")
-    by_file: dict[str, Any] | None = found.get("file")
+    by_token: BootstrapTokenDiscovery | None = found.get("bootstrapToken")
+    by_file: dict[str, str] | None = found.get("file")
     wanted = by_token or {}
     token = wanted.get("token") or ""
     tls_token = found.get("tlsBootstrapToken") or token
@@ -34,7 +35,9 @@ def discovery(document: dict[str, Any]) -> tuple[Discovery, str]:
     return Discovery(wanted["apiServerEndpoint"], token, pins), tls_token
 
 
-def _problems(by_token: dict[str, Any] | None, by_file: dict[str, Any] | None, tls_token: str) -> Iterator[str]:
+def _problems(
+    by_token: BootstrapTokenDiscovery | None, by_file: dict[str, str] | None, tls_token: str
+) -> Iterator[str]:
     if by_token is None and by_file is None:
         yield validation.invalid("discovery", "", "bootstrapToken or file must be set")
     if by_token is not None and by_file is not None:

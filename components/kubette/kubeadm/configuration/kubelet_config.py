@@ -1,7 +1,5 @@
 """Pure: what the kubelet of a kubeadm cluster is told (upstream: cmd/kubeadm/app/componentconfigs/kubelet.go)."""
 
-from typing import Any
-
 from kubette.kubeadm.configuration import config
 from kubette.kubeadm.configuration.config import Cluster, Local
 from kubette.kubeadm.control_plane import images
@@ -14,11 +12,8 @@ ENDPOINT_UNTIL_MINOR = 34
 PAUSE_IMAGE_UNTIL_MINOR = 35
 
 
-def kubelet_configuration(cluster: Cluster) -> dict[str, Any]:
-    """The KubeletConfiguration shared by all machines; stored in the ConfigMap `kubelet-config`.
-
-    What is nothing here is a field that who edits it finds at its place: the kubelet takes its own default for it.
-    """
+def kubelet_configuration(cluster: Cluster) -> dict[str, object]:
+    """Return the shared KubeletConfiguration. Zero values mean the kubelet's defaults, and show what can be edited."""
     return {
         "apiVersion": "kubelet.config.k8s.io/v1beta1",
         "authentication": {
@@ -60,10 +55,8 @@ def kubelet_configuration(cluster: Cluster) -> dict[str, Any]:
     }
 
 
-def instance(local: Local) -> dict[str, Any]:
-    """What differs from machine to machine; since v1.34 also `/var/lib/kubelet/instance-config.yaml`
-    (NodeLocalCRISocket).
-    """
+def instance(local: Local) -> dict[str, str]:
+    """Return this machine's own part of the configuration, which is `instance-config.yaml` since v1.34."""
     return {
         "apiVersion": "kubelet.config.k8s.io/v1beta1",
         "containerRuntimeEndpoint": local.cri_socket,
@@ -72,9 +65,7 @@ def instance(local: Local) -> dict[str, Any]:
 
 
 def kubeadm_flags_env(cluster: Cluster, local: Local, minor: int, *, hostname: str, control_plane: bool) -> str:
-    """`/var/lib/kubelet/kubeadm-flags.env` as the kubeadm of a minor writes it:
-    what differs from machine to machine.
-    """
+    """Return `kubeadm-flags.env`, the kubelet's flags for this machine, as the kubeadm of `minor` writes it."""
     flags = {"hostname-override": local.node_name} if local.node_name != hostname else {}
     if minor < ENDPOINT_UNTIL_MINOR:
         flags[ENDPOINT] = local.cri_socket
@@ -89,7 +80,7 @@ def kubeadm_flags_env(cluster: Cluster, local: Local, minor: int, *, hostname: s
 
 
 def without_flag(environment: str, name: str) -> tuple[str, str]:
-    """(the content of kubeadm-flags.env without a flag, the value that it had)."""
+    """Return the content of kubeadm-flags.env without a flag, and the value that the flag had."""
     variable, _, value = environment.strip().partition("=")
     words = value.strip('"').split()
     gone = [word for word in words if word.startswith(f"--{name}=")]

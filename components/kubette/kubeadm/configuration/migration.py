@@ -1,6 +1,4 @@
-"""Pure: a configuration as kubeadm reads it: its own kinds in the newest version, checked, with every default
-(upstream: app/util/config/common.go).
-"""
+"""Pure: validates a configuration and fills in all its defaults (upstream: app/util/config/common.go)."""
 
 from collections.abc import Callable, Mapping
 from dataclasses import dataclass
@@ -10,12 +8,13 @@ from kubette.api.releases import Release
 from kubette.kubeadm.configuration import config, documents, joining, timeouts, validation
 from kubette.kubeadm.configuration.config import ConfigError
 from kubette.kubeadm.configuration.documents import Documents
+from kubette.kubeadm.configuration.parts import APIEndpoint
 from kubette.stdx import mappings
 
 
 @dataclass(frozen=True, slots=True)
 class Machine:
-    """What a configuration gets from where it is read."""
+    """The defaults that depend on the machine on which a configuration is read."""
 
     name: str
     address: Callable[[str], str]  # the one to advertise, by what the configuration says
@@ -23,7 +22,7 @@ class Machine:
 
 
 def complete(loaded: Documents, own: Release, machine: Machine) -> list[dict[str, Any]]:
-    """Raises ConfigError for what cannot be carried out, and for documents that are not for kubeadm."""
+    """Return the documents with their defaults. Raises ConfigError for an invalid or unknown document."""
     by_kind = loaded.by_kind
     found = []
     if loaded.unknown:
@@ -44,7 +43,7 @@ def complete(loaded: Documents, own: Release, machine: Machine) -> list[dict[str
 
 
 def _over(defaults: Mapping[str, Any], wanted: Mapping[str, Any] | None) -> dict[str, Any]:
-    """What is written as nothing is not written."""
+    """Merge `wanted` over the defaults. A null field counts as missing."""
     return mappings.merged(defaults, {name: value for name, value in (wanted or {}).items() if value is not None})
 
 
@@ -76,14 +75,14 @@ def _join(wanted: dict[str, Any], machine: Machine) -> dict[str, Any]:
     return found
 
 
-def _endpoint(wanted: Mapping[str, Any] | None, machine: Machine) -> dict[str, Any]:
-    found: dict[str, Any] = {"bindPort": config.API_PORT} | dict(wanted or {})
+def _endpoint(wanted: APIEndpoint | None, machine: Machine) -> APIEndpoint:
+    found: APIEndpoint = {"bindPort": config.API_PORT, **(wanted or {})}
     found["advertiseAddress"] = machine.address(found.get("advertiseAddress") or "")
     config.refuse(validation.port("localAPIEndpoint.bindPort", found["bindPort"]))
     return found
 
 
-def _registration(wanted: Mapping[str, Any] | None, machine: Machine, is_control_plane: bool) -> dict[str, Any]:
+def _registration(wanted: dict[str, object] | None, machine: Machine, is_control_plane: bool) -> dict[str, object]:
     found = _over(documents.registration(machine.name), wanted)
     if found["taints"] is None and is_control_plane:
         found["taints"] = [dict(config.CONTROL_PLANE_TAINT)]

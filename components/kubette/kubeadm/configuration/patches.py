@@ -47,12 +47,12 @@ class Patch:
 
 @dataclass(slots=True)
 class Patches:
-    """Those of one directory."""
+    """The patches of one directory."""
 
     found: list[Patch] = field(default_factory=list)
 
     def apply(self, target: str, document: dict[str, Any], say: Callable[[str], None]) -> dict[str, Any]:
-        """Raises ConfigError for a patch that does not fit."""
+        """Return the document after its target's patches. Raises ConfigError if one does not apply."""
         for each in self.found:
             if each.target != target:
                 continue

@@ -1,6 +1,4 @@
-"""Pure: the fields of kubeadm.k8s.io/v1beta3 and v1beta4, and what strict decoding says of any other (upstream:
-app/apis/kubeadm).
-"""
+"""Pure: the fields of kubeadm.k8s.io/v1beta3 and v1beta4, and their conversion (upstream: app/apis/kubeadm)."""
 
 from collections.abc import Mapping
 from typing import Any, Final
@@ -51,7 +49,7 @@ def _component(version: str) -> dict[str, object]:
 
 
 def _registration(version: str) -> dict[str, object]:
-    fields: dict[str, Any] = {
+    fields: dict[str, object] = {
         "name": str,
         "criSocket": str,
         "taints": [{"key": str, "value": str, "effect": str}],
@@ -65,7 +63,7 @@ def _registration(version: str) -> dict[str, object]:
 def _cluster(version: str) -> dict[str, object]:
     new = version == "v1beta4"
     image = {"imageRepository": str, "imageTag": str}
-    fields: dict[str, Any] = {
+    fields: dict[str, object] = {
         "etcd": {
             "local": {
                 **image,
@@ -100,7 +98,7 @@ def _cluster(version: str) -> dict[str, object]:
 
 
 def _init(version: str) -> dict[str, object]:
-    fields: dict[str, Any] = {
+    fields: dict[str, object] = {
         "bootstrapTokens": [
             {"token": str, "description": str, "ttl": str, "expires": str, "usages": [str], "groups": [str]}
         ],
@@ -115,7 +113,7 @@ def _init(version: str) -> dict[str, object]:
 
 def _join(version: str) -> dict[str, object]:
     new = version == "v1beta4"
-    fields: dict[str, Any] = {
+    fields: dict[str, object] = {
         "nodeRegistration": _registration(version),
         "caCertPath": str,
         "discovery": {
@@ -190,12 +188,12 @@ KINDS: Final = tuple(_KINDS)
 
 
 def versions_of(kind: str) -> tuple[str, ...]:
-    """The two youngest kinds are of v1beta4 only."""
+    """Return the versions of a kind. ResetConfiguration and UpgradeConfiguration exist only in v1beta4."""
     return VERSIONS if kind in _IN_BOTH else (LATEST,)
 
 
 def written_by(minor: int) -> str:
-    """The version that the kubeadm of a minor writes. v1beta4 was an experiment until v1.31."""
+    """Return the version that the kubeadm of a minor writes. v1beta4 was an experiment until v1.31."""
     return "v1beta3" if minor < 31 else LATEST
 
 
@@ -217,7 +215,7 @@ def problems(document: Mapping[str, object], version: str, kind: str) -> list[st
 
 
 def to_latest(document: dict[str, Any], version: str) -> dict[str, Any]:
-    """A checked document in v1beta4's form (upstream: apis/kubeadm/v1beta3/conversion.go)."""
+    """Convert a checked document to v1beta4 (upstream: apis/kubeadm/v1beta3/conversion.go)."""
     document = {**document, "apiVersion": f"{GROUP}/{LATEST}"}
     if version == LATEST:
         return document
@@ -243,10 +241,7 @@ def to_latest(document: dict[str, Any], version: str) -> dict[str, Any]:
 
 
 def to_version(document: dict[str, Any], version: str, timeouts: Mapping[str, str]) -> dict[str, Any]:
-    """The way back: without what an older version has no word for.
-
-    `timeouts` are v1beta4's, of which v1beta3 has two elsewhere.
-    """
+    """Convert a document from v1beta4, and drop what `version` lacks. v1beta3 keeps two of the `timeouts`."""
     kind = document["kind"]
     if version == LATEST or version not in versions_of(kind):
         return document
@@ -267,7 +262,7 @@ def _fitted(value: Any, schema: Any) -> Any:
 
 
 def _listed(fields: dict[str, Any], name: str) -> dict[str, Any]:
-    """A map of flags as the list that v1beta4 wants."""
+    """Turn a mapping of flags into the list that v1beta4 has."""
     if not fields.get(name):
         return dict(fields)
     return {**fields, name: [{"name": key, "value": value} for key, value in sorted(fields[name].items())]}

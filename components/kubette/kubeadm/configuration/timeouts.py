@@ -1,7 +1,6 @@
 """Pure: how long kubeadm waits for what (upstream: the Timeouts of kubeadm.k8s.io/v1beta4)."""
 
 from collections.abc import Mapping
-from typing import Any
 
 from kubette.component_base.cli import flags
 from kubette.kubeadm.configuration.config import ConfigError
@@ -17,8 +16,8 @@ DEFAULTS = {
 }
 
 
-def seconds(wanted: Mapping[str, Any] | None = None) -> dict[str, float]:
-    """Every timeout, those of a configuration's `timeouts` before the defaults. Raises ConfigError."""
+def seconds(wanted: Mapping[str, str] | None = None) -> dict[str, float]:
+    """Return every timeout in seconds, from `wanted` or else from the defaults. Raises ConfigError."""
     found = {}
     for name, default in DEFAULTS.items():
         text = (wanted or {}).get(name) or default
@@ -32,7 +31,5 @@ def seconds(wanted: Mapping[str, Any] | None = None) -> dict[str, float]:
 
 
 def text(wait_s: float) -> str:
-    """As Go writes it: `4m0s`, `15s`."""
-    minutes, rest = divmod(int(wait_s), 60)
-    hours, minutes = divmod(minutes, 60)
-    return f"{hours}h{minutes}m{rest}s" if hours else f"{minutes}m{rest}s" if minutes else f"{rest}s"
+    """Format whole seconds as Go does, such as `4m0s`."""
+    return flags.format_duration(int(wait_s))

@@ -6,12 +6,12 @@ Each check answers what is wrong, or nothing.
 import ipaddress
 import re
 import string
-from collections.abc import Iterator, Mapping
-from typing import Any
+from collections.abc import Iterator
 from urllib.parse import urlsplit
 
 from kubette.apimachinery import names
 from kubette.component_base.cli import flags
+from kubette.kubeadm.configuration.parts import BootstrapToken, ExternalEtcd
 
 _MIN_SERVICES = 10
 _MIN_PODS = 14
@@ -49,7 +49,7 @@ def port(field: str, number: int) -> Iterator[str]:
 
 
 def endpoint(text: str) -> str:
-    """What is wrong with `host` or `host:port`; nothing is allowed too."""
+    """Return what is wrong with `host` or `host:port`. An empty endpoint is valid."""
     host, _, number = text.partition(":") if text.count(":") == 1 else (text, "", "")
     if number and not (number.isdigit() and 0 < int(number) < 65536):
         return f"hostport {text}: port {number} must be a valid number between 1 and 65535, inclusive"
@@ -87,7 +87,7 @@ def service_subnet(field: str, text: str) -> Iterator[str]:
 
 
 def pod_subnet(field: str, text: str, node_mask: int) -> Iterator[str]:
-    """Every node gets a part with `node_mask` of it."""
+    """Check that the subnet can be divided among nodes that each get a prefix of length `node_mask`."""
     network = _network(text)
     if isinstance(network, str):
         yield invalid(field, text, network)
@@ -123,7 +123,7 @@ def node_registration(name: str, socket: str) -> Iterator[str]:
 
 
 def certificate_key(field: str, text: str) -> Iterator[str]:
-    """64 hexadecimal digits, or nothing."""
+    """Check that the key is empty or has 64 hexadecimal digits."""
     wrong = next((digit for digit in text if digit not in string.hexdigits), "")
     if wrong:
         yield invalid(
@@ -145,7 +145,7 @@ def _is_address(text: str) -> bool:
 
 
 def _network(text: str) -> ipaddress.IPv4Network | str:
-    """The subnet, or what is wrong with it: upstream's objections, then the one that is ours."""
+    """Return the subnet or an error text. Upstream's errors come before our refusal of IPv6."""
     parts = text.split(",")
     try:
         found = [ipaddress.ip_network(part, strict=False) for part in parts]
@@ -177,11 +177,11 @@ def positive(field: str, duration: str) -> Iterator[str]:
         yield invalid(field, duration, "the value must be a positive duration")
 
 
-def external_etcd(wanted: Mapping[str, Any]) -> Iterator[str]:
-    """`etcd.external` of a ClusterConfiguration."""
-    ca = str(wanted.get("caFile") or "")
-    cert = str(wanted.get("certFile") or "")
-    key = str(wanted.get("keyFile") or "")
+def external_etcd(wanted: ExternalEtcd) -> Iterator[str]:
+    """Check `etcd.external` of a ClusterConfiguration."""
+    ca = wanted.get("caFile") or ""
+    cert = wanted.get("certFile") or ""
+    key = wanted.get("keyFile") or ""
     if bool(cert) != bool(key):
         yield invalid(
             "etcd.external", "", "either both or none of .Etcd.External.CertFile and .Etcd.External.KeyFile must be set"
@@ -213,14 +213,14 @@ def external_etcd(wanted: Mapping[str, Any]) -> Iterator[str]:
 
 
 def extra_args(field: str, arguments: object) -> Iterator[str]:
-    """The list form of `extraArgs`. In the older mapping form every argument has a name."""
+    """Check that each entry in a list of `extraArgs` has a name."""
     for index, argument in enumerate(arguments if isinstance(arguments, list) else ()):
         if not (argument or {}).get("name"):
             yield invalid(field, f"index {index}", "argument has no name")
 
 
-def token_settings(field: str, token: Mapping[str, Any]) -> Iterator[str]:
-    """An entry of `bootstrapTokens`."""
+def token_settings(field: str, token: BootstrapToken) -> Iterator[str]:
+    """Check an entry of `bootstrapTokens`."""
     usages = token.get("usages") or _USAGES
     groups = token.get("groups") or ()
     shown_groups = ",".join(groups)
@@ -240,7 +240,7 @@ def token_settings(field: str, token: Mapping[str, Any]) -> Iterator[str]:
 
 
 def validity_warnings(leaf: str, authority: str) -> Iterator[str]:
-    """What is unusual about the validity periods of certificates. An empty period is the default."""
+    """Yield warnings about unusual validity periods. An empty period means the default."""
     try:
         leaf_s = flags.parse_duration(leaf) if leaf else _YEAR_S
         authority_s = flags.parse_duration(authority) if authority else 10 * _YEAR_S

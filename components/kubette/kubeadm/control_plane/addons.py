@@ -1,11 +1,11 @@
-"""The addons that kubeadm applies, as objects: CoreDNS and kube-proxy (templates in `manifests/addons/`); and what
-`kubette up` adds.
-"""
+"""Builds CoreDNS, kube-proxy and the add-ons of `kubette up` from the templates in `manifests/addons/`."""
 
 import functools
+from collections.abc import Mapping
 from string import Template
-from typing import Any
+from typing import cast
 
+from kubette.apimachinery import k8s
 from kubette.component_base.installation import shipped_files
 from kubette.kubeadm.configuration.config import Cluster
 from kubette.kubeadm.control_plane import images
@@ -17,51 +17,51 @@ def templates() -> dict[str, Template]:
     return {path.stem: Template(path.read_text()) for path in (shipped_files.MANIFESTS / "addons").glob("*.yaml")}
 
 
-def _objects(name: str, values: dict[str, str]) -> list[dict[str, Any]]:
+def objects(name: str, values: dict[str, str]) -> list[k8s.KubeObject]:
+    """Return the objects of `manifests/addons/<name>.yaml`, with `values` filled in."""
     return [document for document in go_yaml.load_all(templates()[name].substitute(values)) if document]
 
 
-def coredns(cluster: Cluster) -> list[dict[str, Any]]:
+def coredns(cluster: Cluster) -> list[k8s.KubeObject]:
     if cluster.disabled("dns"):
         return []
     image = images.coredns(cluster.kubernetes_version, cluster.image_repository, *cluster.image_of("dns"))
-    return _objects("coredns", {"image": image, "dns_domain": cluster.dns_domain, "dns_ip": cluster.dns_ip})
+    return objects("coredns", {"image": image, "dns_domain": cluster.dns_domain, "dns_ip": cluster.dns_ip})
 
 
-def kube_proxy(cluster: Cluster, server: str, wanted: dict[str, Any]) -> list[dict[str, Any]]:
-    """`wanted` is the KubeProxyConfiguration of the configuration file; it overrules ours."""
+def kube_proxy(cluster: Cluster, server: str, wanted: Mapping[str, object]) -> list[k8s.KubeObject]:
+    """Return kube-proxy's objects. `wanted` is the user's KubeProxyConfiguration, which overrides ours."""
     if cluster.disabled("proxy"):
         return []
     image = images.component("kube-proxy", cluster.kubernetes_version, cluster.image_repository)
     found = network_policies()
-    found += _objects("kube-proxy", {"image": image, "server": server, "pod_subnet": cluster.pod_subnet or '""'})
+    found += objects("kube-proxy", {"image": image, "server": server, "pod_subnet": cluster.pod_subnet or '""'})
     if wanted:
-        for each in found:
-            if each["kind"] == "ConfigMap":
-                ours = go_yaml.load(each["data"]["config.conf"])
-                each["data"]["config.conf"] = go_yaml.dump(mappings.merged(ours, wanted))
+        data = _config_data(found)
+        data["config.conf"] = go_yaml.dump(mappings.merged(go_yaml.load(data["config.conf"]), wanted))
     return found
 
 
-def proxy_configuration(cluster: Cluster) -> dict[str, Any]:
-    """Our KubeProxyConfiguration."""
-    found = _objects("kube-proxy", {"image": "", "server": "", "pod_subnet": cluster.pod_subnet or '""'})
-    configuration: dict[str, Any] = go_yaml.load(
-        next(each for each in found if each["kind"] == "ConfigMap")["data"]["config.conf"]
-    )
-    return configuration
+def proxy_configuration(cluster: Cluster) -> dict[str, object]:
+    """Return our KubeProxyConfiguration."""
+    found = objects("kube-proxy", {"image": "", "server": "", "pod_subnet": cluster.pod_subnet or '""'})
+    return dict(go_yaml.load(_config_data(found)["config.conf"]))
 
 
-def network_policies() -> list[dict[str, Any]]:
-    """The right of kube-proxy, which is the network plugin's agent too, to read what policies are about."""
-    return _objects("network-policies", {})
+def _config_data(bodies: list[k8s.KubeObject]) -> dict[str, str]:
+    return next(cast(k8s.ConfigMap, body)["data"] for body in bodies if body["kind"] == "ConfigMap")
 
 
-def storage_class() -> list[dict[str, Any]]:
-    """No addon of kubeadm's: a cluster that is set up by hand has none, as upstream's."""
-    return _objects("storage-class", {})
+def network_policies() -> list[k8s.KubeObject]:
+    """Return the RBAC objects that kube-proxy needs to enforce network policies."""
+    return objects("network-policies", {})
 
 
-def metrics_api(address: str, port: int) -> list[dict[str, Any]]:
-    """Nor is this: the APIService of the resource metrics, and the way to their server."""
-    return _objects("metrics-api", {"address": address, "port": str(port)})
+def storage_class() -> list[k8s.KubeObject]:
+    """Return the default StorageClass. `kubette up` adds it, because kubeadm does not."""
+    return objects("storage-class", {})
+
+
+def metrics_api(address: str, port: int) -> list[k8s.KubeObject]:
+    """Return the APIService of the resource metrics, and the objects that lead to their server."""
+    return objects("metrics-api", {"address": address, "port": str(port)})

@@ -1,16 +1,15 @@
-"""etcd's membership as kubeadm handles it: a joining control plane becomes a learner, then a voter; a reset one is
-removed.
-"""
+"""Adds a joining control plane to etcd, first as a learner and then as a voter, and removes one that is reset."""
 
 import asyncio
 from pathlib import Path
-from typing import Any
 
 from kubette.client import resources
 from kubette.client.rest import FAILURES, Client
+from kubette.etcd_api import rpc_pb2
 from kubette.etcd_api.errors import UNHEALTHY
 from kubette.etcd_client.client import Client as EtcdClient
 from kubette.etcd_client.errors import EtcdError
+from kubette.kubeadm import cluster_api
 from kubette.kubeadm.configuration import timeouts
 from kubette.kubeadm.phases import control_plane
 from kubette.kubeadm.phases.context import Context, PhaseError
@@ -24,14 +23,14 @@ _LEAVE_TIMEOUT_S = 15.0
 
 
 async def endpoints(client: Client) -> list[str]:
-    """The client URLs of the members, read from their mirror Pods."""
+    """Return the client URLs of the members, read from their mirror Pods."""
     pods, _ = await client.list_all(resources.PODS, "kube-system", label_selector="component=etcd,tier=control-plane")
     urls = [pod["metadata"].get("annotations", {}).get(_ANNOTATION, "") for pod in pods]
     return sorted(filter(None, urls))
 
 
 def connect(pki: Path, urls: list[str]) -> EtcdClient:
-    """As the API server of this machine does it: with the apiserver-etcd-client certificate."""
+    """Return a client of etcd that uses this machine's healthcheck-client certificate."""
     return EtcdClient(
         urls,
         ca_file=str(pki / "etcd/ca.crt"),
@@ -43,26 +42,22 @@ def connect(pki: Path, urls: list[str]) -> EtcdClient:
 async def check_health(
     pki: Path, client: Client, timeout_s: float = _HEALTH_TIMEOUT_S, *, joining: bool = False
 ) -> None:
-    """Every member answers: only then may one be restarted or added without a risk to the quorum. Raises TimeoutError
-    that names the ones that do not.
+    """Wait until every member responds, because a restart or a new member could otherwise cost the quorum.
 
-    While machines join, a member that has not started yet is one that is about to: nothing is said against it.
+    With `joining`, members that have not started yet are ignored. Raises TimeoutError with the silent members.
     """
-    deadline = patience.Deadline(timeout_s)
-    while True:
+    async for _ in patience.Deadline(timeout_s).attempts(_PAUSE_S):
         try:
             sick = await _sick(pki, await endpoints(client), joining)
         except FAILURES as error:  # the API server lost its etcd with the member that was just restarted
             sick = [str(error)]
         if not sick:
             return
-        if deadline.has_passed():
-            raise TimeoutError(f"etcd cluster is not healthy: {', '.join(sick)}")
-        await deadline.pause(_PAUSE_S)
+    raise TimeoutError(f"etcd cluster is not healthy: {', '.join(sick)}")
 
 
 async def _sick(pki: Path, urls: list[str], joining: bool) -> list[str]:
-    """The members that do not answer, by etcd's own list of them: one that is away has no mirror Pod either."""
+    """Describe the members that do not respond. The list is etcd's, because such a member may have no mirror Pod."""
     if not urls:
         return ["no etcd Pod carries the annotation of its client URL"]
     sick: list[str] = []
@@ -104,22 +99,17 @@ async def join(context: Context, client: Client) -> None:
         await _promote(etcd, member_id, deadline)
 
 
-async def _members(etcd: EtcdClient, deadline: patience.Deadline) -> list[Any]:
+async def _members(etcd: EtcdClient, deadline: patience.Deadline) -> list[rpc_pb2.Member]:
     """Return etcd's members. A busy member may not answer at the first try."""
-    while True:
-        try:
-            return list((await etcd.member_list()).members)
-        except EtcdError:
-            if deadline.has_passed():
-                raise
-        await deadline.pause(_PAUSE_S)
+    listed = await cluster_api.retry_on((EtcdError,), etcd.member_list, deadline.attempts(_PAUSE_S))
+    return list(listed.members)
 
 
 async def _add_learner(
     etcd: EtcdClient, peer_url: str, name: str, deadline: patience.Deadline
 ) -> tuple[int, dict[str, str]]:
-    """(member id, initial cluster). A member that an interrupted join left behind is used again."""
-    while True:
+    """Add a learner, or reuse that of an interrupted join. Return its ID and the initial cluster."""
+    async for _ in deadline.attempts(_PAUSE_S):
         members = await _members(etcd, deadline)
         own = next((m for m in members if peer_url in m.peerURLs), None)
         if own is None:
@@ -128,19 +118,18 @@ async def _add_learner(
             except EtcdError as error:
                 # One learner at a time, and only when the voters have been together for five seconds: another machine
                 # may have joined just now.
-                if deadline.has_passed():
-                    raise PhaseError("etcd-join", f"error adding a learner member: {error}") from error
-                await deadline.pause(_PAUSE_S)
+                failure = error
                 continue
             own = added.member
             members = list(added.members)
         # A member that has not said its name yet counts all the same; peer URLs are what etcd compares.
         initial = {(name if m.ID == own.ID else m.name or f"{m.ID:x}"): m.peerURLs[0] for m in members}
         return own.ID, initial
+    raise PhaseError("etcd-join", f"error adding a learner member: {failure}") from failure
 
 
 async def _promote(etcd: EtcdClient, member_id: int, deadline: patience.Deadline) -> None:
-    while True:
+    async for _ in deadline.attempts(_PAUSE_S):
         own = next((m for m in await _members(etcd, deadline) if member_id == m.ID), None)
         if own is None:
             raise PhaseError("etcd-join", f"etcd member {member_id:x} was removed while it was joining")
@@ -150,9 +139,8 @@ async def _promote(etcd: EtcdClient, member_id: int, deadline: patience.Deadline
             await etcd.member_promote(member_id)
             return
         except EtcdError as error:
-            if deadline.has_passed():
-                raise PhaseError("etcd-join", f"error promoting the learner {member_id:x}: {error}") from error
-        await deadline.pause(_PAUSE_S)
+            failure = error
+    raise PhaseError("etcd-join", f"error promoting the learner {member_id:x}: {failure}") from failure
 
 
 async def leave(pki: Path, peer_address: str, others: list[str]) -> None:
@@ -165,12 +153,13 @@ async def leave(pki: Path, peer_address: str, others: list[str]) -> None:
 
 
 async def _remove(etcd: EtcdClient, member_id: int, deadline: patience.Deadline) -> None:
-    while True:
+    async for _ in deadline.attempts(_PAUSE_S):
         try:
             await etcd.member_remove(member_id)
             return
         except EtcdError as error:
             # Members that have only just found each other again do not let one go yet.
-            if error.message != UNHEALTHY[1] or deadline.has_passed():
+            if error.message != UNHEALTHY[1]:
                 raise
-        await deadline.pause(_PAUSE_S)
+            failure = error
+    raise failure

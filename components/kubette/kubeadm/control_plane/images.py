@@ -8,12 +8,12 @@ CONTROL_PLANE = ("kube-apiserver", "kube-controller-manager", "kube-scheduler")
 
 
 def supported_minors() -> list[int]:
-    """The minors that this kubeadm can set up."""
+    """Return the minors that this kubeadm can set up."""
     return list(range(releases.OLDEST_MINOR, releases.NEWEST_MINOR + 1))
 
 
 def minor_of(version: str) -> int:
-    """37 for `v1.37.0`. Raises ValueError when it is not a release."""
+    """Return 37 for `v1.37.0`. Raises ValueError for an unsupported release."""
     major, minor, _patch = version.removeprefix("v").split(".", 2)
     if major != "1" or int(minor) not in supported_minors():
         raise ValueError(version)
@@ -21,17 +21,17 @@ def minor_of(version: str) -> int:
 
 
 def component(name: str, version: str, repository: str = REPOSITORY) -> str:
-    """The image of a component that carries the release's own version."""
+    """Return the image of a component that carries the release's own version."""
     return f"{repository}/{name}:{version}"
 
 
 def etcd(version: str, repository: str = REPOSITORY, own_repository: str = "", own_tag: str = "") -> str:
-    """`own_…` are what the configuration says of etcd alone."""
+    """Return etcd's image. `own_repository` and `own_tag` come from etcd's section of the configuration."""
     return f"{own_repository or repository}/etcd:{own_tag or releases.companions(minor_of(version)).etcd}"
 
 
 def coredns(version: str, repository: str = REPOSITORY, own_repository: str = "", own_tag: str = "") -> str:
-    """Upstream's own registry has it one directory further down."""
+    """Return the image of CoreDNS, which upstream's registry keeps in a subdirectory."""
     chosen = own_repository or repository
     return (
         f"{chosen}{'/coredns' if chosen == REPOSITORY else ''}/coredns:"

@@ -3,15 +3,15 @@
 Command lines are ordered like upstream's: the program first, then its flags by name.
 """
 
-from typing import Any
-
+from kubette.apimachinery import k8s
 from kubette.kubeadm.configuration import config
 from kubette.kubeadm.configuration.config import Cluster, Local, command_flags
+from kubette.kubeadm.configuration.parts import HostPathMount
 from kubette.kubeadm.control_plane import images
 
 
 def etcd_flags(cluster: Cluster, local: Local, initial_cluster: dict[str, str], state: str) -> dict[str, str]:
-    """`initial_cluster` is member name -> peer URL, this machine included; `state` is `new` or `existing`."""
+    """Return etcd's flags. `initial_cluster` has all members' peer URLs, and `state` is `new` or `existing`."""
     pki = f"{cluster.certificates_dir}/etcd"
     address = local.advertise_address
     flags = {
@@ -89,7 +89,7 @@ def apiserver_flags(cluster: Cluster, local: Local) -> dict[str, str]:
 
 
 def controller_manager_flags(cluster: Cluster, external_ca: bool = False) -> dict[str, str]:
-    """With an external CA its key is not here, and the controllers sign nothing."""
+    """Return the controller manager's flags. With an external CA it has no key, and signs nothing."""
     pki = cluster.certificates_dir
     kubeconfig = f"{config.KUBERNETES_DIR}/controller-manager.conf"
     flags = {
@@ -130,169 +130,122 @@ def scheduler_flags() -> dict[str, str]:
     }
 
 
-def _extra_mounts(cluster: Cluster, component: str) -> dict[str, tuple[str, str, str, bool]]:
-    """extraVolumes: volume name -> (path on the machine, path in the container, hostPath type, read only)."""
-    return {
-        volume["name"]: (
-            volume["hostPath"],
-            volume["mountPath"],
-            volume.get("pathType") or "",
-            bool(volume.get("readOnly")),
-        )
-        for volume in cluster.extra_volumes(component)
-    }
-
-
-def _environment(cluster: Cluster, component: str) -> dict[str, Any]:
-    """extraEnvs, as a part of the container."""
-    wanted = [dict(one) for one in cluster.extra_envs(component)]
-    return {"env": wanted} if wanted else {}
-
-
 def _probes(
     cluster: Cluster, host: str, port: int, scheme: str = "HTTPS", *, live: str, start: str, ready: str = ""
-) -> dict[str, Any]:
-    """Paths that are asked.
-
-    A start is looked at every second, where upstream's waits for ten: what is there is to be used.
-    """
+) -> k8s.Container:
+    """Return the probes of these paths. To boot sooner, the startup probe runs every second and not every ten."""
     is_named = images.minor_of(cluster.kubernetes_version) >= 34
 
-    def probe(path: str, failures: int, period: int) -> dict[str, Any]:
-        get = {"host": host, "path": path, "port": "probe-port" if is_named else port, "scheme": scheme}
+    def probe(path: str, failures: int, period: int) -> k8s.Probe:
+        get: k8s.HTTPGetAction = {
+            "host": host,
+            "path": path,
+            "port": "probe-port" if is_named else port,
+            "scheme": scheme,
+        }
         return {"failureThreshold": failures, "httpGet": get, "periodSeconds": period, "timeoutSeconds": 15}
 
-    return {
-        **({"ports": [{"containerPort": port, "name": "probe-port", "protocol": "TCP"}]} if is_named else {}),
-        "livenessProbe": probe(live, 8, 10) | {"initialDelaySeconds": 10},
-        **({"readinessProbe": probe(ready, 3, 1)} if ready else {}),
-        "startupProbe": probe(start, 240, 1),
-    }
+    container: k8s.Container = {}
+    if is_named:
+        container["ports"] = [{"containerPort": port, "name": "probe-port", "protocol": "TCP"}]
+    container["livenessProbe"] = {**probe(live, 8, 10), "initialDelaySeconds": 10}
+    if ready:
+        container["readinessProbe"] = probe(ready, 3, 1)
+    container["startupProbe"] = probe(start, 240, 1)
+    return container
 
 
-def _static_pod(
-    name: str, image: str, command: list[str], cpu: str, mounts: dict[str, tuple[str, str, bool]], **container: Any
-) -> dict[str, Any]:
-    """`mounts` is volume name -> (path, hostPath type, read only), the path being the same on both sides; `extra` those
-    of the configuration.
-    """
-    extra: dict[str, tuple[str, str, str, bool]] = container.pop("extra", {})
-    every = {volume: (path, path, kind, read_only) for volume, (path, kind, read_only) in mounts.items()} | extra
-    resources: dict[str, Any] = {"requests": {"cpu": cpu}}
-    if "memory" in container:
-        resources["requests"]["memory"] = container.pop("memory")
-    annotations = container.pop("annotations", None)
-    metadata: dict[str, Any] = {
-        "labels": {"component": name, "tier": "control-plane"},
+def _mount(name: str, path: str, kind: str = "DirectoryOrCreate", read_only: bool = True) -> HostPathMount:
+    return {"name": name, "hostPath": path, "mountPath": path, "pathType": kind, "readOnly": read_only}
+
+
+def _certificate_mounts(cluster: Cluster) -> list[HostPathMount]:
+    return [
+        _mount("ca-certs", "/etc/ssl/certs"),
+        _mount("k8s-certs", cluster.certificates_dir),
+        _mount("usr-share-ca-certificates", "/usr/share/ca-certificates"),
+    ]
+
+
+def _container(cluster: Cluster, name: str, section: str, flags: dict[str, str], **requests: str) -> k8s.Container:
+    """Return a component's container. `section` is the component's key in the ClusterConfiguration."""
+    container: k8s.Container = {
+        "command": [name, *command_flags(flags, cluster.extra_args(section))],
+        "image": images.component(name, cluster.kubernetes_version, cluster.image_repository),
+        "imagePullPolicy": "IfNotPresent",
         "name": name,
+        "resources": {"requests": requests},
+    }
+    if environment := cluster.extra_envs(section):
+        container["env"] = [variable.copy() for variable in environment]
+    return container
+
+
+def _static_pod(container: k8s.Container, mounts: list[HostPathMount], annotations: dict[str, str]) -> k8s.Pod:
+    """Return the Pod around a container. Of two mounts with one name the later wins, so that a user's replaces ours."""
+    volumes: list[k8s.Volume] = []
+    volume_mounts: list[k8s.VolumeMount] = []
+    for name, mount in sorted({mount["name"]: mount for mount in mounts}.items()):
+        volumes.append({"hostPath": {"path": mount["hostPath"], "type": mount.get("pathType") or ""}, "name": name})
+        volume_mounts.append({"mountPath": mount["mountPath"], "name": name})
+        if mount.get("readOnly"):
+            volume_mounts[-1]["readOnly"] = True
+    metadata: k8s.ObjectMeta = {
+        "labels": {"component": container["name"], "tier": "control-plane"},
+        "name": container["name"],
         "namespace": "kube-system",
     }
     if annotations:
         metadata["annotations"] = annotations
-    return {
-        "apiVersion": "v1",
-        "kind": "Pod",
-        "metadata": metadata,
-        "spec": {
-            "containers": [
-                {
-                    "command": command,
-                    "image": image,
-                    "imagePullPolicy": "IfNotPresent",
-                    "name": name,
-                    "resources": resources,
-                    "volumeMounts": [
-                        {"mountPath": inside, "name": volume} | ({"readOnly": True} if read_only else {})
-                        for volume, (_path, inside, _kind, read_only) in sorted(every.items())
-                    ],
-                    **container,
-                }
-            ],
-            "hostNetwork": True,
-            "priority": 2000001000,
-            "priorityClassName": "system-node-critical",
-            "securityContext": {"seccompProfile": {"type": "RuntimeDefault"}},
-            "volumes": [
-                {"hostPath": {"path": path, "type": kind}, "name": volume}
-                for volume, (path, _in, kind, _ro) in sorted(every.items())
-            ],
-        },
-        "status": {},
+    spec: k8s.PodSpec = {
+        "containers": [{**container, "volumeMounts": volume_mounts}],
+        "hostNetwork": True,
+        "priority": 2000001000,
+        "priorityClassName": "system-node-critical",
+        "securityContext": {"seccompProfile": {"type": "RuntimeDefault"}},
+        "volumes": volumes,
     }
+    return {"apiVersion": "v1", "kind": "Pod", "metadata": metadata, "spec": spec, "status": {}}
 
 
 def etcd(
     cluster: Cluster, local: Local, initial_cluster: dict[str, str], state: str = "new", lacks_livez: bool = False
-) -> dict[str, Any]:
-    """With `lacks_livez`, the probes are those for an etcd before 3.5.11."""
+) -> k8s.Pod:
+    """Return etcd's static Pod. With `lacks_livez`, the probes are those for an etcd before 3.5.11."""
     live = "/health?exclude=NOSPACE&serializable=true" if lacks_livez else "/livez"
     ready = "/health?serializable=false" if lacks_livez else "/readyz"
-    mounts = {
-        "etcd-certs": (f"{cluster.certificates_dir}/etcd", "DirectoryOrCreate", False),
-        "etcd-data": (cluster.etcd_data_dir, "DirectoryOrCreate", False),
-    }
-    return _static_pod(
-        "etcd",
-        images.etcd(cluster.kubernetes_version, cluster.image_repository, *cluster.image_of("etcd")),
-        ["etcd", *command_flags(etcd_flags(cluster, local, initial_cluster, state), cluster.extra_args("etcd"))],
-        "100m",
-        mounts,
-        memory="100Mi",
-        **_environment(cluster, "etcd"),
-        annotations={"kubeadm.kubernetes.io/etcd.advertise-client-urls": f"https://{local.advertise_address}:2379"},
-        **_probes(cluster, "127.0.0.1", 2381, "HTTP", live=live, start=ready, ready=ready),
+    flags = etcd_flags(cluster, local, initial_cluster, state)
+    container = _container(cluster, "etcd", "etcd", flags, cpu="100m", memory="100Mi")
+    container["image"] = images.etcd(cluster.kubernetes_version, cluster.image_repository, *cluster.image_of("etcd"))
+    container |= _probes(cluster, "127.0.0.1", 2381, "HTTP", live=live, start=ready, ready=ready)
+    mounts = [
+        _mount("etcd-certs", f"{cluster.certificates_dir}/etcd", read_only=False),
+        _mount("etcd-data", cluster.etcd_data_dir, read_only=False),
+    ]
+    annotations = {"kubeadm.kubernetes.io/etcd.advertise-client-urls": f"https://{local.advertise_address}:2379"}
+    return _static_pod(container, mounts, annotations)
+
+
+def kube_apiserver(cluster: Cluster, local: Local) -> k8s.Pod:
+    container = _container(cluster, "kube-apiserver", "apiServer", apiserver_flags(cluster, local), cpu="250m")
+    container |= _probes(
+        cluster, local.advertise_address, local.bind_port, live="/livez", start="/livez", ready="/readyz"
     )
+    annotations = {"kubeadm.kubernetes.io/kube-apiserver.advertise-address.endpoint": local.local_endpoint()}
+    return _static_pod(container, [*_certificate_mounts(cluster), *cluster.extra_volumes("apiServer")], annotations)
 
 
-def kube_apiserver(cluster: Cluster, local: Local) -> dict[str, Any]:
-    mounts = {
-        "ca-certs": ("/etc/ssl/certs", "DirectoryOrCreate", True),
-        "k8s-certs": (cluster.certificates_dir, "DirectoryOrCreate", True),
-        "usr-share-ca-certificates": ("/usr/share/ca-certificates", "DirectoryOrCreate", True),
-    }
-    return _static_pod(
-        "kube-apiserver",
-        images.component("kube-apiserver", cluster.kubernetes_version, cluster.image_repository),
-        ["kube-apiserver", *command_flags(apiserver_flags(cluster, local), cluster.extra_args("apiServer"))],
-        "250m",
-        mounts,
-        extra=_extra_mounts(cluster, "apiServer"),
-        **_environment(cluster, "apiServer"),
-        annotations={"kubeadm.kubernetes.io/kube-apiserver.advertise-address.endpoint": local.local_endpoint()},
-        **_probes(cluster, local.advertise_address, local.bind_port, live="/livez", start="/livez", ready="/readyz"),
-    )
+def kube_controller_manager(cluster: Cluster, local: Local, external_ca: bool = False) -> k8s.Pod:
+    flags = controller_manager_flags(cluster, external_ca)
+    container = _container(cluster, "kube-controller-manager", "controllerManager", flags, cpu="200m")
+    container |= _probes(cluster, "127.0.0.1", 10257, live="/healthz", start="/healthz")
+    kubeconfig = _mount("kubeconfig", f"{config.KUBERNETES_DIR}/controller-manager.conf", "FileOrCreate")
+    mounts = [*_certificate_mounts(cluster), kubeconfig, *cluster.extra_volumes("controllerManager")]
+    return _static_pod(container, mounts, annotations={})
 
 
-def kube_controller_manager(cluster: Cluster, local: Local, external_ca: bool = False) -> dict[str, Any]:
-    mounts = {
-        "ca-certs": ("/etc/ssl/certs", "DirectoryOrCreate", True),
-        "k8s-certs": (cluster.certificates_dir, "DirectoryOrCreate", True),
-        "kubeconfig": (f"{config.KUBERNETES_DIR}/controller-manager.conf", "FileOrCreate", True),
-        "usr-share-ca-certificates": ("/usr/share/ca-certificates", "DirectoryOrCreate", True),
-    }
-    return _static_pod(
-        "kube-controller-manager",
-        images.component("kube-controller-manager", cluster.kubernetes_version, cluster.image_repository),
-        [
-            "kube-controller-manager",
-            *command_flags(controller_manager_flags(cluster, external_ca), cluster.extra_args("controllerManager")),
-        ],
-        "200m",
-        mounts,
-        extra=_extra_mounts(cluster, "controllerManager"),
-        **_environment(cluster, "controllerManager"),
-        **_probes(cluster, "127.0.0.1", 10257, live="/healthz", start="/healthz"),
-    )
-
-
-def kube_scheduler(cluster: Cluster, local: Local) -> dict[str, Any]:
-    return _static_pod(
-        "kube-scheduler",
-        images.component("kube-scheduler", cluster.kubernetes_version, cluster.image_repository),
-        ["kube-scheduler", *command_flags(scheduler_flags(), cluster.extra_args("scheduler"))],
-        "100m",
-        {"kubeconfig": (f"{config.KUBERNETES_DIR}/scheduler.conf", "FileOrCreate", True)},
-        extra=_extra_mounts(cluster, "scheduler"),
-        **_environment(cluster, "scheduler"),
-        **_probes(cluster, "127.0.0.1", 10259, live="/livez", start="/livez", ready="/readyz"),
-    )
+def kube_scheduler(cluster: Cluster, local: Local) -> k8s.Pod:
+    container = _container(cluster, "kube-scheduler", "scheduler", scheduler_flags(), cpu="100m")
+    container |= _probes(cluster, "127.0.0.1", 10259, live="/livez", start="/livez", ready="/readyz")
+    kubeconfig = _mount("kubeconfig", f"{config.KUBERNETES_DIR}/scheduler.conf", "FileOrCreate")
+    return _static_pod(container, [kubeconfig, *cluster.extra_volumes("scheduler")], annotations={})

@@ -1,13 +1,9 @@
-"""A control plane that does not run as root: users of its own for its static Pods, and the files that these have to
-read.
-
-The feature gate RootlessControlPlane (upstream: app/util/staticpod/utils_linux.go).
-"""
+"""Gives each static Pod its own user, for RootlessControlPlane (upstream: app/util/staticpod/utils_linux.go)."""
 
 import os
 from pathlib import Path
-from typing import Any
 
+from kubette.apimachinery import k8s
 from kubette.kubeadm.configuration import config
 from kubette.kubeadm.configuration.config import Cluster
 from kubette.kubeadm.control_plane import system_users
@@ -61,14 +57,14 @@ def _give(path: Path, owner: tuple[int, int], mode: int) -> None:
     path.chmod(mode)
 
 
-def restrict(component: str, pod: dict[str, Any]) -> None:
-    """Its static Pod runs as that user and may do nothing else."""
+def restrict(component: str, pod: k8s.Pod) -> None:
+    """Make a static Pod run as its component's user, with no capability that it does not need."""
     users = system_users.ids(_PASSWD.read_text())
     groups = system_users.ids(_GROUP.read_text())
     name = _OWN[component][0]
     if name not in users:
         return  # a look at what would be: nobody has been made yet
-    capabilities: dict[str, Any] = {"capabilities": {"drop": ["ALL"]}}
+    capabilities: k8s.SecurityContext = {"capabilities": {"drop": ["ALL"]}}
     if component == "kube-apiserver":
         # Its program has this one as a file capability: without it the kernel would not start it.
         capabilities["capabilities"] = {"add": ["NET_BIND_SERVICE"], "drop": ["ALL"]}

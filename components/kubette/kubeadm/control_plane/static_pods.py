@@ -4,22 +4,23 @@ Order matters: the old manifest is copied to the backup before the new one takes
 every moment, killed or not, the kubelet sees a whole manifest, and running the upgrade again goes on where it stopped.
 """
 
-import asyncio
+import functools
 import shutil
 from collections.abc import Awaitable, Callable
 from dataclasses import dataclass, field
 from pathlib import Path
-from typing import Any
 
+from kubette.apimachinery import k8s, meta
 from kubette.client import resources
 from kubette.client.rest import FAILURES, Client
+from kubette.kubeadm import cluster_api
 from kubette.kubeadm.certificates import expiration, pki, renewal
 from kubette.kubeadm.configuration import config, timeouts
 from kubette.kubeadm.control_plane import manifests
 from kubette.kubeadm.phases import control_plane
 from kubette.kubeadm.phases.context import Context, PhaseError, write_yaml
 from kubette.kubeadm.upgrade import cluster_state
-from kubette.stdx import go_yaml
+from kubette.stdx import go_yaml, polling
 from kubette.stdx.clock import utc_now
 
 _PAUSE_S = 0.2
@@ -63,15 +64,13 @@ class Run:
         return Path(config.KUBERNETES_DIR) / "tmp" / f"kubeadm-upgraded-manifests{self.stamp}"
 
 
-def wanted(context: Context, component: str) -> dict[str, Any]:
-    """The manifest of the new release. Raises PhaseError."""
+def wanted(context: Context, component: str) -> k8s.Pod:
+    """Return the manifest of the new release. Raises PhaseError."""
     return _wanted_etcd(context) if component == "etcd" else control_plane.document(context, component)
 
 
-def _wanted_etcd(context: Context) -> dict[str, Any]:
-    """etcd keeps the members and the data directory that its manifest names now: a restored backup is usually another
-    directory than the first one.
-    """
+def _wanted_etcd(context: Context) -> k8s.Pod:
+    """Return etcd's new manifest. It keeps the current members and data directory, which a restore may have moved."""
     flags = flags_of("etcd")
     current = read("etcd")
     members = dict(pair.split("=", 1) for pair in flags["initial-cluster"].split(","))
@@ -86,7 +85,7 @@ def _wanted_etcd(context: Context) -> dict[str, Any]:
 
 
 def etcd_data_path() -> Path:
-    """Where etcd's data is on this machine: the hostPath behind its --data-dir. Raises PhaseError."""
+    """Return the host path behind etcd's --data-dir. Raises PhaseError."""
     current = read("etcd")
     data_dir = flags_of("etcd")["data-dir"]
     paths = {
@@ -102,11 +101,11 @@ def manifest_path(component: str) -> Path:
     return Path(config.MANIFESTS_DIR) / f"{component}.yaml"
 
 
-def read(component: str) -> dict[str, Any]:
-    """The manifest that is in place. Raises PhaseError."""
+def read(component: str) -> k8s.Pod:
+    """Return the manifest that is in place. Raises PhaseError."""
     path = manifest_path(component)
     try:
-        body: dict[str, Any] = go_yaml.load(path.read_bytes())
+        body: k8s.Pod = go_yaml.load(path.read_bytes())
         if not body["spec"]["containers"][0]["command"]:
             raise ValueError("its container has no command")
     except (OSError, KeyError, TypeError, ValueError, IndexError) as error:
@@ -115,29 +114,29 @@ def read(component: str) -> dict[str, Any]:
 
 
 def flags_of(component: str) -> dict[str, str]:
-    """The command line of the manifest that is in place. Raises PhaseError."""
+    """Return the command line of the manifest that is in place. Raises PhaseError."""
     words = read(component)["spec"]["containers"][0]["command"][1:]
     pairs = (word.removeprefix("--").partition("=") for word in words)
     return {name: value for name, _, value in pairs}
 
 
-def _needs_upgrade(component: str, fresh: dict[str, Any]) -> bool:
-    """etcd is restarted for another etcd alone; the others for any difference."""
+def _needs_upgrade(component: str, fresh: k8s.Pod) -> bool:
+    """Return whether the manifest differs. For etcd, only another image is worth a restart."""
     current = read(component)
     if component != "etcd":
         return current != fresh
     images = [body["spec"]["containers"][0]["image"] for body in (current, fresh)]
-    return bool(images[0] != images[1])
+    return images[0] != images[1]
 
 
 def remove_leftovers() -> None:
-    """The new manifests of an upgrade that was killed before it put them in place."""
+    """Remove the new manifests that a killed upgrade did not put in place."""
     for leftover in (Path(config.KUBERNETES_DIR) / "tmp").glob("kubeadm-upgraded-manifests*"):
         shutil.rmtree(leftover, ignore_errors=True)
 
 
 async def upgrade(run: Run) -> None:
-    """Every component in turn. Raises PhaseError after everything is back as it was."""
+    """Upgrade the components one by one. After a failure, roll them back and raise PhaseError."""
     say = run.context.say
     remove_leftovers()
     run.fresh.mkdir(parents=True, exist_ok=True)
@@ -214,52 +213,35 @@ def _pod_name(run: Run, component: str) -> str:
 
 
 async def _pod_hash(run: Run, component: str) -> str:
-    """What the kubelet says it runs; it is asked again while the API server is away. Raises TimeoutError."""
-    deadline = asyncio.get_running_loop().time() + run.timeout_s
-    while True:
-        try:
-            pod = await run.client.get(resources.PODS, "kube-system", _pod_name(run, component))
-            return str(pod["metadata"].get("annotations", {}).get(_HASH, ""))
-        except (*FAILURES, TimeoutError) as error:
-            if asyncio.get_running_loop().time() > deadline:
-                raise TimeoutError(
-                    f"failed to get the hash of the static Pod {_pod_name(run, component)}: {error}"
-                ) from error
-        await asyncio.sleep(_PAUSE_S)
+    """Return the mirror Pod's hash, and retry while the API server is away. Raises TimeoutError."""
+    name = _pod_name(run, component)
+    get_pod = functools.partial(run.client.get, resources.PODS, "kube-system", name)
+    try:
+        pod = await cluster_api.retry_on((*FAILURES, TimeoutError), get_pod, polling.Attempts(run.timeout_s, _PAUSE_S))
+    except (*FAILURES, TimeoutError) as error:
+        raise TimeoutError(f"failed to get the hash of the static Pod {name}: {error}") from error
+    return meta.annotations(pod).get(_HASH, "")
 
 
 async def _wait(run: Run, component: str, before: str) -> None:
-    """Until the mirror Pod carries another hash than `before` and is Ready.
-
-    Raises TimeoutError that says what it waited for.
-    """
-    loop = asyncio.get_running_loop()
-    deadline = loop.time() + run.timeout_s
-    reason = "timed out waiting for the condition"
-    while loop.time() < deadline:
+    """Wait until the mirror Pod is Ready and its hash differs from `before`. Raises TimeoutError."""
+    where = f"for component {component} on Node {run.context.local.node_name}"
+    async for _ in polling.Attempts(run.timeout_s, _PAUSE_S):
         try:
             pod = await run.client.get(resources.PODS, "kube-system", _pod_name(run, component))
             if pod["metadata"].get("annotations", {}).get(_HASH, "") == before:
-                reason = (
-                    f"static Pod hash for component {component} on Node {run.context.local.node_name} did not change"
-                )
+                reason = f"static Pod hash {where} did not change"
             elif cluster_state.is_ready(pod):
                 return
             else:
                 reason = f"the component {component} did not become healthy"
         except (*FAILURES, TimeoutError) as error:
-            reason = (
-                f"failed to obtain static Pod hash for component {component} on Node "
-                f"{run.context.local.node_name}: {error}"
-            )
-        await asyncio.sleep(_PAUSE_S)
+            reason = f"failed to obtain static Pod hash {where}: {error}"
     raise TimeoutError(f"{reason} after {timeouts.text(run.timeout_s)}")
 
 
 def _roll_back(run: Run) -> None:
-    """The old manifests return; etcd's only when etcd itself failed: a newer etcd serves the older API server, and its
-    data stays.
-    """
+    """Restore the old manifests. A new etcd that works stays, because it also serves the older API server."""
     failed = run.replaced[-1:] == ["etcd"]
     for component in run.replaced:
         if component == "etcd" and not failed:
@@ -273,10 +255,7 @@ def _roll_back(run: Run) -> None:
 
 
 async def _previous_etcd(run: Run, error: Exception) -> None:
-    """It serves what the new one has left, which is all there is: its data needs no way back.
-
-    Raises PhaseError when it does not come up.
-    """
+    """Wait until the previous etcd runs again, on the data that the new one left. Raises PhaseError."""
     run.context.say(f"[upgrade/etcd] Failed to upgrade etcd: {error}")
     run.context.say("[upgrade/etcd] Waiting for previous etcd to become available")
     try:

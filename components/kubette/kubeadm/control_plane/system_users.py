@@ -1,6 +1,4 @@
-"""Pure: the users and groups of a control plane that does not run as root, in /etc/passwd and /etc/group (upstream:
-app/util/users).
-"""
+"""Pure: edits /etc/passwd and /etc/group for a rootless control plane (upstream: app/util/users)."""
 
 from collections.abc import Iterator
 
@@ -14,13 +12,13 @@ _MEMBERS = {name: (name,) for name in _USERS} | {KEY_READERS: (APISERVER, CONTRO
 
 
 def ids(text: str) -> dict[str, int]:
-    """Name to number: the third field of either file."""
+    """Return the IDs in /etc/passwd or /etc/group by name."""
     rows = [line.split(":") for line in text.splitlines()]
     return {row[0]: int(row[2]) for row in rows if len(row) > 3 and row[2].isdigit()}
 
 
 def added(passwd: str, group: str, login_defs: str = "") -> tuple[str, str]:
-    """Both files with what is missing of ours; what is there keeps its numbers."""
+    """Return both files with our missing users and groups added. Existing ones keep their IDs."""
     limits = {"SYS_UID_MIN": 100, "SYS_UID_MAX": 999, "SYS_GID_MIN": 100, "SYS_GID_MAX": 999}
     limits |= {
         words[0]: int(words[1])
@@ -48,5 +46,5 @@ def _appended(text: str, rows: list[str]) -> str:
 
 
 def removed(text: str) -> str:
-    """Either file without ours."""
+    """Return /etc/passwd or /etc/group without our entries."""
     return "".join(line for line in text.splitlines(keepends=True) if line.partition(":")[0] not in _MEMBERS)

@@ -13,7 +13,7 @@ log = logs.logger(__name__)
 
 
 async def pull_all(local: Local, wanted: Sequence[str]) -> list[str]:
-    """By nodeRegistration's imagePullPolicy, one after the other unless imagePullSerial is false; what failed."""
+    """Pull the images as imagePullPolicy and imagePullSerial say, and return the errors."""
     if local.image_pull_policy == "Never":
         return []
     if local.image_pull_policy == "IfNotPresent":
@@ -50,7 +50,7 @@ async def _is_there(socket: str, image: str) -> bool:
 
 
 async def pull(socket: str, image: str) -> None:
-    """Have the image on this machine. Raises ConfigError with the runtime's words."""
+    """Pull an image. Raises ConfigError with the runtime's message."""
     import grpc
 
     from kubette.cri import api_pb2 as cri

@@ -12,7 +12,7 @@ log = logs.logger(__name__)
 
 
 def chosen(wanted: str) -> str:
-    """What was asked for; `0.0.0.0` asks for the default as nothing does. Raises ConfigError."""
+    """Return the address to advertise, which is the default for "" and `0.0.0.0`. Raises ConfigError."""
     if not wanted:
         return default()
     try:
@@ -27,17 +27,14 @@ def chosen(wanted: str) -> str:
 
 
 def check(address: str) -> None:
-    """Raises ConfigError for one under which no other machine could reach an API server."""
+    """Raise ConfigError if other machines could not reach an API server at this address."""
     found = ipaddress.ip_address(address)
     if found.is_unspecified or found.is_multicast or found.is_link_local or address == "255.255.255.255":
         raise ConfigError(f'cannot use "{address}" as the bind address for the API Server')
 
 
 def default() -> str:
-    """The address of the interface with the default route; nothing is sent.
-
-    A machine without one gets a warning, as upstream's.
-    """
+    """Return the address of the default route's interface, or warn. Connecting a UDP socket sends no packet."""
     with socket.socket(socket.AF_INET, socket.SOCK_DGRAM) as probe:
         try:
             probe.connect(("192.0.2.1", 9))

@@ -1,6 +1,4 @@
-"""`--rootfs`: kubeadm inside a container works on the machine whose root is mounted there (upstream:
-app/util/chroot_unix.go).
-"""
+"""Implements `--rootfs`, with which kubeadm in a container works on its host (upstream: app/util/chroot_unix.go)."""
 
 import importlib
 import os

@@ -9,10 +9,7 @@ from kubette.kubeadm.configuration.schemas import UNMOUNT_FLAGS
 
 
 def below(directory: str, mounts: str) -> list[str]:
-    """Return the mount points of a `/proc/mounts` below the directory, the innermost first.
-
-    They are written with octal escapes there.
-    """
+    """Return the mount points of a `/proc/mounts` below the directory, the innermost first."""
     found = [_unescaped(line.split(" ")[1]) for line in mounts.splitlines()]
     return [path for path in reversed(found) if path.startswith(f"{directory.rstrip('/')}/")]
 

@@ -1,15 +1,17 @@
 """What the phases of one run share."""
 
-from collections.abc import Awaitable, Callable
+from collections.abc import Awaitable, Callable, Mapping
 from dataclasses import dataclass, field
 from pathlib import Path
-from typing import Any, TypeVar
+from typing import TypeVar
 
 from kubette.component_base import version
 from kubette.kubeadm import cluster_api
+from kubette.kubeadm.certificates.kubeconfigs import Kubeconfig
 from kubette.kubeadm.configuration import config, kubelet_config, timeouts
 from kubette.kubeadm.configuration.config import Cluster, Local
 from kubette.kubeadm.configuration.joining import Discovery
+from kubette.kubeadm.configuration.parts import BootstrapToken
 from kubette.kubeadm.configuration.patches import Patches
 from kubette.stdx import files, go_yaml, mappings
 
@@ -17,10 +19,9 @@ T = TypeVar("T")
 
 
 class PhaseError(Exception):
-    """A phase failed. `phase` is its name, the text the reason; `findings` are those of preflight, which newer releases
-    print before the error.
+    """A phase has failed. `findings` are preflight's, which newer releases print before the error.
 
-    `named`: whether the text says which phase it was; an upgrade before v1.32 had none.
+    Without `named`, the message omits the phase, because an upgrade before v1.32 had no phases.
     """
 
     def __init__(self, phase: str, reason: str, findings: str = "", named: bool = True) -> None:
@@ -53,26 +54,26 @@ class Context:
     timeouts: dict[str, float] = field(default_factory=timeouts.seconds)
     patches: Patches = field(default_factory=Patches)
     # of --config; the first is the one that init prints
-    bootstrap_tokens: list[dict[str, Any]] = field(default_factory=list)
+    bootstrap_tokens: list[BootstrapToken] = field(default_factory=list)
     discovery: Discovery | None = None  # for a machine that joins
     # For a machine that joins: the cluster's own. For init: what --config wants to be different from the defaults.
-    kubelet_configuration: dict[str, Any] = field(default_factory=dict)
-    proxy_configuration: dict[str, Any] = field(default_factory=dict)
+    kubelet_configuration: dict[str, object] = field(default_factory=dict)
+    proxy_configuration: dict[str, object] = field(default_factory=dict)
     # What discovery found: a kubeconfig with the rights of the bootstrap token (or of the discovery file).
-    bootstrap: dict[str, Any] = field(default_factory=dict)
+    bootstrap: Kubeconfig = field(default_factory=lambda: Kubeconfig())
 
-    def kubelet_document(self) -> dict[str, Any]:
-        """The KubeletConfiguration of the cluster's machines."""
+    def kubelet_document(self) -> dict[str, object]:
+        """Return the KubeletConfiguration of the cluster's machines."""
         return mappings.merged(kubelet_config.kubelet_configuration(self.cluster), self.kubelet_configuration)
 
-    def machines_kubelet_document(self) -> dict[str, Any]:
-        """The same with what is this machine's own, and the patches for it."""
+    def machines_kubelet_document(self) -> dict[str, object]:
+        """Return the KubeletConfiguration with this machine's own settings and patches."""
         own = kubelet_config.instance(self.local) if self.has_instance_config else {}
         return self.patches.apply("kubeletconfiguration", self.kubelet_document() | own, self.say)
 
     @property
     def has_instance_config(self) -> bool:
-        """Whether this release of kubeadm keeps the runtime's socket in a file, and not in the kubelet's flags."""
+        """Return whether this release keeps the runtime's socket in a file, and not in the kubelet's flags."""
         return version.major_minor()[1] >= kubelet_config.ENDPOINT_UNTIL_MINOR
 
     @property
@@ -97,11 +98,11 @@ class Context:
 
     @property
     def told(self) -> Callable[[str], None] | None:
-        """Who is told of writes to the cluster instead of the cluster (see `cluster_api.connect`)."""
+        """Return the function that prints a dry run's writes, for `cluster_api.connect`."""
         return self.say if self.dry_run else None
 
     async def retried(self, work: Callable[[], Awaitable[T]]) -> T:
-        """Calls to the cluster's API, for as long as `timeouts.kubernetesAPICall` allows. Raises the last error."""
+        """Retry calls to the API until `timeouts.kubernetesAPICall` is over. Raises the last error."""
         return await cluster_api.retried(work, self.timeouts["kubernetesAPICall"])
 
     @property
@@ -113,7 +114,7 @@ class Context:
         return self.kubernetes_dir / "super-admin.conf"
 
 
-def write_yaml(path: Path, document: dict[str, Any], mode: int = 0o600) -> None:
+def write_yaml(path: Path, document: Mapping[str, object], mode: int = 0o600) -> None:
     """Write one YAML document, whole or not at all."""
     path.parent.mkdir(parents=True, exist_ok=True)
     files.write_atomic(path, go_yaml.dump(document), mode=mode)

@@ -2,8 +2,9 @@
 
 from collections.abc import Sequence
 from pathlib import Path
-from typing import Any
+from typing import cast
 
+from kubette.apimachinery import k8s
 from kubette.component_base.installation import foreign_program, replacement
 from kubette.kubeadm.certificates import pki
 from kubette.kubeadm.control_plane import manifests, non_root
@@ -11,7 +12,7 @@ from kubette.kubeadm.phases.context import Context, write_yaml
 
 
 def run_etcd(context: Context, initial_cluster: dict[str, str] | None = None) -> None:
-    """etcd's manifest; `initial_cluster` names the members of a cluster that this machine joins."""
+    """Write etcd's manifest. `initial_cluster` names the members of a cluster that this machine joins."""
     if context.cluster.etcd_external:
         context.say("[etcd] External etcd mode. Skipping the creation of a manifest for local etcd")
         return
@@ -34,7 +35,7 @@ PHASES = {"apiserver": "kube-apiserver", "controller-manager": "kube-controller-
 
 
 def prepare(context: Context, component: str) -> None:
-    """What a component needs before its manifest is written."""
+    """Create a rootless component's user, whose ID its manifest needs."""
     if not context.cluster.is_rootless:
         return
     if context.dry_run:
@@ -43,15 +44,15 @@ def prepare(context: Context, component: str) -> None:
         non_root.prepare(component, context.cluster)
 
 
-def finished(context: Context, component: str, body: dict[str, Any]) -> dict[str, Any]:
-    """A manifest with what holds for each of them: who runs it, and the patches."""
+def finished(context: Context, component: str, body: k8s.Pod) -> k8s.Pod:
+    """Return a manifest with the rootless settings and the user's patches applied."""
     if context.cluster.is_rootless:
         non_root.restrict(component, body)
-    return context.patches.apply(component, body, context.say)
+    return cast(k8s.Pod, context.patches.apply(component, dict(body), context.say))
 
 
-def document(context: Context, component: str) -> dict[str, Any]:
-    """The manifest of one component as this release, its configuration and the patches want it."""
+def document(context: Context, component: str) -> k8s.Pod:
+    """Return the manifest of one component as this release, its configuration and the patches want it."""
     match component:
         case "kube-apiserver":
             body = manifests.kube_apiserver(context.cluster, context.local)

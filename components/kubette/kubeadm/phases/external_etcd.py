@@ -1,6 +1,4 @@
-"""Check ExternalEtcdVersion: an etcd that kubeadm did not make has to answer, and to be new enough (upstream:
-app/preflight/checks.go).
-"""
+"""Checks that an external etcd responds and is new enough (upstream: ExternalEtcdVersion in preflight/checks.go)."""
 
 import re
 from collections.abc import AsyncIterator
@@ -19,13 +17,13 @@ log = logs.logger(__name__)
 
 
 async def problems(cluster: Cluster) -> AsyncIterator[str]:
-    """Of every endpoint; of none when the cluster has an etcd of kubeadm's."""
+    """Yield the problems of each endpoint of an external etcd."""
     if not cluster.etcd_external:
         return
     log.line("I", "validating the external etcd version", level=1)
-    ca = str(cluster.etcd_external.get("caFile") or "")
-    cert = str(cluster.etcd_external.get("certFile") or "")
-    key = str(cluster.etcd_external.get("keyFile") or "")
+    ca = cluster.etcd_external.get("caFile") or ""
+    cert = cluster.etcd_external.get("certFile") or ""
+    key = cluster.etcd_external.get("keyFile") or ""
     pair = f"certificate and key pair {cert}, {key}"
     for path, what in ((ca, f"server certificate {ca}"), (cert, pair), (key, pair)):
         if path and not Path(path).exists():

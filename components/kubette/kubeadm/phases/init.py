@@ -1,7 +1,6 @@
 """`kubeadm init`: its phases in upstream's order."""
 
 import dataclasses
-import datetime
 from collections.abc import Awaitable, Callable, Sequence
 from pathlib import Path
 
@@ -26,10 +25,6 @@ from kubette.kubeadm.phases.workflow import Phase
 from kubette.stdx.clock import utc_now
 
 
-def _now() -> datetime.datetime:
-    return utc_now()
-
-
 async def _preflight(context: Context, _: Sequence[str]) -> None:
     context.say(f"[init] Using Kubernetes version: {context.cluster.kubernetes_version}")
     await preflight.run(context, joining=False)
@@ -37,11 +32,11 @@ async def _preflight(context: Context, _: Sequence[str]) -> None:
 
 
 async def _certs(context: Context, chosen: Sequence[str]) -> None:
-    certs.run(context, _now(), chosen)
+    certs.run(context, utc_now(), chosen)
 
 
 async def _kubeconfig(context: Context, chosen: Sequence[str]) -> None:
-    kubeconfig.run(context, _now(), chosen)
+    kubeconfig.run(context, utc_now(), chosen)
 
 
 async def _etcd(context: Context, _: Sequence[str]) -> None:
@@ -57,12 +52,12 @@ async def _kubelet_start(context: Context, _: Sequence[str]) -> None:
 
 
 def _here(context: Context, file: Path) -> ClientConfig:
-    """init asks the API server that it has made: the cluster's endpoint may lead nowhere yet."""
+    """Return settings for this machine's own API server, because the shared endpoint may lead nowhere yet."""
     return dataclasses.replace(kubeconfig_file.from_file(str(file)), server=f"https://{context.local.local_endpoint()}")
 
 
 async def _wait(context: Context, _: Sequence[str]) -> None:
-    """Healthy also means: admin.conf may do what the next phases do."""
+    """Wait for the control plane, and give admin.conf the rights that the next phases need."""
     if context.dry_run:
         dry_run.show_directory(context.manifests_dir, context.say)
         return
@@ -147,7 +142,7 @@ PHASES = (
 
 
 def epilogue(context: Context) -> str:
-    """What init prints last: how to use the cluster, how others join."""
+    """Return what init prints last: how to use the cluster, how others join."""
     endpoint = context.local.endpoint(context.cluster)
     pin = pki.public_key_hash(pki.load_certificate(context.pki / "ca.crt"))
     worker = (

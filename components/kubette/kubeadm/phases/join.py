@@ -1,13 +1,11 @@
-"""`kubeadm join`: discovery, TLS bootstrap of the kubelet, and for a control plane its certificates, etcd member and
-static Pods.
-"""
+"""The phases of `kubeadm join`, for a worker or a further control plane."""
 
 import asyncio
 import base64
 from collections.abc import Sequence
 from pathlib import Path
-from typing import Any
 
+from kubette.apimachinery import meta
 from kubette.apimachinery.status import ApiError
 from kubette.client import resources
 from kubette.client.rest import Client
@@ -30,14 +28,14 @@ from kubette.kubeadm.phases import (
 )
 from kubette.kubeadm.phases.context import Context, PhaseError, write_yaml
 from kubette.kubeadm.phases.workflow import Phase
-from kubette.stdx import files, go_yaml, patience
+from kubette.stdx import files, go_yaml, patience, polling
 from kubette.stdx.clock import utc_now
 
 _PAUSE_S = 0.05
 
 
-async def _discover(context: Context) -> dict[str, Any]:
-    """The bootstrap kubeconfig; a phase that is run alone finds the cluster for itself."""
+async def _discover(context: Context) -> kubeconfigs.Kubeconfig:
+    """Return the bootstrap kubeconfig. Any phase may run alone, so the first caller does the discovery."""
     wanted = context.discovery
     assert wanted is not None, "join without a way to discover the cluster"
     if not context.bootstrap:
@@ -74,7 +72,7 @@ async def _preflight(context: Context, _: Sequence[str]) -> None:
 
 
 def _against_control_plane(context: Context) -> str:
-    """Why this machine cannot be a further control plane of its cluster, if so."""
+    """Return why this machine cannot become a control plane, or an empty string."""
     if not context.cluster.control_plane_endpoint:
         return (
             "unable to add a new control plane instance to a cluster that doesn't have a stable "
@@ -86,7 +84,7 @@ def _against_control_plane(context: Context) -> str:
 
 
 async def _prepare(context: Context, chosen: Sequence[str]) -> None:
-    """Shared CAs from the cluster, own certificates, kubeconfigs and manifests; etcd comes later, as a member."""
+    """Write a control plane's certificates, kubeconfigs and manifests. etcd must first become a member."""
     if not context.control_plane:
         return
     bootstrap = await _discover(context)
@@ -105,7 +103,7 @@ async def _prepare(context: Context, chosen: Sequence[str]) -> None:
         control_plane.run(context)
 
 
-async def _download_certs(context: Context, bootstrap: dict[str, Any]) -> None:
+async def _download_certs(context: Context, bootstrap: kubeconfigs.Kubeconfig) -> None:
     context.say(
         '[download-certs] Downloading the certificates in Secret "kubeadm-certs" in the "kube-system" Namespace'
     )
@@ -124,8 +122,7 @@ async def _download_certs(context: Context, bootstrap: dict[str, Any]) -> None:
                     "This Secret might have expired. Please, run `kubeadm init phase upload-certs --upload-certs` on a "
                     "control plane to generate a new one"
                 ) from None
-            data: dict[str, str] = found["data"]
-            return data
+            return found["data"]
 
         shared_certs.decrypt(
             shared_certs.files_of(context.cluster, context.pki), context.certificate_key, await context.retried(read)
@@ -133,7 +130,7 @@ async def _download_certs(context: Context, bootstrap: dict[str, Any]) -> None:
 
 
 async def _check_etcd(context: Context, _: Sequence[str]) -> None:
-    """A member more is one more that has to answer: with one that is gone for good it could cost the quorum."""
+    """Check etcd's health, because a new member beside a dead one could cost the quorum."""
     if not context.control_plane:
         return
     if context.cluster.etcd_external:
@@ -188,9 +185,7 @@ async def _wait(context: Context, _: Sequence[str]) -> None:
 
 
 async def _control_plane_join(context: Context, chosen: Sequence[str]) -> None:
-    """Its phase `etcd` is the older place of etcd-join, for who runs it alone:
-    a member that is there is left as it is.
-    """
+    """Mark the node as a control plane. The subphase `etcd` is the former name of `etcd-join`."""
     if "etcd" in chosen and not (context.manifests_dir / "etcd.yaml").exists():
         await _etcd_join(context, chosen)
     if context.control_plane and "mark-control-plane" in chosen:
@@ -246,8 +241,7 @@ async def _check_name_is_free(context: Context, client: Client) -> None:
         if error.code != 404:
             raise
         return
-    ready = any(c["type"] == "Ready" and c["status"] == "True" for c in node.get("status", {}).get("conditions", ()))
-    if ready:
+    if meta.is_condition_true(node, "Ready"):
         reason = (
             f'a Node with name "{name}" and status "Ready" already exists in the cluster. You must delete '
             "the existing Node "
@@ -261,8 +255,7 @@ async def _wait_bootstrap(context: Context) -> None:
     path = context.kubernetes_dir / "kubelet.conf"
     try:
         async with patience.timeout(context.timeouts["tlsBootstrap"]):
-            while not path.exists():  # noqa: ASYNC110 - another process makes the file; it appears once
-                await asyncio.sleep(_PAUSE_S)
+            await polling.until(path.exists, pause=_PAUSE_S)
     except TimeoutError:
         context.say(wait_control_plane.KUBELET_HELP)
         raise PhaseError(
@@ -272,7 +265,7 @@ async def _wait_bootstrap(context: Context) -> None:
 
 
 async def stable_address(endpoint: str) -> str:
-    """The address this machine uses towards `host:port`: what the other machines know it by."""
+    """Return this machine's source address towards `host:port`, by which the other machines can reach it."""
     host, _, port = endpoint.rpartition(":")
     loop = asyncio.get_running_loop()
     try:

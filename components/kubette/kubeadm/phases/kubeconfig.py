@@ -34,7 +34,7 @@ def server_of(context: Context, name: str) -> str:
 
 
 def leaf(name: str, node_name: str) -> pki.Leaf:
-    """The client certificate inside a file."""
+    """Return the client certificate inside a file."""
     common_name, organization = _FILES[name]
     return pki.Leaf(
         Path(name).stem, "ca", common_name.format(node=node_name), (organization,) if organization else (), client=True

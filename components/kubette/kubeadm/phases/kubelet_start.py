@@ -36,7 +36,7 @@ def write(context: Context) -> None:
 
 
 def read_flags(directory: Path) -> str:
-    """Nothing where the file is gone: the kubelet's unit does without it."""
+    """Return kubeadm-flags.env, or an empty string if it is missing, which the kubelet's unit allows."""
     path = directory / FLAGS
     return path.read_text() if path.exists() else ""
 
@@ -54,7 +54,7 @@ def write_instance(context: Context) -> None:
 
 
 async def systemctl(verb: str, unit: str) -> None:
-    """Raises PhaseError with what systemctl printed."""
+    """Run systemctl. A failure raises PhaseError with its output."""
     async with asyncio.timeout(_SYSTEMCTL_TIMEOUT_S):
         code, output = await helper_programs.run("systemctl", verb, unit)
     if code:
@@ -62,9 +62,7 @@ async def systemctl(verb: str, unit: str) -> None:
 
 
 async def move_to_its_server(context: Context) -> None:
-    """The kubelet of a machine that has become a control plane, or one of a release that has this, leaves the cluster's
-    endpoint for the API server beside it.
-    """
+    """Point a control plane's kubelet at its own API server, if it should use that and still uses the shared one."""
     path = context.kubernetes_dir / "kubelet.conf"
     document = go_yaml.load(path.read_bytes())
     found = document["clusters"][0]["cluster"]

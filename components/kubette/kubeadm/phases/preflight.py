@@ -1,6 +1,4 @@
-"""Phase preflight: what would make the rest fail is said before anything is written (upstream:
-cmd/kubeadm/app/preflight).
-"""
+"""Checks the machine before anything is written (upstream: cmd/kubeadm/app/preflight)."""
 
 import errno
 import os
@@ -80,7 +78,7 @@ def _size_warnings() -> Iterator[tuple[str, str]]:
 
 
 def _machine_checks(context: Context) -> Iterator[tuple[str, str]]:
-    """What every machine of a cluster needs."""
+    """Check what every node needs: a runtime, a kubelet and the kubelet's port."""
     log.line("I", "validating the container runtime", level=1)
     socket_path = Path(context.local.cri_socket.removeprefix("unix://"))
     if cause := _connection_failure(socket_path):
@@ -103,13 +101,13 @@ def _machine_checks(context: Context) -> Iterator[tuple[str, str]]:
 
 
 def _forwarding() -> Iterator[tuple[str, str]]:
-    """Pods are behind their machine."""
+    """Check that IP forwarding is on, because the machine routes its pods' traffic."""
     if not Path(_IP_FORWARD).read_text().startswith("1"):
         yield f"FileContent-{_IP_FORWARD.replace('/', '-')}", f"{_IP_FORWARD} contents are not set to 1"
 
 
 def _kubelet_version(context: Context) -> Iterator[tuple[str, str]]:
-    """The skew between this machine's kubelet and the control plane it is for."""
+    """Check the version skew between this machine's kubelet and the control plane."""
     log.line("I", "validating kubelet version", level=1)
     kubelet = releases.parse(version.installed("kubelet"))
     control_plane = releases.parse(context.cluster.kubernetes_version)
@@ -128,7 +126,7 @@ def _kubelet_version(context: Context) -> Iterator[tuple[str, str]]:
 
 
 def _kubernetes_version(context: Context) -> Iterator[str]:
-    """A warning: upstream lets an older kubeadm try."""
+    """Yield a warning if kubeadm is older than the cluster. Upstream lets it try anyway."""
     wanted = releases.parse(context.cluster.kubernetes_version)
     own = releases.parse(version.git_version())
     if wanted.minor > own.minor:
@@ -160,7 +158,7 @@ def _etcd_checks(context: Context) -> Iterator[tuple[str, str]]:
 
 
 async def run(context: Context, *, joining: bool) -> None:
-    """Raises PhaseError that lists every fatal finding that is not ignored; root is asked for first."""
+    """Run the checks, and raise a PhaseError that lists the failed ones that are not ignored."""
     ignored = context.local.ignore_preflight_errors
     context.say("[preflight] Running pre-flight checks")
     judge(root(), ignored)
@@ -181,25 +179,26 @@ async def run(context: Context, *, joining: bool) -> None:
 
 
 def run_control_plane(context: Context) -> None:
-    """What a joining machine needs besides to be a further control plane. Raises PhaseError."""
+    """Run the additional checks for a joining control plane. Raises PhaseError."""
     judge([*_component_checks(context), *_etcd_checks(context)], context.local.ignore_preflight_errors)
 
 
-async def pull_images(context: Context) -> None:
-    """On the machine before the kubelet needs them. Raises PhaseError through `judge`."""
+async def pull_images(context: Context, prefix: str = "preflight", ignored: frozenset[str] | None = None) -> None:
+    """Pull the images before the kubelet needs them. Raises PhaseError unless the check ImagePull is ignored."""
     if context.dry_run:
-        context.say("[preflight] Would pull the required images (like 'kubeadm config images pull')")
+        context.say(f"[{prefix}] Would pull the required images (like 'kubeadm config images pull')")
         return
-    context.say("[preflight] Pulling images required for setting up a Kubernetes cluster")
-    context.say("[preflight] This might take a minute or two, depending on the speed of your internet connection")
-    context.say("[preflight] You can also perform this action beforehand using 'kubeadm config images pull'")
+    context.say(f"[{prefix}] Pulling images required for setting up a Kubernetes cluster")
+    context.say(f"[{prefix}] This might take a minute or two, depending on the speed of your internet connection")
+    context.say(f"[{prefix}] You can also perform this action beforehand using 'kubeadm config images pull'")
     wanted = context.cluster.required_images()
     failures = await container_runtime.pull_all(context.local, wanted)
-    judge([("ImagePull", text) for text in failures], context.local.ignore_preflight_errors)
+    ignored = context.local.ignore_preflight_errors if ignored is None else ignored
+    judge([("ImagePull", text) for text in failures], ignored)
 
 
 def run_with_cluster(context: Context) -> None:
-    """What a joining machine can check only when it knows the cluster. Raises PhaseError."""
+    """Run the checks of a joining machine that need the cluster's configuration. Raises PhaseError."""
     judge(list(_kubelet_version(context)), context.local.ignore_preflight_errors)
 
 

@@ -1,6 +1,4 @@
-"""`kubeadm reset`: its phases undo init or join on this machine; what is not kubeadm's is left alone and named
-(upstream: cmd/phases/reset).
-"""
+"""The phases of `kubeadm reset`, which undo init or join on this machine (upstream: cmd/phases/reset)."""
 
 import os
 import shutil
@@ -37,7 +35,7 @@ log = logs.logger(__name__)
 
 @dataclass(slots=True)
 class Reset:
-    """One run of it. `confirm` raises ConfigError when the user does not want to."""
+    """One run of `kubeadm reset`. `confirm` raises ConfigError if the user declines."""
 
     say: Callable[[str], None]
     confirm: Callable[[], None] = lambda: None
@@ -109,9 +107,7 @@ def _etcd_data_dir(reset: Reset, manifest: Path) -> Path | None:
 
 
 async def _members(reset: Reset) -> list[str]:
-    """The etcd members that the cluster knows, if it still answers: the one of this machine may be the one that does
-    not.
-    """
+    """Return the URLs of etcd's members if the API responds. They are needed when the local member is down."""
     try:
         async with cluster_api.connect(reset.kubeconfig) as client:
             return await etcd_members.endpoints(client)
@@ -168,7 +164,7 @@ PHASES: tuple[Phase[Reset], ...] = (
 
 
 async def _remove_containers(reset: Reset) -> None:
-    """Every pod of this machine goes, through the runtime that made it."""
+    """Stop and remove all pods of this machine through the runtime."""
     import grpc
 
     from kubette.cri import api_pb2 as cri

@@ -1,6 +1,4 @@
-"""`kubeadm upgrade apply` and `kubeadm upgrade node` on this machine: their phases in upstream's order (upstream:
-cmd/phases/upgrade).
-"""
+"""The phases of `kubeadm upgrade apply` and `kubeadm upgrade node` (upstream: cmd/phases/upgrade)."""
 
 import shutil
 from collections.abc import Callable, Sequence
@@ -21,7 +19,6 @@ from kubette.kubeadm.certificates import pki
 from kubette.kubeadm.configuration import config, feature_gates, kubelet_config, timeouts
 from kubette.kubeadm.configuration.config import Cluster, Local
 from kubette.kubeadm.control_plane import etcd_members, images, static_pods
-from kubette.kubeadm.host import container_runtime
 from kubette.kubeadm.phases import control_plane, kubelet_start, preflight, upgrade_addons, upload
 from kubette.kubeadm.phases.context import Context, PhaseError, write_yaml
 from kubette.kubeadm.phases.workflow import Phase
@@ -46,7 +43,7 @@ class Options:
 
 @dataclass(slots=True)
 class Upgrade:
-    """One run: the way to the cluster, what it is to become, and this machine."""
+    """One run of an upgrade on this machine."""
 
     client: Client
     context: Context  # its cluster has the wanted version
@@ -70,15 +67,13 @@ def is_control_plane() -> bool:
 
 
 def _node_name() -> str:
-    """As the kubelet's certificate has it: system:node:NAME. Raises ConfigError."""
+    """Return the node's name from the kubelet's certificate. Raises ConfigError."""
     name = pki.load_certificate(_KUBELET_CERTIFICATE).subject.get_attributes_for_oid(NameOID.COMMON_NAME)[0].value
     return str(name).removeprefix("system:node:")
 
 
 def _cri_socket() -> str:
-    """The one that this machine's kubelet uses: a file has it, or where a kubeadm before v1.34 was the last one, a
-    flag.
-    """
+    """Return the kubelet's CRI socket, which is in a file since v1.34 and was in a flag before."""
     directory = Path(config.KUBELET_DIR)
     own = directory / kubelet_start.INSTANCE
     if own.exists():
@@ -90,10 +85,7 @@ def _cri_socket() -> str:
 
 
 async def context_of(client: Client, cluster: Cluster, say: Callable[[str], None]) -> Context:
-    """This machine as it is set up, with the cluster's own configuration of kubelets and proxies.
-
-    Raises ConfigError, PhaseError.
-    """
+    """Return a context that describes this machine as it is set up. Raises ConfigError or PhaseError."""
     address = ""
     port = config.API_PORT
     if is_control_plane():
@@ -110,7 +102,7 @@ async def context_of(client: Client, cluster: Cluster, say: Callable[[str], None
 
 
 async def _apply_preflight(upgrade: Upgrade, _: Sequence[str]) -> None:
-    """Raises PhaseError and ConfigError for what speaks against the upgrade."""
+    """Check that the upgrade is allowed, ask the user, and pull the images. Raises PhaseError or ConfigError."""
     say = upgrade.say
     options = upgrade.options
     cluster = upgrade.context.cluster
@@ -136,7 +128,7 @@ async def _apply_preflight(upgrade: Upgrade, _: Sequence[str]) -> None:
             f"since the --force flag is set: \n\n{upgrade_policy.bullets(found.skippable)}"
         )
     upgrade.confirm()
-    await _pull_images(upgrade)
+    await preflight.pull_images(upgrade.context, upgrade.words.pull_prefix, upgrade.options.ignored)
 
 
 async def _node_preflight(upgrade: Upgrade, _: Sequence[str]) -> None:
@@ -151,7 +143,7 @@ async def _node_preflight(upgrade: Upgrade, _: Sequence[str]) -> None:
         raise PhaseError("preflight", f"{reason}. Current version: {upgrade.wanted}")
     if upgrade.context.control_plane:
         _check_not_replaced()
-        await _pull_images(upgrade)
+        await preflight.pull_images(upgrade.context, upgrade.words.pull_prefix, upgrade.options.ignored)
     else:
         upgrade.say(f"[{prefix}] Skipping prepull. Not a control plane node.")
 
@@ -176,21 +168,6 @@ async def check_cluster(
     preflight.judge(findings, ignored)
     for message in feature_gates.outdated(cluster.feature_gates, version.major_minor()[1]):
         say(f"[upgrade/config] {message}")
-
-
-async def _pull_images(upgrade: Upgrade) -> None:
-    say = upgrade.say
-    cluster = upgrade.context.cluster
-    prefix = upgrade.words.pull_prefix
-    if upgrade.context.dry_run:
-        say(f"[{prefix}] Would pull the required images (like 'kubeadm config images pull')")
-        return
-    say(f"[{prefix}] Pulling images required for setting up a Kubernetes cluster")
-    say(f"[{prefix}] This might take a minute or two, depending on the speed of your internet connection")
-    say(f"[{prefix}] You can also perform this action beforehand using 'kubeadm config images pull'")
-    wanted = cluster.required_images()
-    failures = await container_runtime.pull_all(upgrade.context.local, wanted)
-    preflight.judge([("ImagePull", text) for text in failures], upgrade.options.ignored)
 
 
 async def _control_plane(upgrade: Upgrade, _: Sequence[str]) -> None:
@@ -273,7 +250,7 @@ async def _addon(upgrade: Upgrade, chosen: Sequence[str]) -> None:
 
 
 async def _post_upgrade(upgrade: Upgrade, _: Sequence[str]) -> None:
-    """Away with what a killed kubeadm left behind, and with a flag that the next kubelet would not start with."""
+    """Remove the files of a killed upgrade, and a flag that the next kubelet would refuse."""
     context = upgrade.context
     if context.dry_run:
         return

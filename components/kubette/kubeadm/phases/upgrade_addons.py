@@ -1,10 +1,9 @@
-"""CoreDNS and kube-proxy in an upgrade: brought to the new release once every API server is there; what their users
-changed stays.
-"""
+"""Upgrades CoreDNS and kube-proxy once all API servers are upgraded, and keeps the user's settings."""
 
 from collections.abc import Sequence
-from typing import Any
+from typing import cast
 
+from kubette.apimachinery import k8s
 from kubette.apimachinery.status import ApiError
 from kubette.client import resources
 from kubette.client.rest import Client
@@ -44,7 +43,7 @@ async def run(context: Context, client: Client, chosen: Sequence[str]) -> None:
 
 
 async def _behind(context: Context, client: Client) -> list[str]:
-    """The machines whose API server is of another release. A dry run would have upgraded this one."""
+    """Return the machines whose API server runs another release. In a dry run, this one counts as upgraded."""
     servers = (await cluster_state.read(client)).components.get("kube-apiserver", {})
     nodes = [
         node for tag, nodes in sorted(servers.items()) if tag != context.cluster.kubernetes_version for node in nodes
@@ -52,8 +51,8 @@ async def _behind(context: Context, client: Client) -> list[str]:
     return [node for node in nodes if not (context.dry_run and node == context.local.node_name)]
 
 
-async def _config_map(client: Client, name: str) -> dict[str, Any] | None:
-    """None for an addon that init was told to skip: an upgrade does not bring it."""
+async def _config_map(client: Client, name: str) -> k8s.ConfigMap | None:
+    """Return an add-on's ConfigMap, or None if init skipped the add-on."""
     try:
         return await client.get(resources.CONFIGMAPS, "kube-system", name)
     except ApiError as error:
@@ -62,23 +61,24 @@ async def _config_map(client: Client, name: str) -> dict[str, Any] | None:
         return None
 
 
-async def _kube_proxy(context: Context, client: Client) -> list[dict[str, Any]]:
+async def _kube_proxy(context: Context, client: Client) -> list[k8s.KubeObject]:
     found = await client.get(resources.CONFIGMAPS, "kube-system", "kube-proxy")
     context.proxy_configuration = go_yaml.load(found["data"]["config.conf"])
     server = f"https://{context.local.endpoint(context.cluster)}"
     return addons.kube_proxy(context.cluster, server, context.proxy_configuration)
 
 
-async def _coredns(cluster: Cluster, client: Client) -> list[dict[str, Any]]:
-    """CoreDNS of the new release with the Corefile and the replicas it has."""
+async def _coredns(cluster: Cluster, client: Client) -> list[k8s.KubeObject]:
+    """Return the new release's CoreDNS, with the current Corefile and number of replicas."""
     bodies = addons.coredns(cluster)
     for body in bodies:
         if body["kind"] == "ConfigMap":
-            body["data"] = (await client.get(resources.CONFIGMAPS, "kube-system", body["metadata"]["name"]))["data"]
+            stored = await client.get(resources.CONFIGMAPS, "kube-system", body["metadata"]["name"])
+            cast(k8s.ConfigMap, body)["data"] = stored["data"]
         if body["kind"] == "Deployment":
             deployments, _ = await client.list_all(
                 resources.DEPLOYMENTS, "kube-system", field_selector=f"metadata.name={body['metadata']['name']}"
             )
             for current in deployments:
-                body["spec"]["replicas"] = current["spec"]["replicas"]
+                cast(k8s.Deployment, body)["spec"]["replicas"] = current["spec"]["replicas"]
     return bodies

@@ -1,17 +1,16 @@
-"""Phases upload-config, upload-certs, mark-control-plane, bootstrap-token, kubelet-finalize and addon: what init writes
-into the cluster.
-"""
+"""The phases of init that write into the cluster, from upload-config to addon."""
 
 from collections.abc import Sequence
 from pathlib import Path
-from typing import Any
 
+from kubette.apimachinery import k8s
 from kubette.client import resources
 from kubette.client.rest import Client, PatchType
 from kubette.kubeadm import cluster_api
 from kubette.kubeadm.bootstrap import rbac, tokens
 from kubette.kubeadm.certificates import kubeconfigs, shared_certs
 from kubette.kubeadm.configuration import cluster_config
+from kubette.kubeadm.configuration.parts import BootstrapToken
 from kubette.kubeadm.control_plane import addons
 from kubette.kubeadm.phases.context import Context, write_yaml
 from kubette.stdx import go_yaml
@@ -34,7 +33,7 @@ CONFIG_MAPS = {"kubeadm": "kubeadm-config", "kubelet": "kubelet-config"}
 
 
 async def upload_config(context: Context, client: Client, chosen: Sequence[str] = tuple(CONFIG_MAPS)) -> None:
-    """kubeadm-config and kubelet-config, readable by those who join."""
+    """Write the ConfigMaps kubeadm-config and kubelet-config, and let joining machines read them."""
     data: dict[str, dict[str, str]] = {}
     if "kubeadm" in chosen:
         context.say(
@@ -54,7 +53,7 @@ async def upload_config(context: Context, client: Client, chosen: Sequence[str] 
 
 
 async def upload_certs(context: Context, client: Client) -> None:
-    """The shared certificates, readable with the certificate key for two hours."""
+    """Store the shared certificates for two hours, encrypted with the certificate key."""
     if not context.upload_certs:
         context.say("[upload-certs] Skipping phase. Please see --upload-certs")
         return
@@ -99,10 +98,10 @@ async def mark_control_plane(context: Context, client: Client) -> None:
         node = await client.get(resources.NODES, "", name)
         taints = node["spec"].get("taints") or []
         there = {(taint["key"], taint["effect"]) for taint in taints}
-        taints = [*taints, *(taint for taint in wanted if (taint["key"], taint["effect"]) not in there)]
+        added = [taint for taint in wanted if (taint["key"], taint["effect"]) not in there]
         patch = {
             "metadata": {"labels": dict.fromkeys(LABELS, ""), "resourceVersion": node["metadata"]["resourceVersion"]},
-            "spec": {"taints": taints},
+            "spec": {"taints": [*taints, *added]},
         }
         await client.patch(resources.NODES, "", name, patch, PatchType.MERGE)
 
@@ -110,17 +109,14 @@ async def mark_control_plane(context: Context, client: Client) -> None:
 
 
 async def bootstrap_token(context: Context, client: Client) -> None:
-    """The token, the rights that go with it, and cluster-info for anonymous readers."""
+    """Create the tokens, their RBAC rules and the public ConfigMap cluster-info."""
     now = utc_now()
     wishes = context.bootstrap_tokens or [{"token": context.token}]
     bodies = []
     for wish in wishes:
         token = wish.get("token") or tokens.new()
-        bodies.append(
-            tokens.from_wish(
-                {"description": tokens.DEFAULT_DESCRIPTION} | wish | {"token": token}, context.token_ttl_s, now
-            )
-        )
+        completed: BootstrapToken = {"description": tokens.DEFAULT_DESCRIPTION, **wish, "token": token}
+        bodies.append(tokens.from_wish(completed, context.token_ttl_s, now))
         if wish is wishes[0]:
             context.token = token
         if not context.skip_token_print:
@@ -129,10 +125,10 @@ async def bootstrap_token(context: Context, client: Client) -> None:
     for line in RBAC_LINES:
         context.say(f"[bootstrap-token] Configured RBAC rules {line}")
     context.say('[bootstrap-token] Creating the "cluster-info" ConfigMap in the "kube-public" namespace')
-    public = kubeconfigs.document(
+    whole = kubeconfigs.document(
         f"https://{context.local.endpoint(context.cluster)}", "", "", (context.pki / "ca.crt").read_bytes(), {}
     )
-    public |= {"contexts": None, "current-context": "", "users": None}
+    public = {**whole, "contexts": None, "current-context": "", "users": None}
     info = cluster_api.config_map("cluster-info", "kube-public", {"kubeconfig": go_yaml.dump(public)})
     await cluster_api.ensure_all(client, [*bodies, info, *rbac.bootstrap()])
 
@@ -140,7 +136,7 @@ async def bootstrap_token(context: Context, client: Client) -> None:
 ADDONS = {"coredns": "CoreDNS", "kube-proxy": "kube-proxy"}
 
 
-def _addons(context: Context) -> dict[str, list[dict[str, Any]]]:
+def _addons(context: Context) -> dict[str, list[k8s.KubeObject]]:
     server = f"https://{context.local.endpoint(context.cluster)}"
     return {
         "coredns": addons.coredns(context.cluster),
@@ -149,7 +145,7 @@ def _addons(context: Context) -> dict[str, list[dict[str, Any]]]:
 
 
 def manifest(context: Context, addon: str) -> str:
-    """What --print-manifest shows."""
+    """Return what --print-manifest shows."""
     return "".join(f"---\n{go_yaml.dump(body)}" for body in _addons(context)[addon]).rstrip()
 
 

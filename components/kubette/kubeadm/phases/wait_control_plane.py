@@ -1,8 +1,4 @@
-"""Phase wait-control-plane: until the kubelet, the API server, the controller manager and the scheduler answer as
-healthy.
-
-Who waits in vain is told where to look (upstream: app/util/apiclient/wait.go).
-"""
+"""Waits until the kubelet and the control plane are healthy (upstream: app/util/apiclient/wait.go)."""
 
 import asyncio
 import time
@@ -44,7 +40,7 @@ _COMPONENTS = {
 
 
 def health_url(component: str, command: Sequence[str]) -> str:
-    """Where a component that is started so says whether it is healthy."""
+    """Return the health URL of a component that has this command line."""
     flags = dict(word.removeprefix("--").split("=", 1) for word in command if "=" in word)
     address, port, path = _COMPONENTS[component]
     return f"https://{flags.get(address, '127.0.0.1')}:{flags.get('secure-port', port)}/{path}"
@@ -53,15 +49,14 @@ def health_url(component: str, command: Sequence[str]) -> str:
 async def _until_healthy(
     context: Context, prefix: str, name: str, url: str, limit_s: float, unhealthy: Callable[[str, int], str]
 ) -> str:
-    """Nothing, or why it is not; `unhealthy` has the words for an error or a status."""
+    """Wait until the URL responds with 200. Return "", or the last failure as `unhealthy` words it."""
     started = time.monotonic()
-    reason = ""
     deadline = patience.Deadline(limit_s)
     server, _, path = url.rpartition("/")
     # The certificate is not verified, as upstream does not: this asks for health, it sends no secret.
     transport = Transport(ClientConfig(server, insecure_skip_tls_verify=True))
     try:
-        while not reason or not deadline.has_passed():
+        async for _ in deadline.attempts(_PAUSE_S):
             try:
                 async with await transport.send("GET", f"/{path}", timeout_s=_REQUEST_TIMEOUT_S) as response:
                     if response.status == 200:
@@ -70,7 +65,6 @@ async def _until_healthy(
                     reason = unhealthy("", response.status)
             except TransportError as error:
                 reason = unhealthy(str(error), 0)
-            await deadline.pause(_PAUSE_S)
     finally:
         await transport.close()
     context.say(f"[{prefix}] {name} is not healthy after {timeouts.text(limit_s)}")
@@ -78,7 +72,7 @@ async def _until_healthy(
 
 
 async def wait_kubelet(context: Context, phase: str = "wait-control-plane") -> None:
-    """Raises PhaseError."""
+    """Wait until the kubelet is healthy. Raises PhaseError."""
     wanted = context.patches.apply("kubeletconfiguration", context.kubelet_document(), lambda _: None)
     if not wanted["healthzPort"]:
         context.say("[kubelet-check] Skipping the kubelet health check because the healthz port is set to 0")
@@ -99,7 +93,7 @@ async def wait_kubelet(context: Context, phase: str = "wait-control-plane") -> N
 
 
 async def wait_components(context: Context) -> None:
-    """All three at once: they start at the same time. Raises PhaseError."""
+    """Wait for the API server, the controller manager and the scheduler concurrently. Raises PhaseError."""
     limit_s = context.timeouts["controlPlaneComponentHealthCheck"]
     context.say(
         "[control-plane-check] Waiting for healthy control plane components. This can take up to "

@@ -1,11 +1,9 @@
-"""Named phases: what `init` and `join` run in order, what `--skip-phases` leaves out, what `phase NAME` runs alone
-(upstream: cmd/phases/workflow).
-"""
+"""Runs the phases of a command in order, or one of them alone (upstream: cmd/phases/workflow)."""
 
 import asyncio
 from collections.abc import Awaitable, Callable, Sequence
 from dataclasses import dataclass
-from typing import Any, Generic, TypeVar
+from typing import Generic, TypeVar
 
 from kubette.kubeadm.configuration.config import ConfigError
 from kubette.kubeadm.phases.context import PhaseError
@@ -17,11 +15,7 @@ ALL = "all"  # `phase certs all`
 
 @dataclass(frozen=True, slots=True)
 class Phase(Generic[C]):
-    """`run` is given the names of the chosen children, all of them unless some are skipped; a phase without children
-    gets none.
-
-    One without a `short` text can be skipped, and is no command.
-    """
+    """A step whose `run` gets the names of the chosen children. Without a `short` text, it is not a command."""
 
     name: str
     short: str
@@ -30,8 +24,8 @@ class Phase(Generic[C]):
     beside: bool = False  # may run at the same time as the phase before it: neither needs the other
 
 
-def names(phases: Sequence[Phase[Any]]) -> list[str]:
-    """Every name that --skip-phases knows: `certs`, `certs/ca`, …"""
+def names(phases: Sequence[Phase[C]]) -> list[str]:
+    """Return every name that --skip-phases takes, such as `certs` and `certs/ca`."""
     found = []
     for phase in phases:
         found.append(phase.name)
@@ -40,10 +34,7 @@ def names(phases: Sequence[Phase[Any]]) -> list[str]:
 
 
 async def run(phases: Sequence[Phase[C]], context: C, skipped: Sequence[str] = ()) -> None:
-    """All phases in order but those skipped.
-
-    Raises ConfigError for a name that is none, PhaseError naming the phase that failed.
-    """
+    """Run the phases that are not skipped. Raises ConfigError for an unknown name, and PhaseError for a failure."""
     for name in skipped:
         if name not in names(phases):
             raise ConfigError(f"invalid phase name: {name}")
@@ -69,13 +60,13 @@ async def run(phases: Sequence[Phase[C]], context: C, skipped: Sequence[str] = (
 
 
 async def run_one(phases: Sequence[Phase[C]], words: Sequence[str], context: C) -> None:
-    """`phase certs apiserver`, `phase certs all`, `phase preflight`. Raises ConfigError, PhaseError."""
+    """Run the phase that words such as `certs apiserver` name. Raises ConfigError or PhaseError."""
     phase, children = find(phases, words)
     await _guarded(phase, children, context)
 
 
 def find(phases: Sequence[Phase[C]], words: Sequence[str]) -> tuple[Phase[C], tuple[str, ...]]:
-    """Raises ConfigError for words that name no phase."""
+    """Return the phase and the children that the words name. Raises ConfigError."""
     phase = next((phase for phase in phases if phase.name == words[0]), None)
     if phase is None:
         raise ConfigError(f'unknown phase "{words[0]}"; the phases are: {", ".join(phase.name for phase in phases)}')
@@ -90,8 +81,8 @@ def find(phases: Sequence[Phase[C]], words: Sequence[str]) -> tuple[Phase[C], tu
     raise ConfigError(f'phase "{phase.name}" cannot be run as "{" ".join(words)}"; {below}')
 
 
-def split(phases: Sequence[Phase[Any]], words: Sequence[str]) -> tuple[list[str], list[str]]:
-    """(the words that name a phase, the arguments after them). Raises ConfigError."""
+def split(phases: Sequence[Phase[C]], words: Sequence[str]) -> tuple[list[str], list[str]]:
+    """Return the words that name a phase, and the arguments after them. Raises ConfigError."""
     children = {
         child
         for phase in phases

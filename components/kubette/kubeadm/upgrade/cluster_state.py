@@ -1,12 +1,10 @@
-"""What runs in the cluster right now: the versions of its components and kubelets, and its health (upstream:
-phases/upgrade/health.go).
-"""
+"""Reads the versions and the health of a cluster's components (upstream: phases/upgrade/health.go)."""
 
 import asyncio
 from pathlib import Path
-from typing import Any
 
 from kubette.api import releases
+from kubette.apimachinery import k8s, meta
 from kubette.client import resources
 from kubette.client.rest import Client
 from kubette.component_base import version
@@ -19,7 +17,7 @@ _CONTROL_PLANE_LABEL = "node-role.kubernetes.io/control-plane"
 
 
 async def read(client: Client) -> State:
-    """Raises what the client raises."""
+    """Return the versions that the cluster's components and kubelets run."""
     async with asyncio.TaskGroup() as group:
         info = group.create_task(client.request("GET", "/version"))
         nodes = group.create_task(client.list_all(resources.NODES, ""))
@@ -31,7 +29,7 @@ async def read(client: Client) -> State:
             client.list_all(resources.DEPLOYMENTS, "kube-system", label_selector="k8s-app=kube-dns")
         )
     components: dict[str, dict[str, list[str]]] = {}
-    for pod in sorted(pods.result()[0], key=lambda pod: str(pod["metadata"]["name"])):
+    for pod in sorted(pods.result()[0], key=meta.name):
         component = pod["metadata"]["labels"].get("component", "")
         if component in STATIC_PODS:
             components.setdefault(component, {}).setdefault(_tag(pod["spec"]), []).append(pod["spec"]["nodeName"])
@@ -41,19 +39,19 @@ async def read(client: Client) -> State:
     }
     components["CoreDNS"] = {_tag(each["spec"]["template"]["spec"]): [""] for each in deployments.result()[0]}
     kubelets: dict[str, list[str]] = {}
-    for node in sorted(nodes.result()[0], key=lambda node: str(node["metadata"]["name"])):
+    for node in sorted(nodes.result()[0], key=meta.name):
         kubelets.setdefault(node["status"]["nodeInfo"]["kubeletVersion"], []).append(node["metadata"]["name"])
     return State(
         releases.parse(info.result()["gitVersion"]), releases.parse(version.git_version()), components, kubelets
     )
 
 
-def _tag(pod_spec: dict[str, Any]) -> str:
-    return str(pod_spec["containers"][0]["image"]).rpartition(":")[2]
+def _tag(pod_spec: k8s.PodSpec) -> str:
+    return pod_spec["containers"][0]["image"].rpartition(":")[2]
 
 
 async def unhealthy(client: Client) -> list[tuple[str, str]]:
-    """(check, what is wrong): reasons not to begin an upgrade."""
+    """Return the name and the message of each failed check that forbids an upgrade."""
     found = []
     nodes, _ = await client.list_all(resources.NODES, "", label_selector=_CONTROL_PLANE_LABEL)
     not_ready = [node["metadata"]["name"] for node in nodes if not is_ready(node)]
@@ -78,13 +76,13 @@ async def unhealthy(client: Client) -> list[tuple[str, str]]:
     return found
 
 
-def is_ready(body: dict[str, Any]) -> bool:
-    """A Node's or a Pod's condition Ready."""
-    return any(c["type"] == "Ready" and c["status"] == "True" for c in body.get("status", {}).get("conditions") or ())
+def is_ready(body: k8s.Node | k8s.Pod) -> bool:
+    """Return whether the condition Ready is true."""
+    return meta.is_condition_true(body, "Ready")
 
 
 async def config_versions(client: Client) -> dict[str, str]:
-    """API group -> version of the configurations that kubeadm keeps for kube-proxy and the kubelets."""
+    """Return the versions of the stored configurations of kube-proxy and the kubelet, by API group."""
     found = {}
     for name, key in (("kube-proxy", "config.conf"), ("kubelet-config", "kubelet")):
         bodies, _ = await client.list_all(resources.CONFIGMAPS, "kube-system", field_selector=f"metadata.name={name}")

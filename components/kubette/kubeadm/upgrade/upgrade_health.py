@@ -1,27 +1,25 @@
-"""Can the cluster still run something?
-
-A Job is made before an upgrade, and has to end well (upstream: phases/upgrade/health.go, check CreateJob).
-"""
+"""Checks before an upgrade that the cluster can run a Job (upstream: CreateJob in phases/upgrade/health.go)."""
 
 import asyncio
 import contextlib
-from typing import Any
 
+from kubette.apimachinery import k8s
 from kubette.apimachinery.status import ApiError
 from kubette.client import resources
 from kubette.client.rest import FAILURES, Client
 from kubette.kubeadm.control_plane import images
-from kubette.stdx import id_maps
+from kubette.stdx import id_maps, polling
+from kubette.stdx.mappings import get_in
 
 TIMEOUT_S = 15.0
 _PAUSE_S = 0.1
 _USER = 999
-_TOLERATIONS = [{"key": "node-role.kubernetes.io/control-plane", "effect": "NoSchedule"}]
+_TOLERATIONS: list[k8s.Toleration] = [{"key": "node-role.kubernetes.io/control-plane", "effect": "NoSchedule"}]
 
 
-def _job(image: str) -> dict[str, Any]:
-    container = {"name": "upgrade-health-check", "image": image, "args": ["-v"]}
-    pod: dict[str, Any] = {
+def _job(image: str) -> k8s.Job:
+    container: k8s.Container = {"name": "upgrade-health-check", "image": image, "args": ["-v"]}
+    pod: k8s.PodSpec = {
         "restartPolicy": "Never",
         "tolerations": _TOLERATIONS,
         "containers": [container],
@@ -39,7 +37,7 @@ def _job(image: str) -> dict[str, Any]:
 async def create_job(
     client: Client, kubernetes_version: str, repository: str, timeout_s: float = TIMEOUT_S
 ) -> list[tuple[str, str]]:
-    """(check, what is wrong); the Job is gone afterwards, by its TTL if not by us."""
+    """Run a Job, and return the check's findings. If deleting the Job fails, its TTL removes it."""
     body = _job(images.pause(kubernetes_version, repository))
     try:
         made = await client.create(resources.JOBS, "kube-system", body)
@@ -47,40 +45,35 @@ async def create_job(
         return [("CreateJob", f'could not create Job "upgrade-health-check" in the namespace "kube-system": {error}')]
     name = made["metadata"]["name"]
     try:
-        async with asyncio.timeout(timeout_s):
-            return await _result(client, name)
-    except TimeoutError:
-        return [
-            (
-                "CreateJob",
-                (
-                    f'Job "{name}" in the namespace "kube-system" did not complete in {timeout_s:.0f}s: no condition '
-                    "of type Complete"
-                ),
-            )
-        ]
+        with contextlib.suppress(TimeoutError):
+            async with asyncio.timeout(timeout_s):
+                async for _ in polling.Attempts(pause=_PAUSE_S):
+                    if (findings := await _result(client, name)) is not None:
+                        return findings
+        reason = f"did not complete in {timeout_s:.0f}s: no condition of type Complete"
+        return [("CreateJob", f'Job "{name}" in the namespace "kube-system" {reason}')]
     finally:
         with contextlib.suppress(*FAILURES):
             await client.delete(resources.JOBS, "kube-system", name, propagation_policy="Background")
 
 
-async def _result(client: Client, name: str) -> list[tuple[str, str]]:
-    while True:
-        try:
-            job = await client.get(resources.JOBS, "kube-system", name)
-        except ApiError as error:
-            return [("CreateJob", f'could not get Job "{name}" in the namespace "kube-system": {error}')]
-        for condition in job.get("status", {}).get("conditions") or ():
-            if condition["status"] == "True" and condition["type"] == "Complete":
-                return []
-            if condition["status"] == "True" and condition["type"] == "Failed":
-                why = await _cause(client, name) or condition.get("message", "")
-                return [("CreateJob", f'Job "{name}" in the namespace "kube-system" failed: {why}')]
-        await asyncio.sleep(_PAUSE_S)
+async def _result(client: Client, name: str) -> list[tuple[str, str]] | None:
+    """Return the findings of the check, or None while the Job is running."""
+    try:
+        job = await client.get(resources.JOBS, "kube-system", name)
+    except ApiError as error:
+        return [("CreateJob", f'could not get Job "{name}" in the namespace "kube-system": {error}')]
+    for condition in job.get("status", {}).get("conditions") or ():
+        if condition["status"] == "True" and condition["type"] == "Complete":
+            return []
+        if condition["status"] == "True" and condition["type"] == "Failed":
+            why = await _cause(client, name) or condition.get("message", "")
+            return [("CreateJob", f'Job "{name}" in the namespace "kube-system" failed: {why}')]
+    return None
 
 
 async def _cause(client: Client, name: str) -> str:
-    """What its pod says: the job itself knows only that it failed."""
+    """Return the message of the Job's pod, because the Job itself only says that it failed."""
     try:
         found = await client.list(resources.PODS, "kube-system", label_selector=f"batch.kubernetes.io/job-name={name}")
     except FAILURES:
@@ -88,9 +81,9 @@ async def _cause(client: Client, name: str) -> str:
     for pod in found.get("items") or ():
         status = pod.get("status") or {}
         for container in status.get("containerStatuses") or ():
-            for state in (container.get("state") or {}).values():
-                if state.get("message"):
+            for state in (get_in(container, "state", "waiting"), get_in(container, "state", "terminated")):
+                if state and state.get("message"):
                     return f"{state.get('reason', '')}: {state['message']}".removeprefix(": ")
         if status.get("message"):
-            return str(status["message"])
+            return status["message"]
     return ""

@@ -1,6 +1,4 @@
-"""Pure: which upgrades are allowed, and which there are (upstream: cmd/kubeadm/app/phases/upgrade, policy.go and
-compute.go).
-"""
+"""Pure: decides which upgrades exist and are allowed (upstream: phases/upgrade/policy.go and compute.go)."""
 
 from collections.abc import Iterable, Sequence
 from dataclasses import dataclass, field
@@ -24,7 +22,7 @@ class Allowed:
 
 @dataclass(frozen=True, slots=True)
 class Objections:
-    """`mandatory` ones stand; `skippable` ones yield to --force."""
+    """The reasons against an upgrade. --force overrides only the `skippable` ones."""
 
     mandatory: tuple[str, ...] = ()
     skippable: tuple[str, ...] = ()
@@ -33,7 +31,7 @@ class Objections:
 def objections(
     wanted: Release, cluster: Release, kubeadm: Release, kubelets: Iterable[str], allowed: Allowed
 ) -> Objections:
-    """What speaks against running the cluster as `wanted`."""
+    """Return what speaks against running the cluster as `wanted`."""
     mandatory: list[str] = []
     skippable: list[str] = []
     # A prerelease may break the rules on minors, by force.
@@ -85,10 +83,7 @@ def objections(
 
 
 def too_old(control_plane: Release, kubeadm: Release) -> str:
-    """Why this kubeadm cannot deal with a control plane of that release; empty when it can.
-
-    It knows its own minor line and the one before.
-    """
+    """Return an error text if the control plane is more than one minor older than this kubeadm."""
     oldest = kubeadm.minor - MINORS_AT_ONCE
     if control_plane.minor >= oldest:
         return ""
@@ -99,7 +94,7 @@ def too_old(control_plane: Release, kubeadm: Release) -> str:
 
 
 def refusal(found: Objections, force: bool) -> str:
-    """Why the version is refused, to follow its name; empty when it is not."""
+    """Return the end of the sentence that refuses a version, or "" if it is accepted."""
     if found.mandatory:
         return (
             f"is invalid due to these fatal errors:\n\n{bullets(found.mandatory)}\n"
@@ -137,7 +132,7 @@ class Upgrade:
 
 
 def skews(state: State) -> list[str]:
-    """What runs too far from the API servers already, by the version-skew policy."""
+    """Describe the components that already violate the version skew policy."""
     servers = [releases.parse(version) for version in state.components.get("kube-apiserver", {})] or [state.cluster]
     found = []
     if max(servers).minor - min(servers).minor > 1:
@@ -157,15 +152,13 @@ def skews(state: State) -> list[str]:
 
 
 def stable(kubeadm: Release) -> tuple[Release, Release]:
-    """(the newest release that this kubeadm knows how to install, the newest there is)."""
+    """Return the newest release that this kubeadm can install, and the newest of all."""
     newest = releases.latest()
     return (newest if newest.minor <= kubeadm.minor else releases.latest(kubeadm.line)), newest
 
 
 def possible(state: State, target: Release, in_series: Release, allowed: Allowed) -> list[Upgrade]:
-    """The upgrade to `in_series`, the newest of the cluster's own line; then the one to `target`; then an unstable one
-    that was allowed.
-    """
+    """Return the upgrades to the newest patch `in_series`, to `target` and to an allowed prerelease, in this order."""
     found: list[Upgrade] = []
     to_minor = state.cluster < target
     if target >= state.cluster:

@@ -1,7 +1,6 @@
 """Pure: what `kubeadm upgrade plan` prints (upstream: cmd/kubeadm/app/cmd/upgrade/plan.go)."""
 
 from collections.abc import Mapping
-from typing import Any
 
 from kubette.api import releases
 from kubette.kubeadm import tables
@@ -20,12 +19,12 @@ def target_version(component: str, upgrade: Upgrade) -> str:
 
 
 def render(state: State, upgrades: list[Upgrade], config_versions: Mapping[str, str]) -> str:
-    """All sections; `config_versions` is API group -> version of the configurations of kubelet and kube-proxy."""
+    """Return the whole plan as text. `config_versions` has the components' configuration versions by API group."""
     return "\n".join([*(_section(state, upgrade) for upgrade in upgrades), _configurations(config_versions)])
 
 
-def document(state: State, upgrades: list[Upgrade], config_versions: Mapping[str, str]) -> dict[str, Any]:
-    """The fields of `-o json`: UpgradePlan of kubeadm's output API."""
+def document(state: State, upgrades: list[Upgrade], config_versions: Mapping[str, str]) -> dict[str, object]:
+    """Return the fields of the UpgradePlan that `-o json` prints."""
 
     def components(upgrade: Upgrade) -> list[dict[str, str]]:
         rows = _rows("kubelet", state.kubelets, str(upgrade.target)) if _has_older_kubelets(state, upgrade) else []

@@ -1,7 +1,6 @@
-"""`date` on a machine whose clock was moved: the host's program, told what time it is.
+"""Makes `date` print the cluster's time, by passing that time to the host's program.
 
-It comes earlier on the PATH than the host's. While the clock is untouched a line of shell passes on to the host's at
-once.
+The host's program reads the kernel's time of day, which no namespace can move. So ours comes earlier on the PATH.
 """
 
 import getopt
@@ -23,7 +22,7 @@ _RELATIVE = re.compile(r"[-+\d\s]*(now|today|tomorrow|yesterday|next|last|sec|mi
 
 
 def script(real: str, python: str) -> str:
-    """Under libfaketime the host's program has the cluster's time already."""
+    """Return the script `date`. It skips Python while the clock is unmoved, or if libfaketime already moves it."""
     date = shlex.quote(real)
     return (
         f'#!/bin/sh\n[ -e {FOLDER}/{SETTING} ] && [ -z "$FAKETIME_TIMESTAMP_FILE" ] || exec {date} "$@"\n'
@@ -62,7 +61,7 @@ def arguments(real: str, words: Sequence[str], now: float) -> list[str]:
 
 
 def _timestamp(real: str, seconds: float) -> str:
-    """busybox and the Rust coreutils take whole seconds only."""
+    """Return a timestamp that the host's program accepts. busybox and the Rust coreutils take only whole seconds."""
     exact = f"@{seconds:.6f}"
     return exact if _ask(real, exact) else f"@{int(seconds)}"
 

@@ -52,7 +52,7 @@ class Order:
 
 
 def place(word: str) -> Place:
-    """A colon names a host, unless a slash stands before it."""
+    """Parse a source or a target. A colon ends a host's name, unless a slash comes before it."""
     if word.startswith("scp://"):
         host, _, path = word.removeprefix("scp://").partition("/")
         return Place(host.partition(":")[0], path or ".")
@@ -61,7 +61,7 @@ def place(word: str) -> Place:
 
 
 def parse(words: Sequence[str]) -> Order:
-    """Raises ssh.UsageError."""
+    """Parse scp's command line. Raises ssh.UsageError."""
     found = Order()
     rest = list(words)
     places = list[str]()
@@ -103,7 +103,7 @@ def parse(words: Sequence[str]) -> Order:
 
 
 def end(where: str, mode: str, flags: Sequence[str], paths: Iterable[str]) -> list[str]:
-    """The command for one end of a copy."""
+    """Return the command for one end of a copy."""
     words = [f"-{mode}", *flags, "--", *paths]
     if not where:
         return [sys.executable, "-P", "-m", "kubette.machines.commands.scp", *words]
@@ -119,7 +119,7 @@ def end(where: str, mode: str, flags: Sequence[str], paths: Iterable[str]) -> li
 
 
 def copy(order: Order) -> int:
-    """All sources, those of one machine in one stream."""
+    """Copy all sources, and return the exit code. Adjacent sources on one machine share a stream."""
     flags = [*order.flags, *(["-d"] if len(order.sources) > 1 else [])]
     failed = 0
     rest = list(order.sources)
@@ -141,7 +141,7 @@ def _complain(path: object, error: OSError | str) -> None:
 
 
 def give(paths: Sequence[str], recursive: bool, out: BinaryIO) -> int:
-    """One end: the files as a tar stream. What cannot be read is named, and the others go."""
+    """Write the files as a tar stream. Unreadable files are reported and skipped."""
     unread: list[OSError] = []
     with tarfile.open(fileobj=out, mode="w|", dereference=True) as stream:
         for path in paths:
@@ -181,7 +181,7 @@ def _add(stream: tarfile.TarFile, file: str, name: str) -> None:
 
 
 def take(target: str, must_be_folder: bool, preserve: bool, stream: BinaryIO) -> int:
-    """The other end: into `target` when that is a directory, else one source under that name."""
+    """Unpack a tar stream into `target` if that is a directory, or else under that name."""
     target = os.path.expanduser(target)
     into = os.path.isdir(target)
     if must_be_folder and not into:
@@ -227,7 +227,7 @@ def _put(members: tarfile.TarFile, member: tarfile.TarInfo, path: str, preserve:
 
 
 def main(argv: Sequence[str] | None = None) -> int:
-    """The program scp of a machine."""
+    """Run scp, and return its exit code."""
     try:
         order = parse(sys.argv[1:] if argv is None else argv)
         if order.mode == "f":

@@ -26,7 +26,7 @@ OF_USE = "Filop"  # the others would tunnel or multiplex: that is not here
 
 
 class UsageError(Exception):
-    """What ssh prints before its usage."""
+    """The command line is wrong. The message is printed before the usage."""
 
 
 @dataclass
@@ -39,7 +39,7 @@ class Destination:
 
 
 def parse(words: Sequence[str]) -> Destination:
-    """ssh's own way with options: they may also stand after the host, and end where the command begins."""
+    """Parse ssh's command line, in which options may follow the host and end where the command begins."""
     found = Destination()
     rest = list(words)
     while rest:
@@ -79,7 +79,7 @@ def parse(words: Sequence[str]) -> Destination:
 
 
 def machine_of(host: str, hosts: str) -> str:
-    """The machine's own name, which /etc/hosts knows by its address and other names."""
+    """Return the machine's name for an address or an alias in /etc/hosts."""
     for line in hosts.splitlines():
         words = line.partition("#")[0].split()
         if host in words and not words[0].startswith(("127.", "::1")):
@@ -88,7 +88,7 @@ def machine_of(host: str, hosts: str) -> str:
 
 
 def as_user(destination: Destination) -> list[str]:
-    """The command on the other machine. ssh joins its words for a shell there."""
+    """Return the command for the other machine. As with ssh, its words are joined for a shell."""
     line = " ".join(destination.command)
     if destination.user == "root":
         return [line] if line else []
@@ -137,7 +137,7 @@ def _fail(text: str) -> int:
 
 
 def main(argv: Sequence[str] | None = None) -> int:
-    """The program ssh of a machine."""
+    """Run ssh, and return its exit code."""
     words = list(sys.argv[1:] if argv is None else argv)
     if words == ["-V"]:
         print("kubette ssh: runs commands between the machines of a cluster", file=sys.stderr)

@@ -1,8 +1,8 @@
-"""The clocks of a cluster as files: `clock/` of its directory has the cluster's own, `clock/machines/NAME/` what that
-machine sees at `stdx.clock.FOLDER`.
+"""Stores the clocks of a cluster and its machines as files, in `clock/` and `clock/machines/NAME/`.
 
-Each has a `setting` (none until the clock is first moved), the `bell` that tells its readers of a new one, and
-`faketime`, the offset as libfaketime reads it. A machine's setting is the cluster's with the machine's skew.
+The kernel has one time of day, which even a time namespace cannot move. So each process adds the offset in `setting`,
+which for a machine includes its skew. Closing the named pipe `bell` wakes all readers, so that none has to poll.
+`faketime` holds the same offset for programs under libfaketime.
 """
 
 import contextlib
@@ -18,17 +18,17 @@ from kubette.stdx.clock import BELL, SETTING, SYSTEM_CLOCK
 from kubette.stdx.clock_setting import UNSET, Setting
 
 FAKETIME = "faketime"
-# a process that has not heard of a lower speed yet runs on at the old one, and must not have to go back
+# A process keeps the old speed until it reads a lower one. This margin keeps its time from going backwards then.
 HEARD_WITHIN_S = 0.25
 
 
 def folder(cluster_dir: layout.Layout, machine: str = "") -> Path:
-    """Of a machine, or of the cluster."""
+    """Return the clock directory of a machine, or that of the cluster."""
     return cluster_dir.root / "clock" / "machines" / machine if machine else cluster_dir.root / "clock"
 
 
 def read(cluster_dir: layout.Layout, machine: str = "") -> Setting:
-    """Raises SpecError."""
+    """Return the setting of a machine or of the cluster. Raises SpecError."""
     path = folder(cluster_dir, machine) / SETTING
     try:
         return clock_setting.parse(path.read_text())
@@ -39,12 +39,12 @@ def read(cluster_dir: layout.Layout, machine: str = "") -> Setting:
 
 
 def now(cluster_dir: layout.Layout, machine: str = "") -> float:
-    """The Unix time of a machine, or of the cluster, for a program on the host. Raises SpecError."""
+    """Return the Unix time of a machine, or of the cluster, for a program on the host. Raises SpecError."""
     return read(cluster_dir, machine).wall_at(SYSTEM_CLOCK.host_wall())
 
 
 def prepare(cluster_dir: layout.Layout, machine: str) -> Path:
-    """The directory for a machine that boots, with the cluster's time in it."""
+    """Bring a booting machine's clock directory up to date, and return it."""
     with locked(cluster_dir):
         _make(folder(cluster_dir, machine))
         _write(folder(cluster_dir, machine), _of_machine(read(cluster_dir), read(cluster_dir, machine)))
@@ -60,7 +60,7 @@ def adopt(cluster_dir: layout.Layout) -> None:
 
 @contextlib.contextmanager
 def locked(cluster_dir: layout.Layout) -> Iterator[None]:
-    """Around reading a setting and writing what is made of it."""
+    """Lock the clocks, so that two commands that read and then write a setting cannot lose a change."""
     _make(folder(cluster_dir))
     fd = os.open(folder(cluster_dir), os.O_RDONLY | os.O_DIRECTORY)
     try:
@@ -71,10 +71,7 @@ def locked(cluster_dir: layout.Layout) -> Iterator[None]:
 
 
 def set_cluster(cluster_dir: layout.Layout, setting: Setting) -> None:
-    """Machines keep their skews.
-
-    The cluster's own file is written first: from it a machine's is repaired when it boots.
-    """
+    """Set all clocks, and keep the skews. Only the cluster's file is synced, as a boot derives the others from it."""
     machines = [path.name for path in sorted(folder(cluster_dir).glob("machines/*"))]
     settings = {"": setting} | {machine: _of_machine(setting, read(cluster_dir, machine)) for machine in machines}
     for machine, own in settings.items():
@@ -91,10 +88,7 @@ def set_speed(cluster_dir: layout.Layout, speed: float) -> None:
 
 
 def calm(cluster_dir: layout.Layout) -> None:
-    """For a cluster that goes down: a night at speed would be the end of its certificates.
-
-    A damaged setting is no reason to stay up.
-    """
+    """Try to reset a stopped cluster's clock to normal speed, or its certificates could expire overnight."""
     with contextlib.suppress(OSError, spec.SpecError):
         if read(cluster_dir).speed != 1:
             with locked(cluster_dir):
@@ -118,7 +112,7 @@ def _of_machine(cluster: Setting, before: Setting) -> Setting:
 
 
 def _make(path: Path) -> None:
-    """Readable for all, whatever the umask: containers run as any user."""
+    """Create a clock directory that everybody can read, because containers run as any user."""
     if not (path / BELL).is_fifo():
         path.mkdir(parents=True, exist_ok=True)
         path.chmod(0o755)

@@ -86,7 +86,7 @@ _NETWORK = {
 
 
 def files(cluster: spec.Cluster, snapshotter: str) -> dict[str, tuple[str, int]]:
-    """As `etc_files.files`."""
+    """Return the text and the mode of each file, by its path below the machine's root."""
     pause = releases.companions(releases.parse(cluster.kubernetes_version).minor).pause
     hosts = {name: _HOSTS.format(port=CATALOGUE_PORT, registry=registry) for name, registry in REGISTRIES.items()}
     hosts |= {f"localhost:{port}": f'[host."http://{spec.HOST_NAME}:{port}"]\n' for port in cluster.host_ports}

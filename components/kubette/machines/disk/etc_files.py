@@ -60,7 +60,7 @@ alias ll='ls -l'
 
 
 def hosts(machine: spec.Machine, cluster: spec.Cluster) -> str:
-    """/etc/hosts: every machine knows every other by name."""
+    """Return /etc/hosts, which names every machine."""
     lines = ["127.0.0.1 localhost", "::1 localhost ip6-localhost ip6-loopback"]
     if cluster.uses_load_balancer:
         lines.append(f"{spec.LOAD_BALANCER_ADDRESS} loadbalancer")
@@ -74,7 +74,7 @@ def _resolv_conf(cluster: spec.Cluster) -> str:
 
 
 def files(machine: spec.Machine, cluster: spec.Cluster, machine_id: str) -> dict[str, tuple[str, int]]:
-    """Path (relative to the machine's root) to text and mode."""
+    """Return the text and the mode of each file, by its path below the machine's root."""
     own = machine.role == "etcd"
     accounts = (*_ACCOUNTS, *([("etcd", ETCD_ID, "/var/lib/etcd-data", "/usr/sbin/nologin")] if own else []))
     groups = (*_GROUPS, *_MORE_GROUPS, *([("etcd", ETCD_ID)] if own else []))
@@ -116,6 +116,6 @@ def files(machine: spec.Machine, cluster: spec.Cluster, machine_id: str) -> dict
 
 
 def environment(text: str) -> dict[str, str]:
-    """/etc/environment as pam_env reads it: NAME=value lines."""
+    """Parse the NAME=value lines of /etc/environment, as pam_env does."""
     pairs = (line.partition("=") for line in text.splitlines() if "=" in line and not line.lstrip().startswith("#"))
     return {name.strip(): value.strip().strip("\"'") for name, _, value in pairs}

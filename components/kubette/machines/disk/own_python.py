@@ -20,14 +20,14 @@ _ENTERED = "KUBETTE_OWN_PYTHON"
 
 
 def personal_folders(path: Sequence[str], environ: Mapping[str, str], user_site: str, package_root: str) -> list[str]:
-    """The directories of sys.path that only this user's processes have; none when the package is not in one of them."""
+    """Return the directories of sys.path that only this user has, if the package is in one of them."""
     named = [os.path.abspath(folder) for folder in environ.get("PYTHONPATH", "").split(os.pathsep) if folder]
     found = [folder for folder in path if folder in (*named, user_site)]
     return found if package_root in found else []
 
 
 def folders() -> list[str]:
-    """What an environment of the cluster's has to name; empty when the one that runs will do."""
+    """Return the directories that the cluster's environment must list, or none if the current one suffices."""
     found = personal_folders(sys.path, os.environ, site.getusersitepackages(), str(Path(package.DIRECTORY).parent))
     strange = [hop for hop in interpreter.python_hops()[1:] if not interpreter.is_shown(hop)]
     of_prefix = [folder for folder in sys.path if Path(folder).is_relative_to(sys.prefix)]
@@ -37,7 +37,7 @@ def folders() -> list[str]:
 
 
 def write(target: Path, named: Sequence[str]) -> Path:
-    """The environment, in `target`; returns its Python."""
+    """Create the virtual environment in `target`, and return its Python."""
     python = target / "bin/python"
     base = interpreter.python_hops()[-1]
     packages = Path(sysconfig.get_path("purelib", "venv", {"base": str(target), "platbase": str(target)}))
@@ -51,7 +51,7 @@ def write(target: Path, named: Sequence[str]) -> Path:
 
 
 def enter(target: Path) -> None:
-    """Begin this command again in a Python of its own, where the one that runs is not found on machines."""
+    """Execute this command again in the cluster's environment, if machines could not use the current one."""
     if os.environ.pop(_ENTERED, None) or Path(sysconfig.get_path("purelib"), interpreter.PATH_FILE).exists():
         return
     if named := folders():

@@ -1,8 +1,4 @@
-"""What a machine needs beyond the usual so that real node programs run on it: containerd and runc, upstream's kubelet
-and kube-proxy.
-
-For root only.
-"""
+"""Prepares a machine for the real containerd, runc, kubelet and kube-proxy. This needs root."""
 
 import os
 import shutil
@@ -47,7 +43,7 @@ def _cni_folder() -> Path | None:
 
 
 def refusal() -> str:
-    """Why this host cannot give machines the real containerd; nothing if it can."""
+    """Return why this host cannot run the real containerd on machines, or an empty string."""
     if os.geteuid() != 0:
         return "--runtime=containerd needs root; the embedded runtime does not"
     missing = {name: package for name, package in PROGRAMS.items() if not shutil.which(name, path=SEARCH_PATH)}
@@ -63,7 +59,7 @@ def refusal() -> str:
 
 
 def snapshotter(root: Path) -> str:
-    """No overlay writes to another one, and the disk of a container is one."""
+    """Return containerd's snapshotter. An overlay cannot write to another overlay, such as a container's disk."""
     device = root.stat().st_dev
     lines = Path("/proc/self/mountinfo").read_text().splitlines()
     is_overlay = any(
@@ -73,10 +69,7 @@ def snapshotter(root: Path) -> str:
 
 
 def install_plugins(root: Path, is_complete: bool = False) -> None:
-    """Into the machine's own /opt/cni/bin, where a network add-on puts its plugins too.
-
-    An add-on may rely on any of the reference plugins. The default network needs only a few.
-    """
+    """Copy CNI plugins to /opt/cni/bin: those of the default network, or all, since an add-on may need any."""
     source = _cni_folder()
     target = root / "opt/cni/bin"
     if source is not None and not target.exists():
@@ -86,7 +79,7 @@ def install_plugins(root: Path, is_complete: bool = False) -> None:
 
 
 def equip() -> None:
-    """By PID 1, in the machine's finished tree."""
+    """Cover the host-wide sysctls with plain files, so that the kubelet and kube-proxy cannot change the host."""
     folder = Path("/run/kubette/settings")
     folder.mkdir(parents=True)
     for path, value in OWN_SETTINGS.items():

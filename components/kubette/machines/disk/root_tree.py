@@ -158,7 +158,7 @@ def seed(root: Path, machine: spec.Machine, cluster: spec.Cluster) -> None:
 
 
 def _architecture() -> str:
-    """As Debian calls it."""
+    """Return Debian's name for the host's architecture."""
     machine = os.uname().machine
     return {"x86_64": "amd64", "aarch64": "arm64"}.get(machine, machine)
 
@@ -189,11 +189,7 @@ def _copy_entry(source: str, target: str) -> None:
 
 
 def write_units(target: Path) -> None:
-    """As packages install them.
-
-    The package's own have the owner and the umask of whoever installed kubette: to a user's machines, root's files are
-    nobody's.
-    """
+    """Copy our unit files with fixed modes. In a user namespace, originals of root's would belong to nobody."""
     for source in [shipped_files.UNITS, *sorted(shipped_files.UNITS.rglob("*"))]:
         copy = target / source.relative_to(shipped_files.UNITS)
         if source.is_dir():
@@ -207,12 +203,12 @@ def write_units(target: Path) -> None:
 def assemble(
     root: Path, cluster_dir: layout.Layout, sockets: dict[str, Path], own_clock: Path, mounts: Sequence[spec.Mount] = ()
 ) -> None:
-    """Put the tree together and make it the root.
+    """Mount the machine's tree and make it the root.
 
-    Called by the machine's PID 1, in its own mount and pid namespaces.
+    PID 1 must call this, because a new /proc shows the PID namespace of the process that mounts it.
     """
-    namespaces.make_mounts_private()
-    namespaces.bind(root, root)
+    namespaces.make_mounts_private()  # Otherwise the mounts below could appear on the host too.
+    namespaces.bind(root, root)  # pivot_root takes only a mount point.
     os.chdir(root)
     system_directories.assemble(root, cluster_dir.programs)
     # Before the trees: Python or the state may well live under the host's /tmp.
@@ -273,12 +269,12 @@ def _fresh_directories(root: Path) -> None:
     namespaces.mount("proc", root / "proc", "proc", MS_NOSUID | MS_NODEV | MS_NOEXEC)
     try:
         namespaces.mount("sysfs", root / "sys", "sysfs", MS_NOSUID | MS_NODEV | MS_NOEXEC | MS_RDONLY)
-    except OSError:
+    except OSError:  # A user namespace gets no new sysfs where parts of the host's are covered, as in a container.
         namespaces.bind("/sys", root / "sys", read_only=True)
 
 
 def _bind_sockets(root: Path, sockets: dict[str, Path]) -> None:
-    """The supervisor's sockets by their paths on the machine, in a directory that only root may enter."""
+    """Mount the supervisor's sockets on the machine, in a directory that only root may enter."""
     for path, source in sockets.items():
         target = root / path.lstrip("/")
         target.parent.mkdir(mode=0o700, exist_ok=True)
@@ -339,11 +335,11 @@ def _loop_devices(dev: Path) -> None:
 
 
 def _protect_host() -> None:
-    """Where no user namespace stands between machine and host (root), keep the host's kernel settings out of reach."""
+    """Make the host's sysctls read-only. Root's machines have no user namespace that would protect them."""
     if not _is_hosts_root():
         return
     for path in ("/proc/sys/net", "/proc/sys"):
-        namespaces.bind(path, path)
+        namespaces.bind(path, path)  # Only a mount of its own can have its own flags.
     _read_only_alone("/proc/sys")
     if os.path.exists("/proc/sysrq-trigger"):
         namespaces.bind("/dev/null", "/proc/sysrq-trigger")
@@ -354,13 +350,13 @@ def _is_hosts_root() -> bool:
 
 
 def drop_capabilities(but: str = "") -> None:
-    """What no program of a machine may have, from the next one that is executed on."""
+    """Deny the capabilities that reach the host's hardware and clock to all programs executed from now on."""
     if _is_hosts_root():
         for name in CAPABILITIES_DROPPED.keys() - {but}:
             namespaces.drop_capability_bound(CAPABILITIES_DROPPED[name])
 
 
 def _read_only_alone(path: str) -> None:
-    """Read-only without the mounts below (net's settings belong to the machine's own network namespace)."""
+    """Make one mount read-only, but not those below it: /proc/sys/net belongs to the machine's own namespace."""
     kept = os.statvfs(path).f_flag & (MS_NOSUID | MS_NODEV | MS_NOEXEC)
     namespaces.mount("none", path, flags=syscalls.MS_REMOUNT | syscalls.MS_BIND | MS_RDONLY | kept)

@@ -97,7 +97,7 @@ def _copy_programs(source: Path, own_programs: Path) -> None:
 
 
 def _cover_host_programs(source: Path, target: Path) -> None:
-    """Unit files name /usr/bin, where the host may have the real program."""
+    """Mount our programs over the host's of the same name, because unit files start them from /usr/bin."""
     for program in source.iterdir():
         of_host = target / program.name
         if of_host.is_file() and not of_host.is_symlink():

@@ -3,7 +3,7 @@
 from collections.abc import Callable
 
 from kubette.api import hollow_nodes
-from kubette.apimachinery.objects import Object
+from kubette.apimachinery import k8s
 from kubette.client import resources
 from kubette.client.informer import Informer
 from kubette.client.rest import Client
@@ -58,8 +58,8 @@ class ApiSession:
         if self._watches_slices:
             await self.slices.wait_synced()
 
-    def _maybe_watch_slices(self, service: Object) -> None:
-        """Most clusters never need this watch, which is costly in a large one."""
+    def _maybe_watch_slices(self, service: k8s.Service) -> None:
+        """Start watching EndpointSlices when a Service needs them. Most never do, and the watch can be costly."""
         if not self._watches_slices and bindings.needs_endpoints(service):
             self._watches_slices = True
             self._scope.start(self.slices.run(), "endpoint slices")

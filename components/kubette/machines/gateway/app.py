@@ -20,7 +20,7 @@ import signal
 import socket
 from collections.abc import Sequence
 from pathlib import Path
-from typing import TYPE_CHECKING, Any
+from typing import TYPE_CHECKING
 
 from kubette.component_base import logs, run
 from kubette.machines import layout, spec
@@ -31,6 +31,7 @@ from kubette.machines.gateway.host_listeners import LISTEN_BACKLOG, HostListener
 from kubette.machines.gateway.load_balancer import LoadBalancer
 from kubette.machines.gateway.service_balancers import bindings
 from kubette.machines.isolation import namespaces
+from kubette.machines.statuses import GatewayStatus, PortStatus
 from kubette.stdx import nftables, tasks
 
 if TYPE_CHECKING:
@@ -73,7 +74,7 @@ def _changed_at(path: Path) -> int:
 
 
 class Gateway:
-    """Everything of one cluster's surroundings."""
+    """Serves the load balancers, routes, ports and egress of one cluster."""
 
     def __init__(
         self,
@@ -174,7 +175,7 @@ class Gateway:
         stop.set()
 
     def _set_cluster(self, cluster: spec.Cluster) -> None:
-        """Machines were added or removed."""
+        """Follow the addition or removal of machines."""
         former_admin = self._admin
         former_endpoint = self._cluster.endpoint
         self._cluster = cluster
@@ -189,9 +190,7 @@ class Gateway:
     # Objects
 
     async def _follow_api(self) -> None:
-        """Watch Nodes and Services with the admin's certificate, as soon as it is there; again when told to reload, and
-        when it is another.
-        """
+        """Keep a session with the API once the admin's kubeconfig exists, and start a new one at each reload."""
         from kubette.client import rest
         from kubette.client.kubeconfig import KubeconfigError, from_file
         from kubette.machines.gateway.api_session import ApiSession
@@ -219,7 +218,7 @@ class Gateway:
         self._wake.set()
 
     async def _watch_admin_file(self) -> None:
-        """Whoever types kubeadm on the machines does not tell us when there is a cluster, or another one."""
+        """Reload when the admin's kubeconfig changes, because a user who runs kubeadm does not tell the gateway."""
         seen = _changed_at(self._admin)
         while True:
             await asyncio.sleep(ADMIN_POLL_S)
@@ -257,7 +256,7 @@ class Gateway:
         return host_bindings.candidates(destination, self._cluster, self._on, self._turn)
 
     def _report(self) -> None:
-        status: dict[str, Any] = {
+        status: GatewayStatus = {
             "routes": dict(sorted(self._routes.items())),
             "wayOut": self._egress,
             "policyRefusal": self._policy_refusal,
@@ -266,7 +265,7 @@ class Gateway:
             "ports": [],
         }
         for listener in self._listeners.all():
-            port = {"port": listener.binding.port, "protocol": listener.binding.protocol}
+            port: PortStatus = {"port": listener.binding.port, "protocol": listener.binding.protocol}
             if listener.destination.purpose != host_bindings.NODE_PORT:
                 status["ports"].append(listener.to_json())
             elif listener.error:

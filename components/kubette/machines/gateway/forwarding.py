@@ -128,7 +128,7 @@ class _Inbound(_End):
         return super().eof_received()
 
     def link(self, machine: str, outbound: _End) -> None:
-        """There is a machine: pass on what came early, and go on."""
+        """Attach the connection to a machine, and pass on what the client has sent so far."""
         assert self.transport is not None
         assert outbound.transport is not None
         self.machine = machine

@@ -1,13 +1,13 @@
 """Pure: which ports of the host lead into a cluster, and to which machines or pods."""
 
 import ipaddress
-from collections.abc import Collection, Iterable, Iterator, Mapping
+from collections.abc import Collection, Iterable, Iterator
 from dataclasses import dataclass, replace
-from typing import Any
 
-from kubette.apimachinery.objects import Object
+from kubette.apimachinery import k8s
 from kubette.machines import spec
 from kubette.machines.gateway import node_ports
+from kubette.machines.statuses import PortStatus
 
 NODE_PORT = "node port"
 MAPPED_PORT = "port"  # from the cluster's configuration
@@ -57,7 +57,7 @@ class Destination:
         return any(address in ipaddress.ip_network(each, strict=False) for each in self.source_ranges)
 
 
-def of_node_ports(cluster: spec.Cluster, services: Iterable[Object]) -> dict[Binding, Destination]:
+def of_node_ports(cluster: spec.Cluster, services: Iterable[k8s.Service]) -> dict[Binding, Destination]:
     wanted = {}
     for port, service in node_ports.wanted_ports(services).items():
         binding = Binding(cluster.listen_address, port.port, port.protocol)
@@ -116,7 +116,7 @@ def substitutes(binding: Binding, wanted: Collection[Binding]) -> Iterator[int]:
     yield 0  # The kernel chooses.
 
 
-def complaint(port: Mapping[str, Any]) -> str:
+def complaint(port: PortStatus) -> str:
     """Say why a port in the gateway's status is not open, and which port serves instead."""
     text = f"port {port['port']}/{port['protocol']}"
     if port["service"]:

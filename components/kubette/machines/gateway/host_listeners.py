@@ -6,12 +6,12 @@ import errno
 import socket
 from collections.abc import Callable, Collection, Sequence
 from dataclasses import dataclass
-from typing import Any
 
 from kubette.component_base import logs
 from kubette.machines.gateway import forwarding, host_bindings
 from kubette.machines.gateway.host_bindings import ANY_ADDRESS, Binding, Destination
 from kubette.machines.host import port_holder
+from kubette.machines.statuses import PortStatus
 from kubette.stdx import tasks
 
 log = logs.logger(__name__)
@@ -31,7 +31,7 @@ class Listener:
     open_port: int = 0
     error: str = ""
 
-    def to_json(self) -> dict[str, Any]:
+    def to_json(self) -> PortStatus:
         return {
             "purpose": self.destination.purpose,
             "service": self.destination.service,
@@ -116,7 +116,7 @@ class HostListeners:
         await listener.forwarder.start(sock)
 
     def _shares_port(self, listener: Listener, port: int) -> bool:
-        """Whether this is a Service's own address, and this cluster has the same port open on every address."""
+        """Return whether this is a Service's own address, and this cluster has the same port open on every address."""
         if listener.destination.purpose != host_bindings.LOAD_BALANCER_PORT:
             return False
         for other in self._listeners.values():
@@ -154,7 +154,7 @@ async def _close(listener: Listener) -> None:
 
 
 def _bind(binding: Binding, is_shared: bool) -> socket.socket:
-    """Runs in the host's thread."""
+    """Open a listening socket. This must run in the thread that stayed in the host's network."""
     family = socket.AF_INET6 if ":" in binding.address else socket.AF_INET
     is_tcp = binding.protocol == "TCP"
     sock = socket.socket(family, socket.SOCK_STREAM if is_tcp else socket.SOCK_DGRAM)

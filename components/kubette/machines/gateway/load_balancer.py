@@ -63,7 +63,7 @@ class LoadBalancer:
                 self._on_down(backend.machine.name)
 
     def candidates(self) -> list[Candidate]:
-        """Round robin over those that are up; when none is known to be, all that have power."""
+        """Return the powered machines in round-robin order, with the healthy ones first."""
         self._turn += 1
         rotated = self.backends[self._turn % len(self.backends) :] + self.backends[: self._turn % len(self.backends)]
         powered = [b for b in rotated if b.has_power]
@@ -87,10 +87,7 @@ class LoadBalancer:
         self.note(backend, await _answers(backend, context))
 
     def note(self, backend: Backend, is_well: bool) -> None:
-        """One more health check.
-
-        Connections leave a server that does not answer once there is one that does: a slow server is better than none.
-        """
+        """Record a health check. A failing server loses its connections only if another server is up."""
         was_up = backend.is_up
         backend.failures = 0 if is_well else min(backend.failures + 1, FALL)
         if backend.is_up == was_up:

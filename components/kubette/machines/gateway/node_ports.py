@@ -1,10 +1,10 @@
 """Pure: what the cloud owes to a cluster's objects: routes to the nodes' pod networks, and open node ports."""
 
 import ipaddress
-from collections.abc import Iterable
+from collections.abc import Callable, Iterable
 from dataclasses import dataclass
 
-from kubette.apimachinery.objects import Object
+from kubette.apimachinery import k8s
 
 
 @dataclass(frozen=True, slots=True, order=True)
@@ -15,8 +15,8 @@ class NodePort:
     protocol: str  # "TCP" or "UDP"
 
 
-def wanted_ports(services: Iterable[Object]) -> dict[NodePort, str]:
-    """Every node port, with the service it belongs to (`namespace/name`). SCTP has no user-space forwarder."""
+def wanted_ports(services: Iterable[k8s.Service]) -> dict[NodePort, str]:
+    """Return each node port with its Service's `namespace/name`. SCTP is left out, as we cannot forward it."""
     ports: dict[NodePort, str] = {}
     for service in services:
         spec = service.get("spec") or {}
@@ -33,8 +33,8 @@ def wanted_ports(services: Iterable[Object]) -> dict[NodePort, str]:
     return ports
 
 
-def wanted_routes(nodes: Iterable[Object]) -> dict[str, str]:
-    """Pod network to the address of its machine, for IPv4. What is not a network or an address makes no route."""
+def wanted_routes(nodes: Iterable[k8s.Node]) -> dict[str, str]:
+    """Return the node's address for each valid IPv4 pod network."""
     routes: dict[str, str] = {}
     for node in nodes:
         spec = node.get("spec") or {}
@@ -49,20 +49,14 @@ def wanted_routes(nodes: Iterable[Object]) -> dict[str, str]:
         )
         networks = spec.get("podCIDRs") or ([spec["podCIDR"]] if spec.get("podCIDR") else [])
         for network in networks:
-            if address and _is_ipv4_network(network):
+            if address and _is_ipv4(network, ipaddress.IPv4Network):
                 routes[network] = address
     return routes
 
 
-def _is_ipv4(text: str) -> bool:
+def _is_ipv4(text: str, parse: Callable[[str], object] = ipaddress.IPv4Address) -> bool:
     try:
-        return ipaddress.ip_address(text).version == 4
+        parse(text)
     except ValueError:
         return False
-
-
-def _is_ipv4_network(text: str) -> bool:
-    try:
-        return ipaddress.ip_network(text).version == 4
-    except ValueError:
-        return False
+    return True

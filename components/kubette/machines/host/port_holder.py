@@ -9,7 +9,7 @@ _GATEWAY = "kubette: gateway "
 
 
 def holder(port: int, protocol: str) -> str:
-    """`cluster "first"`, `nginx (pid 42)` or `another process`; of the network that the calling thread is in."""
+    """Describe who holds a port in the calling thread's network, such as `cluster "first"` or `nginx (pid 42)`."""
     sockets = {
         f"socket:[{inode}]" for table in (protocol.lower(), f"{protocol.lower()}6") for inode in _inodes(table, port)
     }
@@ -21,7 +21,7 @@ def holder(port: int, protocol: str) -> str:
 
 
 def _inodes(table: str, port: int) -> list[str]:
-    """Of the sockets that listen on a port, in a table of the kernel's (proc(5))."""
+    """Return the inodes of the sockets that listen on a port, from a table in /proc/net."""
     try:
         rows = [line.split() for line in Path("/proc/thread-self/net", table).read_text().splitlines()[1:]]
     except OSError:

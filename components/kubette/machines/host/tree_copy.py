@@ -21,10 +21,7 @@ _CHANGED_MEANWHILE = (errno.ENOENT, errno.ENOTDIR, errno.ELOOP, errno.EISDIR, er
 
 
 class TreeCopy:
-    """Of the directory `source` at `target`, which must not exist.
-
-    Raises OSError with the path that could not be copied.
-    """
+    """Copies `source` to `target`, which must not exist. A failure raises OSError with the path."""
 
     def __init__(self, source: Path, target: Path) -> None:
         self._source = source
@@ -37,14 +34,11 @@ class TreeCopy:
         self._distrusted: Collection[int] = ()
 
     def draft(self) -> None:
-        """While the source is being written."""
+        """Make a first copy while the source is still being written."""
         self._run(is_draft=True, distrusted=())
 
     def finish(self, distrusted: Collection[int] = ()) -> None:
-        """While nobody writes.
-
-        `distrusted` are inodes that change without their ctime, as those do that are mapped into memory.
-        """
+        """Complete the copy while nobody writes. `distrusted` inodes, such as mapped ones, change without a ctime."""
         self._run(is_draft=False, distrusted=distrusted)
 
     def _run(self, is_draft: bool, distrusted: Collection[int]) -> None:
@@ -121,7 +115,7 @@ def _remove(folder: int, name: str) -> None:
 
 
 def _copy_file(source: int, target: int, name: str) -> None:
-    """Zeros become holes: etcd's log is 64 MB of them, which its first fsync would have to write."""
+    """Copy a file, and turn zeros into holes. etcd's log has 64 MB of them, which its first fsync would write."""
     with (
         _opened(name, _READ, source) as original,
         _opened(name, os.O_WRONLY | os.O_CREAT | os.O_EXCL | os.O_CLOEXEC, target) as copy,
@@ -154,7 +148,7 @@ def _copy_special(source: int, target: int, name: str, found: os.stat_result) ->
 
 
 def _take_attributes(original: int, copy: int) -> None:
-    """The owner first: to change it clears set-uid bits and capabilities."""
+    """Copy a file's metadata. The owner comes first, because changing it clears set-uid bits and capabilities."""
     found = os.fstat(original)
     os.fchown(copy, found.st_uid, found.st_gid)
     os.fchmod(copy, stat.S_IMODE(found.st_mode))

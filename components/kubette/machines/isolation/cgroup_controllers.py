@@ -21,7 +21,7 @@ _QUIET = syscalls.MS_NOSUID | syscalls.MS_NODEV | syscalls.MS_NOEXEC
 
 @dataclass(frozen=True, slots=True)
 class Hierarchy:
-    """One of version 1, and a process's group in it."""
+    """A hierarchy of cgroup v1, and a process's cgroup in it."""
 
     controllers: str  # "cpu,cpuacct", "name=systemd"
     mount_point: Path
@@ -29,12 +29,12 @@ class Hierarchy:
 
     @property
     def has_limits(self) -> bool:
-        """Whether the embedded runtime sets or reads anything in it."""
+        """Return whether the embedded runtime sets or reads anything in it."""
         return any(name in control_groups.CONTROLLERS.values() for name in self.controllers.split(","))
 
 
 def parse_hierarchies(mountinfo: str, membership: str) -> list[Hierarchy]:
-    """From /proc/self/mountinfo and /proc/PID/cgroup; none on a host whose controllers are of version 2."""
+    """Return the v1 hierarchies in /proc/self/mountinfo and /proc/PID/cgroup. A host with cgroup v2 has none."""
     mounts = [line.split() for line in mountinfo.splitlines() if " - cgroup " in line]
     found = {}
     for _, controllers, path in (line.split(":", 2) for line in membership.splitlines()):
@@ -51,7 +51,7 @@ def hierarchies(pid: int | str = "self") -> list[Hierarchy]:
 
 
 def wanted(for_runc: bool) -> list[Hierarchy]:
-    """Version 1: the hierarchies that a machine gets. Without runc it can do with fewer, or with none."""
+    """Return the v1 hierarchies that a machine gets. Without runc it can do with fewer, or with none."""
     if for_runc:
         return hierarchies()
     writable = []
@@ -64,7 +64,7 @@ def wanted(for_runc: bool) -> list[Hierarchy]:
 
 
 def handed_down(group: Path) -> list[str]:
-    """Version 2: the controllers that the groups inside this one have."""
+    """Return the v2 controllers that are enabled for a cgroup's children."""
     try:
         return (group / "cgroup.subtree_control").read_text().split()
     except OSError:
@@ -72,7 +72,7 @@ def handed_down(group: Path) -> list[str]:
 
 
 def hand_down(group: Path) -> list[str]:
-    """Version 2: let them have all of this one's. Returns which they have."""
+    """Try to enable all of a cgroup's v2 controllers for its children, and return the enabled ones."""
     own = (group / "cgroup.controllers").read_text().split()
     for name in own if "memory" in own else ():
         with contextlib.suppress(OSError):
@@ -81,7 +81,7 @@ def hand_down(group: Path) -> list[str]:
 
 
 def join(hierarchy: Hierarchy, *names: str) -> None:
-    """Version 1: move the calling process that far below the hierarchy's group."""
+    """Move the calling process into the v1 cgroup `names` below the hierarchy's group."""
     group = hierarchy.group
     for name in names:
         group /= name
@@ -93,7 +93,7 @@ def join(hierarchy: Hierarchy, *names: str) -> None:
 
 
 def join_wanted(names: Sequence[str], for_runc: bool) -> list[Hierarchy]:
-    """Version 1: enter a machine's cgroups, and return their hierarchies. Raises OSError for one that it needs."""
+    """Enter a machine's v1 cgroups, and return their hierarchies. Raises OSError if a needed one fails."""
     joined = []
     for hierarchy in wanted(for_runc):
         try:
@@ -107,7 +107,7 @@ def join_wanted(names: Sequence[str], for_runc: bool) -> list[Hierarchy]:
 
 
 def mount_own(shown: list[Hierarchy], has_namespace: bool) -> None:
-    """By PID 1 of the machine: its own groups, laid out as the host's are."""
+    """Mount the machine's cgroups in the host's layout. Its cgroup namespace makes them look like the roots."""
     target = control_groups.MOUNT_POINT
     if not shown:
         with contextlib.suppress(OSError):  # a machine does without

@@ -1,7 +1,6 @@
-"""The cgroup of a machine (cgroup v2), where the host lets us make one: it freezes, counts and ends a machine as a
-whole.
+"""Gives each machine a cgroup v2, which freezes and counts all its processes at once.
 
-Everything works without it too; then processes are found by their namespaces.
+Where the host forbids that, the processes are found by their namespaces.
 """
 
 import contextlib
@@ -16,7 +15,7 @@ _MARK = stat.S_ISVTX
 
 
 def hierarchy() -> Path | None:
-    """Where cgroup v2 is mounted (on a hybrid host: /sys/fs/cgroup/unified)."""
+    """Return where cgroup v2 is mounted (on a hybrid host: /sys/fs/cgroup/unified)."""
     for line in Path("/proc/self/mountinfo").read_text().splitlines():
         left, _, right = line.partition(" - ")
         if right.startswith("cgroup2 "):
@@ -25,7 +24,7 @@ def hierarchy() -> Path | None:
 
 
 def _own(base: Path) -> Path:
-    """The group this process is in."""
+    """Return the group this process is in."""
     for line in Path("/proc/self/cgroup").read_text().splitlines():
         if line.startswith("0::"):
             return base / line[3:].strip().lstrip("/")
@@ -33,16 +32,13 @@ def _own(base: Path) -> Path:
 
 
 def _ancestry(base: Path) -> list[Path]:
-    """The group this process is in, and those above it."""
+    """Return the group this process is in, and those above it."""
     own = _own(base)
     return [group for group in (own, *own.parents) if group.is_relative_to(base)]
 
 
 def make_with_controllers(cluster: str) -> Path:
-    """`make` for machines that run runc, which cannot do without.
-
-    Of version 2 they are taken from the top, as Docker does. Raises OSError.
-    """
+    """Create a cluster's cgroup with the controllers that runc needs, at the top as Docker does. Raises OSError."""
     base = hierarchy()
     if base is not None and not cgroup_controllers.hierarchies():
         if missing := [name for name in cgroup_controllers.NEEDED if name not in cgroup_controllers.hand_down(base)]:
@@ -59,10 +55,9 @@ def make_with_controllers(cluster: str) -> Path:
 
 
 def make(cluster: str) -> Path | None:
-    """A group for a cluster's machines; None where that is forbidden.
+    """Create a cluster's cgroup, or return None if that is forbidden.
 
-    The caller's own group has processes, and so hands no controllers down: the nearest above it that does, and is ours,
-    is preferred.
+    A cgroup with processes, such as the caller's, cannot give its children controllers. So an ancestor is preferred.
     """
     base = hierarchy()
     if base is None:
@@ -141,9 +136,7 @@ def freeze(group: Path, frozen: bool) -> bool:
 
 
 def remove(cluster_group: Path, machine: str = "") -> None:
-    """Remove the groups of a cluster, or of one machine, that have no process any more: in every hierarchy, and with
-    the groups inside.
-    """
+    """Remove the empty cgroups of a cluster or of one machine, in every hierarchy."""
     for group in (cluster_group, *(each.group / cluster_group.name for each in cgroup_controllers.hierarchies())):
         for folder, _, _ in os.walk(group / machine, topdown=False):
             with contextlib.suppress(OSError):
@@ -151,9 +144,7 @@ def remove(cluster_group: Path, machine: str = "") -> None:
 
 
 def remove_leftovers(cluster: str) -> None:
-    """Remove the groups that killed supervisors of clusters of this name could not remove themselves; those of the
-    living stay.
-    """
+    """Remove the cgroups that killed supervisors of this cluster's name have left."""
     base = hierarchy()
     if base is None:
         return
@@ -175,7 +166,7 @@ def _is_leftover(group: Path) -> bool:
 
 
 def _is_alive(pid: int) -> bool:
-    """A zombie is not: it only waits for its parent to look."""
+    """Return whether a process exists and is not a zombie."""
     try:
         return Path(f"/proc/{pid}/stat").read_text().rpartition(")")[2].split()[0] != "Z"
     except (OSError, IndexError):

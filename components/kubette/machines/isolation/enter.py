@@ -1,7 +1,6 @@
-"""Enters a machine: run a program in all namespaces of its PID 1 (what `nsenter -t PID -a` does, with ssh's manners).
+"""Runs a program in a machine's namespaces, like `nsenter -t PID -a`, but with a login environment and a terminal.
 
-The program gets a terminal of the machine's own when ours is one, a login environment, and its exit status is passed
-on.
+The program is always a child, because entering a PID namespace affects only the caller's later children.
 """
 
 import contextlib
@@ -50,6 +49,7 @@ def join(pid: int) -> None:
     """Move the calling process into the namespaces of `pid`. Its next children are in the machine."""
     fds = []
     try:
+        # All are opened before any is entered, because the host's /proc is out of sight afterwards.
         for kind, flag in _ORDER:
             path = f"/proc/{pid}/ns/{kind}"
             if os.stat(path).st_ino != os.stat(f"/proc/self/ns/{kind}").st_ino:
@@ -94,7 +94,7 @@ def login_shell() -> str:
 
 
 def environment(term: str) -> dict[str, str]:
-    """A login's environment, once inside the machine."""
+    """Return a login's environment, once inside the machine."""
     pairs = {
         "PATH": etc_files.PATH,
         "HOME": "/root",
@@ -111,10 +111,7 @@ def environment(term: str) -> dict[str, str]:
 
 
 def command_line(command: Sequence[str]) -> tuple[str, list[str]]:
-    """The program and its arguments.
-
-    No command is a login shell; one word is a shell's line, as with ssh; several are taken exactly as they are.
-    """
+    """Return the program and its argv. No words mean a login shell, and one word is a shell line, as with ssh."""
     shell = login_shell()
     if not command:
         return shell, ["-" + os.path.basename(shell)]
@@ -173,10 +170,7 @@ def _call(work: Callable[[], int], variables: Mapping[str, str]) -> int:
 
 
 def run(pid: int, command: Command, extra_environment: Mapping[str, str] | None = None, terminal: bool = True) -> int:
-    """Run `command` with this process's own standard streams and return its exit status.
-
-    The calling process stays in the machine.
-    """
+    """Run `command` with our standard streams, and return its exit status. The caller stays in the machine."""
     join(pid)
     _meet_tracer()
     extra = extra_environment or {}

@@ -106,10 +106,10 @@ def make_mounts_private() -> None:
 
 
 def enter_user_namespace() -> None:
-    """Make a user namespace in which the calling user is root, and enter it. The process must have one thread.
+    """Enter a new user namespace as its root, which gives an ordinary user the right to create the other namespaces.
 
-    With `newuidmap` and a subordinate range of the user's, the ids 1… are mapped too, so that files and processes of
-    other users work.
+    The kernel refuses this to a process with threads. If `newuidmap` and a subordinate range exist, further IDs are
+    mapped too, so that pods can run as other users.
     """
     uid = os.geteuid()
     gid = os.getegid()
@@ -118,7 +118,7 @@ def enter_user_namespace() -> None:
     unshare(CLONE_NEWUSER)
     if helper is not None and helper():
         return
-    Path("/proc/self/setgroups").write_text("deny")
+    Path("/proc/self/setgroups").write_text("deny")  # The kernel requires this before an unprivileged gid_map.
     Path("/proc/self/uid_map").write_text(f"0 {uid} 1")
     Path("/proc/self/gid_map").write_text(f"0 {gid} 1")
 

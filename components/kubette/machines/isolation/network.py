@@ -74,14 +74,12 @@ def build_switch(cluster: spec.Cluster) -> None:
 
 
 def port_name(machine: spec.Machine) -> str:
-    """The bridge's port of a machine (15 characters at most)."""
+    """Return the bridge's port of a machine (15 characters at most)."""
     return f"port{machine.index}"
 
 
 def connect(switch: Netlink, machine: spec.Machine, pid: int) -> None:
-    """Plug a cable between the switch (a netlink socket there) and the network namespace of process
-    `pid`, as its eth0.
-    """
+    """Join the switch and the network namespace of `pid` with a veth pair, whose end there is eth0."""
     port = port_name(machine)
     # The kernel takes a dead machine's network down in its own time; its port must not be in the way. It may be done
     # just now.

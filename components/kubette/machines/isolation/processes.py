@@ -1,6 +1,4 @@
-"""All processes of a machine, from outside: those in the pid namespace of its PID 1 and in the ones inside it (its
-pods').
-"""
+"""Finds and signals a machine's processes from the host, including those in its pods' own PID namespaces."""
 
 import contextlib
 import os
@@ -25,7 +23,7 @@ def _parent(pid: int) -> int:
 
 
 def of_machine(init_pid: int) -> list[int]:
-    """Pids as the host numbers them; PID 1 first, so that it starts nothing while the others stop."""
+    """Return the host's PIDs of a machine. PID 1 comes first, so that it starts nothing while the others stop."""
     own = _pid_namespace(init_pid)
     pids = [int(name) for name in os.listdir("/proc") if name.isdigit()]
     parents = {pid: _parent(pid) for pid in pids}

@@ -6,12 +6,12 @@ that one stopped.
 
 import contextlib
 import re
-import time
 from collections.abc import Iterator
 from pathlib import Path
 
 from kubette.machines import client
 from kubette.machines.isolation import cgroups, processes
+from kubette.stdx import polling
 
 SETTLE_TRIES = 3000
 SETTLE_PAUSE_S = 0.01
@@ -20,10 +20,7 @@ _SHARED_MAPPING = re.compile(rb"^\S+ .w.s \S+ \S+ (\d+)", re.MULTILINE)
 
 @contextlib.contextmanager
 def of_cluster(control: client.Control) -> Iterator[set[int]]:
-    """Returns the inodes that its processes can write through memory.
-
-    A machine that was paused stays so. Raises ControlError.
-    """
+    """Pause the running machines, and yield the inodes that they have mapped for writing. Raises ControlError."""
     machines = control.status()["machines"]
     with contextlib.ExitStack() as afterwards:
         for machine in machines:
@@ -42,21 +39,17 @@ def of_cluster(control: client.Control) -> Iterator[set[int]]:
 
 
 def _resume(control: client.Control, name: str) -> None:
-    """Also after a Ctrl-C between a request and its answer, when the answers are out of step."""
+    """Resume a machine. Earlier responses are skipped, because a Ctrl-C may have left one unread."""
     asked = control.send("ResumeMachine", name=name)
     while control.receive()["id"] != asked:
         pass
 
 
 def _wait_still(name: str, pids: list[int]) -> None:
-    """A pause takes effect when a process leaves its system call, which may be a write.
-
-    The kernel tells only parents of that.
-    """
-    for _ in range(SETTLE_TRIES):
+    """Wait until the processes have stopped, as one may be in a write. Only a parent gets an event for that."""
+    for _ in polling.Attempts(pause=SETTLE_PAUSE_S, count_max=SETTLE_TRIES):
         if _is_frozen(pids[0]) or all(_is_stopped(task) for pid in pids for task in _tasks(pid)):
             return
-        time.sleep(SETTLE_PAUSE_S)
     raise client.ControlError(f'cannot pause machine "{name}" for the copy')
 
 
@@ -81,7 +74,7 @@ def _tasks(pid: int) -> list[Path]:
 
 
 def _is_stopped(task: Path) -> bool:
-    """So is one that waits in vfork for a child that was stopped."""
+    """Return whether a thread is stopped or dead, or waits in vfork for a stopped child."""
     return _read(task / "stat").rpartition(b") ")[2][:1] in b"TtZX" or _read(task / "wchan") in (
         b"kernel_clone",
         b"wait_for_vfork_done",
@@ -89,7 +82,7 @@ def _is_stopped(task: Path) -> bool:
 
 
 def _read(path: Path) -> bytes:
-    """Nothing of a process that is gone."""
+    """Return a file's content, or no bytes if its process is gone."""
     try:
         return path.read_bytes()
     except OSError:

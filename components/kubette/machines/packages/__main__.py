@@ -1,6 +1,4 @@
-"""`python -m kubette.machines.packages apt-get …`: what the machines' scripts of these names call (see
-`machines.disk.programs`).
-"""
+"""The entry point of a machine's apt commands, whose scripts `machines.disk.programs` writes."""
 
 import sys
 

@@ -39,7 +39,7 @@ _LONG = {
 
 
 class AptError(Exception):
-    """What goes to standard error, line by line, and the exit status."""
+    """A command has failed with these lines for standard error, and this exit status."""
 
     def __init__(self, *lines: str, status: int = FAILED) -> None:
         super().__init__("\n".join(lines))
@@ -61,7 +61,7 @@ class Invocation:
         return option in self.options
 
     def say(self, text: str) -> None:
-        """Progress and results of apt itself; `-qq` wants none."""
+        """Print a line of progress, unless `-qq` was given."""
         if self.options.get("quiet", 0) < 2:
             print(text, flush=True)
 
@@ -116,7 +116,7 @@ def _fail(lines: Sequence[str], status: int) -> int:
 
 
 def parse(program: str, argv: Sequence[str], database: Database) -> Invocation:
-    """Options may stand anywhere; the first other word is the operation. Raises AptError."""
+    """Parse a command line, in which options may stand anywhere. Raises AptError."""
     call = Invocation(program, database)
     only_names = False
     for word in argv:
@@ -148,7 +148,7 @@ def _options(word: str) -> list[str]:
 
 
 def usage(program: str) -> str:
-    """The help of one program."""
+    """Return the help of one program."""
     return "\n".join(
         (
             f"Usage: {program} [options] command [package ...]",
@@ -201,7 +201,7 @@ def _install(call: Invocation) -> None:
 
 @contextlib.contextmanager
 def _explained(call: Invocation, catalog: Catalog) -> Iterator[None]:
-    """What cannot be had is said in apt's words, and ours why."""
+    """Turn a PlanError into apt's messages, followed by our notes about the host's packages."""
     try:
         yield
     except plan.PlanError as error:
@@ -211,7 +211,7 @@ def _explained(call: Invocation, catalog: Catalog) -> Iterator[None]:
 
 
 def _host_notes(call: Invocation, known: Sequence[str]) -> list[str]:
-    """Why a package of the distribution cannot be had, and where the program may be all the same."""
+    """Return notes that say why a distribution's package is unavailable, and where the host has the program."""
     strange = [name for word in call.names if (name := word.partition("=")[0]) not in known]
     notes = [f"N: {name} is here already: {path}, the host's." for name in strange if (path := shutil.which(name))]
     if strange:
@@ -233,7 +233,7 @@ def _upgrade(call: Invocation) -> None:
 
 
 def _autoremove(call: Invocation) -> None:
-    """Nothing here was installed because of something else."""
+    """Report that there is nothing to remove, because no package here is installed as a dependency."""
     _progress(call, *_READING)
     call.say(plan.Plan(not_upgraded=len(call.database.catalog().upgradable())).summary()[0])
 
@@ -267,7 +267,7 @@ def _ask() -> None:
 
 
 def _unpack(database: Database, planned: plan.Plan) -> None:
-    """dpkg's part."""
+    """Install the planned packages, and print what dpkg would."""
     before = {name: stanza["Version"] for name, stanza in database.status().items()}
     number = database.number_of_files()
     for index, offer in enumerate(planned.changes):

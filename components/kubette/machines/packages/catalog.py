@@ -1,6 +1,4 @@
-"""Pure: all versions of all packages that a machine knows of: what its lists offer, and what is installed (apt's
-package cache).
-"""
+"""Pure: the offered and the installed versions of a machine's packages, like apt's package cache."""
 
 from collections.abc import Iterable, Mapping
 from dataclasses import dataclass
@@ -30,7 +28,7 @@ class Offer:
 
 
 class Catalog:
-    """What apt-cache knows."""
+    """The versions of all packages that a machine knows of."""
 
     def __init__(self, indexes: Iterable[tuple[Source, list[Stanza]]], status: Mapping[str, Stanza]) -> None:
         self.indexes = list(indexes)
@@ -53,15 +51,15 @@ class Catalog:
         return sorted(self._offers)
 
     def offers(self, name: str) -> list[Offer]:
-        """Every version, the newest first."""
+        """Return every version, the newest first."""
         return self._offers.get(name, [])
 
     def candidate(self, name: str) -> Offer:
-        """What `install` without a version takes: the newest, the installed one included."""
+        """Return the newest version, which `install` takes by default. It may be the installed one."""
         return self._offers[name][0]
 
     def installed_version(self, name: str) -> str:
-        """Empty when it is not installed."""
+        """Return the installed version, or an empty string."""
         return self.installed[name]["Version"] if name in self.installed else ""
 
     def is_held(self, name: str) -> bool:

@@ -1,6 +1,4 @@
-"""Pure: Debian control data (deb822): stanzas of `Field: value` lines; Packages indexes and dpkg's status file are made
-of them.
-"""
+"""Pure: reads and writes Debian's control data (deb822), the format of package indexes and dpkg's status."""
 
 from collections.abc import Iterable
 
@@ -8,10 +6,7 @@ Stanza = dict[str, str]
 
 
 def parse(text: str) -> list[Stanza]:
-    """The stanzas of a file.
-
-    Continuation lines keep their leading space; lines that are no field are left out, as apt does.
-    """
+    """Return a file's stanzas. As in apt, continuation lines keep their space, and other stray lines are ignored."""
     stanzas: list[Stanza] = []
     current: Stanza = {}
     field = ""
@@ -30,7 +25,7 @@ def parse(text: str) -> list[Stanza]:
 
 
 def first_mistake(text: str) -> int | None:
-    """The first line that is neither a field, nor its continuation, nor a comment, nor empty."""
+    """Return the number of the first malformed line, if there is one."""
     in_field = False
     for number, line in enumerate(text.splitlines(), 1):
         if line.startswith("#"):
@@ -47,5 +42,5 @@ def first_mistake(text: str) -> int | None:
 
 
 def render(stanzas: Iterable[Stanza]) -> str:
-    """The inverse of `parse`: an empty line after every stanza."""
+    """Return the stanzas as text, with an empty line after each."""
     return "".join("".join(f"{field}: {value}\n" for field, value in stanza.items()) + "\n" for stanza in stanzas)

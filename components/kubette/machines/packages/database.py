@@ -27,7 +27,7 @@ class LockedError(Exception):
 
 
 def _holder(fd: int) -> int:
-    """Who has the lock (struct flock: type, whence, start, length, pid)."""
+    """Return the PID that holds the lock. A struct flock has type, whence, start, length and pid."""
     asked = struct.pack("hhqqi", fcntl.F_WRLCK, os.SEEK_SET, 0, 0, 0)
     return int(struct.unpack("hhqqi", fcntl.fcntl(fd, fcntl.F_GETLK, asked)[: len(asked)])[4])
 
@@ -41,11 +41,11 @@ class Database:
         self._lists = root / "var/lib/apt/lists"
 
     def exists(self) -> bool:
-        """Whether this is a machine of ours: on the host these commands have nothing to say."""
+        """Return whether this is one of our machines. The commands must not run on the host."""
         return (self._root / repository.RELEASES_DIRECTORY.lstrip("/") / "default").exists()
 
     def sources(self) -> list[Source]:
-        """Raises SourcesError."""
+        """Return the configured sources. Raises SourcesError."""
         found: list[Source] = []
         parts = (path for path in self._parts() if path.suffix in (".list", ".sources"))
         for path in [self._root / "etc/apt/sources.list", *parts]:
@@ -61,7 +61,7 @@ class Database:
         return found
 
     def _parts(self) -> list[Path]:
-        """The files of sources.list.d whose names apt accepts, in the order in which they count."""
+        """Return the files of sources.list.d whose names apt accepts, in order."""
         folder = self._root / "etc/apt/sources.list.d"
         return sorted(
             path
@@ -70,7 +70,7 @@ class Database:
         )
 
     def notices(self) -> list[str]:
-        """Files beside the sources that are none by their names. Apt is silent about backups."""
+        """Return a notice for each file that is ignored for its extension. Like apt, say nothing of backups."""
         folder = "/etc/apt/sources.list.d/"
         strange = [
             path for path in self._parts() if path.suffix not in (".list", ".sources") and not _BACKUP.search(path.name)
@@ -81,14 +81,14 @@ class Database:
         ]
 
     def has_keyring(self, source: Source) -> bool:
-        """Whether a keyring that a source is to be signed by is there, with something in it, or the key itself."""
+        """Return whether a source holds its own key, or names a keyring that exists and is not empty."""
         if "BEGIN PGP PUBLIC KEY BLOCK" in source.signed_by:
             return True
         paths = [self._root / word.lstrip("/") for word in source.signed_by.split() if word.startswith("/")]
         return any(path.is_file() and path.stat().st_size > 0 for path in paths)
 
     def index(self, source: Source) -> str | None:
-        """A source's list as of the last update."""
+        """Return a source's index as of the last update, if there is one."""
         try:
             return (self._lists / source.index_file).read_text()
         except OSError:
@@ -99,7 +99,7 @@ class Database:
         files.write_atomic(self._lists / source.index_file, text)
 
     def forget_indexes_but(self, kept: list[Source]) -> None:
-        """Lists of sources that are no longer there go, as with apt's List-Cleanup."""
+        """Delete the indexes of all other sources, as apt's List-Cleanup does."""
         names = {source.index_file for source in kept}
         for path in self._lists.glob("*_Packages"):
             if path.name not in names:
@@ -116,7 +116,7 @@ class Database:
             return {}
 
     def catalog(self) -> Catalog:
-        """Raises SourcesError."""
+        """Return the offered and the installed packages. Raises SourcesError."""
         indexes = [
             (source, control_file.parse(text)) for source in self.sources() if (text := self.index(source)) is not None
         ]
@@ -127,7 +127,7 @@ class Database:
 
     @contextlib.contextmanager
     def lock(self) -> Iterator[None]:
-        """The one writer. Raises LockedError."""
+        """Hold dpkg's frontend lock. Raises LockedError if another process has it."""
         path = self._root / FRONTEND_LOCK.lstrip("/")
         path.parent.mkdir(parents=True, exist_ok=True)
         fd = os.open(path, os.O_RDWR | os.O_CREAT | os.O_CLOEXEC, 0o640)

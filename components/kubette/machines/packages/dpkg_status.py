@@ -6,7 +6,7 @@ _NOT_IN_STATUS = frozenset({"Filename", "Size", "SHA256"})
 
 
 def installed(package: Stanza, hold: bool = False) -> Stanza:
-    """The status of a package that has just been installed."""
+    """Return the status of a package that has just been installed."""
     fields = [(field, value) for field, value in package.items() if field not in _NOT_IN_STATUS]
     status = f"{'hold' if hold else 'install'} ok installed"
     return dict([fields[0], ("Status", status), *[pair for pair in fields[1:] if pair[0] != "Status"]])

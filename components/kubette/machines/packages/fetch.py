@@ -25,7 +25,7 @@ _NO_KEY = (
 
 @dataclass(slots=True)
 class Update:
-    """One run. `say` takes the progress; `messages` are left over for the end."""
+    """One run of `apt update`. `say` prints the progress, and `messages` are printed at the end."""
 
     database: Database
     architecture: str
@@ -36,7 +36,7 @@ class Update:
     _bytes: int = 0
 
     def run(self) -> None:
-        """Raises SourcesError."""
+        """Update the index of every source. Raises SourcesError."""
         started = SYSTEM_CLOCK.monotonic()
         sources = self.database.sources()
         for source in dict.fromkeys(sources):
@@ -98,7 +98,7 @@ class Update:
 
 
 def size(number: int) -> str:
-    """`9090 B`, `10.3 kB`, `1234 kB`: three digits at least, as apt's SizeToStr."""
+    """Format a size like apt's SizeToStr, as in `9090 B`, `10.3 kB` or `1234 kB`."""
     if number < 10000:
         return f"{number} B"
     value = number / 1000

@@ -25,7 +25,7 @@ def _packages(source: Source) -> str:
 
 
 def policy(catalog: Catalog, names: Sequence[str]) -> list[str]:
-    """Of packages; without names, of the sources themselves."""
+    """Return the lines of `apt-cache policy` for these packages, or for the sources if none is named."""
     if not names:
         lines = ["Package files:", f" {_STATUS_PRIORITY} {STATUS_FILE}", "     release a=now"]
         for source, _ in catalog.indexes:
@@ -54,7 +54,7 @@ def policy(catalog: Catalog, names: Sequence[str]) -> list[str]:
 def packages(
     catalog: Catalog, patterns: Sequence[str], installed: bool, upgradable: bool, all_versions: bool
 ) -> list[str]:
-    """`apt list`."""
+    """Return the lines of `apt list`."""
     lines = []
     for name in catalog.names:
         if patterns and not any(fnmatch.fnmatchcase(name, pattern) for pattern in patterns):
@@ -92,7 +92,7 @@ def _row(catalog: Catalog, name: str, offer: Offer) -> str:
 
 
 def records(catalog: Catalog, names: Sequence[str]) -> str:
-    """`apt-cache show`: the stanzas of all versions as the index has them."""
+    """Return the output of `apt-cache show`, which has a stanza for each version."""
     offers = [offer for name in names for offer in catalog.offers(name)]
     return control_file.render(
         {field: value for field, value in offer.stanza.items() if field != "Status"} for offer in offers
@@ -100,7 +100,7 @@ def records(catalog: Catalog, names: Sequence[str]) -> str:
 
 
 def show(catalog: Catalog, names: Sequence[str]) -> str:
-    """`apt show`: the candidate, for people."""
+    """Return the output of `apt show`, which describes each package's candidate."""
     return control_file.render(_shown(catalog, name) for name in names if catalog.offers(name))
 
 

@@ -1,6 +1,4 @@
-"""Pure: the files of a new machine that its packages left there: installed as a release, with that line's repository in
-the lists.
-"""
+"""Pure: the files of apt and dpkg on a new machine, as if a release had been installed from its repository."""
 
 from kubette.api import releases
 from kubette.machines.packages import control_file, dpkg_status, repository, sources
@@ -14,7 +12,7 @@ _KEYRING_TEXT = (
 
 
 def files(kubernetes_version: str, architecture: str) -> dict[str, tuple[str, int]]:
-    """Path (relative to the machine's root) to text and mode."""
+    """Return the text and the mode of each file, by its path below the machine's root."""
     release = releases.parse(kubernetes_version)
     line = f"deb [signed-by=/{KEYRING}] {repository.stable_address(release)} /\n"
     number = repository.package_version(release)

@@ -12,7 +12,7 @@ SCREEN_WIDTH = 80
 
 
 class PlanError(Exception):
-    """Nothing can be done: what apt says on standard output, and its errors."""
+    """A package or version is unavailable. `notes` go to standard output, and `errors` to standard error."""
 
     def __init__(self, notes: Sequence[str], errors: Sequence[str]) -> None:
         super().__init__(errors[0])
@@ -22,7 +22,7 @@ class PlanError(Exception):
 
 @dataclass(slots=True)
 class Plan:
-    """Versions to be installed, by what that is for the machine."""
+    """The versions to install, grouped by the kind of change."""
 
     new: list[Offer] = field(default_factory=list)
     upgraded: list[Offer] = field(default_factory=list)
@@ -35,11 +35,11 @@ class Plan:
 
     @property
     def changes(self) -> list[Offer]:
-        """In the order of installation."""
+        """Return the changing packages in the order of installation."""
         return sorted([*self.new, *self.upgraded, *self.downgraded], key=lambda offer: offer.stanza["Package"])
 
     def summary(self) -> list[str]:
-        """The lists, and the line that counts."""
+        """Return apt's lists of changing packages, and its line of totals."""
         lines = [
             f"Selected version '{offer.version}' ({offer.origin}) for '{offer.stanza['Package']}'"
             for offer in self.selected
@@ -66,9 +66,7 @@ class Plan:
         return lines
 
     def simulation(self, catalog: Catalog) -> list[str]:
-        """What `--simulate` prints instead of doing it: `Inst NAME [BEFORE] (VERSION ORIGIN [ARCHITECTURE])`, then
-        `Conf …`.
-        """
+        """Return the `Inst` and `Conf` lines that `--simulate` prints."""
         steps = []
         for offer in self.changes:
             name = offer.stanza["Package"]
@@ -84,7 +82,7 @@ def _names(offers: list[Offer]) -> list[str]:
 
 
 def install(catalog: Catalog, words: Sequence[str]) -> Plan:
-    """`apt-get install`. Raises PlanError."""
+    """Plan `apt-get install`. Raises PlanError."""
     named, selected = _named(catalog, words)
     plan = _plan(catalog, named)
     plan.selected = selected
@@ -92,10 +90,7 @@ def install(catalog: Catalog, words: Sequence[str]) -> Plan:
 
 
 def _named(catalog: Catalog, words: Sequence[str]) -> tuple[dict[str, Offer], list[Offer]]:
-    """What is meant by `NAME`, or `NAME=VERSION` with shell wildcards; and which of them a wildcard has selected.
-
-    Raises PlanError.
-    """
+    """Return the offers for `NAME[=VERSION]`, and those of them that a wildcard selected. Raises PlanError."""
     chosen: dict[str, Offer] = {}
     unavailable: set[str] = set()
     errors: list[str] = []
@@ -131,10 +126,7 @@ def _not_available(name: str) -> str:
 
 
 def upgrade(catalog: Catalog, words: Sequence[str] = ()) -> Plan:
-    """`apt-get upgrade`: the newest of everything that is not on hold, but of what is named the version that is.
-
-    Raises PlanError.
-    """
+    """Plan `apt-get upgrade`, which takes the named versions and the newest of all that is not held."""
     named, selected = _named(catalog, words)
     others = [name for name in catalog.upgradable() if name not in named]
     plan = _plan(catalog, {name: catalog.candidate(name) for name in others if not catalog.is_held(name)} | named)

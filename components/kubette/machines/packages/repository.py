@@ -30,17 +30,17 @@ _PROGRAMS = {"cri-tools": "crictl", "kubeadm": "kubeadm", "kubelet": "kubelet"}
 
 
 def package_version(release: releases.Release) -> str:
-    """`1.31.0-1.1`; a tilde sorts a pre-release before the release."""
+    """Return a version such as `1.31.0-1.1`. A tilde sorts a prerelease before its release."""
     return f"{str(release)[1:].replace('-', '~', 1)}-{REVISION}"
 
 
 def stable_address(release: releases.Release) -> str:
-    """The repository of a release's line."""
+    """Return the repository of a release's line."""
     return f"https://{HOST}/core:/stable:/{release.line}/deb/"
 
 
 def serve(source: Source, architecture: str) -> list[Stanza] | None:
-    """The Packages index at a source's address; None when there is no such repository."""
+    """Return the Packages index at a source's address; None when there is no such repository."""
     found = _ADDRESS.fullmatch(source.uri)
     if found is None or source.suite != "/":
         return None
@@ -58,14 +58,14 @@ def serve(source: Source, architecture: str) -> list[Stanza] | None:
 
 
 def companion_packages(minor: int, architecture: str) -> list[Stanza]:
-    """cri-tools and kubernetes-cni of a line."""
+    """Return the packages cri-tools and kubernetes-cni of a minor release."""
     line = releases.companions(minor)
     versions = {"cri-tools": line.cri_tools, "kubernetes-cni": line.cni_plugins}
     return [package(name, f"{number}-{REVISION}", minor, architecture) for name, number in versions.items()]
 
 
 def package(name: str, package_version: str, minor: int, architecture: str) -> Stanza:
-    """The index's stanza of one package."""
+    """Return the index's stanza of one package."""
     depends = {"kubelet": "kubernetes-cni (>= 1.2.0)", "kubeadm": "cri-tools (>= 1.30.0)" if minor < 32 else ""}.get(
         name, ""
     )
@@ -84,13 +84,13 @@ def package(name: str, package_version: str, minor: int, architecture: str) -> S
 
 
 def content(stanza: Stanza) -> dict[str, str]:
-    """The files a package brings: the release of its program. (The program itself is there for all releases.)"""
+    """Return a package's files. They only name its release, because one program serves all releases."""
     program = _PROGRAMS.get(stanza["Package"])
     number = "v" + stanza["Version"].rpartition("-")[0].replace("~", "-")
     return {f"{RELEASES_DIRECTORY}/{program}": number + "\n"} if program else {}
 
 
 def paths(stanza: Stanza) -> list[str]:
-    """What `dpkg -L` lists."""
+    """Return what `dpkg -L` lists."""
     program = _ABOUT[stanza["Package"]][1]
     return [path for path in (program, *content(stanza)) if path]

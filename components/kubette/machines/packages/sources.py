@@ -25,7 +25,7 @@ class Source:
 
     @property
     def name(self) -> str:
-        """As apt shows it before `InRelease` and `Packages`; the suite `/` is shown as nothing."""
+        """Return the name that apt prints, which omits the suite `/`."""
         return f"{self.uri.rstrip('/')} {'' if self.suite == '/' else self.suite}"
 
     @property
@@ -54,12 +54,12 @@ class Source:
 
 
 def read(text: str, path: str) -> list[Source]:
-    """The sources of a file in the format that its name says. Raises SourcesError."""
+    """Parse a file of sources in the format that its extension names. Raises SourcesError."""
     return list(_stanzas(text, path) if path.endswith(".sources") else _lines(text, path))
 
 
 def _lines(text: str, path: str) -> Iterator[Source]:
-    """One source a line: `deb [option=value …] URI SUITE COMPONENT…`."""
+    """Parse lines of the form `deb [option=value …] URI SUITE COMPONENT…`."""
     for number, line in enumerate(text.splitlines(), 1):
         words = line.partition("#")[0].split(maxsplit=1)
         if not words:
@@ -81,7 +81,7 @@ def _lines(text: str, path: str) -> Iterator[Source]:
 
 
 def _options(rest: str, malformed: str) -> tuple[dict[str, str], str]:
-    """What stands in brackets, and what follows."""
+    """Return the options in brackets, and the rest of the line."""
     if not rest.startswith("["):
         return {}, rest
     inside, closed, behind = rest[1:].partition("]")
@@ -99,7 +99,7 @@ def _options(rest: str, malformed: str) -> tuple[dict[str, str], str]:
 
 
 def _stanzas(text: str, path: str) -> Iterator[Source]:
-    """deb822: `Types:`, `URIs:`, `Suites:`, `Components:`, and the options as fields; every combination is a source."""
+    """Parse deb822 stanzas, in which each combination of type, URI and suite is a source."""
     if (line := control_file.first_mistake(text)) is not None:
         raise SourcesError(f"Unable to parse package file {path} ({line})")
     for number, stanza in enumerate(control_file.parse(text), 1):

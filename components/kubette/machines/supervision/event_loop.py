@@ -17,7 +17,7 @@ Callback = Callable[[], None]
 
 
 class Timer:
-    """A callback at a time; `cancel` makes it nothing."""
+    """A scheduled callback, which can be cancelled."""
 
     __slots__ = ("callback",)
 
@@ -29,7 +29,7 @@ class Timer:
 
 
 class EventLoop:
-    """`run` until `stop`."""
+    """Calls back for descriptors, timers and signals until it is stopped."""
 
     def __init__(self, clock: Clock) -> None:
         self._clock = clock

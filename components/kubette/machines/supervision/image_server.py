@@ -1,8 +1,6 @@
-"""What answers a machine's runtime when it wants an image (`oci/store_protocol.py`), in a child of the supervisor that
-lives for one request.
+"""Serves the machines' requests for images (`oci/store_protocol.py`), each in its own child of the supervisor.
 
-So a pull has the host's network, names, proxies and logins, none of which a machine sees, and costs no memory when it
-is over.
+So a pull has the host's network, proxies and logins, which no machine sees, and its memory is freed afterwards.
 """
 
 import contextlib
@@ -29,7 +27,7 @@ SWEEP_WAIT_S = 1.0  # a kubelet looks at the disk after each removal; but a swee
 
 
 def answer(connection: socket.socket, cluster_dir: layout.Layout, cluster: spec.Cluster) -> None:
-    """Serve one request; the process is this function's alone."""
+    """Serve one request. This needs a process of its own, because it exits when the client goes away."""
     signal.signal(signal.SIGPIPE, signal.SIG_IGN)
     with connection.makefile("rb") as lines:
         request = json.loads(lines.readline(REQUEST_BYTES_MAX))
@@ -91,7 +89,7 @@ def _pull(kept: store.Store, request: dict[str, Any], connection: socket.socket,
 
 
 def _inner(cluster: spec.Cluster, pid: int, names: dict[str, str], name: str) -> tuple[socket.socket, str] | None:
-    """A registry that runs in the cluster is reached from the machine that asks."""
+    """Return a socket in the asking machine's network and the address, if the registry is inside the cluster."""
     try:
         address = ipaddress.ip_address(names.get(name, name))
     except ValueError:
@@ -117,7 +115,7 @@ def _socket_of(pid: int) -> socket.socket:
 
 
 def _remove(kept: store.Store, request: dict[str, Any]) -> dict[str, Any]:
-    """With its last machine an image leaves the disk, unless it could not be fetched again."""
+    """Remove an image from a machine. Delete it if nobody else has it, unless it was loaded and cannot be pulled."""
     image_id = request["image_id"]
     users = image_users.everywhere(kept.root.parent)
     with kept.editing() as contents:

@@ -1,6 +1,4 @@
-"""Starting a cluster's supervisor from the command line: a daemon that has reported readiness, or an error in the
-user's words.
-"""
+"""Starts a cluster's supervisor as a daemon, and waits until it is ready or reports an error."""
 
 import contextlib
 import fcntl
@@ -14,15 +12,13 @@ from kubette.machines.isolation import namespaces
 from kubette.machines.supervision import machine, supervisor, warm
 from kubette.stdx import forking
 
-
-class LaunchError(ClusterError):
-    """The supervisor did not start; the text says why."""
+LaunchError = ClusterError  # A former name.
 
 
 def start(cluster_dir: layout.Layout, cluster: spec.Cluster, api_socket: socket.socket | None, init: str = "") -> None:
-    """Daemonize a supervisor and wait until its control socket answers. Raises LaunchError."""
+    """Start the supervisor, and wait until its control socket is open. Raises ClusterError."""
     cluster_dir.supervisor_log.parent.mkdir(parents=True, exist_ok=True)
-    warm.load()  # before the fork: what this process runs on the machines next begins warm too
+    warm.load()  # This comes before the fork, so that the commands which we run on machines share the imports too.
     # A Ctrl-C waits until there is a supervisor that can be told to stop.
     previous = signal.pthread_sigmask(signal.SIG_BLOCK, {signal.SIGINT, signal.SIGTERM, signal.SIGHUP})
     try:
@@ -30,7 +26,7 @@ def start(cluster_dir: layout.Layout, cluster: spec.Cluster, api_socket: socket.
     finally:
         signal.pthread_sigmask(signal.SIG_SETMASK, previous)
     if answer != "ok":
-        raise LaunchError(
+        raise ClusterError(
             answer or f"the cluster's supervisor ended before it was ready; see {cluster_dir.supervisor_log}"
         )
 

@@ -71,7 +71,7 @@ def _report_error(channel: socket.socket, error: BaseException) -> None:
 def _build(boot: Boot, channel: socket.socket) -> None:
     """Make the machine's namespaces, connect it to the switch and fork its PID 1."""
     namespaces.setns(boot.switch_fd, namespaces.CLONE_NEWNET)
-    switch = netlink.Netlink()  # stays in the switch when this process moves on
+    switch = netlink.Netlink()  # A socket keeps its namespace, so this one still reaches the switch after unshare.
     kinds = (
         namespaces.CLONE_NEWNS
         | namespaces.CLONE_NEWUTS
@@ -80,6 +80,7 @@ def _build(boot: Boot, channel: socket.socket) -> None:
         | namespaces.CLONE_NEWPID
     )
     hierarchies = []
+    # The cgroups are entered first, because a new cgroup namespace takes the current ones as its roots.
     if boot.cgroup is not None and cgroups.join(boot.cgroup):
         kinds |= namespaces.CLONE_NEWCGROUP
         hierarchies = cgroup_controllers.join_wanted(boot.cgroup.parts[-2:], for_runc=boot.cluster.has_containerd)
@@ -165,7 +166,7 @@ def _become_init() -> None:
 
 
 def open_log(path: Path) -> int:
-    """A log for standard output: appended to, begun anew when large."""
+    """Open a log for appending, and empty it first if it is too large."""
     path.parent.mkdir(parents=True, exist_ok=True)
     flags = os.O_WRONLY | os.O_CREAT | os.O_APPEND | os.O_CLOEXEC
     if path.exists() and path.stat().st_size > CONSOLE_LOG_BYTES_MAX:

@@ -21,6 +21,8 @@ import signal
 from dataclasses import dataclass
 from enum import StrEnum
 
+from kubette.machines.errors import ControlError
+
 SIGNAL_POWER_OFF = signal.SIGRTMIN + 4
 SIGNAL_REBOOT = signal.SIGRTMIN + 5
 
@@ -41,8 +43,7 @@ class State(StrEnum):
     PAUSED = "paused"
 
 
-class PowerError(Exception):
-    """The machine cannot do this in its state; the text is for the user."""
+PowerError = ControlError  # A former name.
 
 
 # What each command may start from.
@@ -57,9 +58,9 @@ _ALLOWED = {
 
 
 def check(command: str, name: str, state: State) -> None:
-    """Raises PowerError when `command` makes no sense for a machine in `state`."""
+    """Raise ControlError if `command` is not possible for a machine in `state`."""
     if state not in _ALLOWED[command]:
-        raise PowerError(f'cannot {command} machine "{name}": it is {state}')
+        raise ControlError(f'cannot {command} machine "{name}": it is {state}')
 
 
 @dataclass(frozen=True, slots=True)

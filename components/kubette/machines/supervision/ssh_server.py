@@ -25,7 +25,7 @@ HUNG_UP = 255  # ssh's own exit status
 
 
 def answer(connection: socket.socket, init_pid: Callable[[str], int]) -> None:
-    """One client. `init_pid` answers PID 1 of a machine by its name; 0 for one that is off, LookupError for none."""
+    """Serve one client. `init_pid` returns 0 for a machine that is off, and raises LookupError for an unknown one."""
     text, descriptors, _, _ = socket.recv_fds(connection, REQUEST_BYTES_MAX, STREAMS)
     request = json.loads(text)
     name = str(request["machine"])
@@ -71,7 +71,7 @@ def _enter(descriptors: list[int], pid: int, command: list[str], term: str, term
 
 
 def _watch(child: int, connection: socket.socket) -> int:
-    """Until the command has ended, or its client: then it is hung up on."""
+    """Wait for the command's exit code. Pass on window changes, and send SIGHUP if the client goes away."""
     ended = descriptors.pidfd_open(child)
     hung_up = False
     while True:

@@ -15,17 +15,19 @@ import json
 import os
 import signal
 import socket
-from collections.abc import Callable
+from collections.abc import Callable, Mapping
 from dataclasses import dataclass, field
 from pathlib import Path
-from typing import Any
+from typing import TypedDict
 
 from kubette.component_base import logs
 from kubette.component_base.installation.programs import PROGRAMS
 from kubette.machines import layout, os_errors, spec
 from kubette.machines.disk import programs, root_tree
+from kubette.machines.errors import ControlError
 from kubette.machines.gateway import app as gateway
 from kubette.machines.isolation import cgroups, namespaces, network, processes
+from kubette.machines.statuses import GatewayStatus, MachineStatus, SupervisorStatus
 from kubette.machines.supervision import (
     daemon_log,
     image_server,
@@ -52,8 +54,10 @@ GATEWAY_PAUSE_S = 1.0
 INIT = "kubette-init"  # the program that is PID 1
 
 
-class ControlError(Exception):
-    """The request cannot be carried out; the text is for the user."""
+class _Params(TypedDict, total=False):
+    name: str
+    timeout: float
+    directory: str
 
 
 @dataclass(slots=True)
@@ -61,9 +65,9 @@ class Call:
     """A request that waits for its answer."""
 
     connection: "Connection"
-    id: Any
+    id: object
 
-    def answer(self, result: Any) -> None:
+    def answer(self, result: object) -> None:
         self.connection.send({"id": self.id, "result": result})
 
     def fail(self, message: str) -> None:
@@ -77,7 +81,7 @@ class Connection:
         self.sock = sock
         self.buffer = b""
 
-    def send(self, message: dict[str, Any]) -> None:
+    def send(self, message: Mapping[str, object]) -> None:
         supervisor_sockets.send_line(self.sock, message)
 
 
@@ -100,7 +104,7 @@ class Slot:
     waiters: list[tuple[Call, State | None]] = field(default_factory=list)  # None accepts any state at rest
     timer: Timer | None = None
 
-    def status(self) -> dict[str, Any]:
+    def status(self) -> MachineStatus:
         return {
             "name": self.machine.name,
             "role": self.machine.role,
@@ -130,11 +134,11 @@ class Supervisor:
         self._gateway_pid = 0
         self._gateway_channel: socket.socket | None = None
         self._gateway_reports = b""
-        self._gateway_status: dict[str, Any] = {}
+        self._gateway_status: GatewayStatus = {}
         self._refill_pid = 0
         self._closing: list[Call] = []
         self._is_closing = False
-        self._methods: dict[str, Callable[[Call, dict[str, Any]], None]] = {
+        self._methods: dict[str, Callable[[Call, _Params], None]] = {
             "Status": self._status,
             "WaitMachine": self._wait_machine,
             "StartMachine": self._start_machine,
@@ -231,12 +235,8 @@ class Supervisor:
         self._loop.on_readable(sock.fileno(), lambda: self._receive(connection))
 
     def _receive(self, connection: Connection) -> None:
-        try:
-            data = connection.sock.recv(REQUEST_BYTES_MAX)
-        except BlockingIOError:
+        if (data := _receive_nowait(connection.sock, REQUEST_BYTES_MAX)) is None:
             return
-        except OSError:
-            data = b""
         connection.buffer += data
         if not data or len(connection.buffer) > REQUEST_BYTES_MAX:
             self._hang_up(connection)
@@ -261,15 +261,15 @@ class Supervisor:
                 raise ControlError(f"unknown method {request.get('method')!r}")
             if self._is_closing and method not in (self._status, self._shutdown):
                 raise ControlError(f'cluster "{self._cluster.name}" is going down')
-            method(call, request.get("params") or {})
-        except (ControlError, power.PowerError, spec.SpecError) as error:
+            method(call, request.get("params") or _Params())
+        except (ControlError, spec.SpecError) as error:
             call.fail(str(error))
         except OSError as error:
             call.fail(os_errors.describe(error, self._layout.root))
         except (ValueError, AttributeError, TypeError) as error:
             call.fail(f"malformed request: {error}")
 
-    def _slot(self, params: dict[str, Any]) -> Slot:
+    def _slot(self, params: _Params) -> Slot:
         name = params.get("name")
         if not isinstance(name, str) or name not in self._slots:
             raise ControlError(f'machine "{name}" not found')
@@ -277,19 +277,18 @@ class Supervisor:
 
     # Methods
 
-    def _status(self, call: Call, params: dict[str, Any]) -> None:
-        call.answer(
-            {
-                "name": self._cluster.name,
-                "pid": os.getpid(),
-                "apiPort": self._cluster.api_port,
-                "kubernetesVersion": self._cluster.kubernetes_version,
-                "machines": [slot.status() for slot in self._slots.values()],
-                "gateway": {"pid": self._gateway_pid, **self._gateway_status},
-            }
-        )
+    def _status(self, call: Call, params: _Params) -> None:
+        status: SupervisorStatus = {
+            "name": self._cluster.name,
+            "pid": os.getpid(),
+            "apiPort": self._cluster.api_port,
+            "kubernetesVersion": self._cluster.kubernetes_version,
+            "machines": [slot.status() for slot in self._slots.values()],
+            "gateway": {"pid": self._gateway_pid, **self._gateway_status},
+        }
+        call.answer(status)
 
-    def _wait_machine(self, call: Call, params: dict[str, Any]) -> None:
+    def _wait_machine(self, call: Call, params: _Params) -> None:
         """Respond with the machine's status once it is neither starting nor stopping."""
         slot = self._slot(params)
         if slot.state in (State.STARTING, State.STOPPING):
@@ -297,20 +296,20 @@ class Supervisor:
         else:
             call.answer(slot.status())
 
-    def _start_machine(self, call: Call, params: dict[str, Any]) -> None:
+    def _start_machine(self, call: Call, params: _Params) -> None:
         slot = self._slot(params)
         power.check("start", slot.machine.name, slot.state)
         slot.reboots.clear()
         slot.waiters.append((call, State.RUNNING))
         self._boot(slot)
 
-    def _stop_machine(self, call: Call, params: dict[str, Any]) -> None:
+    def _stop_machine(self, call: Call, params: _Params) -> None:
         slot = self._slot(params)
         power.check("stop", slot.machine.name, slot.state)
         slot.waiters.append((call, State.OFF))
         self._power_off(slot, float(params.get("timeout", power.STOP_TIMEOUT_S)))
 
-    def _reboot_machine(self, call: Call, params: dict[str, Any]) -> None:
+    def _reboot_machine(self, call: Call, params: _Params) -> None:
         slot = self._slot(params)
         power.check("reboot", slot.machine.name, slot.state)
         if slot.state is State.PAUSED:
@@ -323,32 +322,32 @@ class Supervisor:
         self._kill_after(slot, float(params.get("timeout", power.STOP_TIMEOUT_S)))
         self._tell_gateway()
 
-    def _kill_machine(self, call: Call, params: dict[str, Any]) -> None:
+    def _kill_machine(self, call: Call, params: _Params) -> None:
         slot = self._slot(params)
         power.check("kill", slot.machine.name, slot.state)
         slot.killed = True
         slot.waiters.append((call, State.OFF))
         self._kill(slot)
 
-    def _pause_machine(self, call: Call, params: dict[str, Any]) -> None:
+    def _pause_machine(self, call: Call, params: _Params) -> None:
         slot = self._slot(params)
         power.check("pause", slot.machine.name, slot.state)
         self._set_frozen(slot, True)
         slot.state = State.PAUSED
         call.answer(slot.status())
 
-    def _resume_machine(self, call: Call, params: dict[str, Any]) -> None:
+    def _resume_machine(self, call: Call, params: _Params) -> None:
         slot = self._slot(params)
         power.check("resume", slot.machine.name, slot.state)
         self._set_frozen(slot, False)
         slot.state = State.RUNNING
         call.answer(slot.status())
 
-    def _reload_gateway(self, call: Call, params: dict[str, Any]) -> None:
+    def _reload_gateway(self, call: Call, params: _Params) -> None:
         self._send_gateway({"reload": True})
         call.answer({})
 
-    def _reload_machines(self, call: Call, params: dict[str, Any]) -> None:
+    def _reload_machines(self, call: Call, params: _Params) -> None:
         """Take over the machines that `cluster.json` lists now. One that is no longer listed must be off."""
         cluster = self._layout.load()
         names = {m.name for m in cluster.machines}
@@ -360,7 +359,7 @@ class Supervisor:
         self._send_gateway({"cluster": cluster.to_json()})
         call.answer({})
 
-    def _refill_keys(self, call: Call, params: dict[str, Any]) -> None:
+    def _refill_keys(self, call: Call, params: _Params) -> None:
         """Generate keys for the user's next cluster. The response comes first, so that nobody waits for the fork."""
         directory = Path(params.get("directory", ""))
         if not directory.is_absolute():
@@ -369,7 +368,7 @@ class Supervisor:
         with contextlib.suppress(OSError):
             self._refill_pid = self._refill_pid or key_stock.start_refill(directory)
 
-    def _shutdown(self, call: Call, params: dict[str, Any]) -> None:
+    def _shutdown(self, call: Call, params: _Params) -> None:
         self._closing.append(call)
         self._close_down(float(params.get("timeout", power.DOWN_TIMEOUT_S)))
 
@@ -400,14 +399,8 @@ class Supervisor:
         self._loop.on_readable(slot.channel.fileno(), lambda: self._read_reports(slot))
 
     def _read_reports(self, slot: Slot) -> None:
-        if slot.channel is None:
+        if slot.channel is None or (data := _receive_nowait(slot.channel, 4096)) is None:
             return
-        try:
-            data = slot.channel.recv(4096)
-        except BlockingIOError:
-            return
-        except OSError:
-            data = b""
         slot.reports += data
         *lines, slot.reports = slot.reports.split(b"\n")
         for line in lines:
@@ -562,14 +555,8 @@ class Supervisor:
         self._tell_gateway()
 
     def _read_gateway(self) -> None:
-        if self._gateway_channel is None:
+        if self._gateway_channel is None or (data := _receive_nowait(self._gateway_channel, 1 << 16)) is None:
             return
-        try:
-            data = self._gateway_channel.recv(1 << 16)
-        except BlockingIOError:
-            return
-        except OSError:
-            data = b""
         if not data:
             self._loop.forget(self._gateway_channel.fileno())
             self._gateway_channel.close()
@@ -589,17 +576,13 @@ class Supervisor:
         log.warning("Gateway ended and was started again", status=code)
         self._loop.call_later(GATEWAY_PAUSE_S, lambda: None if self._is_closing else self._start_gateway())
 
-    def _send_gateway(self, message: dict[str, Any]) -> None:
+    def _send_gateway(self, message: Mapping[str, object]) -> None:
         if self._gateway_channel is not None:
             supervisor_sockets.send_line(self._gateway_channel, message)
 
     def _tell_gateway(self) -> None:
-        """Which machines have power: connections through the others are cut at once."""
-        on = [
-            name
-            for name, slot in self._slots.items()
-            if slot.state in (State.RUNNING, State.STARTING, State.STOPPING, State.PAUSED)
-        ]
+        """Tell the gateway which machines have power, so that it cuts the connections to the others."""
+        on = [name for name, slot in self._slots.items() if slot.state is not State.OFF]
         self._send_gateway({"machinesOn": on})
 
     # The end
@@ -625,8 +608,21 @@ class Supervisor:
         self._loop.stop()
 
 
+def _receive_nowait(sock: socket.socket, bytes_max: int) -> bytes | None:
+    """Return the bytes that have arrived, or None if there are none yet. They are empty if the peer is gone."""
+    try:
+        return sock.recv(bytes_max)
+    except BlockingIOError:
+        return None
+    except OSError:
+        return b""
+
+
 def _make_switch(cluster: spec.Cluster) -> int:
-    """Let a child build the switch's network namespace, and return the descriptor that keeps it alive."""
+    """Build the switch's network namespace, and return the descriptor that keeps it alive.
+
+    A child does the work, because an ordinary user's process could not return to the host's network.
+    """
     ready_read, ready_write = os.pipe()
     done_read, done_write = os.pipe()
 

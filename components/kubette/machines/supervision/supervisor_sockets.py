@@ -9,7 +9,6 @@ import json
 import signal
 import socket
 from collections.abc import Callable, Mapping
-from typing import Any
 
 from kubette.machines.isolation import namespaces
 from kubette.stdx import forking
@@ -31,7 +30,7 @@ def serve(connection: socket.socket, answer: Callable[[socket.socket], None]) ->
     connection.close()
 
 
-def send_line(sock: socket.socket, message: Mapping[str, Any]) -> None:
+def send_line(sock: socket.socket, message: Mapping[str, object]) -> None:
     """Send a message whole, even one that is larger than the socket's buffer, unless the peer does not read it."""
     with contextlib.suppress(OSError):
         sock.settimeout(SEND_TIMEOUT_S)

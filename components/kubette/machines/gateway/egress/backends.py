@@ -14,6 +14,7 @@ from kubette.kernel import descriptors
 from kubette.machines import spec
 from kubette.machines.gateway.egress import relay, sockets, uplink
 from kubette.machines.isolation import namespaces
+from kubette.stdx import polling
 
 log = logs.logger(__name__)
 
@@ -56,21 +57,22 @@ async def keep_open(
 
 
 def _spawn(name: str) -> "subprocess.Popen[bytes]":
-    """In the host's thread. Its output goes to the gateway's log."""
+    """Start a backend. This runs in the host's thread, because a child inherits its thread's network namespace."""
     command = [name, *ARGUMENTS[name].split()]
     with open("/proc/self/ns/net") as switch:  # of the main thread
         return subprocess.Popen(command, stdin=switch, preexec_fn=lambda: namespaces.die_with_parent(signal.SIGKILL))
 
 
 async def _run(name: str, host: sockets.Host, ready: Callable[[], None]) -> None:
-    """Raises OSError when the program has ended."""
+    """Run a backend until it exits, and then raise OSError."""
     process = await asyncio.get_running_loop().run_in_executor(host.thread, _spawn, name)
     ended = descriptors.pidfd_open(process.pid)
     try:
         async with asyncio.timeout(START_TIMEOUT_S):
             # pasta does not say when its device is there.
-            while process.poll() is None and uplink.DEVICE not in dict(socket.if_nameindex()).values():  # noqa: ASYNC110
-                await asyncio.sleep(START_POLL_S)
+            async for _ in polling.Attempts(pause=START_POLL_S):
+                if process.poll() is not None or uplink.DEVICE in dict(socket.if_nameindex()).values():
+                    break
         if process.poll() is None:
             await asyncio.to_thread(uplink.route_by_tap)
             ready()

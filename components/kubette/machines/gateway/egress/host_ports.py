@@ -1,6 +1,4 @@
-"""The ports of the host's loopback that the user has opened to the cluster (`kubette up --host-ports`), at the switch's
-address.
-"""
+"""Forwards ports of the switch's address to the host's loopback, for `kubette up --host-ports`."""
 
 import contextlib
 import socket
@@ -11,7 +9,7 @@ from kubette.stdx import tasks
 
 
 async def serve(port: int, host: sockets.Host) -> None:
-    """TCP and UDP, for ever."""
+    """Forward one port's TCP and UDP until cancelled."""
     called = (spec.SWITCH_ADDRESS, port)
     target = ("127.0.0.1", port)
 

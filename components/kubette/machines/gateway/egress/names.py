@@ -25,7 +25,7 @@ TTL_S = 30
 
 
 def servers(resolv_conf: str) -> list[str]:
-    """The addresses of its `nameserver` lines; without any the host itself, as resolv.conf(5) says."""
+    """Return the addresses of its `nameserver` lines; without any the host itself, as resolv.conf(5) says."""
     found = []
     for words in (line.split() for line in resolv_conf.splitlines()):
         if len(words) > 1 and words[0] == "nameserver":
@@ -35,7 +35,7 @@ def servers(resolv_conf: str) -> list[str]:
 
 
 async def _receive(sock: socket.socket) -> bytes:
-    """One message: over TCP its length comes first (RFC 1035 §4.2.2)."""
+    """Receive one DNS message. Over TCP its length comes first (RFC 1035 §4.2.2)."""
     if sock.type == socket.SOCK_DGRAM:
         return await asyncio.get_running_loop().sock_recv(sock, sockets.CHUNK_BYTES)
     return await _exactly(sock, int.from_bytes(await _exactly(sock, 2)))
@@ -57,7 +57,7 @@ async def _send(sock: socket.socket, message: bytes) -> None:
 
 
 class NameServer:
-    """Offline it asks nobody, and says so at once."""
+    """Forwards DNS queries to the host's servers. When offline, it responds with SERVFAIL at once."""
 
     def __init__(self, host: sockets.Host, is_offline: bool) -> None:
         self._host = host
@@ -95,7 +95,7 @@ class NameServer:
                     await _send(sock, answer)
 
     async def _answer(self, wire: bytes, kind: socket.SocketKind) -> bytes:
-        """Nothing to what is no query."""
+        """Return the response to a query, or no bytes if the query is malformed."""
         import dnslib
 
         try:
@@ -125,7 +125,7 @@ class NameServer:
         return b""
 
     def _servers(self) -> list[str]:
-        """Read for each query: a laptop changes its network."""
+        """Return the host's servers, failed ones last. They are read each time, because a laptop changes networks."""
         try:
             found = servers(RESOLV_CONF.read_text(errors="replace"))
         except OSError:

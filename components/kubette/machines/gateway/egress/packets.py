@@ -16,7 +16,7 @@ _CODES = {errno.ENETUNREACH: 0, errno.ECONNREFUSED: 3}
 
 
 def _with_checksum(message: bytes, at: int, before: bytes = b"") -> bytes:
-    """RFC 1071: a sum of 16-bit words with the carry brought round is the remainder by 0xFFFF."""
+    """Insert the checksum of RFC 1071. A sum of 16-bit words with end-around carry is the remainder by 0xFFFF."""
     summed = before + message[:at] + message[at + 2 :] + bytes(len(message) % 2)
     return message[:at] + (-int.from_bytes(summed) % 0xFFFF).to_bytes(2) + message[at + 2 :]
 
@@ -35,16 +35,13 @@ class Syn:
         self.destination: Address = str(IPv4Address(packet[16:20])), int.from_bytes(self._segment[2:4])
 
     def again(self) -> bytes:
-        """To be sent on. Its sender has left the checksum to a network card, and there was none."""
+        """Return the packet with a valid checksum. Its sender left that to a network card, and there was none."""
         return self._header + _with_checksum(
             self._segment, 16, self._header[12:20] + struct.pack("!HH", _TCP, len(self._segment))
         )
 
     def refusal(self, error: int | None) -> bytes:
-        """What makes the sender's `connect` fail with this error.
-
-        Length and checksum of the IP header are the kernel's to fill in.
-        """
+        """Return the ICMP packet that fails the sender's `connect`. The kernel completes its IP header."""
         message = struct.pack("!BB6x", _UNREACHABLE, _CODES.get(error or 0, _HOST)) + self._header + self._segment[:8]
         return (
             struct.pack("!B7xBB2x", 0x45, 64, _ICMP)

@@ -90,7 +90,7 @@ def _first_packets() -> socket.socket:
 
 
 class _Connections:
-    """From a first packet to a pair of sockets."""
+    """Holds back each SYN until the host has connected, and then joins the two sockets."""
 
     def __init__(self, host: sockets.Host, scope: tasks.Scope, raw: socket.socket) -> None:
         self._host = host
@@ -154,7 +154,7 @@ async def _relay_datagrams(listener: socket.socket, flows: sockets.Flows) -> Non
 
 
 async def carry(host: sockets.Host, ready: Callable[[], None]) -> None:
-    """For ever. Raises OSError where the kernel lacks something."""
+    """Relay egress traffic until cancelled. Raises OSError if the kernel lacks a feature."""
     await asyncio.to_thread(_lay_cable)
     with (
         sockets.bound(socket.SOCK_STREAM, LISTENER) as listener,

@@ -1,6 +1,4 @@
-"""Sockets of the host's network for a process that lives on the switch, and the passing of bytes and datagrams between
-the two.
-"""
+"""Passes streams and datagrams between sockets of the switch's network and sockets of the host's."""
 
 import asyncio
 import concurrent.futures
@@ -20,7 +18,7 @@ ACCEPT_PAUSE_S = 0.1
 
 
 class Host:
-    """The host's network, by the one thread that stayed there."""
+    """Opens sockets in the thread that stayed in the host's network. A socket keeps the namespace of its creator."""
 
     def __init__(self, thread: concurrent.futures.Executor) -> None:
         self.thread = thread
@@ -40,7 +38,7 @@ class Host:
 
 
 def bound(kind: socket.SocketKind, address: Address) -> socket.socket:
-    """A socket of the switch, listening if it is for connections. It may have, and speak for, any address."""
+    """Return a bound socket on the switch. It is transparent, so it may use an address that is not local."""
     sock = socket.socket(socket.AF_INET, kind | socket.SOCK_NONBLOCK)
     try:
         sock.setsockopt(socket.SOL_SOCKET, socket.SO_REUSEADDR, 1)
@@ -55,7 +53,7 @@ def bound(kind: socket.SocketKind, address: Address) -> socket.socket:
 
 
 async def readable(*sources: socket.socket | int) -> None:
-    """Until one of them is."""
+    """Wait until one of the sources is readable."""
     loop = asyncio.get_running_loop()
     ready = asyncio.Event()
     for source in sources:
@@ -68,7 +66,7 @@ async def readable(*sources: socket.socket | int) -> None:
 
 
 async def accept_each(listener: socket.socket, serve: Callable[[socket.socket], Awaitable[None]]) -> None:
-    """For ever. A connection is closed when it is served, and reset when that fails."""
+    """Serve connections until cancelled. A connection is reset if serving it fails."""
     connections: set[socket.socket] = set()
 
     async def attend(connection: socket.socket) -> None:
@@ -96,7 +94,7 @@ async def accept_each(listener: socket.socket, serve: Callable[[socket.socket], 
 
 
 async def splice(inside: socket.socket, outside: socket.socket) -> None:
-    """Until both directions have ended. A reset is passed on: half an answer must not look like a whole one."""
+    """Copy both ways until both end. A reset is passed on, so that half a response does not look complete."""
     inside.setsockopt(socket.SOL_SOCKET, socket.SO_KEEPALIVE, 1)
     inside.setsockopt(socket.SOL_TCP, socket.TCP_KEEPIDLE, KEEP_ALIVE_S)
     try:
@@ -117,7 +115,7 @@ async def _copy(source: socket.socket, target: socket.socket) -> None:
 
 
 class Flows:
-    """Datagrams: each pair of a client and what it calls has two connected sockets, for as long as it talks."""
+    """Keeps two connected UDP sockets for each pair of client and destination, until the pair is idle."""
 
     def __init__(self, host: Host, scope: tasks.Scope) -> None:
         self._host = host
@@ -126,10 +124,7 @@ class Flows:
         self._flows: dict[tuple[Address, Address], tuple[socket.socket, asyncio.Task[None]]] = {}
 
     async def send(self, data: bytes, client: Address, called: Address, target: Address) -> None:
-        """What a listener has received, one after the other.
-
-        Once there is a flow, the kernel gives its datagrams to its own socket.
-        """
+        """Forward a datagram from the listener, and open its flow. Later ones arrive at the flow's own socket."""
         key = client, called
         with contextlib.suppress(OSError):  # a datagram may be lost
             if key not in self._flows:

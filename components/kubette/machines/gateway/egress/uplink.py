@@ -1,7 +1,4 @@
-"""The switch's device and routes towards the outside.
-
-These calls block, and act on the network of the calling thread.
-"""
+"""Sets up the switch's device and routes for egress. The calls block, and act on the calling thread's network."""
 
 import contextlib
 import os
@@ -23,7 +20,7 @@ KEPT_INSIDE = ("169.254.0.0/16", "0.0.0.0/8")
 
 @contextlib.contextmanager
 def netlink() -> Iterator[Netlink]:
-    """A netlink socket whose errors name the device."""
+    """Open a netlink socket whose errors name the device."""
     try:
         with Netlink() as opened:
             yield opened
@@ -33,7 +30,7 @@ def netlink() -> Iterator[Netlink]:
 
 
 def reset(pod_network: str) -> None:
-    """Before a backend starts: no device of an earlier one, and the routes of what never leaves."""
+    """Remove an earlier backend's device, and block the destinations that must not leave the cluster."""
     with netlink() as link:
         link.delete(DEVICE)
         for destination in (pod_network, *KEPT_INSIDE):  # the pods of a node that is gone, or hollow, are not elsewhere
@@ -41,7 +38,7 @@ def reset(pod_network: str) -> None:
 
 
 def route_by_tap() -> None:
-    """Through the device that a program has made, which knows one address behind it."""
+    """Route egress through a backend's tap device. It is masqueraded, because the backend knows only one address."""
     batch = nft.Batch(TABLE)
     batch.replace_table()
     batch.hooked_chain("postrouting", nft.POSTROUTING, nft.SOURCE_NAT, "nat")

@@ -14,7 +14,7 @@ MODE = 0o777  # whatever user a pod runs as
 
 
 def make(root: Path, base: str, parts: Sequence[str]) -> None:
-    """`base` and `parts` below the machine's root, the last one open to everybody. Raises OSError."""
+    """Create a directory below the machine's root that every user may write to. Raises OSError."""
     *above, last = (*base.strip("/").split("/"), *parts)
     fd = _descend(root, above, is_made=True)
     try:
@@ -30,7 +30,7 @@ def make(root: Path, base: str, parts: Sequence[str]) -> None:
 
 
 def remove(root: Path, base: str, parts: Sequence[str]) -> None:
-    """The directory with all that is in it; one that is gone already is no error. Raises OSError."""
+    """Remove a directory with its contents, if it exists. Raises OSError."""
     *above, last = (*base.strip("/").split("/"), *parts)
     try:
         fd = _descend(root, above, is_made=False)

@@ -3,8 +3,7 @@
 from collections.abc import Iterable
 
 from kubette.api import volumes
-from kubette.apimachinery import go_template, meta, quantity
-from kubette.apimachinery.objects import Object
+from kubette.apimachinery import go_template, k8s, meta, quantity
 from kubette.machines import spec
 from kubette.stdx.mappings import get_in
 
@@ -24,8 +23,8 @@ class Refused(Exception):
     """No volume can be made for the claim as it is; the text goes into its event `ProvisioningFailed`."""
 
 
-def is_ours(claim: Object) -> bool:
-    """Whether the binder has called us for an unbound claim."""
+def is_ours(claim: k8s.PersistentVolumeClaim) -> bool:
+    """Return whether the binder has called us for an unbound claim."""
     return (
         not claim["spec"].get("volumeName")
         and not meta.is_being_deleted(claim)
@@ -33,18 +32,18 @@ def is_ours(claim: Object) -> bool:
     )
 
 
-def is_due(claim: Object, storage_class: Object) -> bool:
-    """A class that waits for the first consumer is served when the scheduler has chosen a node."""
+def is_due(claim: k8s.PersistentVolumeClaim, storage_class: k8s.StorageClass) -> bool:
+    """Return whether to provision now. With WaitForFirstConsumer, the scheduler must have chosen a node."""
     return not volumes.waits_for_consumer(storage_class) or bool(meta.annotations(claim).get(volumes.SELECTED_NODE))
 
 
-def volume_name(claim: Object) -> str:
-    """The same for the same claim, so that whoever tries twice makes one."""
+def volume_name(claim: k8s.PersistentVolumeClaim) -> str:
+    """Return the volume's name. It depends only on the claim, so a retry creates no second volume."""
     return f"pvc-{meta.uid(claim)}"
 
 
-def path_of(claim: Object, storage_class: Object) -> str:
-    """Where on the machine the claim's directory is. Raises Refused."""
+def path_of(claim: k8s.PersistentVolumeClaim, storage_class: k8s.StorageClass) -> str:
+    """Return the path of the claim's directory on the machine. Raises Refused."""
     parameters = storage_class.get("parameters") or {}
     wanted = parameters.get("nodePath")
     if wanted and wanted.rstrip("/") != BASE:
@@ -67,7 +66,7 @@ def path_of(claim: Object, storage_class: Object) -> str:
     return "/".join((BASE, *parts))
 
 
-def _filled(pattern: str, claim: Object) -> str:
+def _filled(pattern: str, claim: k8s.PersistentVolumeClaim) -> str:
     metadata = {
         "Name": meta.name(claim),
         "Namespace": meta.namespace(claim),
@@ -83,8 +82,10 @@ def _filled(pattern: str, claim: Object) -> str:
     return path
 
 
-def volume_for(claim: Object, storage_class: Object, node: Object | None) -> Object:
-    """The volume, on the node that was chosen. Raises Refused."""
+def volume_for(
+    claim: k8s.PersistentVolumeClaim, storage_class: k8s.StorageClass, node: k8s.Node | None
+) -> k8s.PersistentVolume:
+    """Return the PersistentVolume for a claim on the chosen node. Raises Refused."""
     if (claim["spec"].get("volumeMode") or "Filesystem") == "Block":
         raise Refused(f"{PROVISIONER} does not support block volume provisioning")
     if any(mode not in _ACCESS_MODES for mode in claim["spec"].get("accessModes") or ()):
@@ -108,15 +109,16 @@ def volume_for(claim: Object, storage_class: Object, node: Object | None) -> Obj
     )
     if kind.lower() not in ("hostpath", "local"):
         raise Refused(f'failed to create persistent volume source: "{kind}" is not a recognised volume type')
-    source = (
+    source: k8s.PersistentVolumeSpec = (
         {"local": {"path": path}}
         if kind.lower() == "local"
         else {"hostPath": {"path": path, "type": "DirectoryOrCreate"}}
     )
-    expression = {"key": HOSTNAME, "operator": "In", "values": [meta.labels(node).get(HOSTNAME) or meta.name(node)]}
-    body = {
+    hostname = meta.labels(node).get(HOSTNAME) or meta.name(node)
+    expression: k8s.NodeSelectorRequirement = {"key": HOSTNAME, "operator": "In", "values": [hostname]}
+    body: k8s.PersistentVolumeSpec = {
         "capacity": {"storage": requested(claim)},
-        "accessModes": claim["spec"].get("accessModes"),
+        "accessModes": claim["spec"].get("accessModes") or [],
         "claimRef": volumes.claim_ref(claim),
         "persistentVolumeReclaimPolicy": storage_class.get("reclaimPolicy") or "Delete",
         "storageClassName": meta.name(storage_class),
@@ -125,26 +127,26 @@ def volume_for(claim: Object, storage_class: Object, node: Object | None) -> Obj
         **source,
     }
     marks = {SELECTED_NODE: meta.name(node), volumes.PROVISIONED_BY: PROVISIONER}
-    metadata: Object = {"name": volume_name(claim), "annotations": marks}
+    metadata: k8s.ObjectMeta = {"name": volume_name(claim), "annotations": marks}
     if body["persistentVolumeReclaimPolicy"] == "Delete":
         metadata["finalizers"] = [FINALIZER]
     return {"apiVersion": "v1", "kind": "PersistentVolume", "metadata": metadata, "spec": body}
 
 
-def machine_of(node: Object | None, name: str, machines: Iterable[spec.Machine]) -> spec.Machine | None:
-    """The machine that is a node: by its name, or by its address when it was joined under another one."""
+def machine_of(node: k8s.Node | None, name: str, machines: Iterable[spec.Machine]) -> spec.Machine | None:
+    """Return a node's machine by its name, or by its address if it joined under another name."""
     addresses = [one.get("address") for one in get_in(node, "status", "addresses") or ()]
     found = list(machines)
     return next((m for m in found if m.name == name), None) or next((m for m in found if m.address in addresses), None)
 
 
-def is_provided(volume: Object | None) -> bool:
-    """Whether a volume is one of ours."""
+def is_provided(volume: k8s.PersistentVolume | None) -> bool:
+    """Return whether a volume is one of ours."""
     return volume is not None and meta.annotations(volume).get(volumes.PROVISIONED_BY) == PROVISIONER
 
 
-def is_to_go(volume: Object) -> bool:
-    """Whether nobody needs a volume of ours any more, and its policy says that its data then goes too."""
+def is_to_go(volume: k8s.PersistentVolume) -> bool:
+    """Return whether nobody needs a volume of ours any more, and its policy says that its data then goes too."""
     return (
         is_provided(volume)
         and not (meta.is_being_deleted(volume) and FINALIZER not in meta.finalizers(volume))
@@ -153,8 +155,8 @@ def is_to_go(volume: Object) -> bool:
     )
 
 
-def finalizers(volume: Object) -> list[str]:
-    """Those a volume of ours shall have: people change its policy."""
+def finalizers(volume: k8s.PersistentVolume) -> list[str]:
+    """Return the finalizers that a volume should have. They follow its reclaim policy, which users can change."""
     has = meta.finalizers(volume)
     if volume["spec"].get("persistentVolumeReclaimPolicy") != "Delete":
         return [one for one in has if one != FINALIZER]
@@ -162,13 +164,9 @@ def finalizers(volume: Object) -> list[str]:
     return [*has, FINALIZER] if is_new else has
 
 
-def folder_of(volume: Object) -> tuple[str, tuple[str, ...]]:
-    """The node, and the parts of the directory's path below BASE.
-
-    Raises Refused for a path that no volume of ours has: a person may have written it.
-    """
-    source = volume["spec"].get("hostPath") or volume["spec"].get("local") or {}
-    path = str(source.get("path") or "")
+def folder_of(volume: k8s.PersistentVolume) -> tuple[str, tuple[str, ...]]:
+    """Return a volume's node and its path below BASE. Any other path may be a user's, and raises Refused."""
+    path = get_in(volume["spec"], "hostPath", "path") or get_in(volume["spec"], "local", "path") or ""
     node = _node_of(volume)
     if not path or not node:
         raise Refused(
@@ -181,7 +179,7 @@ def folder_of(volume: Object) -> tuple[str, tuple[str, ...]]:
     return node, parts
 
 
-def _node_of(volume: Object) -> str:
+def _node_of(volume: k8s.PersistentVolume) -> str:
     terms = get_in(volume["spec"], "nodeAffinity", "required", "nodeSelectorTerms") or ()
     named = [
         e["values"][0]
@@ -195,12 +193,12 @@ def _node_of(volume: Object) -> str:
 # Growing
 
 
-def requested(claim: Object) -> str:
+def requested(claim: k8s.PersistentVolumeClaim) -> str:
     return str(get_in(claim["spec"], "resources", "requests", "storage") or "0")
 
 
-def wants_more(claim: Object, volume: Object | None) -> bool:
-    """Whether a bound claim on a volume of ours asks for more than it has."""
+def wants_more(claim: k8s.PersistentVolumeClaim, volume: k8s.PersistentVolume | None) -> bool:
+    """Return whether a bound claim on a volume of ours asks for more than it has."""
     if volume is None or not is_provided(volume):
         return False
     status = claim.get("status") or {}
@@ -209,10 +207,10 @@ def wants_more(claim: Object, volume: Object | None) -> bool:
     return is_bound and held < quantity.parse(requested(claim))
 
 
-def growing(claim: Object, now: str) -> Object:
-    """The claim's status while its volume is made larger."""
-    status = dict(claim.get("status") or {})
-    condition = {"type": "Resizing", "status": "True", "lastProbeTime": None, "lastTransitionTime": now}
+def growing(claim: k8s.PersistentVolumeClaim, now: str) -> k8s.PersistentVolumeClaimStatus:
+    """Return the claim's status during a resize."""
+    status = (claim.get("status") or {}).copy()
+    condition: k8s.PersistentVolumeClaimCondition = {"type": "Resizing", "status": "True", "lastTransitionTime": now}
     status["conditions"] = [*_others(status), condition]
     status["allocatedResources"] = {**(status.get("allocatedResources") or {}), "storage": requested(claim)}
     status["allocatedResourceStatuses"] = {
@@ -222,21 +220,20 @@ def growing(claim: Object, now: str) -> Object:
     return status
 
 
-def grown(claim: Object) -> Object:
-    """The claim's status afterwards.
-
-    A directory has no file system of its own: nothing is left to be done on the node.
-    """
-    status = dict(claim.get("status") or {})
+def grown(claim: k8s.PersistentVolumeClaim) -> k8s.PersistentVolumeClaimStatus:
+    """Return the claim's status after a resize. A directory has no file system for the node to grow."""
+    status = (claim.get("status") or {}).copy()
     status["capacity"] = {**(status.get("capacity") or {}), "storage": requested(claim)}
     status["conditions"] = _others(status)
     status["allocatedResourceStatuses"] = {
         k: v for k, v in (status.get("allocatedResourceStatuses") or {}).items() if k != "storage"
     }
-    return {
-        key: value for key, value in status.items() if value or key not in ("conditions", "allocatedResourceStatuses")
-    }
+    if not status["conditions"]:
+        del status["conditions"]
+    if not status["allocatedResourceStatuses"]:
+        del status["allocatedResourceStatuses"]
+    return status
 
 
-def _others(status: Object) -> list[Object]:
+def _others(status: k8s.PersistentVolumeClaimStatus) -> list[k8s.PersistentVolumeClaimCondition]:
     return [one for one in status.get("conditions") or () if one["type"] not in _RESIZING]

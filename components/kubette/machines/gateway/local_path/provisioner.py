@@ -1,13 +1,12 @@
-"""Does what `plan.py` decides: directories on the machines' disks, PersistentVolumes in the API (upstream:
-sig-storage-lib-external-provisioner, external-resizer).
-"""
+"""Creates, resizes and deletes volumes as `plan` decides (upstream: external-provisioner and external-resizer)."""
 
 import asyncio
 import uuid
+from typing import cast
 
 from kubette.api import volumes
-from kubette.apimachinery import meta, status, timestamps
-from kubette.apimachinery.objects import Object
+from kubette.apimachinery import k8s, meta, status, timestamps
+from kubette.apimachinery.objects import Kind
 from kubette.client import events, resources
 from kubette.client.controller import DONE, Controller, NotYetError, Result
 from kubette.client.informer import InformerFactory
@@ -25,7 +24,7 @@ _VOLUME = "volume:"
 
 
 class Provisioner:
-    """One for each connection to the API; it keeps nothing that the API and the disks do not know."""
+    """Provisions volumes during one session with the API. All its state is in the API and on the disks."""
 
     def __init__(self, client: Client, cluster_dir: layout.Layout, cluster: spec.Cluster) -> None:
         self._client = client
@@ -51,7 +50,7 @@ class Provisioner:
             scope.start(self._controller.run(), "controller")
             await scope.wait()
 
-    def _volume_changed(self, volume: Object) -> None:
+    def _volume_changed(self, volume: k8s.PersistentVolume) -> None:
         self._controller.enqueue_key(_VOLUME + meta.name(volume))
 
     async def _reconcile(self, key: str) -> Result:
@@ -74,7 +73,7 @@ class Provisioner:
 
     # A claim gets its volume
 
-    async def _provision(self, claim: Object) -> None:
+    async def _provision(self, claim: k8s.PersistentVolumeClaim) -> None:
         if self._volumes.get(plan.volume_name(claim)) is not None:
             return  # The binder's turn.
         storage_class = await self._find(resources.STORAGECLASSES, volumes.class_of(claim))
@@ -90,12 +89,8 @@ class Provisioner:
         if name and (node is None or machine is None):
             await self._choose_again(claim, name)
             return
-        self._tell(
-            claim,
-            events.NORMAL,
-            "Provisioning",
-            f'External provisioner is provisioning volume for claim "{meta.key(claim)}"',
-        )
+        message = f'External provisioner is provisioning volume for claim "{meta.key(claim)}"'
+        self._recorder.event(claim, events.NORMAL, "Provisioning", message)
         try:
             volume = plan.volume_for(claim, storage_class, node)
             assert machine is not None
@@ -103,12 +98,8 @@ class Provisioner:
                 folders.make, self._layout.machine_root(machine.name), plan.BASE, plan.folder_of(volume)[1]
             )
         except (plan.Refused, OSError) as error:
-            self._tell(
-                claim,
-                events.WARNING,
-                "ProvisioningFailed",
-                f'failed to provision volume with StorageClass "{meta.name(storage_class)}": {error}',
-            )
+            message = f'failed to provision volume with StorageClass "{meta.name(storage_class)}": {error}'
+            self._recorder.event(claim, events.WARNING, "ProvisioningFailed", message)
             raise NotYetError(str(error)) from error
         try:
             await self._client.create(resources.PERSISTENTVOLUMES, "", volume)
@@ -116,19 +107,19 @@ class Provisioner:
             if not status.is_already_exists(error):
                 raise
         log.info("Provisioned volume", volume=meta.name(volume), claim=meta.key(claim), machine=machine.name)
-        self._tell(
+        self._recorder.event(
             claim, events.NORMAL, "ProvisioningSucceeded", f"Successfully provisioned volume {meta.name(volume)}"
         )
 
-    async def _choose_again(self, claim: Object, node: str) -> None:
-        """The node went between the scheduler's word and ours: without it the pod is scheduled anew."""
-        self._tell(claim, events.WARNING, "ProvisioningFailed", f'nodes "{node}" not found')
+    async def _choose_again(self, claim: k8s.PersistentVolumeClaim, node: str) -> None:
+        """Remove a selected node that no longer exists from the claim, so that the scheduler chooses again."""
+        self._recorder.event(claim, events.WARNING, "ProvisioningFailed", f'nodes "{node}" not found')
         marks = {key: value for key, value in meta.annotations(claim).items() if key != volumes.SELECTED_NODE}
         await self._client.update(
             resources.PERSISTENTVOLUMECLAIMS, {**claim, "metadata": {**claim["metadata"], "annotations": marks}}
         )
 
-    async def _find(self, resource: resources.Resource, name: str) -> Object | None:
+    async def _find(self, resource: resources.Resource[Kind], name: str) -> Kind | None:
         if not name:
             return None
         try:
@@ -140,7 +131,7 @@ class Provisioner:
 
     # A volume goes
 
-    async def _delete(self, volume: Object) -> None:
+    async def _delete(self, volume: k8s.PersistentVolume) -> None:
         now = await self._find(resources.PERSISTENTVOLUMES, meta.name(volume))
         if now is None or meta.uid(now) != meta.uid(volume) or not plan.is_to_go(now):
             return  # Data hangs on it: the cache was behind.
@@ -150,7 +141,7 @@ class Provisioner:
             if machine is not None:
                 await asyncio.to_thread(folders.remove, self._layout.machine_root(machine.name), plan.BASE, parts)
         except (plan.Refused, OSError) as error:
-            self._tell(
+            self._recorder.event(
                 {"apiVersion": "v1", "kind": "PersistentVolume", **now},
                 events.WARNING,
                 "VolumeFailedDelete",
@@ -158,24 +149,27 @@ class Provisioner:
             )
             raise NotYetError(str(error)) from error
         if not meta.is_being_deleted(now):
-            now = await self._client.delete(resources.PERSISTENTVOLUMES, "", meta.name(now), uid=meta.uid(now))
+            deleted = await self._client.delete(resources.PERSISTENTVOLUMES, "", meta.name(now), uid=meta.uid(now))
+            now = cast(k8s.PersistentVolume, deleted)
             log.info("Deleted volume", volume=meta.name(volume))
         if plan.FINALIZER in meta.finalizers(now):
             await self._set_finalizers(now, [one for one in meta.finalizers(now) if one != plan.FINALIZER])
 
-    async def _set_finalizers(self, volume: Object, wanted: list[str]) -> None:
+    async def _set_finalizers(self, volume: k8s.PersistentVolume, wanted: list[str]) -> None:
         await self._client.update(
             resources.PERSISTENTVOLUMES, {**volume, "metadata": {**volume["metadata"], "finalizers": wanted}}
         )
 
     # A claim grows
 
-    async def _grow(self, claim: Object, volume: Object) -> None:
+    async def _grow(self, claim: k8s.PersistentVolumeClaim, volume: k8s.PersistentVolume) -> None:
         now = timestamps.format_time(SYSTEM_CLOCK.wall())
         claim = await self._client.update(
             resources.PERSISTENTVOLUMECLAIMS, {**claim, "status": plan.growing(claim, now)}, "status"
         )
-        self._tell(claim, events.NORMAL, "Resizing", f"External resizer is resizing volume {meta.name(volume)}")
+        self._recorder.event(
+            claim, events.NORMAL, "Resizing", f"External resizer is resizing volume {meta.name(volume)}"
+        )
         capacity = {**volume["spec"]["capacity"], "storage": plan.requested(claim)}
         if capacity != volume["spec"]["capacity"]:
             await self._client.update(
@@ -184,7 +178,4 @@ class Provisioner:
         claim = await self._client.update(
             resources.PERSISTENTVOLUMECLAIMS, {**claim, "status": plan.grown(claim)}, "status"
         )
-        self._tell(claim, events.NORMAL, "VolumeResizeSuccessful", "Resize volume succeeded")
-
-    def _tell(self, obj: Object, kind: str, reason: str, message: str) -> None:
-        self._recorder.event(obj, kind, reason, message)
+        self._recorder.event(claim, events.NORMAL, "VolumeResizeSuccessful", "Resize volume succeeded")

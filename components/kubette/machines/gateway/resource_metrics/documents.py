@@ -1,6 +1,7 @@
 """Pure: how the API of resource metrics describes itself, and its tables."""
 
 import re
+from collections.abc import Mapping
 
 from kubette.apimachinery import quantity
 from kubette.apimachinery.objects import Object
@@ -15,7 +16,7 @@ _MEASURED = ("cpu", "memory")
 
 
 def by_path() -> dict[str, Object]:
-    """Discovery and OpenAPI."""
+    """Return the discovery and OpenAPI documents by their paths."""
     version = {"groupVersion": API_VERSION, "version": VERSION}
     group = {"name": GROUP, "versions": [version], "preferredVersion": version}
     served = [
@@ -73,14 +74,14 @@ def _paths(*, is_v3: bool) -> Object:
     return paths
 
 
-def _schemas(references: str) -> Object:
-    def struct(description: str, **fields: Object) -> Object:
+def _schemas(references: str) -> Mapping[str, object]:
+    def struct(description: str, **fields: object) -> dict[str, object]:
         return {"description": description, "type": "object", "properties": fields}
 
-    def text(description: str) -> Object:
+    def text(description: str) -> dict[str, object]:
         return {"description": description, "type": "string"}
 
-    def many(name: str) -> Object:
+    def many(name: str) -> dict[str, object]:
         return {"type": "array", "items": {"$ref": references + _PACKAGE + name}}
 
     head = {

@@ -1,6 +1,4 @@
-"""Reads kubelets, through the API server, and only while somebody asks: a cluster without `kubectl top` and autoscalers
-pays nothing.
-"""
+"""Scrapes kubelets through the API server. It does so only on demand, so an idle cluster pays nothing."""
 
 import asyncio
 from collections.abc import Collection
@@ -40,7 +38,7 @@ class Scraper:
         self._asking = asyncio.Semaphore(NODES_AT_ONCE)
 
     async def usage(self, names: Collection[str]) -> dict[str, Usage]:
-        """Of those of these nodes that answer."""
+        """Return the usage of those of the nodes that respond."""
         oldest = self._clock.monotonic() - WINDOW_S_MAX
         self._nodes = {
             name: node for name, node in self._nodes.items() if node.turn.locked() or node.fresh_until > oldest

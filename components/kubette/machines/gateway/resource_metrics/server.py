@@ -1,14 +1,11 @@
-"""The routes. Who asks is learnt from the API server's front proxy or a token, and whether he may by a
-SubjectAccessReview.
-"""
+"""Serves the resource metrics, and delegates authentication and authorization to the API server."""
 
 import contextlib
 import ssl
 
 from aiohttp import web
 
-from kubette.apimachinery import meta, status, timestamps
-from kubette.apimachinery.objects import Object
+from kubette.apimachinery import k8s, meta, status, timestamps
 from kubette.apimachinery.status import ApiError
 from kubette.client import resources
 from kubette.client.client_certificates import CONFIG_MAP, NAMESPACE, ClientCertificates
@@ -49,9 +46,7 @@ class MetricsServer:
             await self._certificates.follow(self._client)
 
     async def _describe(self, request: web.Request) -> web.Response:
-        """To anybody: it is the same in every cluster, and an API server that has lost its front proxy's flags keeps a
-        whole discovery.
-        """
+        """Serve discovery without authentication. It holds no secret, and must work without a front proxy too."""
         if self._certificates.context.verify_mode == ssl.CERT_NONE:
             # The watch may still be backing off from before there was an API server, and this answer makes the API
             # available.
@@ -66,7 +61,7 @@ class MetricsServer:
             failure = error if isinstance(error, ApiError) else status.service_unavailable(str(error))
             return web.json_response(failure.to_status(), status=failure.code)
 
-    async def _answer(self, request: web.Request) -> Object:
+    async def _answer(self, request: web.Request) -> dict[str, object]:
         resource = request.match_info.get("resource", "")
         namespace = request.match_info.get("namespace", "")
         name = request.match_info.get("name", "")
@@ -78,7 +73,7 @@ class MetricsServer:
         await self._auth.authorize_resource(
             user, ResourceAttributes("get" if name else "list", GROUP, VERSION, resource, namespace, name)
         )
-        measured = resources.PODS if resource == "pods" else resources.NODES
+        measured: resources.Resource = resources.PODS if resource == "pods" else resources.NODES
         if name:
             objects = [await self._client.get(measured, namespace, name)]
         else:
@@ -94,11 +89,11 @@ class MetricsServer:
             return {"kind": KINDS[resource], "apiVersion": API_VERSION, **items[0]}
         return {"kind": f"{KINDS[resource]}List", "apiVersion": API_VERSION, "metadata": {}, "items": items}
 
-    async def _of_nodes(self, nodes: list[Object]) -> list[Object]:
+    async def _of_nodes(self, nodes: list[k8s.Node]) -> list[dict[str, object]]:
         found = await self._scraper.usage([meta.name(one) for one in nodes])
         return [self._item(one, used.node) for one in nodes if (used := found.get(meta.name(one))) and used.node]
 
-    async def _of_pods(self, pods: list[Object]) -> list[Object]:
+    async def _of_pods(self, pods: list[k8s.Pod]) -> list[dict[str, object]]:
         found = await self._scraper.usage({one["spec"]["nodeName"] for one in pods if one["spec"].get("nodeName")})
         placed = [(one, found[one["spec"]["nodeName"]]) for one in pods if one["spec"].get("nodeName") in found]
         return [
@@ -107,6 +102,7 @@ class MetricsServer:
             if (used := node.pods.get((meta.namespace(one), meta.name(one))))
         ]
 
-    def _item(self, obj: Object, used: Object) -> Object:
-        kept = {key: obj["metadata"][key] for key in ("name", "namespace", "labels") if key in obj["metadata"]}
+    def _item(self, obj: k8s.KubeObject, used: dict[str, object]) -> dict[str, object]:
+        metadata = dict(obj["metadata"])
+        kept: dict[str, object] = {key: metadata[key] for key in ("name", "namespace", "labels") if key in metadata}
         return {"metadata": {**kept, "creationTimestamp": timestamps.format_time(self._clock.wall())}, **used}

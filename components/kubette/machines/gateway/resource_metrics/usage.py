@@ -25,7 +25,7 @@ class Usage(NamedTuple):
 
 
 def between(first: Reading, last: Reading) -> Usage:
-    """A pod is left out while one of its containers has been read only once."""
+    """Return the usage between two readings. A pod is left out until all its containers are in both."""
     window_s = last.at - first.at
     node = last.summary["node"]
     has_true_stamps = first.lead_s == last.lead_s  # processors know nothing of the cluster's clock

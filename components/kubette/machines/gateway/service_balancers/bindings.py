@@ -4,8 +4,7 @@ import dataclasses
 import ipaddress
 from collections.abc import Iterable, Sequence
 
-from kubette.apimachinery import meta
-from kubette.apimachinery.objects import Object
+from kubette.apimachinery import k8s, meta
 from kubette.component_base.node import load_balancer_network
 from kubette.machines import spec
 from kubette.machines.gateway import host_bindings
@@ -16,7 +15,7 @@ _SERVICE_NAME = "kubernetes.io/service-name"
 _SOURCE_RANGES = "service.beta.kubernetes.io/load-balancer-source-ranges"
 
 
-def needs_endpoints(service: Object) -> bool:
+def needs_endpoints(service: k8s.Service) -> bool:
     """Return whether traffic cannot simply go to a node port on any node."""
     if not plan.wants_load_balancer(service):
         return False
@@ -24,7 +23,9 @@ def needs_endpoints(service: Object) -> bool:
     return _is_local(service) or not has_node_ports
 
 
-def wanted(cluster: spec.Cluster, services: Iterable[Object], slices: Sequence[Object]) -> dict[Binding, Destination]:
+def wanted(
+    cluster: spec.Cluster, services: Iterable[k8s.Service], slices: Sequence[k8s.EndpointSlice]
+) -> dict[Binding, Destination]:
     """Return every port on its Service's own address, and on the listen address for the oldest Service with it."""
     block = load_balancer_network.block_of(cluster.api_port)
     balanced = [service for service in services if plan.address_of(service, block)]
@@ -41,15 +42,15 @@ def wanted(cluster: spec.Cluster, services: Iterable[Object], slices: Sequence[O
     return found
 
 
-def _age(service: Object) -> tuple[str, str]:
+def _age(service: k8s.Service) -> tuple[str, str]:
     return service["metadata"].get("creationTimestamp", ""), meta.key(service)
 
 
-def _is_local(service: Object) -> bool:
-    return bool(service["spec"].get("externalTrafficPolicy") == "Local")
+def _is_local(service: k8s.Service) -> bool:
+    return service["spec"].get("externalTrafficPolicy") == "Local"
 
 
-def _destination(service: Object, port: Object, slices: Sequence[Object]) -> Destination:
+def _destination(service: k8s.Service, port: k8s.ServicePort, slices: Sequence[k8s.EndpointSlice]) -> Destination:
     destination = Destination(
         host_bindings.LOAD_BALANCER_PORT,
         port.get("nodePort") or 0,
@@ -64,7 +65,7 @@ def _destination(service: Object, port: Object, slices: Sequence[Object]) -> Des
     return destination
 
 
-def _source_ranges(service: Object) -> tuple[str, ...]:
+def _source_ranges(service: k8s.Service) -> tuple[str, ...]:
     texts = service["spec"].get("loadBalancerSourceRanges")
     ranges = []
     for text in texts or meta.annotations(service).get(_SOURCE_RANGES, "").split(","):
@@ -75,7 +76,7 @@ def _source_ranges(service: Object) -> tuple[str, ...]:
     return tuple(ranges)
 
 
-def _pods(service: Object, port: Object, slices: Sequence[Object]) -> tuple[PodPort, ...]:
+def _pods(service: k8s.Service, port: k8s.ServicePort, slices: Sequence[k8s.EndpointSlice]) -> tuple[PodPort, ...]:
     """Return the ready endpoints of a port. Without any, return those that terminate but still serve."""
     ready = []
     serving = []
@@ -93,12 +94,12 @@ def _pods(service: Object, port: Object, slices: Sequence[Object]) -> tuple[PodP
     return tuple(ready or serving)
 
 
-def _target_port(service: Object, port: Object, endpoint_slice: Object) -> int:
+def _target_port(service: k8s.Service, port: k8s.ServicePort, endpoint_slice: k8s.EndpointSlice) -> int:
     """Return the slice's number for a port of the Service, or 0 if it has none."""
     owner = f"{meta.namespace(endpoint_slice)}/{meta.labels(endpoint_slice).get(_SERVICE_NAME)}"
     if owner != meta.key(service) or endpoint_slice.get("addressType") != "IPv4":
         return 0
     for each in endpoint_slice.get("ports") or ():
         if (each.get("name") or "") == (port.get("name") or ""):
-            return int(each.get("port") or 0)
+            return each.get("port") or 0
     return 0

@@ -3,16 +3,15 @@
 import ipaddress
 from collections.abc import Mapping, Sequence
 from dataclasses import dataclass
-from typing import Any
 
-from kubette.apimachinery import meta
-from kubette.apimachinery.objects import Object
+from kubette.apimachinery import k8s, meta
 from kubette.client import events, resources
 from kubette.client.controller import DONE, Controller, NotYetError, Result
 from kubette.client.informer import Informer
 from kubette.client.rest import Client
 from kubette.machines.gateway import host_bindings
 from kubette.machines.gateway.service_balancers import plan
+from kubette.machines.statuses import PortStatus
 from kubette.stdx.tasks import Scope
 
 
@@ -26,9 +25,9 @@ class _Write:
 
 
 class ServiceController:
-    """One for each connection to the API. The addresses are stored in the Services alone."""
+    """Assigns addresses during one session with the API. They are stored only in the Services."""
 
-    def __init__(self, client: Client, services: Informer, block: ipaddress.IPv4Network) -> None:
+    def __init__(self, client: Client, services: Informer[k8s.Service], block: ipaddress.IPv4Network) -> None:
         self._client = client
         self._services = services
         self._block = block
@@ -45,7 +44,7 @@ class ServiceController:
             scope.start(self._controller.run(), "controller")
             await scope.wait()
 
-    def tell_ports(self, ports: Sequence[Mapping[str, Any]]) -> None:
+    def tell_ports(self, ports: Sequence[PortStatus]) -> None:
         """Give a Service one event for each of its ports that is not open under its own number."""
         complaints = set()
         for port in ports:
@@ -57,7 +56,7 @@ class ServiceController:
                 self._tell(service, events.WARNING, "HostPortUnavailable", complaint)
         self._told = complaints
 
-    def _service_changed(self, service: Object) -> None:
+    def _service_changed(self, service: k8s.Service) -> None:
         key = meta.key(service)
         cached = self._services.get(key)
         write = self._writes.get(key)
@@ -76,7 +75,7 @@ class ServiceController:
             await self._ensure(service)
         return DONE
 
-    def _is_ours(self, service: Object) -> bool:
+    def _is_ours(self, service: k8s.Service) -> bool:
         if not plan.wants_load_balancer(service) or meta.is_being_deleted(service):
             return False
         write = self._writes.get(meta.key(service))
@@ -87,7 +86,7 @@ class ServiceController:
         # MetalLB first clears an address that is not from its pools. Writing it again would start a fight.
         return bool(plan.address_of(service))
 
-    async def _ensure(self, service: Object) -> None:
+    async def _ensure(self, service: k8s.Service) -> None:
         key = meta.key(service)
         try:
             address = plan.choose_address(service, self._block, self._taken_by_others(key))
@@ -111,7 +110,7 @@ class ServiceController:
         taken = {write.address for other, write in self._writes.items() if other != key}
         return taken | {plan.address_of(other) for other in self._services.list() if meta.key(other) != key}
 
-    async def _clean_up(self, service: Object) -> None:
+    async def _clean_up(self, service: k8s.Service) -> None:
         if plan.address_of(service) and meta.finalizers(service) != [plan.FINALIZER]:
             # Another finalizer keeps the Service, so its address and ports must be given up here.
             version = service["metadata"]["resourceVersion"]
@@ -122,14 +121,14 @@ class ServiceController:
         self._tell(service, events.NORMAL, "DeletingLoadBalancer", "Deleting load balancer")
         self._tell(service, events.NORMAL, "DeletedLoadBalancer", "Deleted load balancer")
 
-    async def _set_finalizers(self, service: Object, finalizers: list[str]) -> None:
+    async def _set_finalizers(self, service: k8s.Service, finalizers: list[str]) -> None:
         version = service["metadata"]["resourceVersion"]
         await self._patch(service, {"metadata": {"resourceVersion": version, "finalizers": finalizers}})
 
-    async def _patch(self, service: Object, patch: Object, subresource: str = "") -> None:
+    async def _patch(self, service: k8s.Service, patch: Mapping[str, object], subresource: str = "") -> None:
         await self._client.patch(
             resources.SERVICES, meta.namespace(service), meta.name(service), patch, subresource=subresource
         )
 
-    def _tell(self, service: Object, kind: str, reason: str, message: str) -> None:
+    def _tell(self, service: k8s.Service, kind: str, reason: str, message: str) -> None:
         self._recorder.event({"apiVersion": "v1", "kind": "Service", **service}, kind, reason, message)

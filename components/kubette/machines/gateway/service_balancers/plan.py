@@ -3,8 +3,7 @@
 import ipaddress
 from collections.abc import Collection
 
-from kubette.apimachinery import meta
-from kubette.apimachinery.objects import Object
+from kubette.apimachinery import k8s, meta
 from kubette.component_base.node import load_balancer_network
 from kubette.stdx.mappings import get_in
 
@@ -15,36 +14,36 @@ class NoAddressError(Exception):
     """A Service cannot get an address. The text is for its event."""
 
 
-def wants_load_balancer(service: Object) -> bool:
-    """A Service with a class belongs to the controller of that class."""
+def wants_load_balancer(service: k8s.Service) -> bool:
+    """Return whether the Service needs our load balancer. One with a class belongs to that class's controller."""
     return service["spec"].get("type") == "LoadBalancer" and not service["spec"].get("loadBalancerClass")
 
 
-def needs_cleanup(service: Object) -> bool:
+def needs_cleanup(service: k8s.Service) -> bool:
     if FINALIZER not in meta.finalizers(service) or service["spec"].get("loadBalancerClass"):
         return False
     return meta.is_being_deleted(service) or not wants_load_balancer(service)
 
 
-def ingress_of(service: Object) -> list[Object]:
+def ingress_of(service: k8s.Service) -> list[k8s.LoadBalancerIngress]:
     return list(get_in(service, "status", "loadBalancer", "ingress") or ())
 
 
-def address_of(service: Object, network: ipaddress.IPv4Network = load_balancer_network.NETWORK) -> str:
+def address_of(service: k8s.Service, network: ipaddress.IPv4Network = load_balancer_network.NETWORK) -> str:
     """Return the address that a gateway gave to the Service, or an empty string."""
     ingress = ingress_of(service)
     if not wants_load_balancer(service) or len(ingress) != 1:
         return ""
-    address = str(ingress[0].get("ip") or "")
+    address = ingress[0].get("ip") or ""
     return address if load_balancer_network.contains(network, address) else ""
 
 
-def has_foreign_status(service: Object) -> bool:
+def has_foreign_status(service: k8s.Service) -> bool:
     """Return whether another controller, such as MetalLB, has given the Service an address."""
     return bool(ingress_of(service)) and not address_of(service)
 
 
-def choose_address(service: Object, block: ipaddress.IPv4Network, taken: Collection[str]) -> str:
+def choose_address(service: k8s.Service, block: ipaddress.IPv4Network, taken: Collection[str]) -> str:
     """Return the address that the Service should have. `taken` has those of the other Services.
 
     An address from another block is replaced: a fork starts with the Services of its original.
@@ -55,7 +54,7 @@ def choose_address(service: Object, block: ipaddress.IPv4Network, taken: Collect
             raise NoAddressError(f"loadBalancerIP {requested} is not in this cluster's range {block}")
         if requested in taken:
             raise NoAddressError(f"loadBalancerIP {requested} belongs to another Service")
-        return str(requested)
+        return requested
     current = address_of(service, block)
     if current:
         return current
@@ -65,6 +64,6 @@ def choose_address(service: Object, block: ipaddress.IPv4Network, taken: Collect
     raise NoAddressError(f"all addresses of {block} are in use")
 
 
-def status_with(address: str) -> Object:
+def status_with(address: str) -> k8s.ServiceStatus:
     # With VIP, kube-proxy serves the address inside the cluster.
     return {"loadBalancer": {"ingress": [{"ip": address, "ipMode": "VIP"}]}}
