@@ -62,11 +62,13 @@ def explain(cluster_dir: layout.Layout, cluster: spec.Cluster, error: PhaseError
     """Return the error with the first failed component in it, if one is found."""
     if any("[ERROR " in line for line in error.tail):
         return error  # kubeadm's preflight checks: nothing has been started yet that could have failed
-    for _ in polling.Attempts(DEATH_SEEN_S if error.killed else 0.0, DEATH_SEEN_S / 10):
-        component, lines = first_failure(cluster_dir, cluster)
-        if component:
-            break
-    else:
+    component, lines = first_failure(cluster_dir, cluster)
+    if not component and error.killed:
+        for _ in polling.Attempts(DEATH_SEEN_S, DEATH_SEEN_S / 10):
+            component, lines = first_failure(cluster_dir, cluster)
+            if component:
+                break
+    if not component:
         return error
     return PhaseError(component, f"{error}; the first component that failed is {component}", lines or error.tail)
 

@@ -300,8 +300,7 @@ class BringUp:
     ) -> None:
         """Join the machines, and call `meanwhile` while they do.
 
-        This uses no thread, because a child that is forked during a thread's TLS handshake inherits locks that are
-        held.
+        This uses no thread, because a child that is forked during a thread's TLS handshake inherits held locks.
         """
         with self._progress.phase(f"Joining: {', '.join(m.name for m in machines)}"), Batch() as batch:
             pin = ca_hash(kubeconfig_file.ca_certificate(go_yaml.load(self._cluster_dir.kubeconfig.read_bytes())))
