@@ -101,7 +101,7 @@ async def join(context: Context, client: Client) -> None:
 
 async def _members(etcd: EtcdClient, deadline: patience.Deadline) -> list[rpc_pb2.Member]:
     """Return etcd's members. A busy member may not answer at the first try."""
-    listed = await cluster_api.retry_on((EtcdError,), etcd.member_list, deadline.attempts(_PAUSE_S))
+    listed = await cluster_api.retry_on((EtcdError,), lambda: etcd.member_list(), deadline.attempts(_PAUSE_S))
     return list(listed.members)
 
 
