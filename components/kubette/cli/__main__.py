@@ -1,6 +1,4 @@
-"""The table of commands, and how each ends: exit code 0, 1 for a failure, 130 after Ctrl-C; `ssh` passes the command's
-own on.
-"""
+"""Dispatches the commands. The exit code is 0, 1 for a failure or 130 after Ctrl-C; `ssh` returns its command's."""
 
 import importlib
 import os

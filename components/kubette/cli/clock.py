@@ -4,7 +4,6 @@ import json
 import re
 import sys
 from collections.abc import Sequence
-from typing import Any
 
 from kubette.apimachinery import timestamps
 from kubette.cli import common_flags
@@ -86,7 +85,7 @@ def _seconds(word: str) -> float:
     return seconds
 
 
-def _report(clock: Clock) -> dict[str, Any]:
+def _report(clock: Clock) -> dict[str, object]:
     own = clock.setting()
     of_machines = {name: clock.setting(name) for name in clock.machines}
     machines = [

@@ -4,6 +4,6 @@ import sys
 
 
 def agreed(question: str) -> bool:
-    """The end of the input is a no."""
+    """Ask a question, and return whether the user agreed. The end of the input means no."""
     print(f"{question} [y/N]: ", end="", flush=True)
     return sys.stdin.readline().strip().lower() in ("y", "yes")

@@ -1,6 +1,4 @@
-"""`kubette scale-test density.yaml`: load in steps, judged by the service levels of upstream's scalability group
-(upstream: clusterloader2).
-"""
+"""`kubette scale-test density.yaml` applies load in steps and judges the service levels (upstream: clusterloader2)."""
 
 import asyncio
 import json

@@ -1,6 +1,4 @@
-"""`kubette trace pod/web`: the way of one pod through the cluster as it happened, from the request to the kubelet's
-report, with times.
-"""
+"""`kubette trace pod/web` shows a pod's way from the request to the kubelet's report, with times."""
 
 import json
 import sys

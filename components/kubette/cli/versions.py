@@ -1,6 +1,4 @@
-"""`kubette versions [LINE]`: the releases a cluster can be of: the newest of every line, or all of one line, alpha and
-beta releases too.
-"""
+"""`kubette versions [LINE]` lists the newest release of every line, or all releases and prereleases of one."""
 
 import json
 

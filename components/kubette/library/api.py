@@ -9,6 +9,7 @@ from collections.abc import Iterator, Mapping
 from pathlib import Path
 from typing import NamedTuple
 
+from kubette.apimachinery import k8s
 from kubette.apimachinery.objects import Object
 from kubette.apimachinery.status import ApiError
 from kubette.client import kubeconfig, rest
@@ -29,8 +30,8 @@ def is_passing(error: Exception) -> bool:
     return not isinstance(error, ApiError) or error.code >= 500 or error.code == 429
 
 
-def is_called(name: str, group: str, resource: Object) -> bool:
-    """As kubectl takes names: plural, singular, kind or short name, with or without the group."""
+def is_called(name: str, group: str, resource: k8s.APIResource) -> bool:
+    """Match a name as kubectl does: plural, singular, kind or short name, with or without the group."""
     own, _, wanted_group = name.lower().partition(".")
     known = (
         resource["name"],
@@ -42,7 +43,7 @@ def is_called(name: str, group: str, resource: Object) -> bool:
 
 
 class Answer(NamedTuple):
-    """Its body is still to be read."""
+    """A response whose body has not been read yet."""
 
     sock: socket.socket
     response: http_client.Response
@@ -59,7 +60,7 @@ class Answer(NamedTuple):
 
 
 class Api:
-    """As the cluster's administrator. What fails because a part of the cluster does is tried again."""
+    """Reads the API as the administrator, and retries while a part of the cluster is down."""
 
     def __init__(self, path: Path) -> None:
         config = kubeconfig.from_file(str(path))
@@ -79,7 +80,7 @@ class Api:
         raise TimeoutError(f"no response to GET {path} within {timeout_s:g} s: {cause}")
 
     def open(self, path: str, params: Mapping[str, str], silence_s: float) -> Answer:
-        """One try; the caller closes the answer. Raises ApiError, or one of LOST."""
+        """Send a request once. The caller closes the response. Raises ApiError, or one of LOST."""
         url = f"{self.server}{path}?{urllib.parse.urlencode(params)}"
         headers = {"Accept": "application/json", "User-Agent": "kubette-pytest"}
         response = http_client.send(url, silence_s, headers=headers, tls=self._context)
@@ -97,7 +98,7 @@ class Api:
                     return Resource(group, version, found["name"], found["kind"], found["namespaced"])
         raise ClusterError(f'the server doesn\'t have a resource type "{name}"')
 
-    def _discovered(self) -> Iterator[tuple[str, str, Object]]:
+    def _discovered(self) -> Iterator[tuple[str, str, k8s.APIResource]]:
         yield from (("", "v1", found) for found in self.get("/api/v1")["resources"])
         for group in self.get("/apis")["groups"]:
             for version in [

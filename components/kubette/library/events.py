@@ -40,7 +40,7 @@ class Event(NamedTuple):
 
 
 def differences(before: Mapping[str, Object], after: Mapping[str, Object]) -> list[Event]:
-    """Of objects by uid."""
+    """Return the events between two sets of objects, which are keyed by uid."""
     events = [Event("DELETED", one) for uid, one in before.items() if uid not in after]
     for uid, one in after.items():
         if uid not in before:

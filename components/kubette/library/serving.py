@@ -2,28 +2,28 @@
 
 import datetime
 import math
-from collections.abc import Callable, Collection
+from collections.abc import Callable, Collection, Mapping
+from typing import Any, cast
 
-from kubette.apimachinery import meta
-from kubette.apimachinery.objects import Object
+from kubette.apimachinery import k8s, meta
+from kubette.apimachinery.objects import Kind
 from kubette.client import resources
 from kubette.client.resources import Resource
 from kubette.cluster.errors import ClusterError
 from kubette.cluster.provision import leader_leases
 from kubette.library.api import Api
 from kubette.library.events import Events
-from kubette.machines import client, layout
+from kubette.machines import layout
 from kubette.machines.disk import clocks
 from kubette.stdx.mappings import get_in
+from kubette.tools import host_view
 
 NAMESPACE = "kube-system"
 TIMEOUT_S = 240.0
 
 
 def wait(api: Api, since: float) -> None:
-    """Until controllers and scheduler have leaders, and the names and addresses of Services work, all by processes that
-    were started after `since`.
-    """
+    """Wait for leaders and for Services' names and addresses, all from processes that were started after `since`."""
     wait_leaders(api, since)
     pods = _wait(
         api,
@@ -51,10 +51,10 @@ def wait_leaders(api: Api, since: float) -> None:
 def wait_restarted(api: Api, uids: Collection[str], since: float) -> None:
     """Wait until each of these pods is ready again, or has ended for good."""
 
-    def is_back(pod: Object) -> bool:
+    def is_back(pod: k8s.Pod) -> bool:
         return runs(pod, since) or get_in(pod, "status", "phase") in ("Succeeded", "Failed")
 
-    def are_back(pods: Collection[Object]) -> bool:
+    def are_back(pods: Collection[k8s.Pod]) -> bool:
         return all(is_back(pod) for pod in pods if meta.uid(pod) in uids)
 
     _wait(api, resources.PODS, "", "the pods that were ready before", are_back, namespace="")
@@ -62,13 +62,12 @@ def wait_restarted(api: Api, uids: Collection[str], since: float) -> None:
 
 def booted_at(cluster_dir: layout.Layout) -> float:
     """Return the time at which the first of a cluster's machines booted, by that machine's clock."""
-    with client.Control(cluster_dir) as control:
-        machines = control.status()["machines"]
+    machines = host_view.status(cluster_dir)["machines"]
     return min(clocks.read(cluster_dir, machine["name"]).wall_at(machine["startedAt"]) for machine in machines)
 
 
 def wait_rolled_out(api: Api) -> None:
-    """In a new cluster: until all pods that `wait` looks at exist."""
+    """Wait until a new cluster has all the pods that `wait` looks at."""
     _wait(
         api,
         resources.DEPLOYMENTS,
@@ -85,7 +84,7 @@ def wait_rolled_out(api: Api) -> None:
     )
 
 
-def have_leaders(leases: Collection[Object], since: float) -> bool:
+def have_leaders(leases: Collection[k8s.Lease], since: float) -> bool:
     held = [
         lease
         for lease in leases
@@ -94,8 +93,8 @@ def have_leaders(leases: Collection[Object], since: float) -> bool:
     return set(map(meta.name, held)) >= set(leader_leases.NAMES)
 
 
-def runs(pod: Object, since: float) -> bool:
-    """A container's start is told in whole seconds."""
+def runs(pod: k8s.Pod, since: float) -> bool:
+    """Return whether the pod is Ready with containers started after `since`. Their times have whole seconds."""
     containers = get_in(pod, "status", "containerStatuses") or []
     started = [_time(get_in(container["state"], "running", "startedAt")) for container in containers]
     return (
@@ -105,15 +104,13 @@ def runs(pod: Object, since: float) -> bool:
     )
 
 
-def _is_whole(workload: Object, wanted: str, done: str) -> bool:
+def _is_whole(workload: Mapping[str, Any], wanted: str, done: str) -> bool:
     status = workload.get("status") or {}
-    return bool(
-        status.get("observedGeneration") == workload["metadata"]["generation"]
-        and status.get(done, 0) == status.get(wanted)
-    )
+    is_observed = status.get("observedGeneration") == meta.generation(workload)
+    return bool(is_observed and status.get(done, 0) == status.get(wanted))
 
 
-def _ready(slices: Collection[Object]) -> set[str]:
+def _ready(slices: Collection[k8s.EndpointSlice]) -> set[str]:
     return {
         endpoint["addresses"][0]
         for one in slices
@@ -128,16 +125,20 @@ def _time(text: str | None) -> float:
 
 def _wait(
     api: Api,
-    resource: Resource,
+    resource: Resource[Kind],
     selector: str,
     what: str,
-    holds: Callable[[Collection[Object]], bool],
+    holds: Callable[[Collection[Kind]], bool],
     namespace: str = NAMESPACE,
-) -> list[Object]:
+) -> list[Kind]:
     with Events(api, resource.path(namespace), {"labelSelector": selector}) as events:
+
+        def objects() -> list[Kind]:
+            return cast(list[Kind], list(events.objects.values()))
+
         try:
-            if not holds(events.objects.values()):
-                events.until(lambda _: holds(events.objects.values()), TIMEOUT_S)
+            if not holds(objects()):
+                events.until(lambda _: holds(objects()), TIMEOUT_S)
         except TimeoutError:
             raise ClusterError(f"the cluster is not ready: waited {TIMEOUT_S:.0f} s for {what}") from None
-        return list(events.objects.values())
+        return objects()

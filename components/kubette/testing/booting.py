@@ -18,10 +18,11 @@ from kubette.cluster.progress import Progress
 from kubette.cluster.provision import hollow_nodes, leader_leases
 from kubette.library import rollbacks, serving
 from kubette.library.api import Api
-from kubette.machines import client, layout
+from kubette.machines import layout
 from kubette.machines.host import ownership
 from kubette.machines.isolation import processes
 from kubette.testing import prepared
+from kubette.tools import host_view
 from kubette.tools.checkpoints import in_place, recording
 from kubette.tools.snapshots import backup
 
@@ -100,9 +101,7 @@ def _silent() -> Progress:
 
 
 def _prepare(cluster_dir: layout.Layout, config: ClusterConfig, state: layout.Layout) -> None:
-    """Create a cluster in `cluster_dir`, stop it so that its next boot has nothing to wait for,
-    and move it to `state`.
-    """
+    """Create a cluster, stop it so that its next boot has nothing to wait for, and move it to `state`."""
     try:
         cluster = lifecycle.create(
             dataclasses.replace(config, name=cluster_dir.root.name, api_port=ANY_PORT), _silent()
@@ -120,8 +119,7 @@ def _prepare(cluster_dir: layout.Layout, config: ClusterConfig, state: layout.La
 
 def _stop_leaders(cluster_dir: layout.Layout) -> None:
     """And all who would take a lease that is free."""
-    with client.Control(cluster_dir) as control:
-        machines = control.status()["machines"]
+    machines = host_view.status(cluster_dir)["machines"]
     for pid in (pid for machine in machines for pid in processes.of_machine(machine["pid"])):
         try:
             if Path(f"/proc/{pid}/comm").read_text().strip() in [name[:15] for name in leader_leases.NAMES]:

@@ -6,7 +6,7 @@ From its first use on it is a plugin itself.
 import contextlib
 import functools
 import itertools
-from collections.abc import Callable, Generator, Iterator, Sequence
+from collections.abc import Callable, Collection, Generator, Iterator, Sequence
 from pathlib import Path
 from typing import Any, Protocol, TypeVar, cast
 
@@ -49,10 +49,10 @@ class _Following:
             raise AttributeError(name)
         return getattr(self._find(), name)
 
-    def __setattr__(self, name: str, value: Any) -> None:
+    def __setattr__(self, name: str, value: object) -> None:
         setattr(self._find(), name, value)
 
-    def __call__(self, *args: Any, **keywords: Any) -> Any:
+    def __call__(self, *args: object, **keywords: object) -> object:
         __tracebackhide__ = True
         return self._find()(*args, **keywords)
 
@@ -102,7 +102,7 @@ class Clusters:
             )
 
     def current(self) -> Cluster:
-        """The last that the test, or else one of its fixtures, has asked for. A test that has none gets one."""
+        """Return the last that the test, or else one of its fixtures, has asked for. A test that has none gets one."""
         names = getattr(self._position.item, "fixturenames", ())
         return (self._of_test(names) or [self()])[-1]
 
@@ -178,7 +178,7 @@ class Clusters:
         self._ahead = None
 
     def _is_wanted_after(self, owner: Node) -> bool:
-        """Whether a test outside of the owner is to come that may ask for a cluster."""
+        """Return whether a test outside of the owner is to come that may ask for a cluster."""
         current = self._position.item
         to_come = itertools.dropwhile(lambda item: item is not current, current.session.items)
         return any(
@@ -219,7 +219,7 @@ class Clusters:
             self._asked.append(cluster)
         return cluster
 
-    def _of_test(self, fixtures: Any) -> list[Cluster]:
+    def _of_test(self, fixtures: Collection[str]) -> list[Cluster]:
         found = [*(cluster for name, cluster in self._of_fixtures if name in fixtures), *self._asked]
         return [cluster for cluster in found if cluster in self._alive]
 

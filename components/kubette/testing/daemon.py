@@ -40,7 +40,7 @@ class Daemon:
         self._children: set[int] = set()
 
     def serve(self, orders: socket.socket, pytest_fd: int) -> None:
-        """Until pytest says so, or is gone. Its descriptor tells that even if a child of it holds the socket."""
+        """Serve until pytest says so or ends. Its descriptor shows that even if a child of it holds the socket."""
         try:
             self._fork(lambda: _sweep(self._run.home))
             while pytest_fd not in select.select([orders.fileno(), pytest_fd], [], [])[0]:

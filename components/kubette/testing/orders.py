@@ -7,7 +7,6 @@ import socket
 import subprocess
 import sys
 from collections.abc import Sequence
-from typing import Any
 
 from kubette.cluster import host_checks
 from kubette.cluster.access.machine_commands import tail
@@ -94,7 +93,7 @@ class Orders:
     def remove(self, cluster_dir: layout.Layout) -> Order:
         return self._give(cluster_dir, do="remove")
 
-    def _give(self, cluster_dir: layout.Layout, **order: Any) -> Order:
+    def _give(self, cluster_dir: layout.Layout, **order: object) -> Order:
         answer_fd, theirs = os.pipe()
         try:
             socket.send_fds(self._socket, [json.dumps({**order, "name": cluster_dir.root.name}).encode()], [theirs])

@@ -57,7 +57,7 @@ class Run:
 
 
 def lock(folder: Path, wait: bool = True) -> int:
-    """The descriptor that holds it. Raises BlockingIOError instead of waiting."""
+    """Return the descriptor that holds it. Raises BlockingIOError instead of waiting."""
     fd = os.open(folder, os.O_RDONLY | os.O_DIRECTORY | os.O_CLOEXEC)
     try:
         fcntl.flock(fd, fcntl.LOCK_EX | (0 if wait else fcntl.LOCK_NB))
@@ -69,7 +69,7 @@ def lock(folder: Path, wait: bool = True) -> int:
 
 @contextlib.contextmanager
 def locked(folder: Path) -> Iterator[None]:
-    """It is made if it is not there."""
+    """Lock a directory, and create it if necessary."""
     folder.mkdir(mode=0o700, parents=True, exist_ok=True)
     fd = lock(folder)
     try:
@@ -80,7 +80,7 @@ def locked(folder: Path) -> Iterator[None]:
 
 
 def begin(home: Path) -> tuple[Run, int]:
-    """A new run, and its lock."""
+    """Return a new run, and its lock."""
     with locked(home / FOLDER / "runs"):
         run = Run(home / FOLDER / "runs" / secrets.token_hex(4))
         run.folder.mkdir()
@@ -88,7 +88,7 @@ def begin(home: Path) -> tuple[Run, int]:
 
 
 def abandoned(home: Path) -> list[tuple[Run, int]]:
-    """Those whose daemon was killed too, or lost power; each with its lock, which is the caller's now."""
+    """Return the runs whose daemon has died, each with its lock, which the caller now holds."""
     found = []
     with locked(home / FOLDER / "runs"):
         for folder in (home / FOLDER / "runs").iterdir():

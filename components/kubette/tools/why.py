@@ -5,13 +5,14 @@ import functools
 import json
 from pathlib import Path
 
-from kubette.apimachinery import meta
+from kubette.apimachinery import k8s, meta
 from kubette.apimachinery.objects import Object
 from kubette.client import kubeconfig, resources, rest
 from kubette.cluster.access import admin_kubeconfig, calls, on_machines
 from kubette.cluster.errors import CommandError
-from kubette.machines import client, layout, spec
+from kubette.machines import layout, spec
 from kubette.stdx.tables import table
+from kubette.tools import host_view
 
 TIMEOUT_S = 60.0
 # in all, and for each reason
@@ -33,7 +34,7 @@ def explain(cluster_dir: layout.Layout, namespace: str, name: str) -> Object:
     }
 
 
-async def _pod(config: Path, namespace: str, name: str) -> Object:
+async def _pod(config: Path, namespace: str, name: str) -> k8s.Pod:
     try:
         async with rest.Client(kubeconfig.from_file(str(config)), user_agent="kubette") as api:
             return await api.get(resources.PODS, namespace, name)
@@ -41,9 +42,8 @@ async def _pod(config: Path, namespace: str, name: str) -> Object:
         raise CommandError(str(error)) from None
 
 
-def _explanation(cluster_dir: layout.Layout, cluster: spec.Cluster, pod: Object) -> Object:
-    with client.Control(cluster_dir) as control:
-        running = {one["name"]: one["pid"] for one in control.status()["machines"] if one["state"] == "running"}
+def _explanation(cluster_dir: layout.Layout, cluster: spec.Cluster, pod: k8s.Pod) -> Object:
+    running = host_view.running_machines(cluster_dir)
     problem = f'no kube-scheduler on a control plane runs with the profile "{pod["spec"]["schedulerName"]}"'
     for machine in (one.name for one in cluster.control_planes if one.name in running):
         done = on_machines.run(

@@ -1,4 +1,4 @@
-"""What describes an add-on, and what a user can ask of it."""
+"""Defines an add-on's description, and the requests that a user can make of it."""
 
 from dataclasses import dataclass
 from pathlib import Path

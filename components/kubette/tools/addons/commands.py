@@ -6,7 +6,7 @@ from dataclasses import dataclass, field
 from pathlib import Path
 from typing import Protocol, TypeVar
 
-from kubette.apimachinery.objects import Object
+from kubette.apimachinery import k8s
 from kubette.client import kubeconfig, rest
 from kubette.cluster import causes
 from kubette.cluster.errors import CommandError
@@ -33,7 +33,7 @@ class _Implementation(Protocol):
 
     async def address(self, site: Site) -> str: ...
 
-    def all_objects(self, site: Site) -> list[Object]: ...
+    def all_objects(self, site: Site) -> list[k8s.KubeObject]: ...
 
 
 _IMPLEMENTATIONS: dict[str, _Implementation] = {"ingress": ingress, "registry": registry}

@@ -4,8 +4,7 @@ import hashlib
 from dataclasses import dataclass
 from pathlib import Path
 
-from kubette.apimachinery import meta
-from kubette.apimachinery.objects import Object
+from kubette.apimachinery import k8s, meta
 from kubette.client import resources
 from kubette.client.rest import Client
 from kubette.cluster.errors import CommandError
@@ -94,7 +93,7 @@ def download(release: Release, cache: Path, offline: bool) -> Path:
     return path
 
 
-def read(file: Path) -> list[Object]:
+def read(file: Path) -> list[k8s.CustomResourceDefinition]:
     """Return the CRDs in a file. Its admission policy is left out, because that would restrict the user's own CRDs."""
     failure = f"cannot read the Gateway API's CRDs from {file}"
     try:
@@ -113,7 +112,7 @@ def read(file: Path) -> list[Object]:
     return definitions
 
 
-async def _installed(client: Client) -> list[Object]:
+async def _installed(client: Client) -> list[k8s.CustomResourceDefinition]:
     found = []
     for plural in REQUIRED:
         name = f"{plural}.{objects.GATEWAY_GROUP}"
@@ -123,12 +122,12 @@ async def _installed(client: Client) -> list[Object]:
     return found
 
 
-def _is_gateway_crd(document: Object) -> bool:
+def _is_gateway_crd(document: k8s.CustomResourceDefinition) -> bool:
     name = str(get_in(document, "metadata", "name"))
     return document.get("kind") == "CustomResourceDefinition" and name.endswith(f".{objects.GATEWAY_GROUP}")
 
 
-def _missing(definitions: list[Object]) -> list[str]:
+def _missing(definitions: list[k8s.CustomResourceDefinition]) -> list[str]:
     """Return the required resources that the definitions do not serve as v1."""
     served = set()
     for definition in definitions:

@@ -1,6 +1,8 @@
 """The add-on `ingress`: Traefik, behind a LoadBalancer Service."""
 
-from kubette.apimachinery.objects import Object
+from typing import cast
+
+from kubette.apimachinery import k8s
 from kubette.tools.addons import gateway_api, objects
 from kubette.tools.addons.addon import Addon, Request
 from kubette.tools.addons.site import HostPort, Site
@@ -53,7 +55,7 @@ async def disable(site: Site, timeout_s: float) -> None:
     await site.remove(ADDON, all_objects(site), timeout_s)
 
 
-def all_objects(site: Site) -> list[Object]:
+def all_objects(site: Site) -> list[k8s.KubeObject]:
     return objects.read("ingress", image=ADDON.image) + objects.read("ingress-gateway")
 
 
@@ -62,8 +64,8 @@ async def address(site: Site) -> str:
     return _url("http", where) if where else ""
 
 
-def _turn_gateway_provider_on(manifest: list[Object]) -> None:
-    deployment = next(obj for obj in manifest if obj["kind"] == "Deployment")
+def _turn_gateway_provider_on(manifest: list[k8s.KubeObject]) -> None:
+    deployment = cast(k8s.Deployment, next(obj for obj in manifest if obj["kind"] == "Deployment"))
     deployment["spec"]["template"]["spec"]["containers"][0]["args"] += _GATEWAY_ARGUMENTS
 
 

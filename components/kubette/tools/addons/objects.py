@@ -3,8 +3,8 @@
 from collections.abc import Sequence
 from string import Template
 
-from kubette.apimachinery import meta, status
-from kubette.apimachinery.objects import Object
+from kubette.apimachinery import k8s, meta, status
+from kubette.apimachinery.objects import Kind
 from kubette.client import resources
 from kubette.client.resources import Resource
 from kubette.client.rest import Client
@@ -16,7 +16,7 @@ MANAGER = "kubette"
 MANAGED_BY = "app.kubernetes.io/managed-by"
 GATEWAY_GROUP = "gateway.networking.k8s.io"
 
-_RESOURCES = (
+_RESOURCES: tuple[Resource, ...] = (
     resources.CLUSTERROLEBINDINGS,
     resources.CLUSTERROLES,
     resources.CONFIGMAPS,
@@ -32,7 +32,7 @@ _RESOURCES = (
 _BY_KIND = {resource.kind: resource for resource in _RESOURCES}
 
 
-def read(manifest: str, **values: object) -> list[Object]:
+def read(manifest: str, **values: object) -> list[k8s.KubeObject]:
     """Return the objects of a manifest, with its variables filled in and with our label."""
     template = Template((shipped_files.MANIFESTS / "addons" / f"{manifest}.yaml").read_text())
     found = [document for document in go_yaml.load_all(template.substitute(values)) if document]
@@ -41,7 +41,7 @@ def read(manifest: str, **values: object) -> list[Object]:
     return found
 
 
-async def find(client: Client, resource: Resource, namespace: str, name: str) -> Object | None:
+async def find(client: Client, resource: Resource[Kind], namespace: str, name: str) -> Kind | None:
     try:
         return await client.get(resource, namespace, name)
     except status.ApiError as error:
@@ -50,7 +50,7 @@ async def find(client: Client, resource: Resource, namespace: str, name: str) ->
         raise
 
 
-async def check_names_are_free(client: Client, objects: Sequence[Object]) -> None:
+async def check_names_are_free(client: Client, objects: Sequence[k8s.KubeObject]) -> None:
     """Raise CommandError if applying the objects would overwrite one that the user made."""
     for obj in objects:
         existing = await _existing(client, obj)
@@ -63,13 +63,13 @@ async def check_names_are_free(client: Client, objects: Sequence[Object]) -> Non
             raise CommandError(f"cannot enable the add-on: {what} is still being deleted; try again when it is gone")
 
 
-async def apply(client: Client, objects: Sequence[Object]) -> None:
+async def apply(client: Client, objects: Sequence[k8s.KubeObject]) -> None:
     await check_names_are_free(client, objects)
     for obj in objects:
         await client.apply(_BY_KIND[obj["kind"]], obj, field_manager=MANAGER, force=True)
 
 
-async def delete(client: Client, objects: Sequence[Object]) -> None:
+async def delete(client: Client, objects: Sequence[k8s.KubeObject]) -> None:
     """Delete the objects that are ours, in reverse order."""
     for obj in reversed(objects):
         existing = await _existing(client, obj)
@@ -78,25 +78,20 @@ async def delete(client: Client, objects: Sequence[Object]) -> None:
         await client.delete(_BY_KIND[obj["kind"]], meta.namespace(obj), meta.name(obj))
 
 
-async def remain(client: Client, objects: Sequence[Object]) -> list[str]:
+async def remain(client: Client, objects: Sequence[k8s.KubeObject]) -> list[str]:
     """Return the names of our objects that still exist."""
-    names = []
-    for obj in objects:
-        existing = await _existing(client, obj)
-        if existing is not None and _is_ours(existing):
-            names.append(f"{obj['kind']} {meta.key(obj)}")
-    return names
+    return [f"{obj['kind']} {meta.key(obj)}" for obj in objects if _is_ours(await _existing(client, obj) or {})]
 
 
-async def count_intact(client: Client, objects: Sequence[Object]) -> int:
+async def count_intact(client: Client, objects: Sequence[k8s.KubeObject]) -> int:
     """Return how many of our objects exist and are not being deleted."""
     found = [await _existing(client, obj) for obj in objects]
     return sum(one is not None and _is_ours(one) and not meta.is_being_deleted(one) for one in found)
 
 
-async def _existing(client: Client, obj: Object) -> Object | None:
+async def _existing(client: Client, obj: k8s.KubeObject) -> k8s.KubeObject | None:
     return await find(client, _BY_KIND[obj["kind"]], meta.namespace(obj), meta.name(obj))
 
 
-def _is_ours(obj: Object) -> bool:
+def _is_ours(obj: k8s.KubeObject) -> bool:
     return meta.labels(obj).get(MANAGED_BY) == MANAGER

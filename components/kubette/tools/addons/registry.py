@@ -5,7 +5,7 @@ The cluster's pulls are made on the host, so one name serves for pushes and for 
 
 import socket
 
-from kubette.apimachinery.objects import Object
+from kubette.apimachinery import k8s
 from kubette.cluster import status
 from kubette.cluster.access import on_machines
 from kubette.cluster.errors import CommandError
@@ -49,7 +49,7 @@ async def disable(site: Site, timeout_s: float) -> None:
     await site.remove(ADDON, all_objects(site), timeout_s)
 
 
-def all_objects(site: Site) -> list[Object]:
+def all_objects(site: Site) -> list[k8s.KubeObject]:
     return objects.read("registry", image=ADDON.image, port=DEFAULT_PORT) + _hosting(site, "", DEFAULT_PORT)
 
 
@@ -58,16 +58,16 @@ async def address(site: Site) -> str:
     return f"{where.host}:{where.port}" if where else ""
 
 
-def _hosting(site: Site, host: str, port: int) -> list[Object]:
+def _hosting(site: Site, host: str, port: int) -> list[k8s.KubeObject]:
     return objects.read("registry-hosting", host=host, port=port, dns_domain=site.cluster.dns_domain)
 
 
-def _port_of(service: Object | None) -> int:
-    return int(service["spec"]["ports"][0]["port"]) if service else 0
+def _port_of(service: k8s.Service | None) -> int:
+    return service["spec"]["ports"][0]["port"] if service else 0
 
 
 def _choose_port(requested: int, current: int) -> int:
-    """The port is part of every image's name, so the registry keeps its port, and starts with a free one."""
+    """Return the port is part of every image's name, so the registry keeps its port, and starts with a free one."""
     if current and requested in (0, current):
         return current
     ports = [requested] if requested else range(DEFAULT_PORT, DEFAULT_PORT + PORTS_TRIED)

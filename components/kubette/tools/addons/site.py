@@ -4,8 +4,7 @@ import asyncio
 from collections.abc import Awaitable, Callable, Sequence
 from dataclasses import dataclass
 
-from kubette.apimachinery import meta
-from kubette.apimachinery.objects import Object
+from kubette.apimachinery import k8s, meta
 from kubette.client import resources
 from kubette.client.rest import Client
 from kubette.cluster import status
@@ -13,6 +12,7 @@ from kubette.cluster.errors import CommandError
 from kubette.component_base.http import http_client
 from kubette.machines import attachments, layout, spec
 from kubette.machines.gateway import host_bindings
+from kubette.stdx import polling
 from kubette.stdx.mappings import get_in
 from kubette.tools.addons import objects
 from kubette.tools.addons.addon import Addon
@@ -38,10 +38,10 @@ class Site:
     cluster: spec.Cluster
     client: Client
 
-    async def deployment(self, addon: Addon) -> Object | None:
+    async def deployment(self, addon: Addon) -> k8s.Deployment | None:
         return await objects.find(self.client, resources.DEPLOYMENTS, addon.namespace, addon.workload)
 
-    async def service(self, addon: Addon) -> Object | None:
+    async def service(self, addon: Addon) -> k8s.Service | None:
         return await objects.find(self.client, resources.SERVICES, addon.namespace, addon.workload)
 
     def host_port(self, addon: Addon, port: int) -> HostPort | None:
@@ -74,7 +74,7 @@ class Site:
             raise CommandError(f'the Service of add-on "{addon.name}" has lost its port on the host')
         return where
 
-    async def remove(self, addon: Addon, manifest: Sequence[Object], timeout_s: float) -> None:
+    async def remove(self, addon: Addon, manifest: Sequence[k8s.KubeObject], timeout_s: float) -> None:
         await objects.delete(self.client, manifest)
 
         async def obstacle() -> str:
@@ -82,7 +82,7 @@ class Site:
 
         await wait(obstacle, f'objects of add-on "{addon.name}" remain', timeout_s)
 
-    async def _pods(self, addon: Addon) -> list[Object]:
+    async def _pods(self, addon: Addon) -> list[k8s.Pod]:
         pods, _ = await self.client.list_all(resources.PODS, addon.namespace)
         return [pod for pod in pods if not meta.is_being_deleted(pod)]
 
@@ -114,31 +114,29 @@ class Site:
         return f"Deployment {addon.namespace}/{addon.workload} has no pod"
 
 
-def image_of(deployment: Object) -> str:
+def image_of(deployment: k8s.Deployment) -> str:
     containers = get_in(deployment, "spec", "template", "spec", "containers")
-    return str(containers[0]["image"]) if containers else ""
+    return containers[0]["image"] if containers else ""
 
 
-def is_rolled_out(deployment: Object) -> bool:
+def is_rolled_out(deployment: k8s.Deployment) -> bool:
     state = deployment.get("status") or {}
     if not state.get("availableReplicas") or state.get("observedGeneration") != meta.generation(deployment):
         return False
-    return bool(state.get("updatedReplicas") == state.get("replicas") == state["availableReplicas"])
+    return state.get("updatedReplicas") == state.get("replicas") == state["availableReplicas"]
 
 
 async def wait(obstacle: Callable[[], Awaitable[str]], failure: str, timeout_s: float) -> None:
     """Wait until `obstacle` returns an empty string. After the timeout, raise CommandError with the last obstacle."""
-    loop = asyncio.get_running_loop()
-    deadline = loop.time() + timeout_s
-    while reason := await obstacle():
-        if loop.time() >= deadline:
-            raise CommandError(f"{failure} after {timeout_s:g}s: {reason}")
-        await asyncio.sleep(POLL_S)
+    async for _ in polling.Attempts(timeout_s, POLL_S):
+        if not (reason := await obstacle()):
+            return
+    raise CommandError(f"{failure} after {timeout_s:g}s: {reason}")
 
 
-def _waiting(pod: Object) -> Object:
+def _waiting(pod: k8s.Pod) -> k8s.ContainerStateWaiting:
     statuses = get_in(pod, "status", "containerStatuses") or [{}]
-    return dict(get_in(statuses[0], "state", "waiting") or {})
+    return get_in(statuses[0], "state", "waiting") or {}
 
 
 def _probe(where: HostPort) -> str:

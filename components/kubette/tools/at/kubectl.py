@@ -39,7 +39,7 @@ async def run(cluster_dir: layout.Layout, revision: int, words: list[str]) -> in
 
 
 def _namespace(context: str) -> str:
-    """The one that the user's kubectl is in."""
+    """Return the namespace that the user's kubectl uses in this context."""
     entries = kubeconfig_file.read(kubeconfig_file.default_path(dict(os.environ))).get("contexts") or []
     return (
         next((get_in(entry, "context", "namespace") for entry in entries if entry.get("name") == context), None)

@@ -16,9 +16,7 @@ from kubette.client.resources import Resource
 from kubette.cluster.errors import CommandError
 from kubette.stdx.mappings import get_in
 
-
-class RevisionError(CommandError):
-    """There is no such revision, not yet or not any more."""
+RevisionError = CommandError  # A former name.
 
 
 async def newest_revision(api: rest.Client) -> int:
@@ -26,7 +24,7 @@ async def newest_revision(api: rest.Client) -> int:
 
 
 async def oldest_revision(api: rest.Client, gone: int = 0) -> int:
-    """The first after `gone` that is not compacted."""
+    """Return the first after `gone` that is not compacted."""
     kept = await newest_revision(api)
     while kept - gone > 1:
         middle = (gone + kept) // 2
@@ -58,14 +56,14 @@ class Past:
 
     @classmethod
     async def at(cls, api: rest.Client, revision: int) -> "Past":
-        """Raises RevisionError."""
+        """Raises CommandError."""
         newest = await newest_revision(api)
         if revision < 1:
-            raise RevisionError(f"there is no revision {revision}: they count from 1, and the newest is {newest}")
+            raise CommandError(f"there is no revision {revision}: they count from 1, and the newest is {newest}")
         if revision > newest:
-            raise RevisionError(f"revision {revision} is a future revision: the newest is {newest}")
+            raise CommandError(f"revision {revision} is a future revision: the newest is {newest}")
         if not await _is_kept(api, revision):
-            raise RevisionError(
+            raise CommandError(
                 f"revision {revision} has been compacted: the oldest that etcd still has is "
                 f"{await oldest_revision(api, revision)}"
             )
@@ -79,7 +77,7 @@ class Past:
         return await self.member(resource.path(namespace), resource.group_resource, name, {})
 
     async def collection(self, path: str, params: Mapping[str, str], accept: str = "") -> Object:
-        """A list or a Table, or a page of one."""
+        """Return a list or a Table, or a page of one."""
         answer = await self.api.request(
             "GET", path, params if params.get("continue") else {**params, **_exactly(self.revision)}, accept=accept
         )
@@ -93,7 +91,7 @@ class Past:
     async def member(
         self, path: str, group_resource: str, name: str, params: Mapping[str, str], accept: str = ""
     ) -> Object:
-        """One object of the collection at `path`, or the Table of it."""
+        """Return one object of the collection at `path`, or the Table of it."""
         escaped = name.replace("\\", "\\\\").replace(",", "\\,").replace("=", "\\=")
         answer = await self.collection(path, {**params, "fieldSelector": f"metadata.name={escaped}"}, accept)
         if answer.get("rows"):
@@ -104,7 +102,7 @@ class Past:
 
 
 def items_of(answer: Object) -> list[Object]:
-    """A list leaves the kind of its items out."""
+    """Return a list's items with their apiVersion and kind, which the list leaves out."""
     return [
         {"apiVersion": answer["apiVersion"], "kind": answer["kind"].removesuffix("List"), **item}
         for item in answer.get("items") or []

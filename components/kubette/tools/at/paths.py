@@ -13,7 +13,7 @@ class Target:
 
 
 def parse(path: str) -> Target | None:
-    """None for a path that names no resource: discovery, OpenAPI, health."""
+    """Return the resource that a path names, or None for discovery, OpenAPI and health."""
     parts = path.strip("/").split("/")
     start = {"api": 2, "apis": 3}.get(parts[0], len(parts))
     if len(parts) <= start:
@@ -31,5 +31,5 @@ def parse(path: str) -> Target | None:
 
 
 def describes_the_api(path: str) -> bool:
-    """What a client reads before it can ask for anything."""
+    """Return whether a client reads this path to learn what the API serves."""
     return path.strip("/").partition("/")[0] in ("api", "apis", "openapi", "version")

@@ -87,7 +87,7 @@ async def _answer(past: Past, request: web.BaseRequest) -> web.StreamResponse:
 async def _replay(
     past: Past, request: web.BaseRequest, target: paths.Target, params: dict[str, str], accept: str
 ) -> web.StreamResponse:
-    """A watch tells what came after. One that names no revision begins with what there was."""
+    """Serve a watch of the later changes. A watch without a revision begins with the existing objects."""
     first = b""
     if params.get("resourceVersion", "0") in ("", "0"):
         then = await past.collection(

@@ -40,7 +40,7 @@ class Check:
     look: Look
 
     def is_under(self, number: str) -> bool:
-        """Whether that is its number, or its section's."""
+        """Return whether this is the number of the check or of its section."""
         return f"{self.number}.".startswith(f"{number}.")
 
 
@@ -66,5 +66,5 @@ def _result(check: Check, looks: list[Shortfall | None]) -> Result:
 
 
 def by_hand(question: str, remedy: str) -> Look:
-    """What no program can see."""
+    """Return a check that only a person can make."""
     return lambda _: [Shortfall("cluster", question, remedy, "only a person can judge this")]

@@ -10,15 +10,17 @@ from pathlib import Path
 from kubette.api import default_roles, releases
 from kubette.apimachinery.objects import Object
 from kubette.client import kubeconfig, resources, rest
+from kubette.client.resources import Resource
 from kubette.cluster.access import admin_kubeconfig, on_machines
 from kubette.cluster.errors import CommandError
-from kubette.machines import client, layout, spec
+from kubette.machines import layout, spec
+from kubette.tools import host_view
 from kubette.tools.audit import survey
 from kubette.tools.audit.facts import API_SERVER, CONTROLLER_MANAGER, ETCD, KUBELET, PROXY, SCHEDULER, Facts, Machine
 
 SURVEY_TIMEOUT_S = 60.0
 API_TIMEOUT_S = 20.0
-LISTED = (
+LISTED: tuple[Resource, ...] = (
     resources.CLUSTERROLES,
     resources.CLUSTERROLEBINDINGS,
     resources.ROLES,
@@ -28,9 +30,8 @@ LISTED = (
 
 
 def gather(cluster_dir: layout.Layout, cluster: spec.Cluster) -> Facts:
-    """Of a cluster that runs."""
-    with client.Control(cluster_dir) as control:
-        states = {each["name"]: each for each in control.status()["machines"]}
+    """Collect the facts of a running cluster."""
+    states = {each["name"]: each for each in host_view.status(cluster_dir)["machines"]}
     powered = {name: each["pid"] for name, each in states.items() if each["state"] == "running"}
     started = {name: on_machines.start(pid, functools.partial(survey.tell, name)) for name, pid in powered.items()}
     surveys = {name: on_machines.finish(one, SURVEY_TIMEOUT_S) for name, one in started.items()}

@@ -2,7 +2,6 @@
 
 from collections.abc import Iterator, Sequence
 from dataclasses import asdict
-from typing import Any
 
 from kubette.tools.audit import benchmark
 from kubette.tools.audit.check import Result, Shortfall, Status
@@ -17,7 +16,7 @@ def _totals(results: Sequence[Result]) -> dict[str, int]:
 
 
 def text(cluster: str, results: Sequence[Result], unexamined: Sequence[str]) -> str:
-    """A line a check, and below it what falls short."""
+    """Render one line for each check, with its shortfalls below it."""
     lines = []
     for number, title in benchmark.SECTIONS.items():
         if section := [result for result in results if result.number.startswith(f"{number}.")]:
@@ -42,7 +41,7 @@ def _lines(result: Result) -> Iterator[str]:
         yield f"    do:   {one.remedy}"
 
 
-def document(cluster: str, results: Sequence[Result], unexamined: Sequence[str]) -> dict[str, Any]:
+def document(cluster: str, results: Sequence[Result], unexamined: Sequence[str]) -> dict[str, object]:
     return {
         "cluster": cluster,
         "benchmark": benchmark.NAME,

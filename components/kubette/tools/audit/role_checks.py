@@ -30,7 +30,7 @@ class Name:
     namespace: str = ""
 
     def __str__(self) -> str:
-        """As kubectl takes it."""
+        """Return the name as kubectl accepts it."""
         return f"{self.kind.lower()} {self.name}" + (f" -n {self.namespace}" if self.namespace else "")
 
 

@@ -1,9 +1,6 @@
-"""Pure: what a component was told, by flag, environment or configuration file,
-as one table by the names of its flags.
-"""
+"""Pure: merges a component's flags, environment and configuration file into one table, keyed by flag."""
 
 from collections.abc import Mapping, Sequence
-from typing import Any
 
 from kubette.apimachinery.objects import Object
 from kubette.tools.audit.facts import ETCD, KUBELET, PROXY, SCHEDULER
@@ -50,7 +47,7 @@ _LISTS = (
 
 
 def flags_of(command: Sequence[str]) -> dict[str, str]:
-    """`--flag=value`, `--flag value`, and `--flag` alone for true."""
+    """Parse `--flag=value` and `--flag value`. A flag without a value is true."""
     found: dict[str, str] = {}
     words = command[1:]
     for word, following in zip(words, (*words[1:], "-"), strict=False):
@@ -63,9 +60,9 @@ def flags_of(command: Sequence[str]) -> dict[str, str]:
 
 
 def effective(
-    component: str, flags: Mapping[str, str], environment: Mapping[str, str], document: Object | None
+    component: str, flags: Mapping[str, str], environment: Mapping[str, str], document: Mapping[str, object] | None
 ) -> dict[str, str]:
-    """A kubelet's flags overrule its file; the other components heed a file alone in what it can say."""
+    """Merge the settings. A kubelet's flags override its file, and any other component's file overrides its flags."""
     fields = FIELDS.get(component, {})
     said = {flag: text for flag, path in fields.items() if (text := _text(_field(document, path)))}
     if component == KUBELET:
@@ -92,14 +89,14 @@ def of_auth_files(authentication: Object, authorization: Object) -> dict[str, st
     return said
 
 
-def _field(document: Any, path: str) -> Any:
+def _field(document: object, path: str) -> object:
     for name in path.split("."):
         document = document.get(name) if isinstance(document, dict) else None
     return document
 
 
-def _text(value: Any) -> str:
-    """As it would be written in a flag."""
+def _text(value: object) -> str:
+    """Format a value as it would be written in a flag."""
     match value:
         case None:
             return ""

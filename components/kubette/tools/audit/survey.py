@@ -144,7 +144,7 @@ def _path(process: Process, flag: str) -> str:
 
 
 def _outside(process: Process, path: str) -> str:
-    """Where on the machine that is which a static pod knows by this path."""
+    """Translate a path of a static pod into a path of its machine."""
     pod = (_document(process.started_by[0]).get("spec") or {}) if process.is_static_pod else {}
     with contextlib.suppress(LookupError, TypeError):  # a manifest that was spoilt while its pod runs on
         on_host = {volume["name"]: volume["hostPath"]["path"] for volume in pod["volumes"] if "hostPath" in volume}
@@ -193,7 +193,7 @@ def _fingerprints(bundle: str) -> frozenset[str]:
 
 
 def _groups(kubeconfig: str) -> tuple[str, ...]:
-    """Of the client certificates that stand in it."""
+    """Return the groups of the client certificates in a kubeconfig."""
     groups: list[str] = []
     for user in _entries(_document(kubeconfig), "users"):
         with contextlib.suppress(LookupError, TypeError, ValueError):

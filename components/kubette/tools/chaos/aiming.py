@@ -1,4 +1,4 @@
-"""From the TARGET of a command line to machines and processes."""
+"""Resolves the TARGET of a command line to machines and processes."""
 
 from kubette.tools.chaos import names, questions, targets
 from kubette.tools.chaos.request import Request
@@ -6,14 +6,14 @@ from kubette.tools.chaos.targets import Process, Site
 
 
 def is_machine(site: Site, request: Request) -> bool:
-    """`kill machine cp1`, or just `kill cp1`."""
+    """Return whether the target is a machine, as in `kill machine cp1` or `kill cp1`."""
     return request.target == names.MACHINE or all(
         names.maybe_machine(site.cluster, word) for word in request.target.split(",")
     )
 
 
 def machines(site: Site, request: Request) -> tuple[str, ...]:
-    """Of a request whose target is machines."""
+    """Return the machines that a request targets."""
     if request.leader:
         return (questions.leader(site, names.ETCD),)
     if request.all and request.target == names.MACHINE:
@@ -25,7 +25,7 @@ def machines(site: Site, request: Request) -> tuple[str, ...]:
 
 
 def matching(site: Site, request: Request, among: tuple[str, ...] | None) -> list[Process]:
-    """The processes that the target names on these machines, or on all."""
+    """Return the processes that the target names on these machines, or on all."""
     if request.target == names.GATEWAY:
         return site.gateway()
     if request.target in names.COMPONENTS:

@@ -31,6 +31,7 @@ from kubette.machines.isolation import namespaces
 from kubette.machines.supervision import daemon_log
 from kubette.stdx import forking
 from kubette.stdx.clock import SYSTEM_CLOCK
+from kubette.tools import host_view
 from kubette.tools.chaos import (
     aiming,
     clock_faults,
@@ -112,7 +113,7 @@ class Daemon:
         return (process_faults.Power if is_power else KINDS.get(asked.mode) or KINDS[asked.verb])(self._site, asked)
 
     def _inject(self, words: Sequence[str]) -> list[Record]:
-        """The lines that it adds to the journal."""
+        """Return the lines that it adds to the journal."""
         asked = request.parse(words)
         if asked.verb == "resume":
             return self._heal(self._paused(asked))
@@ -266,7 +267,7 @@ class Daemon:
         return None
 
     def heal_leftovers(self) -> None:
-        """Of a daemon that was killed."""
+        """Heal the faults that a killed daemon has left."""
         for record in reversed(fault_journal.in_force(self._site.cluster_dir)):
             fault = self._make(request.parse(shlex.split(record["command"])[2:]))
             fault.machines, fault.peers, fault.component, fault.memo = (
@@ -314,8 +315,7 @@ def log_of(cluster_dir: layout.Layout) -> Path:
 
 def main(cluster_dir: layout.Layout) -> int:
     """Ends when the daemon listens, in a process that is nobody's child; or when another one does."""
-    with client.Control(cluster_dir) as control:
-        supervisor_pid = control.status()["pid"]
+    supervisor_pid = host_view.status(cluster_dir)["pid"]
     supervisor = descriptors.pidfd_open(supervisor_pid)
     fault_journal.folder(cluster_dir).mkdir(mode=0o700, exist_ok=True)
     lock = os.open(fault_journal.daemon_lock(cluster_dir), os.O_RDWR | os.O_CREAT | os.O_CLOEXEC, 0o600)

@@ -1,6 +1,4 @@
-"""Pure: the system calls that a bad disk shows in, what it answers to each, and where on a machine's disk a process's
-file is.
-"""
+"""Pure: the system calls that a bad disk affects, their errors, and the place of a file on a machine's disk."""
 
 import errno
 import posixpath
@@ -68,7 +66,7 @@ _CONCERNS = {
 
 
 def concerned(mode: str, architecture: str) -> dict[int, Call]:
-    """By their numbers."""
+    """Return the system calls that this mode affects, by number."""
     return {
         number: call
         for call, x86, arm in _CALLS
@@ -112,9 +110,7 @@ def is_below(path: str, folder: str) -> bool:
 
 
 def on_machine(disk: Mount, mount: Mount, path: str) -> str:
-    """A path as some process sees it, as a path of the machine whose root is `disk`; empty for what is elsewhere (in
-    memory, or the host's).
-    """
+    """Translate a process's path into a path of the machine whose root is `disk`, or "" if it is not on that disk."""
     within = posixpath.normpath(posixpath.join(mount.root, posixpath.relpath(path, mount.point)))
     if mount.device == disk.device:
         return "/" + within.removeprefix(disk.root).lstrip("/") if is_below(within, disk.root) else ""

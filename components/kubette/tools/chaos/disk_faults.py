@@ -121,7 +121,7 @@ class BadDisk(DiskFault):
 
 
 def written_bytes(fd: int) -> int:
-    """Without the zeros at the end: a log reserves its room in advance."""
+    """Return the file's size without the zeros at its end, because a log reserves its space in advance."""
     end = os.fstat(fd).st_size
     while end > 0:
         start = max(0, end - CHUNK_BYTES)

@@ -10,9 +10,7 @@ from kubette.tools.chaos.targets import Site
 
 
 class Fault(abc.ABC):
-    """One fault. All that `undo` needs is in `machines` and `memo`, which go into the journal: a later daemon can heal
-    what a killed one left.
-    """
+    """A fault. `undo` needs only `machines` and `memo`, which are journaled so that a later daemon can heal it."""
 
     def __init__(self, site: Site, request: Request) -> None:
         self.site = site
@@ -37,7 +35,7 @@ class Fault(abc.ABC):
         """Take the cause away, without waiting for the cluster to recover. Returns what was done."""
 
     def ended(self) -> str:
-        """How it came to an end by itself; empty while it lasts."""
+        """Return how the fault ended by itself, or an empty string while it lasts."""
         return ""
 
     def mark_time(self) -> None:

@@ -39,7 +39,7 @@ class Frame:
 
     @property
     def payload(self) -> range:
-        """Where the application's bytes are; nowhere in a fragment, or in what is neither TCP nor UDP."""
+        """Return where the application's bytes are; nowhere in a fragment, or in what is neither TCP nor UDP."""
         is_whole = not int.from_bytes(self.data[_IP + 6 : _IP + 8]) & 0x3FFF
         if is_whole and self.is_tcp and len(self.data) >= self._transport + 20:
             return range(self._transport + max(20, 4 * (self.data[self._transport + 12] >> 4)), len(self.data))
@@ -85,7 +85,7 @@ def _reset(mac_addresses: bytes, addresses: bytes, ports: bytes, sequence: bytes
 
 
 def compute_fate(frame: Frame, link: Request, dice: random.Random) -> tuple[list[tuple[float, Frame]], list[str]]:
-    """What arrives in its place, each after so many seconds; and the effects that took place."""
+    """Return the frames that arrive instead of this one, with their delays, and the effects that took place."""
     if dice.random() < link.loss:
         return [], ["loss"]
     delay_s = link.delay + dice.uniform(0, link.jitter)

@@ -23,7 +23,7 @@ PROOF_TIMEOUT_S = 10.0
 
 
 def _memory_bytes(process: Process) -> int:
-    """With its share of the pages that it has in common with others."""
+    """Return the process's memory, including its share of shared pages."""
     with contextlib.suppress(OSError):
         if found := re.search(r"^Pss:\s*(\d+)", Path(f"/proc/{process.pid}/smaps_rollup").read_text(), re.MULTILINE):
             return int(found[1]) << 10

@@ -20,7 +20,7 @@ class ChaosError(CommandError):
 
 
 def component(word: str) -> str:
-    """`scheduler` is kube-scheduler."""
+    """Expand a short name, such as `scheduler` to kube-scheduler."""
     return f"kube-{word}" if f"kube-{word}" in COMPONENTS else word
 
 

@@ -55,8 +55,8 @@ class Plan:
         return max((step.end_s for step in self.steps), default=0.0)
 
 
-def from_document(given: Any, cluster: spec.Cluster, seed: int | None, spare_seed: int) -> Plan:
-    """`seed` goes before the document's, `spare_seed` behind it. Raises ShapeError."""
+def from_document(given: object, cluster: spec.Cluster, seed: int | None, spare_seed: int) -> Plan:
+    """Build a plan, or raise ShapeError. The seed is `seed`, or else the document's, or else `spare_seed`."""
     read = config_shape.decode({} if given is None else given, SHAPE)
     seed = read.get("seed", spare_seed) if seed is None else seed
     if len(read["steps"]) * read.get("repeat", 1) > STEPS_MAX:

@@ -63,7 +63,7 @@ class Datagrams:
                 self.delays_s.append(SYSTEM_CLOCK.monotonic() - sent_at)
 
     def seen(self) -> dict[str, int]:
-        """How many probes showed each effect but delay."""
+        """Return how many probes showed each effect but delay."""
         once = list(dict.fromkeys(self.arrived))
         return {
             "loss": max(0, self.sent - len(once) - self.corrupted),
@@ -88,7 +88,7 @@ def listen(probes: Sequence[Datagrams], for_s: float, until: Callable[[], bool] 
 
 
 def open_ways(ways: Sequence[tuple[End, End]], patience_s: float) -> list[str]:
-    """Those on which a probe arrives."""
+    """Return the ways on which a probe arrives."""
     with contextlib.ExitStack() as stack:
         probes = [Datagrams(sender, receiver, stack) for sender, receiver in ways]
         for probe in probes:

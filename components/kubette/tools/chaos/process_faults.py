@@ -75,12 +75,12 @@ class Restart(Kill):
 
 
 def posts_of(fault: Fault) -> list[recovery.Post]:
-    """Those that the fault has emptied."""
+    """Return the posts that the fault has emptied."""
     return [recovery.Post(**post) for post in fault.memo.get("posts", ())]
 
 
 def keeps_away(other: Fault, kill: Fault) -> bool:
-    """Whether a killed process may be unable to come back while the other fault lasts."""
+    """Return whether a killed process may be unable to come back while the other fault lasts."""
     is_on_starter = other.component in (names.MACHINE, "kubelet", "containerd") and not isinstance(other, Kill)
     return (is_on_starter or other.request.verb == "disk" or bool(other.request.memory)) and not set(
         other.machines

@@ -41,7 +41,7 @@ def _ask(process: Process, url: str, context: ssl.SSLContext, body: bytes | None
 
 
 def _ask_etcd(member: Process, path: str, request: dict[str, Any]) -> dict[str, Any]:
-    """By the member's own flags and certificate; empty for no answer."""
+    """Ask a member, using its own flags and certificate. Return an empty dict if it does not respond."""
     flags = reading.flags_of(member.command_line())
     url = flags.get("listen-client-urls", "http://127.0.0.1:2379").split(",")[0]
     pair = [f"/proc/{member.pid}/root/{flags[name]}" if flags.get(name) else "" for name in ("cert-file", "key-file")]
@@ -65,7 +65,7 @@ def etcd_version(member: Process) -> str:
 
 
 def read_object(site: Site, path: str) -> dict[str, Any]:
-    """From the first API server that has it; empty when none does."""
+    """Return the object from the first API server that has it, or an empty dict."""
     from kubette.apimachinery.status import ApiError
     from kubette.client import kubeconfig, rest, transport
 
@@ -87,7 +87,7 @@ def read_object(site: Site, path: str) -> dict[str, Any]:
 
 
 def leader(site: Site, component: str) -> str:
-    """The machine of the one that leads now; an election that is under way is waited for. Raises ChaosError."""
+    """Return the leader's machine, after waiting for any election. Raises ChaosError."""
     if component not in (names.ETCD, *names.ELECTED):
         raise names.ChaosError(f"{component} has no leader")
     if not site.components(component):
@@ -118,7 +118,7 @@ def _etcd_leader(site: Site) -> str:
 
 
 def _renewer(site: Site, component: str, seen: set[str]) -> str:
-    """A lease names its holder also after his death: only a renewal shows that he lives."""
+    """Return the machine that renews the lease. A lease also names a dead holder, so only a renewal counts."""
     lease = read_object(site, f"/apis/coordination.k8s.io/v1/namespaces/kube-system/leases/{component}").get("spec", {})
     if renewed := lease.get("renewTime"):
         seen.add(renewed)
@@ -128,7 +128,7 @@ def _renewer(site: Site, component: str, seen: set[str]) -> str:
 
 
 def serves(process: Process) -> bool:
-    """Whether a component does its work; true of any other process."""
+    """Return whether a component does its work. Any other process counts as serving."""
     if not process.is_component:
         return True
     if process.name == names.ETCD:

@@ -51,7 +51,7 @@ class Post:
         )
 
 
-def _ask_init(init_pid: int, method: str, **params: Any) -> Any:
+def _ask_init(init_pid: int, method: str, **params: object) -> Any:
     async def ask() -> Any:
         async with init_client.connect(f"/proc/{init_pid}/root{init_client.SOCKET_PATH}") as init:
             return await init.call(method, COMMAND_TIMEOUT_S, **params)
@@ -82,7 +82,7 @@ def post_of(site: Site, victim: Process) -> Post | None:
 
 
 def census(site: Site) -> set[Post]:
-    """The posts of the cluster's own components that are filled now."""
+    """Return the posts of the cluster's own components that are filled now."""
     return {
         Post(each.machine, each.name, each.pod.uid, each.container)
         if each.pod
@@ -140,7 +140,7 @@ def bring_back(
 
 
 def _is_given_up(post: Post, init_pid: int) -> bool:
-    """Its pod was deleted meanwhile, or somebody has stopped its unit."""
+    """Return whether the post's pod was deleted, or its unit was stopped."""
     if post.container:
         return not Path(f"/proc/{init_pid}/root/var/lib/kubelet/pods", post.pod_uid).exists()
     try:

@@ -235,7 +235,7 @@ def parse(words: Sequence[str]) -> Request:
 
 
 def _of_the_fault(words: Sequence[str]) -> tuple[str, ...]:
-    """Without what says which cluster is meant, and how to print."""
+    """Remove the flags that select the cluster and the output format."""
     apart = ("--name", "--output", "-o")
     pairs = zip(("", *words), words, strict=False)
     return tuple(

@@ -24,7 +24,7 @@ class Direction:
 
 
 def ranges(networks: Iterable[str]) -> Ranges:
-    """In order, neither touching nor overlapping."""
+    """Return the networks as sorted ranges that neither touch nor overlap."""
     merged: list[Range] = []
     for network in sorted(ipaddress.IPv4Network(each, strict=False) for each in networks):
         low = int(network.network_address)
@@ -74,7 +74,7 @@ def directions(left: Ranges, right: Ranges, one_way: bool) -> tuple[Direction, .
 
 
 def overlap(these: Iterable[Direction], those: Sequence[Direction]) -> bool:
-    """Whether some packet belongs to both."""
+    """Return whether some packet belongs to both."""
 
     def meet(one: Ranges, other: Ranges) -> bool:
         return any(low <= other_high and other_low <= high for low, high in one for other_low, other_high in other)

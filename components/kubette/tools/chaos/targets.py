@@ -15,7 +15,9 @@ from kubette.machines.isolation import namespaces, processes
 from kubette.stdx.polling import POLL_S_MAX as POLL_S_MAX
 from kubette.stdx.polling import POLL_S_MIN as POLL_S_MIN
 from kubette.stdx.polling import wait_for as wait_for
+from kubette.tools import host_view
 from kubette.tools.chaos import names, sides
+from kubette.tools.host_view import read_text
 
 T = TypeVar("T")
 # The kubelet gives every container a file for its last words, under either runtime.
@@ -31,9 +33,7 @@ class Pod:
 
 @dataclass(frozen=True, slots=True)
 class Process:
-    """`pid` is the host's number, `inner_pid` the machine's; `started` tells it from a later process with the same
-    number.
-    """
+    """`pid` is the host's number and `inner_pid` the machine's. `started` guards against a reused number."""
 
     machine: str
     name: str
@@ -53,7 +53,7 @@ class Process:
 
     @property
     def state(self) -> str:
-        """As `ps` shows it; empty when it has ended."""
+        """Return the state as `ps` shows it, or an empty string if the process has ended."""
         fields = _stat(self.pid)
         return fields[0] if fields and int(fields[19]) == self.started and fields[0] not in "ZX" else ""
 
@@ -63,7 +63,7 @@ class Process:
 
     @property
     def is_component(self) -> bool:
-        """One of the cluster's own; a user's pod may run an etcd too."""
+        """Return whether this is one of the cluster's own components. A user's pod may run an etcd too."""
         return self.name in names.COMPONENTS and (self.pod is None or self.pod.namespace == "kube-system")
 
     def maybe_signal(self, which: signal.Signals) -> bool:
@@ -76,19 +76,12 @@ class Process:
         return False
 
     def command_line(self) -> list[str]:
-        return _text(f"/proc/{self.pid}/cmdline").rstrip("\0").split("\0")
-
-
-def _text(path: str) -> str:
-    try:
-        return Path(path).read_text(errors="replace")
-    except OSError:  # the process has ended
-        return ""
+        return read_text(f"/proc/{self.pid}/cmdline").rstrip("\0").split("\0")
 
 
 def _stat(pid: int) -> list[str]:
-    """The fields behind the name: the third of proc(5) is the first."""
-    return _text(f"/proc/{pid}/stat").rpartition(")")[2].split()
+    """Return the fields behind the name: the third of proc(5) is the first."""
+    return read_text(f"/proc/{pid}/stat").rpartition(")")[2].split()
 
 
 def pod_uid(mountinfo: str) -> str:
@@ -102,13 +95,13 @@ def started_at(pid: int) -> int:
 
 
 def _numbers(pid: int) -> list[int]:
-    """Its pid in each namespace, ours first."""
-    found = re.search(r"^NSpid:(.*)", _text(f"/proc/{pid}/status"), re.MULTILINE)
+    """Return the process's pid in each namespace, ours first."""
+    found = re.search(r"^NSpid:(.*)", read_text(f"/proc/{pid}/status"), re.MULTILINE)
     return [int(word) for word in found[1].split()] if found else []
 
 
 def topmost(found: Iterable[Process]) -> list[Process]:
-    """Without those that are children of the others."""
+    """Return the processes that are not children of the others."""
     among = list(found)
     pids = {each.pid for each in among}
     return [each for each in among if each.parent not in pids]
@@ -119,9 +112,9 @@ def network_of(pid: int) -> str:
 
 
 def in_network(path: str, work: Callable[[], T]) -> T:
-    """`work`, done by a thread in that network namespace; sockets that it opens stay there.
+    """Run `work` in a thread in that network namespace. Sockets that it opens stay there.
 
-    For whoever is in the cluster's user namespace.
+    The caller must be in the cluster's user namespace.
     """
 
     def entered() -> T:
@@ -158,7 +151,7 @@ class Site:
         return {name: each["pid"] for name, each in self.machines().items() if each["state"] in ("running", "paused")}
 
     def running(self) -> dict[str, int]:
-        return {name: each["pid"] for name, each in self.machines().items() if each["state"] == "running"}
+        return host_view.running_machines(self.cluster_dir)
 
     def init_pid(self, machine: str) -> int:
         """Raises ChaosError unless the machine runs."""
@@ -183,7 +176,7 @@ class Site:
         return [Process("", names.GATEWAY, pid, started_at(pid), pid)] if pid else []
 
     def processes(self, machines: Iterable[str] | None = None) -> list[Process]:
-        """All processes of these machines, or of every running one."""
+        """Return all processes of these machines, or of every running one."""
         running = self.running()
         return [
             found
@@ -212,10 +205,10 @@ def _of_machine(machine: str, init_pid: int) -> list[Process]:
         if not fields or fields[0] in "ZX" or not 0 <= depth < len(numbers):
             continue
         # The kernel keeps 15 characters of a name; a script's first word is its interpreter.
-        short = _text(f"/proc/{pid}/comm").strip()
-        words = re.split("[\0 ]", _text(f"/proc/{pid}/cmdline"))
+        short = read_text(f"/proc/{pid}/comm").strip()
+        words = re.split("[\0 ]", read_text(f"/proc/{pid}/cmdline"))
         name = next((word for word in map(os.path.basename, words[:3]) if word[:15] == short), short)
-        mounted = _TERMINATION_LOG.search(_text(f"/proc/{pid}/mountinfo"))
+        mounted = _TERMINATION_LOG.search(read_text(f"/proc/{pid}/mountinfo"))
         pod, container = (pods.get(mounted[1], Pod("", "", mounted[1])), mounted[2]) if mounted else (None, "")
         found.append(Process(machine, name, pid, int(fields[19]), numbers[depth], int(fields[1]), pod, container))
     return found

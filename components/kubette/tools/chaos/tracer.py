@@ -62,7 +62,7 @@ class Tracer:
             seized.update(fresh)
 
     def serve(self, listener: socket.socket) -> None:
-        """Until standard input ends, or the machine."""
+        """Serve until standard input closes or the machine stops."""
         while True:
             for _ in range(STOPS_AT_ONCE):
                 task, status = os.waitpid(-1, os.WNOHANG | ptrace.WAIT_ALL)

@@ -122,7 +122,7 @@ class Wire:
         self._tap = _tap(directions)
 
     def carry(self, over: threading.Event) -> None:
-        """Until the fault is over; what is held then is delivered at once."""
+        """Forward frames until the fault is over, and then deliver the delayed ones at once."""
         held: list[tuple[float, int, frames.Frame]] = []
         order = itertools.count()
         held_bytes = 0

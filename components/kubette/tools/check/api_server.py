@@ -2,10 +2,11 @@
 
 import json
 from collections.abc import AsyncGenerator
-from typing import Any
+from typing import Any, cast
 
 import aiohttp
 
+from kubette.apimachinery import k8s, meta
 from kubette.apimachinery.status import ApiError
 from kubette.client import rest, transport
 from kubette.client.kubeconfig import ClientConfig
@@ -43,7 +44,7 @@ class ApiServer:
         return Answer(version.value, 0, version)
 
     async def put(self, key: str, value: str) -> Answer:
-        """An apply, the one write that asks for nothing to be there or not."""
+        """Write with an apply, which is the only write that works whether or not the object exists."""
         path = f"{self._path(key)}?fieldManager={AGENT}&force=true"
         version = _version(
             (await self._ask("PATCH", path, _object(key, value), content_type=rest.PatchType.APPLY.value))[1]
@@ -78,13 +79,8 @@ class ApiServer:
                 yield None
                 async for kind, found in events:
                     value, revision = _version(found)
-                    event = (
-                        revision,
-                        found["metadata"].get("name"),
-                        None if kind == "DELETED" else value,
-                        revision * (kind == "ADDED"),
-                        None,
-                    )
+                    created = revision if kind == "ADDED" else 0
+                    event = (revision, meta.name(found), None if kind == "DELETED" else value, created, None)
                     yield Changes(revision, [] if kind == "BOOKMARK" else [event])
         except rest.FAILURES as error:
             raise (Expired() if isinstance(error, ApiError) and error.code == 410 else NoAnswer(str(error))) from error
@@ -103,7 +99,7 @@ class ApiServer:
         self,
         method: str,
         path: str,
-        body: Any = None,
+        body: object = None,
         expected: tuple[int, ...] = (),
         content_type: str = "application/json",
     ) -> tuple[int, Any]:
@@ -136,14 +132,14 @@ class ApiServer:
             raise NoAnswer(self._transport.describe(error), definite=transport.is_definite(error)) from error
 
 
-def _object(key: str, value: str, **metadata: str) -> dict[str, Any]:
+def _object(key: str, value: str, **metadata: str) -> k8s.ConfigMap:
     return {
         "apiVersion": "v1",
         "kind": "ConfigMap",
-        "metadata": {"name": key, "labels": {LABEL: AGENT}, **metadata},
+        "metadata": cast(k8s.ObjectMeta, {"name": key, "labels": {LABEL: AGENT}, **metadata}),
         "data": {"value": value},
     }
 
 
-def _version(found: dict[str, Any]) -> Version:
+def _version(found: k8s.ConfigMap) -> Version:
     return Version(get_in(found, "data", "value", default=""), int(found["metadata"]["resourceVersion"]))

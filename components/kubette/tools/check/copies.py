@@ -9,6 +9,7 @@ from collections.abc import Mapping
 from typing import TypeVar
 
 from kubette.api import kinds
+from kubette.apimachinery import meta
 from kubette.client import discovery, rest
 from kubette.client.resources import CUSTOMRESOURCEDEFINITIONS, Resource
 from kubette.etcd_api.kv_pb2 import KeyValue
@@ -58,7 +59,7 @@ def _answers(outcomes: Mapping[str, T | BaseException], sight: Sight) -> dict[st
 
 
 async def _different_pairs(members: Mapping[str, Client], revision: int) -> list[str]:
-    """Where they differ, if it is in what is there at that revision and not in its past."""
+    """Describe the keys in which the members differ at this revision."""
     held: dict[str, dict[bytes, str]] = {}
     try:
         for name, member in members.items():
@@ -113,9 +114,7 @@ async def _cache(name: str, server: rest.Client, etcd: Client, etcd_prefix: str,
             query = {"resourceVersion": str(now), "resourceVersionMatch": "NotOlderThan"}
             listed = await server.request("GET", resource.path(), query, accept=rest.METADATA_LIST)
             revision, start = int(listed["metadata"]["resourceVersion"]), f"{etcd_prefix}{prefix}/".encode()
-            cached = {
-                _key(each["metadata"]): int(each["metadata"]["resourceVersion"]) for each in listed["items"] or ()
-            }
+            cached = {meta.key(each): int(each["metadata"]["resourceVersion"]) for each in listed["items"] or ()}
             stored = {
                 each.key[len(start) :].decode(): each.mod_revision
                 for each in await _pairs(etcd, start, prefix_end(start), revision, True)
@@ -136,7 +135,7 @@ async def _cache(name: str, server: rest.Client, etcd: Client, etcd_prefix: str,
 
 
 async def _stored(server: rest.Client) -> dict[str, Resource]:
-    """By their keys' prefix below the server's own; aggregated APIs keep their objects elsewhere."""
+    """Return the resources by the prefix of their keys. Aggregated APIs keep their objects elsewhere."""
     definitions, _ = await server.list_all(CUSTOMRESOURCEDEFINITIONS, metadata_only=True)
     custom = {each["metadata"]["name"] for each in definitions}
     prefixes = {
@@ -149,10 +148,6 @@ async def _stored(server: rest.Client) -> dict[str, Resource]:
         elif resource.group_resource in custom:
             stored[f"/{resource.group}/{resource.resource}"] = resource
     return stored
-
-
-def _key(metadata: Mapping[str, str]) -> str:
-    return "/".join(filter(None, (metadata.get("namespace"), metadata["name"])))
 
 
 def _has(keys: Keys, key: str) -> str:

@@ -52,7 +52,7 @@ class Call(NamedTuple):
 
     @property
     def value(self) -> str | None:
-        """What a write leaves."""
+        """Return what a write leaves."""
         value: str | None = self.argument[1] if self.kind == "cas" else self.argument
         return value
 
@@ -132,9 +132,7 @@ class History:
 
 
 def keys_of(register: str) -> tuple[str, ...]:
-    """A register whose name ends with a slash is two keys, which transactions keep alike: half a transaction would
-    show.
-    """
+    """Return a register's keys. A name that ends in a slash has two, so that half a transaction would show."""
     return (register + "a", register + "b") if register.endswith("/") else (register,)
 
 
@@ -226,29 +224,29 @@ def _check_call(call: Call) -> None:
 _Test = Callable[[Any], bool]
 
 
-def _is_text(value: Any) -> bool:
+def _is_text(value: object) -> bool:
     return isinstance(value, str) and not any(
         "\ud800" <= letter <= "\udfff" for letter in ("" if value.isascii() else value)
     )
 
 
-def _is_value(value: Any) -> bool:
+def _is_value(value: object) -> bool:
     return value is None or _is_text(value)
 
 
-def _is_revision(value: Any) -> bool:
+def _is_revision(value: object) -> bool:
     return type(value) is int and 0 <= value < 1 << 63
 
 
-def _is_time(value: Any) -> bool:
-    return type(value) in (int, float) and abs(value) < 1e12
+def _is_time(value: object) -> bool:
+    return (type(value) is int or type(value) is float) and abs(value) < 1e12
 
 
-def _is_nothing(value: Any) -> bool:
+def _is_nothing(value: object) -> bool:
     return value is None
 
 
-def _is_state(value: Any) -> bool:
+def _is_state(value: object) -> bool:
     return isinstance(value, dict) and all(map(_is_text, (*value, *value.values())))
 
 

@@ -22,6 +22,7 @@ from kubette.stdx import nftables
 from kubette.tools.chaos import targets
 from kubette.tools.check import leftovers, node_rules
 from kubette.tools.check.leftovers import Holdings
+from kubette.tools.host_view import read_text
 
 RESPONSE_TIMEOUT_S = 2.0
 
@@ -87,9 +88,9 @@ def _files(root: str) -> Iterator[str]:
     for path in _paths(root, "/var/lib/cni/networks/*/[0-9]*"):
         yield from (f"the address {path} of sandbox {owner}" for owner in _lines(root + path)[:1])
     for path in _paths(root, f"{_RECORDS}/*/*/config"):
-        yield from (f"the record {path} of pod {uid}" for uid in _POD_OF_RECORD.findall(_text(root + path)))
+        yield from (f"the record {path} of pod {uid}" for uid in _POD_OF_RECORD.findall(read_text(root + path)))
     for path in _paths(root, "/var/lib/kubelet/*.json"):
-        yield from (f"an entry of pod {uid} in {path}" for uid in _POD_OF_CHECKPOINT.findall(_text(root + path)))
+        yield from (f"an entry of pod {uid} in {path}" for uid in _POD_OF_CHECKPOINT.findall(read_text(root + path)))
 
 
 def _units(root: str) -> list[str]:
@@ -157,11 +158,4 @@ def _paths(root: str, *patterns: str) -> Iterator[str]:
 
 
 def _lines(path: str) -> list[str]:
-    return _text(path).splitlines()
-
-
-def _text(path: str) -> str:
-    try:
-        return Path(path).read_text(errors="replace")
-    except OSError:
-        return ""
+    return read_text(path).splitlines()

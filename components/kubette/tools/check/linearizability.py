@@ -39,8 +39,8 @@ class UndecidedError(Exception):
     """Too many possibilities to tell."""
 
 
-def register(state: Any, operation: Operation) -> Any:
-    """One key of etcd; the state is its value. The answer of an operation without a return is anything."""
+def register(state: object, operation: Operation) -> object:
+    """Model one key of etcd, whose value is the state. An operation that never returned may have any result."""
     kind = operation.kind
     known = operation.ret is not None
     if kind == "get":
@@ -58,8 +58,8 @@ def register(state: Any, operation: Operation) -> Any:
     raise ValueError(f"unknown kind of operation {kind!r}")
 
 
-def check(history: Sequence[Operation], model: Model = register, initial: Any = None) -> str | None:
-    """None when the history is linearizable, else what no order explains. Raises UndecidedError."""
+def check(history: Sequence[Operation], model: Model = register, initial: object = None) -> str | None:
+    """Return None if the history is linearizable, or else what no order explains. Raises UndecidedError."""
     by_key: dict[object, list[Operation]] = {}
     for operation in history:
         by_key.setdefault(operation.key, []).append(operation)
@@ -80,11 +80,11 @@ class Refusal(NamedTuple):
 # A possibility: the state, and which of the operations under way have happened already (a set of bits). A return is
 # explained by letting it, and before it any of the others under way, happen now, at the latest; one that has no return
 # is kept for when it is needed.
-_Possibility = tuple[Any, int]
+_Possibility = tuple[object, int]
 
 
-def refusal(operations: Sequence[Operation], model: Model = register, initial: Any = None) -> Refusal | None:
-    """Of the operations of one key. Raises UndecidedError."""
+def refusal(operations: Sequence[Operation], model: Model = register, initial: object = None) -> Refusal | None:
+    """Return the operation on one key that no order explains, if there is one. Raises UndecidedError."""
     ordered = sorted(operations, key=lambda each: each.call)
     # At one instant calls come before returns: what touches is concurrent.
     events = [(each.call, 0, position) for position, each in enumerate(ordered)]
@@ -141,8 +141,8 @@ def _explained(
     return found
 
 
-def _with_reads(state: Any, done: int, reads: Sequence[tuple[int, Operation]], model: Model) -> _Possibility:
-    """A read that could happen now does: nothing depends on it, so that putting it off gains nothing."""
+def _with_reads(state: object, done: int, reads: Sequence[tuple[int, Operation]], model: Model) -> _Possibility:
+    """Apply every read that is possible now. Nothing depends on a read, so postponing it gains nothing."""
     for other, operation in reads:
         if not done & other and model(state, operation) is not REFUSED:
             done |= other
@@ -150,7 +150,7 @@ def _with_reads(state: Any, done: int, reads: Sequence[tuple[int, Operation]], m
 
 
 def _smallest(possible: set[_Possibility], unknown: int) -> set[_Possibility]:
-    """Without those that have used up more of the unknown operations than another one that is otherwise the same."""
+    """Drop each possibility that equals another except that it has used more of the unknown operations."""
     groups: dict[_Possibility, list[int]] = {}
     for state, done in possible:
         groups.setdefault((state, done & ~unknown), []).append(done & unknown)

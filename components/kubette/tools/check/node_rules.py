@@ -1,6 +1,4 @@
-"""Where a machine leads Services' addresses now, read on the machine itself: from the kernel, whichever mode has
-written there, or from a kube-proxy that relays.
-"""
+"""Reads a machine's routes for Services on the machine itself, from the kernel or from a kube-proxy that relays."""
 
 import json
 import shutil

@@ -10,6 +10,7 @@ from collections.abc import Iterator, Mapping
 from pathlib import Path
 
 from kubette.machines import layout
+from kubette.tools import host_view
 from kubette.tools.check.running import Running
 
 COMPONENTS = (
@@ -50,8 +51,8 @@ def _of_machine(
     while waiting:
         pid, started = oldest = min(waiting, key=lambda each: each[::-1])
         waiting.remove(oldest)
-        mounts = _read(pid, "mountinfo")
-        words = _read(pid, "cmdline").rstrip("\0").split("\0")
+        mounts = host_view.read_text(f"/proc/{pid}/mountinfo")
+        words = host_view.read_text(f"/proc/{pid}/cmdline").rstrip("\0").split("\0")
         if container := _CONTAINER.search(mounts):
             if (tree := mounts.partition(" ")[0]) not in trees:  # the number of a mount is of one namespace only
                 trees.add(tree)
@@ -68,14 +69,6 @@ def _pod_names(root: Path) -> dict[str, str]:
 
 
 def _state(pid: int) -> tuple[int, int] | None:
-    """The parent and the time of the start of one that lives."""
-    fields = _read(pid, "stat").rpartition(")")[2].split()
+    """Return the parent and the start time of a process, or None if it has ended."""
+    fields = host_view.read_text(f"/proc/{pid}/stat").rpartition(")")[2].split()
     return (int(fields[1]), int(fields[19])) if fields and fields[0] not in "ZX" else None
-
-
-def _read(pid: int, name: str) -> str:
-    try:
-        with open(f"/proc/{pid}/{name}", errors="replace") as file:
-            return file.read()
-    except OSError:
-        return ""

@@ -1,6 +1,4 @@
-"""Records a history of a running cluster: clients and watches of etcd and of the API, looks at its state meanwhile and
-afterwards, and the faults beside them.
-"""
+"""Records a running cluster's history: calls and watches of etcd and the API, surveys of its state, and faults."""
 
 import asyncio
 import contextlib
@@ -27,7 +25,7 @@ COPIES_EVERY_S = 60.0
 
 @dataclass(frozen=True, slots=True)
 class Plan:
-    """Without a duration it goes on until it is stopped. `pause_s` is the mean time between two calls of one client."""
+    """Without a duration, the check runs until it is stopped. `pause_s` is a client's mean pause between calls."""
 
     duration_s: float | None
     settle_s: float = 30.0
@@ -36,7 +34,7 @@ class Plan:
 
 @contextlib.contextmanager
 def recording(cluster_dir: layout.Layout, plan: Plan, file: IO[str]) -> Iterator[site.Errand]:
-    """The clients work when the block is entered; `file` has the whole history when it is left. Raises CommandError."""
+    """Run the clients during the block. Afterwards `file` has the whole history. Raises CommandError."""
     with site.at_switch(cluster_dir, _Recorder(site.of(cluster_dir), plan, file).run) as errand:
         errand.wait_begun()
         yield errand

@@ -34,7 +34,7 @@ class Answered:
         return self._newest[position - 1] if position else None
 
     def floor(self, call: Call) -> int:
-        """A revision that the store had reached before the call."""
+        """Return a revision that the store had reached before the call."""
         newest = self.newest_before(call.call)
         return newest.revision if newest else 0
 
@@ -99,7 +99,7 @@ class Replay:
 
 
 def _unwatched(records: Sequence[Record]) -> Iterator[tuple[int, int]]:
-    """The first and last revision of each stretch that no watch has shown.
+    """Return the first and last revision of each stretch that no watch has shown.
 
     Before the first watch nothing is written.
     """

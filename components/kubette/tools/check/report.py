@@ -1,7 +1,6 @@
 """Pure: verdicts as people and programs read them."""
 
 from collections.abc import Sequence
-from typing import Any
 
 from kubette.tools.check.history import Fault, History
 from kubette.tools.check.verdict import VIOLATIONS_MAX, Verdict, Violation
@@ -23,7 +22,7 @@ def outcome(*verdicts: Verdict) -> int:
 
 
 def text(history: History, verdicts: Sequence[Verdict]) -> str:
-    """A line a promise; of one that is violated, the violation with the shortest history."""
+    """Render one line for each promise, and for a violated one the violation with the shortest history."""
     width = max((len(verdict.promise) for verdict in verdicts), default=0)
     lines = []
     for verdict in verdicts:
@@ -58,7 +57,7 @@ def _before(faults: Sequence[Fault], violation: Violation) -> list[Fault]:
     return [fault for fault in faults if fault.time <= violation.time][-_FAULTS_SHOWN:]
 
 
-def document(history: History, verdicts: Sequence[Verdict]) -> dict[str, Any]:
+def document(history: History, verdicts: Sequence[Verdict]) -> dict[str, object]:
     return {
         "cluster": history.begin.cluster,
         "seconds": history.duration_s,

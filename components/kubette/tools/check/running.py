@@ -3,14 +3,13 @@
 from collections.abc import Iterable, Mapping, Sequence
 from typing import NamedTuple
 
+from kubette.apimachinery import k8s, meta
 from kubette.apimachinery.objects import Object
 from kubette.tools.check.sight import Sight, count
 
 
 class Running(NamedTuple):
-    """The first process of a container, or that of a component which is no container: then `name` is its command line,
-    and it has no pod.
-    """
+    """A container's first process, or a component outside any pod, whose `name` is then its command line."""
 
     machine: str
     pid: int  # as the host numbers it
@@ -26,9 +25,7 @@ class Running(NamedTuple):
 
 
 def twins(running: Sequence[Running]) -> Sight:
-    """One container of one pod's name twice, wherever (a StatefulSet promises that too), or one component twice on a
-    machine.
-    """
+    """Find a container that runs twice under one pod name anywhere, or a component that runs twice on a machine."""
     alike: dict[tuple[str, str], list[Running]] = {}
     for each in running:
         alike.setdefault((each.pod or each.machine, each.name), []).append(each)
@@ -37,21 +34,21 @@ def twins(running: Sequence[Running]) -> Sight:
 
 
 def orphans(objects: Mapping[tuple[str, str], Sequence[Object]], running: Iterable[Running]) -> Sight:
-    """`objects` are by group and kind, all that there are of it; pods whole, of the others the metadata will do."""
+    """Find what has outlived its owner. `objects` has complete lists by group and kind; only pods need their spec."""
     uids = {each["metadata"].get("uid") for listed in objects.values() for each in listed}
     sight = Sight(count(len(uids), "object"))
     for (_, kind), listed in objects.items():
-        for metadata in (each["metadata"] for each in listed):
-            owners = metadata.get("ownerReferences") or ()
+        for obj in listed:
+            owners = meta.owner_references(obj)
             # The collector leaves alone what has an owner of a kind that it does not know, and has done its part with
             # what is being deleted.
             if (
                 owners
-                and not metadata.get("deletionTimestamp")
+                and not meta.is_being_deleted(obj)
                 and all(_kind(each) in objects and each["uid"] not in uids for each in owners)
             ):
                 lines = [f"there is no {each['kind']} {each['name']} with the uid {each['uid']}" for each in owners]
-                sight.wrong[f"{kind} {_name(metadata)} has outlived its owners"] = lines
+                sight.wrong[f"{kind} {meta.key(obj)} has outlived its owners"] = lines
     nodes = {each["metadata"]["uid"]: each.get("spec", {}).get("nodeName") for each in objects.get(("", "Pod"), ())}
     for each in running:
         # A static pod's uid is a hash of its file, and it runs whatever the API says.
@@ -68,9 +65,5 @@ def _title(one: Running) -> str:
     )
 
 
-def _kind(owner: Object) -> tuple[str, str]:
+def _kind(owner: k8s.OwnerReference) -> tuple[str, str]:
     return owner["apiVersion"].rpartition("/")[0], owner["kind"]
-
-
-def _name(metadata: Object) -> str:
-    return "/".join(filter(None, (metadata.get("namespace"), metadata["name"])))

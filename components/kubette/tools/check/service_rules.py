@@ -8,16 +8,14 @@ import re
 from collections.abc import Iterable, Iterator, Mapping, Sequence
 from typing import NamedTuple
 
-from kubette.apimachinery.objects import Object
+from kubette.apimachinery import k8s, meta
 from kubette.stdx.mappings import get_in
 
 Routes = dict[str, list[str]]  # from "tcp 10.96.0.1:443", or a node port's "tcp :30080", to endpoints' "address:port"
 
 
 class Wanted(NamedTuple):
-    """With hints, or traffic that stays on the node, several answers are right:
-    all of `must`, and nothing but `may`.
-    """
+    """Hints and local traffic allow several answers: the endpoints must include `must` and lie within `may`."""
 
     service: str
     must: set[str]
@@ -25,8 +23,10 @@ class Wanted(NamedTuple):
     needs_any: bool
 
 
-def misfits(node: str, routes: Routes, services: Iterable[Object], slices: Sequence[Object]) -> dict[str, list[str]]:
-    """As `Sight.wrong`."""
+def misfits(
+    node: str, routes: Routes, services: Iterable[k8s.Service], slices: Sequence[k8s.EndpointSlice]
+) -> dict[str, list[str]]:
+    """Return the node's wrong rules in the form of `Sight.wrong`."""
     wanted = dict(_wanted(node, services, slices))
     wrong = {}
     for entrance in sorted({*wanted, *routes}):
@@ -48,18 +48,18 @@ def _listed(endpoints: set[str]) -> str:
     return ", ".join(sorted(endpoints)) or "nothing"
 
 
-def _wanted(node: str, services: Iterable[Object], slices: Sequence[Object]) -> Iterator[tuple[str, Wanted]]:
-    by_service: dict[str, list[Object]] = {}
+def _wanted(
+    node: str, services: Iterable[k8s.Service], slices: Sequence[k8s.EndpointSlice]
+) -> Iterator[tuple[str, Wanted]]:
+    by_service: dict[str, list[k8s.EndpointSlice]] = {}
     for each in slices:
-        labels = each["metadata"].get("labels") or {}
+        labels = meta.labels(each)
         if each["addressType"] == "IPv4" and _is_ours(labels) and "service.kubernetes.io/headless" not in labels:
-            by_service.setdefault(
-                f"{each['metadata']['namespace']}/{labels.get('kubernetes.io/service-name')}", []
-            ).append(each)
+            by_service.setdefault(f"{meta.namespace(each)}/{labels.get('kubernetes.io/service-name')}", []).append(each)
     for service in services:
         spec = service["spec"]
-        name = f"{service['metadata']['namespace']}/{service['metadata']['name']}"
-        if spec.get("clusterIP") in (None, "", "None") or not _is_ours(service["metadata"].get("labels") or {}):
+        name = meta.key(service)
+        if spec.get("clusterIP") in (None, "", "None") or not _is_ours(meta.labels(service)):
             continue
         ingress = get_in(service, "status", "loadBalancer", "ingress") or ()
         outside = [
@@ -91,7 +91,7 @@ def _is_ours(labels: Mapping[str, str]) -> bool:
     return "service.kubernetes.io/service-proxy-name" not in labels
 
 
-def _endpoints(port: Object, slices: Iterable[Object]) -> Iterator[tuple[str, Object]]:
+def _endpoints(port: k8s.ServicePort, slices: Iterable[k8s.EndpointSlice]) -> Iterator[tuple[str, k8s.Endpoint]]:
     for each in slices:
         for own in each.get("ports") or ():
             if own.get("port") and (own.get("name") or "", own.get("protocol", "TCP")) == (
@@ -105,8 +105,8 @@ def _endpoints(port: Object, slices: Iterable[Object]) -> Iterator[tuple[str, Ob
                 )
 
 
-def _usable(endpoints: Sequence[tuple[str, Object]]) -> set[str]:
-    """The ready ones; without any, those that terminate and still serve."""
+def _usable(endpoints: Sequence[tuple[str, k8s.Endpoint]]) -> set[str]:
+    """Return the ready endpoints or, if there are none, the terminating ones that still serve."""
     conditions = [(where, endpoint.get("conditions") or {}) for where, endpoint in endpoints]
     ready = {where for where, each in conditions if each.get("ready") is not False}
     return ready or {where for where, each in conditions if each.get("serving") and each.get("terminating")}
@@ -115,7 +115,7 @@ def _usable(endpoints: Sequence[tuple[str, Object]]) -> set[str]:
 def reached(
     chain: str, jumps: Mapping[str, Iterable[str]], destinations: Mapping[str, Iterable[str]]
 ) -> tuple[set[str], list[str]]:
-    """The chains that a packet may pass from this one on, and where it may end."""
+    """Return the chains that a packet may pass from this one on, and where it may end."""
     passed = {chain}
     fresh = {chain}
     while fresh := {following for each in fresh for following in jumps.get(each, ())} - passed:
@@ -124,7 +124,7 @@ def reached(
 
 
 def of_iptables(saved: str) -> Routes:
-    """By what `iptables-save -t nat` prints."""
+    """Parse the output of `iptables-save -t nat`."""
     jumps: dict[str, list[str]] = {}
     destinations: dict[str, list[str]] = {}
     entrances = []

@@ -39,7 +39,7 @@ def without(kept: Sequence[int], unwanted: set[int], sources: Sequence[set[int]]
 
 
 def may_have_seen(operation: Operation, known: Sequence[Operation]) -> set[int]:
-    """The places of the writes that its answer, or its effect, may rest on."""
+    """Return the places of the writes that its answer, or its effect, may rest on."""
     writes = {position: each for position, each in enumerate(known) if _may_change(each) and each is not operation}
     if operation.kind == "put" or (operation.kind == "delete" and operation.ret is None):
         return set()

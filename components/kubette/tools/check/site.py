@@ -22,6 +22,7 @@ from kubette.machines import client, layout, spec
 from kubette.machines.isolation import namespaces
 from kubette.stdx import forking
 from kubette.stdx.mappings import get_in
+from kubette.tools import host_view
 from kubette.tools.check.etcd_server import Access
 from kubette.tools.doctor import machine_files, manifests
 
@@ -47,8 +48,11 @@ class Site:
 
     def machines(self) -> dict[str, tuple[str, int]]:
         """State and PID 1 of those that have power. Raises ControlError."""
-        with client.Control(self.cluster_dir) as control:
-            return {each["name"]: (each["state"], each["pid"]) for each in control.status()["machines"] if each["pid"]}
+        return {
+            each["name"]: (each["state"], each["pid"])
+            for each in host_view.status(self.cluster_dir)["machines"]
+            if each["pid"]
+        }
 
     @property
     def place(self) -> layout.Layout:
@@ -102,7 +106,7 @@ class Errand:
         self._said = b""
 
     def wait_begun(self) -> None:
-        """Until the work says that it has begun, or ends."""
+        """Wait until the work reports that it has begun, or ends."""
         self._said += self._line.recv(1)
 
     def stop(self) -> None:
@@ -110,7 +114,7 @@ class Errand:
             self._line.shutdown(socket.SHUT_WR)
 
     def wait(self) -> str:
-        """Until it ends; why it failed, if it did."""
+        """Wait until the work ends, and return the reason if it failed."""
         while more := self._line.recv(1 << 16):
             self._said += more
         return self._said.decode(errors="replace").lstrip("\0")
@@ -126,8 +130,7 @@ def at_switch(cluster_dir: layout.Layout, work: Work) -> Iterator[Errand]:
 
     Raises CommandError with its failure.
     """
-    with client.Control(cluster_dir) as control:
-        gateway = get_in(control.status(), "gateway", "pid")
+    gateway = get_in(host_view.status(cluster_dir), "gateway", "pid")
     if not gateway:
         raise CommandError(f'the gateway of cluster "{cluster_dir.root.name}" is not running')
     ours, theirs = socket.socketpair()

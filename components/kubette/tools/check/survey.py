@@ -12,6 +12,7 @@ from collections.abc import AsyncIterator, Awaitable, Callable, Mapping
 from kubette.apimachinery import meta
 from kubette.client import discovery, resources, rest
 from kubette.cluster.access import on_machines
+from kubette.stdx import polling
 from kubette.tools.check import copies, holdings, leftovers, node_rules, processes, running, service_rules
 from kubette.tools.check.api_server import AGENT
 from kubette.tools.check.history import Look
@@ -27,12 +28,10 @@ Eye = Callable[[], Awaitable[Sight]]
 
 
 async def settled(eye: Eye, settle_s: float, may_pass: bool, now: Callable[[], float]) -> Sight:
-    """Looks again while something cannot be seen, and, if what is wrong `may_pass`, while anything that was wrong at
-    first still is.
-    """
+    """Look again while something cannot be seen or, with `may_pass`, while any of the first faults remains."""
     give_up = now() + settle_s
     lasting: set[str] | None = None
-    while True:
+    async for _ in polling.Attempts(pause=AGAIN_S):
         sight = await eye()
         if may_pass and (sight.seen or not sight.unseen):
             if lasting is None:
@@ -41,8 +40,8 @@ async def settled(eye: Eye, settle_s: float, may_pass: bool, now: Callable[[], f
             lasting &= set(sight.wrong)
             sight.wrong = {what: lines for what, lines in sight.wrong.items() if what in lasting}
         if now() >= give_up or (sight.wrong and not may_pass) or not (sight.wrong or sight.unseen):
-            return sight
-        await asyncio.sleep(AGAIN_S)
+            break
+    return sight
 
 
 def noted(promise: str, time: float, sight: Sight) -> Look:
@@ -101,9 +100,8 @@ class Survey:
     async def rules(self) -> Sight:
         try:
             async with self._api() as api:
-                services, slices = [
-                    (await api.list_all(each))[0] for each in (resources.SERVICES, resources.ENDPOINTSLICES)
-                ]
+                services, _ = await api.list_all(resources.SERVICES)
+                slices, _ = await api.list_all(resources.ENDPOINTSLICES)
                 nodes = {
                     each["metadata"]["name"] for each in (await api.list_all(resources.NODES, metadata_only=True))[0]
                 }

@@ -45,7 +45,7 @@ class Verdict:
 
 
 def judge(history: History) -> list[Verdict]:
-    """Of the promises that the history says anything about."""
+    """Judge each promise that the history says anything about."""
     verdicts: list[Verdict] = []
     for store in STORES:
         calls = [call for call in history.calls if call.store == store]
@@ -60,7 +60,7 @@ def judge(history: History) -> list[Verdict]:
 
 
 def _of_looks(name: str, looks: Sequence[Look]) -> Verdict:
-    """What was wrong once stays a violation; what could not be seen in the middle of a fault counts only at the end."""
+    """Judge the surveys. A violation in any of them counts, but only the last must have seen everything."""
     found: dict[str, Violation] = {}
     for look in looks:
         for what, *lines in look.wrong:

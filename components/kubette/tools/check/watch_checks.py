@@ -61,7 +61,7 @@ History = Mapping[int, Sequence[Event]]  # by revision
 
 
 def history_of(states: Iterable[tuple[int, Mapping[bytes, tuple[bytes, int]]]]) -> dict[int, list[Event]]:
-    """What happened between states (revision, key → (value, mod_revision)) at consecutive revisions."""
+    """Return what happened between states (revision, key → (value, mod_revision)) at consecutive revisions."""
     history: dict[int, list[Event]] = {}
     before: Mapping[bytes, tuple[bytes, int]] = {}
     created: dict[bytes, int] = {}
@@ -93,7 +93,7 @@ class Broken(NamedTuple):
 
 
 def check(history: History, record: Record) -> list[str]:
-    """What is wrong, each with the promise that it breaks."""
+    """Return what is wrong, each with the promise that it breaks."""
     return [str(each) for each in broken(history, record)]
 
 

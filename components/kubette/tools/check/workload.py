@@ -12,6 +12,7 @@ import random
 from collections.abc import Awaitable, Callable, Sequence
 from dataclasses import dataclass
 
+from kubette.stdx import polling
 from kubette.stdx.tasks import Scope
 from kubette.tools.check.history import ETCD, WRITES, Call, Line, Look, Opened, Overdue, Shown, register_of
 from kubette.tools.check.servers import Answer, Expired, NoAnswer, Server, Version
@@ -98,14 +99,13 @@ class Workload:
         """At one server after the other. Raises NoAnswer."""
         give_up = self._now() + patience_s
         servers = sorted(self._servers, key=lambda server: self._failures.get(server.name, 0.0))
-        for tries, server in enumerate(itertools.cycle(servers), 1):
+        async for turn in polling.Attempts(pause=RETRY_S):
             try:
-                await attempt(server)
+                await attempt(servers[turn % len(servers)])
                 return
             except NoAnswer:
-                if self._now() >= give_up and tries >= len(servers):
+                if self._now() >= give_up and turn + 1 >= len(servers):
                     raise
-            await asyncio.sleep(RETRY_S)
 
     # Calls
 

@@ -6,9 +6,10 @@ import json
 from pathlib import Path
 
 from kubette.cluster import fault_journal
-from kubette.machines import client, layout
+from kubette.machines import layout
 from kubette.machines.disk import clocks
 from kubette.stdx import files
+from kubette.tools import host_view
 from kubette.tools.check.etcd_server import Access
 from kubette.tools.checkpoints import machine_images
 from kubette.tools.checkpoints.keys import Entry
@@ -35,8 +36,7 @@ class Baseline:
 
 def outline(cluster_dir: layout.Layout) -> dict[str, str]:
     """Return facts about a running cluster, each under the sentence that reports its change."""
-    with client.Control(cluster_dir) as control:
-        status = control.status()
+    status = host_view.status(cluster_dir)
     lab = cluster_dir.root / "lab.json"
     found = {
         "the cluster was restarted": fault_journal.boot_of(status["pid"]),

@@ -152,7 +152,7 @@ def _force_deleted(value: bytes, now: float) -> bytes:
 
 
 def _pod_obstacle(before: Object, after: Object) -> str:
-    """A kubelet never takes back the end of a pod, or a change of its containers."""
+    """Return why the pod cannot be rolled back. A kubelet never undoes a pod's end or a change of its containers."""
     if not get_in(before, "spec", "nodeName") or _MIRROR in meta.annotations(before):
         return ""
     if not after or _needs_recreation(before, after):

@@ -8,8 +8,9 @@ from collections.abc import Callable, Collection, Coroutine, Iterator
 import psutil
 
 from kubette.cluster import child_process
-from kubette.machines import client, layout
+from kubette.machines import layout
 from kubette.stdx.clock import SYSTEM_CLOCK
+from kubette.tools import host_view
 from kubette.tools.check import site
 from kubette.tools.checkpoints import processes, survey
 from kubette.tools.checkpoints.mirror import Mirror
@@ -28,8 +29,7 @@ class LiveCluster:
     def __init__(self, cluster_dir: layout.Layout, programs: Collection[int]) -> None:
         self.cluster_dir = cluster_dir
         self._cluster = cluster_dir.load()
-        with client.Control(cluster_dir) as control:
-            status = control.status()
+        status = host_view.status(cluster_dir)
         self.init_pids: dict[str, int] = {machine["name"]: machine["pid"] for machine in status["machines"]}
         self.processes = {name: processes.Processes(pid) for name, pid in self.init_pids.items()}
         self.gateway_pid: int = status["gateway"]["pid"]
@@ -50,8 +50,7 @@ class LiveCluster:
         return found
 
     def _host_ports(self) -> dict[str, str]:
-        with client.Control(self.cluster_dir) as control:
-            gateway = control.status()["gateway"]
+        gateway = host_view.status(self.cluster_dir)["gateway"]
         ports = [*gateway.get("nodePorts", ()), *gateway.get("ports", ())]
         return {f"the host's port {port['port']}/{port['protocol']}": "" for port in ports}
 

@@ -6,13 +6,16 @@ has no `objects`, a machine without power has files but no units.
 
 from collections.abc import Iterator, Mapping
 from dataclasses import dataclass, field
-from typing import Any
+from typing import Any, cast
 
-from kubette.apimachinery.objects import Object
+from kubette.apimachinery import k8s, meta
+from kubette.apimachinery.objects import Kind, Object
+from kubette.client.resources import Resource
 from kubette.stdx.mappings import get_in
 from kubette.tools.log_check.incidents import Incident
 
 CONTROL_PLANE = ("etcd", "kube-apiserver", "kube-controller-manager", "kube-scheduler")
+NETWORKPOLICIES: Resource[k8s.NetworkPolicy] = Resource("networking.k8s.io", "v1", "networkpolicies", "NetworkPolicy")
 MANIFESTS = "/etc/kubernetes/manifests"
 
 
@@ -49,7 +52,7 @@ class Manifest:
     """A file of the static pods' directory, as the kubelet reads it."""
 
     path: str
-    document: Object | None = None
+    document: k8s.Pod | None = None
     error: str = ""  # of the parser
     unknown: tuple[str, ...] = ()  # paths of fields that Pod does not have
 
@@ -58,7 +61,7 @@ class Manifest:
         return str(get_in(self.document or {}, "metadata", "name") or "")
 
     @property
-    def container(self) -> Object:
+    def container(self) -> k8s.Container:
         containers = get_in(self.document or {}, "spec", "containers") or [{}]
         return containers[0] if isinstance(containers, list) and isinstance(containers[0], dict) else {}
 
@@ -118,7 +121,7 @@ class Machine:
         return self.role == "control-plane"
 
     def flags(self, component: str) -> dict[str, str]:
-        """The flags a component is started with, as `--flag=value` or `--flag value`; the last one counts."""
+        """Return the flags a component is started with, as `--flag=value` or `--flag value`; the last one counts."""
         found = {}
         words = self.commands.get(component, ())[1:]
         for word, following in zip(words, (*words[1:], "-"), strict=False):
@@ -131,7 +134,7 @@ class Machine:
         return next((m for m in self.manifests if m.path == f"{MANIFESTS}/{component}.yaml"), None)
 
     def file_to_edit(self, component: str, text: str) -> str:
-        """Where a component's flags stand: its manifest, or that file of its unit that has `text`."""
+        """Return where a component's flags stand: its manifest, or that file of its unit that has `text`."""
         if self.manifest(component):
             return f"{MANIFESTS}/{component}.yaml"
         unit = f"/etc/systemd/system/{component}.service"
@@ -165,14 +168,20 @@ class Facts:
     own_faults: tuple[Incident, ...] = ()  # the recent ones
 
     def knows(self, resource: str) -> bool:
-        """Whether it means something that an object is not listed."""
+        """Return whether the list of this resource is reliable, so that an object's absence means something."""
         return resource in (self.objects or {}) and not any(
             machine.etcd and machine.etcd.lacks for machine in self.machines
         )
 
     def listed(self, resource: str) -> list[Object]:
-        """Nothing when the API server is away."""
+        """Return the objects of a resource, or none if the API server did not list them."""
         return list((self.objects or {}).get(resource) or [])
+
+    def all(self, resource: Resource[Kind]) -> list[Kind]:
+        return cast(list[Kind], self.listed(resource.resource))
+
+    def find(self, resource: Resource[Kind], key: str) -> Kind | None:
+        return next((obj for obj in self.all(resource) if meta.key(obj) == key), None)
 
     @property
     def control_planes(self) -> Iterator[Machine]:

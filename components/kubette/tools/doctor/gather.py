@@ -11,16 +11,17 @@ from collections.abc import Mapping
 from pathlib import Path
 from typing import Any
 
-from kubette.apimachinery.objects import Object
+from kubette.apimachinery.objects import Kind, Object
 from kubette.client import kubeconfig, resources, rest
 from kubette.client.resources import Resource
 from kubette.cluster.access import admin_kubeconfig
 from kubette.cluster.errors import CommandError
 from kubette.cluster.operations import report as operations
-from kubette.machines import client, layout, os_errors, spec
+from kubette.machines import layout, os_errors, spec
 from kubette.machines.disk import clocks
+from kubette.tools import host_view
 from kubette.tools.doctor import machine_files, machine_report, manifests, pki
-from kubette.tools.doctor.facts import MANIFESTS, Facts, File, Machine
+from kubette.tools.doctor.facts import MANIFESTS, NETWORKPOLICIES, Facts, File, Machine
 from kubette.tools.log_check import reader
 
 SCRIPT_TIMEOUT_S = 30.0
@@ -43,7 +44,7 @@ LISTED: tuple[Resource, ...] = (
     resources.RESOURCEQUOTAS,
     resources.PODDISRUPTIONBUDGETS,
     resources.CERTIFICATESIGNINGREQUESTS,
-    Resource("networking.k8s.io", "v1", "networkpolicies", "NetworkPolicy"),
+    NETWORKPOLICIES,
     Resource("apiregistration.k8s.io", "v1", "apiservices", "APIService", namespaced=False),
     Resource(
         "admissionregistration.k8s.io",
@@ -67,8 +68,7 @@ def gather(cluster_dir: layout.Layout, cluster: spec.Cluster) -> Facts:
     states: dict[str, dict[str, Any]] = {}
     surroundings: dict[str, Any] = {}
     if cluster_dir.is_running():
-        with client.Control(cluster_dir) as control:
-            status = control.status()
+        status = host_view.status(cluster_dir)
         states = {each["name"]: each for each in status["machines"]}
         surroundings = status.get("gateway") or {}
     wanted = {m.name: machine_report.Wanted(cluster.style, m.role == "control-plane") for m in cluster.nodes}
@@ -144,7 +144,7 @@ def _folders(root: Path) -> dict[str, File]:
 
 
 def _api(cluster_dir: layout.Layout, cluster: spec.Cluster) -> tuple[dict[str, list[Object]] | None, str, str]:
-    """The lists, the API server's version, and what was refused, or why there is no answer."""
+    """Return the lists, the API server's version, and what was refused, or why there is no answer."""
     try:
         return asyncio.run(_ask(admin_kubeconfig.of_cluster(cluster_dir, cluster)))
     except (*rest.FAILURES, CommandError) as error:
@@ -169,8 +169,8 @@ async def _ask(path: Path) -> tuple[dict[str, list[Object]], str, str]:
         return listed, str(version.get("gitVersion", "")), next(iter(refusals), "")
 
 
-async def _list(api: rest.Client, resource: Resource) -> list[Object] | str:
-    """The objects, or why there are none to be had."""
+async def _list(api: rest.Client, resource: Resource[Kind]) -> list[Kind] | str:
+    """Return the objects, or why there are none to be had."""
     try:
         return (await api.list_all(resource))[0]
     except rest.FAILURES as error:

@@ -2,7 +2,6 @@
 
 from collections.abc import Callable, Sequence
 from dataclasses import asdict, dataclass
-from typing import Any
 
 from kubette.cluster import causes, host_checks
 from kubette.cluster.errors import CommandError
@@ -140,5 +139,5 @@ def text(verdicts: Sequence[Verdict]) -> str:
     return "\n".join(lines)
 
 
-def document(verdicts: Sequence[Verdict]) -> dict[str, Any]:
+def document(verdicts: Sequence[Verdict]) -> dict[str, object]:
     return {"canRunCluster": verdicts[0].works, "features": [asdict(verdict) for verdict in verdicts]}

@@ -1,6 +1,4 @@
-"""What one machine tells about itself: a process on each, all machines at once, prints sections (`tell`), and they are
-read here.
-"""
+"""Collects a report from all machines at once. A process on each prints sections (`tell`), which are parsed here."""
 
 import contextlib
 import functools
@@ -14,10 +12,12 @@ from dataclasses import dataclass, field
 from pathlib import Path
 from typing import Any
 
+from kubette.cluster import diagnosis
 from kubette.cluster.access import on_machines
 from kubette.cluster.access.calls import Programs
 from kubette.stdx.mappings import get_in
 from kubette.tools.doctor.facts import CONTROL_PLANE, Container, Etcd
+from kubette.tools.host_view import read_text
 
 UNITS = ("kubelet", "containerd", "kube-proxy", *CONTROL_PLANE)
 PROPERTIES = (
@@ -91,15 +91,13 @@ def _section(name: str) -> None:
 
 
 def _tell_etcd(client: Mapping[str, str], programs: Programs) -> None:
-    """A member of this machine is asked where its own file says that it listens; where there is none, etcd is asked as
-    the API server's flags say.
-    """
-    member = _text(client["member"])
+    """Ask this machine's member at the address in its own file, or else the etcd that the API server's flags name."""
+    member = read_text(client["member"])
     if member:
         endpoints = _flag(member, "listen-client-urls", "//127.0.0.1") or "https://127.0.0.1:2379"
         pair = client["ca"], client["certificate"], client["key"]
     else:
-        server = _text(client["client"])
+        server = read_text(client["client"])
         endpoints = _flag(server, "etcd-servers")
         pair = _flag(server, "etcd-cafile"), _flag(server, "etcd-certfile"), _flag(server, "etcd-keyfile")
     names = ("ETCDCTL_CACERT", "ETCDCTL_CERT", "ETCDCTL_KEY", "ETCDCTL_ENDPOINTS")
@@ -119,15 +117,8 @@ def _tell_etcd(client: Mapping[str, str], programs: Programs) -> None:
         print(client["origin"])
 
 
-def _text(path: str) -> str:
-    try:
-        return Path(path).read_text(errors="replace")
-    except OSError:
-        return ""
-
-
 def _flag(text: str, name: str, like: str = "") -> str:
-    """A flag's value in a manifest or a unit file; of a list the first that is `like` that."""
+    """Return the first value of a flag in a manifest or unit file that contains `like`."""
     values = (value for found in re.findall(rf"--{name}[= ](\S*)", text) for value in found.split(","))
     return next((value for value in values if like in value), "")
 
@@ -139,7 +130,7 @@ def _asked(wanted: Wanted) -> tuple[str, ...]:
 
 
 def of_all(pids: Mapping[str, int], wanted: Mapping[str, Wanted], timeout_s: float) -> dict[str, Report]:
-    """The reports of the machines that could be entered."""
+    """Return the reports of the machines that could be entered."""
     programs = Programs()
     started = {
         name: on_machines.start(pid, functools.partial(tell, wanted[name], programs)) for name, pid in pids.items()
@@ -165,7 +156,7 @@ def _words_of(report: Report, component: str) -> tuple[str, ...]:
 
 
 def read(output: str) -> Report:
-    """The script's output, section by section."""
+    """Parse the sections that `tell` has printed."""
     sections: dict[str, list[str]] = {}
     current: list[str] = []
     for line in output.splitlines():
@@ -197,8 +188,8 @@ def _json(lines: list[str]) -> Any:
 
 
 def _containers(sections: Mapping[str, list[str]]) -> tuple[Container, ...]:
-    """The newest attempt of each container, and what the last two attempts wrote
-    (a new one has written nothing yet).
+    """Return the newest attempt of each container, and what the last two attempts wrote (a new one has written nothing
+    yet).
     """
     newest: dict[tuple[str, str], dict[str, Any]] = {}
     for each in (_json(sections.get("containers", [])) or {}).get("containers") or []:
@@ -214,7 +205,9 @@ def _containers(sections: Mapping[str, list[str]]) -> tuple[Container, ...]:
         log = sections.get(f"log /var/log/pods/{namespace}_{pod}_{uid}/{name}", [])
         attempt = int(each["metadata"].get("attempt", 0))
         stand_in = get_in(each, "annotations", "kubette.dev/stand-in", default="")
-        found.append(Container(name, pod, namespace, each["state"], attempt, tuple(map(_content, log)), stand_in))
+        found.append(
+            Container(name, pod, namespace, each["state"], attempt, tuple(map(diagnosis.content, log)), stand_in)
+        )
     # A static pod that was edited is a new pod: the newest of its name counts.
     found.sort(
         key=lambda c: (
@@ -226,12 +219,6 @@ def _containers(sections: Mapping[str, list[str]]) -> tuple[Container, ...]:
         )
     )
     return tuple({(c.namespace, c.pod, c.name): c for c in reversed(found)}.values())
-
-
-def _content(line: str) -> str:
-    """A line of the CRI log format without its time, stream and tag."""
-    matched = re.match(r"\S+ (?:stdout|stderr) [FP] (.*)", line)
-    return matched[1] if matched else line
 
 
 def _etcd(sections: Mapping[str, list[str]]) -> Etcd:

@@ -3,8 +3,9 @@
 import dataclasses
 from collections.abc import Mapping
 from functools import cache
-from typing import TYPE_CHECKING
+from typing import TYPE_CHECKING, cast
 
+from kubette.apimachinery import k8s
 from kubette.stdx import go_yaml
 from kubette.tools.doctor.facts import CONTROL_PLANE, MANIFESTS, File, Manifest
 
@@ -25,7 +26,7 @@ def _pod_schema() -> "schema.Schema":
 
 
 def parse(path: str, text: str) -> Manifest:
-    """One file of the static pods' directory, its fields unchecked."""
+    """Parse a static pod's manifest without checking its fields."""
     try:
         document = go_yaml.load(text)
     except go_yaml.YamlError as error:
@@ -35,21 +36,21 @@ def parse(path: str, text: str) -> Manifest:
     if document.get("kind") != "Pod" or document.get("apiVersion") != "v1":
         return Manifest(
             path,
-            document,
+            cast(k8s.Pod, document),
             f'expected a Pod of v1, got kind "{document.get("kind", "")}" of "{document.get("apiVersion", "")}"',
         )
-    return Manifest(path, document)
+    return Manifest(path, cast(k8s.Pod, document))
 
 
 def read(path: str, text: str) -> Manifest:
-    """One file of the static pods' directory."""
+    """Parse a static pod's manifest, and note its unknown fields."""
     from kubette.apimachinery import validation
 
     found = parse(path, text)
     if found.error or found.document is None:
         return found
     try:
-        return dataclasses.replace(found, unknown=tuple(validation.unknown_fields(found.document, _pod_schema())))
+        return dataclasses.replace(found, unknown=tuple(validation.unknown_fields(dict(found.document), _pod_schema())))
     except validation.DecodeError as error:
         return dataclasses.replace(found, error=str(error))
 
@@ -74,7 +75,7 @@ def commands(files: Mapping[str, File], running: Mapping[str, tuple[str, ...]]) 
 
 
 def _exec_start(texts: list[str]) -> tuple[str, ...]:
-    """The last ExecStart of a unit and its drop-ins; `$NAME` and `${NAME}` come from their Environment lines."""
+    """Return the last ExecStart of a unit and its drop-ins; `$NAME` and `${NAME}` come from their Environment lines."""
     environment: dict[str, str] = {}
     line_of_start = ""
     for line in "\n".join(texts).replace("\\\n", " ").splitlines():

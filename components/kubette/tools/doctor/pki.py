@@ -25,7 +25,7 @@ def is_kubeconfig(path: str) -> bool:
 
 
 def read(texts: Mapping[str, str]) -> tuple[tuple[Certificate, ...], dict[str, str]]:
-    """The certificates and the keys (path → fingerprint of the public key) of one machine."""
+    """Return the certificates and the keys (path → fingerprint of the public key) of one machine."""
     pems: dict[str, str] = {}
     keys: dict[str, str] = {}
     for path, text in texts.items():

@@ -7,9 +7,8 @@ import re
 from collections.abc import Iterable
 from dataclasses import dataclass
 from datetime import datetime
-from typing import Any
 
-from kubette.apimachinery.objects import Object
+from kubette.apimachinery import k8s, meta
 from kubette.stdx.mappings import get_in
 
 _ERR = re.compile(r'\berr="((?:[^"\\]|\\.)*)"')
@@ -17,24 +16,26 @@ _RECENT_S = 30
 _KLOG = re.compile(r'^[IWEF]\d{4} \S+ +\d+ \S+\] "?')
 
 
-def name(obj: Object) -> str:
-    """`namespace/name`, or the name alone."""
-    metadata = obj.get("metadata") or {}
-    return f"{metadata['namespace']}/{metadata['name']}" if metadata.get("namespace") else str(metadata.get("name", ""))
+name = meta.key  # A former name.
 
 
-def in_namespace(obj: Object) -> str:
-    """` -n NAMESPACE`, as it is typed; nothing for `default`."""
+def container_statuses(pod: k8s.Pod) -> list[k8s.ContainerStatus]:
+    status = pod.get("status") or {}
+    return [*(status.get("initContainerStatuses") or ()), *(status.get("containerStatuses") or ())]
+
+
+def in_namespace(obj: k8s.KubeObject) -> str:
+    """Return ` -n NAMESPACE` for a command line, or nothing for `default`."""
     namespace = get_in(obj, "metadata", "namespace", default="")
     return f" -n {namespace}" if namespace not in ("", "default") else ""
 
 
-def condition(obj: Object, kind: str) -> Object:
-    """A condition of its status; empty when it has none of that type."""
-    return next((c for c in get_in(obj, "status", "conditions") or [] if c.get("type") == kind), {})
+def condition(obj: k8s.KubeObject, kind: str) -> k8s.AnyCondition:
+    """Return the object's condition of that type, or an empty dict."""
+    return meta.condition(obj, kind) or {}
 
 
-def moment(text: Any) -> float:
+def moment(text: object) -> float:
     """RFC 3339 to Unix time; 0 when there is none."""
     try:
         return datetime.fromisoformat(str(text)).timestamp()
@@ -42,7 +43,7 @@ def moment(text: Any) -> float:
         return 0.0
 
 
-def age_s(obj: Object, now: float) -> float:
+def age_s(obj: k8s.KubeObject, now: float) -> float:
     return now - moment(get_in(obj, "metadata", "creationTimestamp"))
 
 
@@ -52,8 +53,7 @@ class BootstrapToken:
     expires: float  # infinite when never
 
 
-def bootstrap_tokens(secrets: Iterable[Object]) -> list[BootstrapToken]:
-    """Those among `secrets`."""
+def bootstrap_tokens(secrets: Iterable[k8s.Secret]) -> list[BootstrapToken]:
     found = []
     for data in (
         secret.get("data") or {} for secret in secrets if secret.get("type") == "bootstrap.kubernetes.io/token"
@@ -65,26 +65,24 @@ def bootstrap_tokens(secrets: Iterable[Object]) -> list[BootstrapToken]:
 
 
 def near(wrong: str, known: Iterable[str]) -> str:
-    """`; did you mean "nginx"?` when something known is close, else nothing."""
+    """Return a suggestion such as `; did you mean "nginx"?` if a known word is close."""
     close = difflib.get_close_matches(wrong, sorted(set(known)), 1, 0.75)
     return f'; did you mean "{close[0]}"?' if close else ""
 
 
 def matches(labels: dict[str, str] | None, selector: dict[str, str]) -> bool:
-    """A Service's selector: equality of each."""
+    """Return whether the labels match a Service's selector."""
     return all((labels or {}).get(key) == value for key, value in selector.items())
 
 
 def is_recent(line: str, now: float) -> bool:
-    """Whether a klog line was written in the last half minute. Its time is compared within the quarter of an hour,
-    because the line names no time zone.
-    """
+    """Return whether a klog line is from the last half minute. It has no time zone, so compare modulo 15 minutes."""
     stamp = re.match(r"[IWEF]\d{4} \d\d:(\d\d):(\d\d)", line)
     return stamp is not None and (now + _RECENT_S - int(stamp[1]) * 60 - int(stamp[2])) % 900 < 2 * _RECENT_S
 
 
 def last_error(lines: Iterable[str]) -> str:
-    """The last line that tells of a failure: of a klog line its `err`, unquoted, where it has one."""
+    """Return the last line that tells of a failure: of a klog line its `err`, unquoted, where it has one."""
     told = ""
     for line in lines:
         if (

@@ -1,13 +1,12 @@
 """Pure: how findings are shown."""
 
 from collections.abc import Sequence
-from typing import Any
 
 from kubette.tools.doctor.finding import ERROR, NOTE, Condition, Finding, faults
 
 
 def text(cluster: str, findings: Sequence[Finding], checked: int) -> str:
-    """A paragraph for each fault: what was seen, the reason, the remedy. Then a line for each note."""
+    """Return a paragraph for each fault: what was seen, the reason, the remedy. Then a line for each note."""
     notes = [finding for finding in findings if finding.severity == NOTE]
     lines = [f"note: {note.where}: {note.what}  [{note.id}]" for note in notes]
     remedies = [f"    do:   {remedy}" for remedy in dict.fromkeys(note.remedy for note in notes)]
@@ -35,7 +34,7 @@ def _count(number: int, noun: str) -> str:
     return f"{number} {noun}{'' if number == 1 else 's'}"
 
 
-def document(cluster: str, findings: Sequence[Finding]) -> dict[str, Any]:
+def document(cluster: str, findings: Sequence[Finding]) -> dict[str, object]:
     return {
         "cluster": cluster,
         "healthy": not faults(findings),
@@ -45,5 +44,5 @@ def document(cluster: str, findings: Sequence[Finding]) -> dict[str, Any]:
 
 
 def known(conditions: Sequence[Condition]) -> list[tuple[str, str, str]]:
-    """The table of conditions, for `--list`."""
+    """Return the table of conditions, for `--list`."""
     return [("ID", "SEVERITY", "CONDITION"), *((c.id, c.severity, c.title) for c in conditions)]

@@ -123,7 +123,7 @@ def _documents(content: bytes) -> list[dict[str, Any]]:
         return []
 
 
-def _texts(value: Any) -> Iterator[str]:
+def _texts(value: object) -> Iterator[str]:
     if isinstance(value, str):
         yield value
     elif isinstance(value, dict):

@@ -95,7 +95,7 @@ def _extra_args(flags: dict[str, list[str]], is_old: bool) -> object:
     return arguments
 
 
-def _extra_volume(volume: Volume) -> Object:
+def _extra_volume(volume: Volume) -> dict[str, object]:
     return {
         "name": volume.name,
         "hostPath": volume.host_path,

@@ -3,9 +3,12 @@
 import posixpath
 from collections.abc import Callable, Mapping, Sequence
 from dataclasses import dataclass, field
+from typing import cast
 
 from kubette.api import releases
-from kubette.apimachinery.objects import Object
+from kubette.apimachinery import k8s
+from kubette.apimachinery.objects import Kind, Object
+from kubette.client.resources import Resource
 from kubette.machines import spec
 
 API_SERVER = "kube-apiserver"
@@ -40,7 +43,7 @@ class Program:
     name: str
     flags: Flags
     volumes: Sequence[Volume] = ()
-    environment: Sequence[Object] = ()
+    environment: Sequence[k8s.EnvVar] = ()
 
     def value(self, flag: str) -> str:
         """Return the value that counts, which is the last one."""
@@ -68,3 +71,6 @@ class Facts:
     stored: Mapping[str, Object] = field(default_factory=dict)
     loaded_images: Sequence[str] = ()
     clock_lead_s: float = 0.0
+
+    def all(self, resource: Resource[Kind]) -> Sequence[Kind]:
+        return cast(Sequence[Kind], self.objects[resource.resource])

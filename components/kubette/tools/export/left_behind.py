@@ -3,7 +3,8 @@
 from collections.abc import Iterator
 from dataclasses import dataclass
 
-from kubette.apimachinery.objects import Object
+from kubette.apimachinery import k8s, meta
+from kubette.client import resources
 from kubette.stdx.mappings import get_in
 from kubette.tools.export.facts import API_SERVER, CONTROLLER_MANAGER, SCHEDULER, Facts
 
@@ -34,11 +35,19 @@ def groups(facts: Facts) -> list[Group]:
         Group("These static pods are files on their node. Copy their manifests:", list(_static_pods(facts))),
         Group(
             f"kubette provisions these StorageClasses. Install a provisioner for {LOCAL_PATH_PROVISIONER}:",
-            [_name(each) for each in facts.objects["storageclasses"] if each["provisioner"] == LOCAL_PATH_PROVISIONER],
+            [
+                meta.key(each)
+                for each in facts.all(resources.STORAGECLASSES)
+                if each["provisioner"] == LOCAL_PATH_PROVISIONER
+            ],
         ),
         Group(
             "kubette gave these Services their addresses. Install a load balancer:",
-            [_name(each) for each in facts.objects["services"] if get_in(each, "status", "loadBalancer", "ingress")],
+            [
+                meta.key(each)
+                for each in facts.all(resources.SERVICES)
+                if get_in(each, "status", "loadBalancer", "ingress")
+            ],
         ),
         Group(
             "These webhooks refuse requests until their pods run again. Delete them if they stop kubeadm:",
@@ -48,13 +57,8 @@ def groups(facts: Facts) -> list[Group]:
     return [group for group in found if group.items]
 
 
-def _name(obj: Object) -> str:
-    metadata = obj["metadata"]
-    return f"{metadata['namespace']}/{metadata['name']}" if "namespace" in metadata else str(metadata["name"])
-
-
 def _local_volumes(facts: Facts) -> Iterator[str]:
-    for volume in facts.objects["persistentvolumes"]:
+    for volume in facts.all(resources.PERSISTENTVOLUMES):
         spec = volume["spec"]
         source = spec.get("hostPath") or spec.get("local")
         nodes = _nodes_of(volume)
@@ -63,10 +67,10 @@ def _local_volumes(facts: Facts) -> Iterator[str]:
         place = source["path"] if source else f"{spec['csi']['volumeHandle']} of {spec['csi']['driver']}"
         claim = spec.get("claimRef")
         owner = f" (claim {claim['namespace']}/{claim['name']})" if claim else ""
-        yield f"{_name(volume)}{owner}: {place} on {', '.join(nodes) or 'any node'}"
+        yield f"{meta.key(volume)}{owner}: {place} on {', '.join(nodes) or 'any node'}"
 
 
-def _nodes_of(volume: Object) -> list[str]:
+def _nodes_of(volume: k8s.PersistentVolume) -> list[str]:
     nodes = []
     for term in get_in(volume, "spec", "nodeAffinity", "required", "nodeSelectorTerms") or ():
         for requirement in (*term.get("matchExpressions", ()), *term.get("matchFields", ())):
@@ -74,29 +78,29 @@ def _nodes_of(volume: Object) -> list[str]:
     return nodes
 
 
-def _is_kubeadms(pod: Object) -> bool:
-    """Whether kubeadm brings this pod, and what it needs, to the new servers."""
+def _is_kubeadms(pod: k8s.Pod) -> bool:
+    """Return whether kubeadm brings this pod, and what it needs, to the new servers."""
     labels = pod["metadata"].get("labels") or {}
     is_known = labels.get("component") in _CONTROL_PLANE or labels.get("k8s-app") == "kube-proxy"
     return is_known and pod["metadata"]["namespace"] == "kube-system"
 
 
 def _host_paths(facts: Facts) -> Iterator[str]:
-    for pod in facts.objects["pods"]:
+    for pod in facts.all(resources.PODS):
         paths = [volume["hostPath"]["path"] for volume in pod["spec"].get("volumes", ()) if "hostPath" in volume]
         if paths and pod["spec"].get("nodeName") and not _is_kubeadms(pod):
-            yield f"{_name(pod)}: {', '.join(paths)} on {pod['spec']['nodeName']}"
+            yield f"{meta.key(pod)}: {', '.join(paths)} on {pod['spec']['nodeName']}"
 
 
 def _static_pods(facts: Facts) -> Iterator[str]:
-    for pod in facts.objects["pods"]:
+    for pod in facts.all(resources.PODS):
         if get_in(pod, "metadata", "annotations", _MIRROR) and not _is_kubeadms(pod):
-            yield _name(pod)
+            yield meta.key(pod)
 
 
 def _images(facts: Facts) -> list[str]:
     images = set(facts.loaded_images)
-    for pod in facts.objects["pods"]:
+    for pod in facts.all(resources.PODS):
         for container in (*pod["spec"].get("initContainers", ()), *pod["spec"]["containers"]):
             if container["image"].startswith(("localhost:", "localhost/", "127.0.0.1:")):
                 images.add(container["image"])
@@ -107,7 +111,7 @@ def _images(facts: Facts) -> list[str]:
 
 def _without_registry(facts: Facts) -> Iterator[str]:
     """kubette keeps no list of what it loads into containerd. But only a pulled image has a repository's digest."""
-    for node in facts.objects["nodes"]:
+    for node in facts.all(resources.NODES):
         for image in get_in(node, "status", "images") or ():
             names = image.get("names") or ()
             digests = [name for name in names if "@" in name and "/import-" not in name]
@@ -119,4 +123,4 @@ def _strict_webhooks(facts: Facts) -> Iterator[str]:
     for resource in ("mutatingwebhookconfigurations", "validatingwebhookconfigurations"):
         for configuration in facts.objects[resource]:
             if any(webhook["failurePolicy"] == "Fail" for webhook in configuration.get("webhooks", ())):
-                yield f"{resource}/{_name(configuration)}"
+                yield f"{resource}/{meta.key(configuration)}"

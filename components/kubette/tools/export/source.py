@@ -6,25 +6,27 @@ import os
 from pathlib import Path
 
 from kubette.api import releases
+from kubette.apimachinery import k8s
 from kubette.apimachinery.objects import Object
 from kubette.client import kubeconfig, resources, rest
 from kubette.client.resources import Resource
 from kubette.cluster.access import admin_kubeconfig
 from kubette.cluster.errors import CommandError
-from kubette.machines import client, layout, spec
+from kubette.machines import layout, spec
 from kubette.machines.disk import clocks
 from kubette.machines.supervision import image_users
 from kubette.oci import index, layers
 from kubette.stdx import go_yaml
 from kubette.stdx.clock import SYSTEM_CLOCK
 from kubette.stdx.mappings import get_in
+from kubette.tools import host_view
 from kubette.tools.doctor import machine_files, manifests
 from kubette.tools.doctor.facts import MANIFESTS
 from kubette.tools.export.facts import API_SERVER, CONTROLLER_MANAGER, SCHEDULER, Facts, Program, Reader, Volume
 from kubette.tools.snapshots import reading
 
 _ADMISSION = "admissionregistration.k8s.io"
-_LISTED = (
+_LISTED: tuple[Resource, ...] = (
     resources.NODES,
     resources.PODS,
     resources.SERVICES,
@@ -61,11 +63,10 @@ def read(cluster_dir: layout.Layout) -> tuple[Facts, Reader]:
 
 
 def _running_control_plane(cluster_dir: layout.Layout, cluster: spec.Cluster) -> tuple[str, int]:
-    with client.Control(cluster_dir) as control:
-        states = {machine["name"]: machine for machine in control.status()["machines"]}
+    running = host_view.running_machines(cluster_dir)
     for machine in cluster.control_planes:
-        if states[machine.name]["state"] == "running":
-            return machine.name, states[machine.name]["pid"]
+        if machine.name in running:
+            return machine.name, running[machine.name]
     raise CommandError("cannot export the cluster, because none of its control planes is running")
 
 
@@ -98,7 +99,7 @@ def _programs(cluster_dir: layout.Layout, machine: str) -> dict[str, Program]:
     return programs
 
 
-def _volumes(pod: Object, container: Object) -> list[Volume]:
+def _volumes(pod: k8s.Pod, container: k8s.Container) -> list[Volume]:
     sources = {volume.get("name"): volume.get("hostPath") for volume in get_in(pod, "spec", "volumes") or ()}
     volumes = []
     for mount in container.get("volumeMounts") or ():

@@ -22,7 +22,6 @@ goes on, and says at its end what failed. A step that is the word `reboot` pulls
 import difflib
 from collections.abc import Iterable, Mapping, Sequence
 from dataclasses import dataclass
-from typing import Any
 
 from kubette.machines.spec import ETCD_MACHINE
 
@@ -86,7 +85,7 @@ class Exercise:
 
     @property
     def topic(self) -> str:
-        """The subject of the first row, in one word."""
+        """Return the subject of the first row, in one word."""
         return _TOPICS[self.rows[0][0]]
 
     doctor: str = ""
@@ -95,7 +94,7 @@ class Exercise:
         return self.scripts[which, style]
 
     def refusal(self, style: str, machines: Sequence[str], control_planes: int) -> str:
-        """Why this exercise is not for that cluster; empty when it is."""
+        """Return why this exercise is not for that cluster; empty when it is."""
         if style not in self.styles:
             return f"it is about clusters of style {' or '.join(self.styles)}, and this one is {style}"
         if lacking := [name for name in self.needs if name not in machines]:
@@ -107,7 +106,7 @@ class Exercise:
         return ""
 
 
-def parse(name: str, document: Any) -> Exercise:
+def parse(name: str, document: object) -> Exercise:
     """Raises ExerciseError with the first thing that is wrong."""
     if not isinstance(document, dict):
         raise ExerciseError(f"{name}: not a mapping")
@@ -145,7 +144,7 @@ def parse(name: str, document: Any) -> Exercise:
     )
 
 
-def _steps(name: str, which: str, value: Any, style: str) -> tuple[Step, ...]:
+def _steps(name: str, which: str, value: object, style: str) -> tuple[Step, ...]:
     given = value.get(style) if isinstance(value, dict) and set(value) <= set(STYLES) else value
     steps = []
     for one in given if isinstance(given, list) else [given]:
@@ -166,7 +165,7 @@ def checking(checks: Sequence[Check]) -> dict[str, str]:
 
 
 def missing(checks: Sequence[Check], output: str) -> list[str]:
-    """What is still to be done; a check that was not reached counts as not done."""
+    """Return what is still to be done; a check that was not reached counts as not done."""
     passed = set()
     for line in output.splitlines():
         words = line.split()
@@ -176,7 +175,7 @@ def missing(checks: Sequence[Check], output: str) -> list[str]:
 
 
 def unknown(name: str, known: Iterable[str]) -> str:
-    """The answer to a name that there is not, with near ones."""
+    """Return the error message for an unknown name, with similar names."""
     names = sorted(known)
     near = difflib.get_close_matches(name, names, 3, 0.5) or [other for other in names if name and name in other][:3]
     did = f"; did you mean {' or '.join(near)}?" if near else "; kubette lab list shows them all"

@@ -5,7 +5,6 @@ The state is `lab.json` beside the cluster's other files; there is one exercise 
 """
 
 import json
-import time
 from collections.abc import Callable
 from pathlib import Path
 from typing import Any
@@ -14,8 +13,8 @@ from kubette.cluster.access import on_machines
 from kubette.cluster.access.on_machines import init_pid
 from kubette.machines import client, layout, spec
 from kubette.machines.supervision import power
-from kubette.stdx import files
-from kubette.stdx.clock import SYSTEM_CLOCK
+from kubette.stdx import files, polling
+from kubette.stdx.backoff import Backoff
 from kubette.tools.lab import transcript
 from kubette.tools.lab.exercise import REBOOT, Exercise, checking, missing
 from kubette.tools.lab.library import helpers
@@ -38,7 +37,7 @@ class Session:
         return self._cluster_dir.root / "lab.json"
 
     def state(self) -> dict[str, Any]:
-        """`active` (a name, or empty) and `hints` (how many were given)."""
+        """Return the name of the `active` exercise, if any, and the number of `hints` that were given."""
         try:
             found: dict[str, Any] = json.loads(self._file.read_text())
         except (FileNotFoundError, ValueError):
@@ -93,19 +92,15 @@ class Session:
         return "\n".join(failed)
 
     def missing(self, exercise: Exercise) -> list[str]:
-        """What is still to be done."""
+        """Return what is still to be done."""
         scripts = checking(exercise.checks)
         return missing(
             exercise.checks, "".join(self.type(at, script, CHECK_TIMEOUT_S).output for at, script in scripts.items())
         )
 
     def wait(self, exercise: Exercise, is_reached: Callable[[list[str]], bool], timeout_s: float) -> list[str]:
-        """What is missing as soon as that is as it should be, or in the end."""
-        deadline = SYSTEM_CLOCK.monotonic() + timeout_s
-        pause_s = PAUSE_S
-        while True:
-            seen = self.missing(exercise)
-            if is_reached(seen) or SYSTEM_CLOCK.monotonic() > deadline:
-                return seen
-            time.sleep(pause_s)
-            pause_s = min(pause_s * PAUSE_GROWTH, PAUSE_S_MAX)
+        """Wait until `is_reached` accepts what is missing or the time is over, and return what is missing."""
+        for _ in polling.Attempts(timeout_s, Backoff(PAUSE_S, PAUSE_S_MAX, PAUSE_GROWTH)):
+            if is_reached(seen := self.missing(exercise)):
+                break
+        return seen

@@ -35,7 +35,7 @@ def script(lines: str, helpers: str = "", is_strict: bool = True) -> str:
 
 
 def read(lines: str, output: str, code: int) -> list[Typed]:
-    """What was typed, command by command as far as it came; `code` is that of the whole."""
+    """Return what was typed, command by command as far as it came; `code` is that of the whole."""
     texts = lines.splitlines()
     # What was printed before all, then by threes: line or code, its number, what was printed after it.
     before, *said = _SAID.split(output)

@@ -9,7 +9,7 @@ import json
 import re
 from collections.abc import Iterable, Iterator, Mapping
 from dataclasses import dataclass, replace
-from typing import Any, NamedTuple
+from typing import NamedTuple
 
 TRACEBACK_LINES_MAX = 60
 # Nobody sends these to stop a program. The kernel or the program itself raises them.
@@ -120,7 +120,7 @@ def _of_line(line: Line) -> Incident | None:
     return None
 
 
-def _of_containers_end(line: Line, message: str, pairs: Mapping[str, Any]) -> Incident | None:
+def _of_containers_end(line: Line, message: str, pairs: Mapping[str, object]) -> Incident | None:
     """A signal does not show who sent it. But the kubelet logs a failed probe, and the runtime logs each exit."""
     container = str(pairs.get("containerName") or pairs.get("name"))
     if not is_named_like_component(str(pairs.get("pod")), container):

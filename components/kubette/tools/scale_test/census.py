@@ -2,8 +2,7 @@
 
 from collections import Counter
 
-from kubette.apimachinery import meta, timestamps
-from kubette.apimachinery.objects import Object
+from kubette.apimachinery import k8s, meta, timestamps
 from kubette.stdx.clock import Clock
 
 
@@ -15,13 +14,13 @@ class Census:
         self._reached: dict[str, list[str]] = {}
         self._starting_since: dict[str, float] = {}
 
-    def replace(self, objects: list[Object]) -> None:
+    def replace(self, objects: list[k8s.Pod]) -> None:
         for uid in self._reached.keys() - set(map(meta.uid, objects)):
             self._forget(uid)
         for pod in objects:
             self.apply("MODIFIED", pod)
 
-    def apply(self, kind: str, obj: Object) -> None:
+    def apply(self, kind: str, obj: k8s.Pod) -> None:
         uid = meta.uid(obj)
         now = self._clock.wall()
         status = obj.get("status") or {}

@@ -6,7 +6,6 @@ import dataclasses
 import math
 
 from kubette.apimachinery import meta
-from kubette.apimachinery.objects import Object
 from kubette.client import discovery, resources
 from kubette.client.kubeconfig import ClientConfig
 from kubette.client.reflector import Reflector
@@ -15,10 +14,12 @@ from kubette.client.rest import FAILURES, REQUEST_TIMEOUT_S, Client
 from kubette.cluster.errors import CommandError
 from kubette.cluster.progress import Progress
 from kubette.kubeadm import cluster_api
+from kubette.stdx import polling
 from kubette.stdx.clock import SYSTEM_CLOCK
 from kubette.stdx.tasks import Scope
 from kubette.tools.scale_test import service_levels, steps
 from kubette.tools.scale_test.census import Census
+from kubette.tools.scale_test.report import Report, StepResult
 
 STEP_TIMEOUT_S = 900.0
 SAMPLE_S = 0.25
@@ -27,8 +28,8 @@ WRITERS = 16
 _AGENT = "kubette-scale-test"
 
 
-async def run(connection: ClientConfig, test: Object, progress: Progress, keep: bool) -> Object:
-    """The report. A step that fails is the last. Raises CommandError, and what the client raises."""
+async def run(connection: ClientConfig, test: steps.Test, progress: Progress, keep: bool) -> Report:
+    """Run the steps until one fails, and return the report. Raises CommandError and the client's errors."""
     async with Client(connection, _AGENT) as api:
         served = await discovery.discover(api)
         kinds = {}
@@ -50,7 +51,7 @@ async def run(connection: ClientConfig, test: Object, progress: Progress, keep: 
 
 class _Run:
     def __init__(
-        self, api: Client, namespace: str, test: Object, kinds: dict[str, Resource], progress: Progress
+        self, api: Client, namespace: str, test: steps.Test, kinds: dict[str, Resource], progress: Progress
     ) -> None:
         self._api = api
         self._namespace = namespace
@@ -60,14 +61,14 @@ class _Run:
         self._census = Census(SYSTEM_CLOCK)
         self._began = SYSTEM_CLOCK.monotonic()
         self._copies: dict[str, int] = dict.fromkeys(kinds, 0)
-        self._samples: list[Object] = []
-        self._answers: list[Object] = []
+        self._samples: list[dict[str, float]] = []
+        self._answers: list[dict[str, float]] = []
         self._judged_startups: list[float] = []
 
     def _now(self) -> float:
         return SYSTEM_CLOCK.monotonic() - self._began
 
-    async def measure(self) -> Object:
+    async def measure(self) -> Report:
         nodes = len((await self._api.list_all(resources.NODES, metadata_only=True))[0])
         self._progress.say(f"Testing {nodes} nodes, in namespace {self._namespace} ...")
         before = await self._histograms()
@@ -110,7 +111,7 @@ class _Run:
             await asyncio.sleep(SAMPLE_S)
 
     async def _probe(self) -> None:
-        """As `kubectl get pods -n kube-system`: a new connection, and a list that has to be up to date."""
+        """Time requests like `kubectl get pods -n kube-system`, each with a new connection and a consistent list."""
         while True:
             # a refusal counts as no answer
             at = self._now()
@@ -122,7 +123,7 @@ class _Run:
             self._answers.append({"at": at, "seconds": seconds})
             await asyncio.sleep(PROBE_S)
 
-    async def _step(self, step: Object) -> Object:
+    async def _step(self, step: steps.Step) -> StepResult:
         at = self._now()
         error = ""
         counts = self._census.counts
@@ -132,8 +133,9 @@ class _Run:
                 async with asyncio.timeout(step.get("timeout", STEP_TIMEOUT_S)):
                     if "object" in step:
                         await self._write(step)
-                    while "pods" in step and not await self._has_arrived(step):  # noqa: ASYNC110
-                        await asyncio.sleep(SAMPLE_S)
+                    async for _ in polling.Attempts(pause=SAMPLE_S):
+                        if "pods" not in step or await self._has_arrived(step):
+                            break
                 await asyncio.sleep(step.get("hold", 0))
         except TimeoutError:
             error = f"timed out with {', '.join(f'{count} pods {stage}' for stage, count in counts.items())}"
@@ -141,18 +143,18 @@ class _Run:
             error = str(failure)
         if not step.get("burst"):
             self._judged_startups += startups
-        times = {f"startupP{rank}": service_levels.percentile(startups, rank / 100) for rank in (50, 99)}
         return {
             "name": step["name"],
             "at": at,
             "seconds": self._now() - at,
             "ready": counts["ready"],
             "started": len(startups),
-            **times,
+            "startupP50": service_levels.percentile(startups, 0.5),
+            "startupP99": service_levels.percentile(startups, 0.99),
             "error": error,
         }
 
-    async def _write(self, step: Object) -> None:
+    async def _write(self, step: steps.Step) -> None:
         """Creates the copies that are lacking, deletes those too many, and patches all that stay."""
         name = step["object"]
         began = self._now()
@@ -179,7 +181,7 @@ class _Run:
         except ExceptionGroup as failures:
             raise failures.exceptions[0] from None
 
-    async def _has_arrived(self, step: Object) -> bool:
+    async def _has_arrived(self, step: steps.Step) -> bool:
         if any(count != step["pods"] for count in self._census.counts.values()):
             return False
         return "patch" not in step or all(

@@ -4,7 +4,7 @@ import html
 import math
 from collections.abc import Iterator
 
-from kubette.apimachinery.objects import Object
+from kubette.tools.scale_test.report import Report
 
 _LEFT = 70
 _WIDTH = 800
@@ -12,7 +12,7 @@ _HEIGHT = 200
 _COLOURS = ("#0072b2", "#e69f00", "#009e73")
 
 
-def svg(result: Object) -> str:
+def svg(result: Report) -> str:
     end_s = result["pods"][-1]["at"]
     parts = [
         (
@@ -31,7 +31,9 @@ def svg(result: Object) -> str:
     return "\n".join([*parts, "</svg>\n"])
 
 
-def _panel(title: str, samples: list[Object], fields: tuple[str, ...], bottom: int, end_s: float) -> Iterator[str]:
+def _panel(
+    title: str, samples: list[dict[str, float]], fields: tuple[str, ...], bottom: int, end_s: float
+) -> Iterator[str]:
     marks = _marks(max((one[field] for one in samples for field in fields), default=0) or 1)
     yield _text(_LEFT, bottom - _HEIGHT - 12, title, 'font-weight="bold"')
     for mark in marks:

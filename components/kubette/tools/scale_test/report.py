@@ -1,11 +1,33 @@
 """The report of a scale test as text."""
 
-from typing import Any
+from typing import TypedDict
 
 from kubette.stdx.tables import table
+from kubette.tools.scale_test.service_levels import CallLatency, Level
 
 
-def text(result: dict[str, Any]) -> str:
+class StepResult(TypedDict):
+    name: str
+    at: float
+    seconds: float
+    ready: int
+    started: int
+    startupP50: float | None
+    startupP99: float | None
+    error: str
+
+
+class Report(TypedDict):
+    passed: bool
+    nodes: int
+    steps: list[StepResult]
+    levels: list[Level]
+    calls: list[CallLatency]
+    pods: list[dict[str, float]]
+    answers: list[dict[str, float]]
+
+
+def text(result: Report) -> str:
     steps = [("STEP", "TIME", "READY", "STARTED", "PODS/S", "STARTUP P50", "P99")]
     for one in result["steps"]:
         rate = f"{one['started'] / one['seconds']:.0f}"
@@ -21,9 +43,9 @@ def text(result: dict[str, Any]) -> str:
             )
         )
     levels = [("SERVICE LEVEL", "MEASURED", "LIMIT", "RESULT", "OF")]
-    for one in result["levels"]:
-        verdict = "MISSED" if one["missed"] else "not seen" if one["seconds"] is None else "met"
-        levels.append((one["title"], _time(one["seconds"]), f"{one['limit']:g}s", verdict, one["of"]))
+    for level in result["levels"]:
+        verdict = "MISSED" if level["missed"] else "not seen" if level["seconds"] is None else "met"
+        levels.append((level["title"], _time(level["seconds"]), f"{level['limit']:g}s", verdict, level["of"]))
     failures = [f'Step "{one["name"]}" failed: {one["error"]}' for one in result["steps"] if one["error"]]
     return "\n" + "\n\n".join([table(steps), table(levels), *failures])
 

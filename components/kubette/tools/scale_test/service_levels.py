@@ -1,13 +1,10 @@
-"""Pure: the service levels (kubernetes/community, sig-scalability/slos), from the API server's own histograms and from
-what the test saw.
-"""
+"""Pure: computes the service levels (kubernetes/community, sig-scalability/slos) from histograms and the test's data."""
 
 import math
 import re
 from collections import Counter
 from collections.abc import Sequence
-
-from kubette.apimachinery.objects import Object
+from typing import TypedDict
 
 Histograms = dict[tuple[str, str, str], Counter[float]]  # (verb, resource, scope) -> upper bound -> calls up to it
 
@@ -28,6 +25,23 @@ _STREAMS = ("log", "exec", "attach", "portforward", "proxy")
 _BUCKET = re.compile(r"^apiserver_request_sli_duration_seconds_bucket\{(.*)\} (\S+)$", re.MULTILINE)
 
 
+class CallLatency(TypedDict):
+    verb: str
+    resource: str
+    scope: str
+    count: float
+    p99: float
+
+
+class Level(TypedDict):
+    name: str
+    title: str
+    seconds: float | None
+    limit: float
+    of: str
+    missed: bool
+
+
 def histograms(metrics: str) -> Histograms:
     found: Histograms = {}
     for text, count in _BUCKET.findall(metrics):
@@ -42,27 +56,20 @@ def histograms(metrics: str) -> Histograms:
     return found
 
 
-def calls(before: Histograms, after: Histograms) -> list[Object]:
+def calls(before: Histograms, after: Histograms) -> list[CallLatency]:
     """Each kind of call that was made between the two, the slowest first."""
-    found: list[Object] = []
+    found: list[CallLatency] = []
     for call, buckets in after.items():
         made = {bound: count - before.get(call, Counter())[bound] for bound, count in sorted(buckets.items())}
         if made[math.inf] > 0:
             verb, resource, scope = call
-            found.append(
-                {
-                    "verb": verb,
-                    "resource": resource,
-                    "scope": scope,
-                    "count": made[math.inf],
-                    "p99": _interpolated(made, 0.99),
-                }
-            )
+            p99 = _interpolated(made, 0.99)
+            found.append(CallLatency(verb=verb, resource=resource, scope=scope, count=made[math.inf], p99=p99))
     return sorted(found, key=lambda one: -one["p99"])
 
 
 def _interpolated(buckets: dict[float, int], share: float) -> float:
-    """As Prometheus' histogram_quantile."""
+    """Estimate a quantile as Prometheus' histogram_quantile does."""
     rank = share * buckets[math.inf]
     lower = 0.0
     below = 0
@@ -80,12 +87,9 @@ def percentile(values: Sequence[float], share: float) -> float | None:
 
 
 def judge(
-    made: Sequence[Object], startups: Sequence[float], answers: Sequence[float], limits: dict[str, float]
-) -> list[Object]:
-    """A level of calls is that of its slowest kind.
-
-    One of which nothing was seen has no `seconds`, and is not missed.
-    """
+    made: Sequence[CallLatency], startups: Sequence[float], answers: Sequence[float], limits: dict[str, float]
+) -> list[Level]:
+    """Judge each level, and a level of calls by its slowest kind. One without data has no `seconds` and is met."""
     worst = {
         "podStartup": (percentile(startups, 0.99), f"{len(startups)} pods"),
         "newClient": (percentile(answers, 1), f"{len(answers)} tries"),
@@ -98,15 +102,8 @@ def judge(
             )
     levels = []
     for name, (title, default) in LEVELS.items():
-        (seconds, of), limit = worst.get(name, (None, "")), limits.get(name, default)
-        levels.append(
-            {
-                "name": name,
-                "title": title,
-                "seconds": seconds,
-                "limit": limit,
-                "of": of,
-                "missed": seconds is not None and seconds > limit,
-            }
-        )
+        seconds, of = worst.get(name, (None, ""))
+        limit = limits.get(name, default)
+        missed = seconds is not None and seconds > limit
+        levels.append(Level(name=name, title=title, seconds=seconds, limit=limit, of=of, missed=missed))
     return levels

@@ -1,7 +1,7 @@
 """Pure: the file of a scale test: objects by name, and steps that say how many copies of one there shall be."""
 
 import json
-from typing import Any
+from typing import TypedDict
 
 from kubette.apimachinery.objects import Object
 from kubette.component_base.configuration.config_shape import Between, Required, ShapeError, decode, duration
@@ -21,9 +21,27 @@ _STEP = {
 _FILE = {"objects": {str: dict}, "steps": Required([_STEP]), "limits": dict.fromkeys(LEVELS, duration)}
 
 
-def read(document: Any) -> Object:
+class Step(TypedDict, total=False):
+    name: str
+    object: str
+    count: int
+    patch: Object
+    perSecond: float
+    pods: int
+    hold: float
+    timeout: float
+    burst: bool
+
+
+class Test(TypedDict):
+    objects: dict[str, Object]
+    steps: list[Step]
+    limits: dict[str, float]
+
+
+def read(document: object) -> Test:
     """Raises ShapeError."""
-    test: Object = {"objects": {}, "limits": {}} | decode(document, _FILE)
+    test: Test = {"objects": {}, "limits": {}} | decode(document, _FILE)
     for name, body in test["objects"].items():
         head = {"apiVersion": Required(str), "kind": Required(str), "metadata": dict}
         decode({field: body.get(field) for field in head}, head, f"objects.{name}")
@@ -36,13 +54,13 @@ def read(document: Any) -> Object:
 
 
 def copy_of(body: Object, name: str) -> Object:
-    """With that name, which also stands wherever `${name}` does."""
+    """Return a copy with this name, which also replaces every `${name}`."""
     made: Object = json.loads(json.dumps(body).replace("${name}", name))
     return made | {"metadata": (made.get("metadata") or {}) | {"name": name}}
 
 
 def is_rolled_out(obj: Object) -> bool:
-    """A workload's controller has seen its last change and replaced all pods. Of other kinds nothing is known."""
+    """Return whether a workload's controller has replaced all its pods. Other kinds count as rolled out."""
     if obj["kind"] not in ("Deployment", "StatefulSet", "DaemonSet"):
         return True
     status = obj.get("status") or {}

@@ -18,7 +18,7 @@ _CHECKSUM_BYTES = 32  # A snapshot ends with its SHA-256.
 
 
 def folder(cluster_dir: layout.Layout) -> Path:
-    """Where backups without a name are."""
+    """Return where backups without a name are."""
     return cluster_dir.root / "backups"
 
 
@@ -82,7 +82,7 @@ def _refusal(target: Path) -> str:
 
 
 def _is_replaceable(path: Path) -> bool:
-    """Whether this is an earlier backup, or an empty file as `mktemp` makes it."""
+    """Return whether this is an earlier backup, or an empty file as `mktemp` makes it."""
     if not path.is_file():
         return False
     if path.stat().st_size == 0:

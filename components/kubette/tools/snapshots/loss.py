@@ -1,6 +1,4 @@
-"""Pure: what a restore would do to the objects of a cluster:
-which are newer than the snapshot, by resource and name.
-"""
+"""Pure: lists the objects that are newer than a snapshot, which a restore would lose."""
 
 import base64
 import json
@@ -35,7 +33,7 @@ class Loss:
 
 
 def revisions(answer: str) -> Revisions:
-    """What `etcdctl get --prefix --keys-only -w json` says."""
+    """Return what `etcdctl get --prefix --keys-only -w json` says."""
     found = json.loads(answer).get("kvs") or []
     return {
         base64.b64decode(kv["key"]).decode(errors="replace"): (kv["create_revision"], kv["mod_revision"])
@@ -80,7 +78,7 @@ def compare(now: Revisions, then: Revisions) -> Loss:
 
 
 def text(loss: Loss) -> str:
-    """For the user."""
+    """Describe the loss for the user."""
     parts = []
     for title, names in (
         ("Newer than the snapshot, and lost", loss.created),

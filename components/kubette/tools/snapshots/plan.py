@@ -60,7 +60,7 @@ class Sum:
 
 
 def folder(identity: str) -> str:
-    """Where a machine keeps what is needed while a backup or a restore lasts."""
+    """Return where a machine keeps what is needed while a backup or a restore lasts."""
     return f"/var/lib/kubette-snapshots/{identity}"
 
 
@@ -131,7 +131,7 @@ def sum_of(hash_text: str, count_text: str) -> Sum:
 
 
 def difference(status: Status, live: Sum, scratch: Sum) -> str:
-    """Why a snapshot is not what its member has; empty when it is."""
+    """Return why a snapshot is not what its member has; empty when it is."""
     if scratch.revision != status.revision:
         return f"restored it is at revision {scratch.revision}, and the file says {status.revision}"
     if scratch.keys != live.keys:
@@ -146,7 +146,7 @@ def difference(status: Status, live: Sum, scratch: Sum) -> str:
 
 
 def refusal(members: Sequence[Member], states: Mapping[str, str]) -> str:
-    """Why a restore must not begin; empty when it may."""
+    """Return why a restore must not begin; empty when it may."""
     away = [member.machine for member in members if states.get(member.machine) != "running"]
     if away:
         return (
@@ -194,12 +194,12 @@ def _new(member: Member, identity: str) -> str:
 
 
 def old(member: Member, identity: str) -> str:
-    """Where the data from before a restore stay."""
+    """Return where the data from before a restore stay."""
     return f"{member.data_dir}-before-{identity}"
 
 
 def _restore_script(member: Member, initial: str, identity: str, work: str) -> list[Line]:
-    """A token of its own gives the members other ids than any member had before: one of the old cluster cannot join."""
+    """Restore with a new token, which gives the members new ids, so that no member of the old cluster can join."""
     new = _new(member, identity)
     data = member.data_dir
     whose = [
@@ -283,7 +283,7 @@ def _start(component: str, is_unit: bool) -> list[Line]:
 
 
 def chosen(members: Sequence[Member], healthy: Mapping[str, bool]) -> Member:
-    """The member to take a snapshot of: the first that answers. Raises CommandError."""
+    """Return the member to take a snapshot of: the first that answers. Raises CommandError."""
     for member in members:
         if healthy.get(member.machine):
             return member

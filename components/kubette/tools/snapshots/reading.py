@@ -1,9 +1,9 @@
 """A member of etcd as its machine describes it, in a manifest or in a unit."""
 
 from collections.abc import Mapping, Sequence
-from typing import Any
 from urllib.parse import urlsplit
 
+from kubette.apimachinery import k8s
 from kubette.cluster.errors import CommandError
 from kubette.stdx.mappings import get_in
 from kubette.tools.doctor import manifests
@@ -12,7 +12,9 @@ from kubette.tools.snapshots.member import Member
 
 
 def read(machine: str, files: Mapping[str, File]) -> Member:
-    """The member of a machine, by its files. Raises CommandError when there is none, or one that cannot be handled."""
+    """Return the member of a machine, by its files. Raises CommandError when there is none, or one that cannot be
+    handled.
+    """
     command = manifests.commands(files, {}).get("etcd")
     if command is None:
         raise CommandError(f'machine "{machine}" has no etcd: neither {MANIFESTS}/etcd.yaml nor an etcd.service')
@@ -68,8 +70,8 @@ def all_flags_of(command: Sequence[str], bare: str = "true") -> dict[str, list[s
     return found
 
 
-def _on_machine(pod: Any, inside: str) -> str:
-    """A directory of a pod's first container as a directory of its machine."""
+def _on_machine(pod: k8s.Pod | None, inside: str) -> str:
+    """Return a directory of a pod's first container as a directory of its machine."""
     spec = (pod or {}).get("spec") or {}
     paths = {volume.get("name"): get_in(volume, "hostPath", "path", default="") for volume in spec.get("volumes") or []}
     for mount in (spec.get("containers") or [{}])[0].get("volumeMounts") or []:

@@ -5,13 +5,13 @@ import os
 import signal
 import subprocess
 import sys
-import time
 from collections.abc import Sequence
 from pathlib import Path
 from typing import NoReturn
 
 from kubette.cluster.access.calls import Programs
 from kubette.machines.isolation import enter
+from kubette.stdx import polling
 from kubette.tools.snapshots.lines import Call, Line, Until
 
 PAUSE_S = 0.05
@@ -19,7 +19,7 @@ TAIL_LINES = 20
 
 
 def carry_out(lines: Sequence[Line], programs: Programs) -> int:
-    """The exit code of the first line that fails, or 0."""
+    """Return the exit code of the first line that fails, or 0."""
     for which in (signal.SIGTERM, signal.SIGHUP):  # who asked is gone, or waits no longer
         signal.signal(which, _stop)
     os.umask(0o077)
@@ -53,10 +53,11 @@ def _end(server: subprocess.Popen[bytes]) -> None:
 
 
 def _until(call: Call, programs: Programs, servers: Sequence[tuple[subprocess.Popen[bytes], str]]) -> int:
-    while programs.call(call.words, os.devnull, silent=True):
+    for _ in polling.Attempts(pause=PAUSE_S):
+        if not programs.call(call.words, os.devnull, silent=True):
+            break
         for server, log in servers:
             if server.poll() is not None:
                 print(*Path(log).read_text(errors="replace").splitlines()[-TAIL_LINES:], sep="\n")
                 return 1
-        time.sleep(PAUSE_S)
     return 0

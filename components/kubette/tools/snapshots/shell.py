@@ -10,10 +10,11 @@ from kubette.cluster import causes
 from kubette.cluster.access import on_machines
 from kubette.cluster.access.calls import Programs
 from kubette.cluster.errors import CommandError
-from kubette.machines import client, layout, spec
+from kubette.machines import layout, spec
 from kubette.machines.host import ownership
 from kubette.stdx import files
 from kubette.stdx.clock import SYSTEM_CLOCK
+from kubette.tools import host_view
 from kubette.tools.doctor import machine_files
 from kubette.tools.doctor.facts import MANIFESTS
 from kubette.tools.snapshots import plan, reading, script
@@ -32,8 +33,7 @@ class Machines:
     def __init__(self, cluster_dir: layout.Layout) -> None:
         self._cluster_dir = cluster_dir
         self.cluster: spec.Cluster = cluster_dir.load()
-        with client.Control(cluster_dir) as control:
-            status = control.status()["machines"]
+        status = host_view.status(cluster_dir)["machines"]
         self.states: dict[str, str] = {each["name"]: each["state"] for each in status}
         self._pids = {each["name"]: each["pid"] for each in status}
 
@@ -51,7 +51,7 @@ class Machines:
         return found
 
     def healthy(self, members: Sequence[Member]) -> dict[str, bool]:
-        """Which members answer, by machine."""
+        """Return which members answer, by machine."""
         asked = {m.machine: [m.etcdctl(*ANSWERS)] for m in members if self.states.get(m.machine) == "running"}
         return {name: done.code == 0 for name, done in self._all(asked, HEALTH_TIMEOUT_S).items()}
 
@@ -86,7 +86,7 @@ class Machines:
                 on_machines.finish(one, 0.0)
 
     def path(self, machine: str, inside: str) -> Path:
-        """A file of a machine as the host sees it."""
+        """Return a file of a machine as the host sees it."""
         return self._cluster_dir.machine_root(machine) / inside.lstrip("/")
 
     def read(self, machine: str, work: str, name: str) -> str:
@@ -99,7 +99,7 @@ class Machines:
         return plan.sum_of(self.read(machine, work, f"hash-{of}"), self.read(machine, work, f"count-{of}"))
 
     def bring(self, snapshot: Path, machine: str, work: str) -> None:
-        """The snapshot onto a machine."""
+        """Copy the snapshot onto a machine."""
         target = self.path(machine, work)
         target.mkdir(parents=True, exist_ok=True, mode=0o700)
         copy_whole(snapshot, target / "snapshot.db")

@@ -1,10 +1,9 @@
 """Waits until a restarted component does its work."""
 
-import time
-
 from kubette.cluster import causes
 from kubette.cluster.access import admin_kubeconfig
 from kubette.cluster.provision import readiness
+from kubette.stdx import polling
 from kubette.stdx.clock import SYSTEM_CLOCK
 from kubette.tools.chaos import names, questions
 from kubette.tools.chaos.targets import Process, Site
@@ -20,7 +19,9 @@ def wait(site: Site, machine: str, component: str, runner: Runner, timeout_s: fl
     began = SYSTEM_CLOCK.wall()
     deadline = SYSTEM_CLOCK.monotonic() + timeout_s
     healthy_since: float | None = None
-    while healthy_since is None or SYSTEM_CLOCK.monotonic() - healthy_since < STEADY_S:
+    for _ in polling.Attempts(pause=_PAUSE_S):
+        if healthy_since is not None and SYSTEM_CLOCK.monotonic() - healthy_since >= STEADY_S:
+            break
         state = runner.state()
         if state is State.EXITED:
             return "exited"
@@ -31,7 +32,6 @@ def wait(site: Site, machine: str, component: str, runner: Runner, timeout_s: fl
         else:
             causes.check_disk(site.cluster_dir.root)
             healthy_since = None
-        time.sleep(_PAUSE_S)
     if component == "kubelet":
         kubeconfig = admin_kubeconfig.of_cluster(site.cluster_dir, site.cluster)
         if readiness.wait_nodes(kubeconfig, {machine: began}, timeout_s, needs_network=False):
@@ -50,7 +50,7 @@ def serves(site: Site, machine: str, component: str) -> bool:
 
 
 def is_elected(site: Site, component: str) -> bool:
-    """Whether the component's instances elect a leader, and the API can tell who that is."""
+    """Return whether the component's instances elect a leader, and the API can tell who that is."""
     if component not in names.ELECTED:
         return False
     if any("--leader-elect=false" in process.command_line() for process in site.components(component)):
@@ -60,15 +60,13 @@ def is_elected(site: Site, component: str) -> bool:
 
 def wait_leader(site: Site, component: str, timeout_s: float) -> bool:
     """Wait until the lease is renewed. A standby is healthy without having done any work, so only a leader is proof."""
-    deadline = SYSTEM_CLOCK.monotonic() + timeout_s
     renewals: set[str] = set()
     # The first value may be a stopped leader's, and the second is only the taking of the lease.
-    while len(renewals - {""}) < 3:
-        if SYSTEM_CLOCK.monotonic() > deadline:
-            return False
+    for _ in polling.Attempts(timeout_s, _PAUSE_S):
         renewals.add(_renewed(site, component))
-        time.sleep(_PAUSE_S)
-    return True
+        if len(renewals - {""}) >= 3:
+            return True
+    return False
 
 
 def _renewed(site: Site, component: str) -> str:

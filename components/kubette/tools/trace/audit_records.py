@@ -1,7 +1,8 @@
 """Pure: what a record of the API server's audit log says of its request."""
 
-from kubette.apimachinery import timestamps
-from kubette.apimachinery.objects import Object
+from typing import TypedDict
+
+from kubette.apimachinery import k8s, timestamps
 from kubette.component_base.cli.flags import parse_duration
 from kubette.stdx.mappings import get_in
 
@@ -13,24 +14,42 @@ COMPLETE = "ResponseComplete"
 STARTED = "ResponseStarted"
 
 
-def received(event: Object) -> float:
+class Record(TypedDict, total=False):
+    """The fields that we read of an `audit.k8s.io/v1` Event."""
+
+    auditID: str
+    stage: str
+    verb: str
+    requestURI: str
+    user: k8s.UserInfo
+    impersonatedUser: k8s.UserInfo
+    sourceIPs: list[str]
+    userAgent: str
+    objectRef: dict[str, str]
+    responseStatus: k8s.Status
+    requestReceivedTimestamp: str
+    stageTimestamp: str
+    annotations: dict[str, str]
+
+
+def received(event: Record) -> float:
     return timestamps.parse_time(event["requestReceivedTimestamp"])
 
 
-def completed(event: Object) -> float:
+def completed(event: Record) -> float:
     return timestamps.parse_time(event["stageTimestamp"])
 
 
-def took(event: Object, part: str) -> float:
+def took(event: Record, part: str) -> float:
     text = get_in(event, "annotations", LATENCY + part)
     return parse_duration(text) if text else 0.0
 
 
-def user(event: Object) -> str:
+def user(event: Record) -> str:
     return str((event.get("impersonatedUser") or event["user"]).get("username", ""))
 
 
-def succeeded(event: Object) -> bool:
+def succeeded(event: Record) -> bool:
     return (
         event["stage"] == COMPLETE
         and 200 <= int(get_in(event, "responseStatus", "code", default=0)) < 300
@@ -38,7 +57,7 @@ def succeeded(event: Object) -> bool:
     )
 
 
-def unsaid_reason(who: Object) -> str:
+def unsaid_reason(who: k8s.UserInfo) -> str:
     """Only RBAC gives reasons."""
     groups = who.get("groups") or ()
     if "system:masters" in groups:
@@ -46,7 +65,7 @@ def unsaid_reason(who: Object) -> str:
     return "by the Node authorizer" if "system:nodes" in groups else ""
 
 
-def credential(who: Object) -> str:
+def credential(who: k8s.UserInfo) -> str:
     credential = next(iter(get_in(who, "extra", CREDENTIAL) or ()), "")
     if credential.startswith("X509SHA256="):
         return f"client certificate of {who.get('username')}"

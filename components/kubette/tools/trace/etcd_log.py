@@ -8,13 +8,16 @@ whole yet ends what is read.
 import struct
 from collections.abc import Collection, Iterator
 from pathlib import Path
-from typing import Any
+from typing import TYPE_CHECKING
 
 import orjson
 
 from kubette.apimachinery import protobuf
 from kubette.apimachinery.objects import Object
 from kubette.tools.trace.story import Write
+
+if TYPE_CHECKING:
+    from kubette.etcd_api.raft_internal_pb2 import InternalRaftRequest
 
 # types of records
 ENTRY = 2
@@ -70,7 +73,7 @@ def _frames(content: bytes) -> Iterator[bytes]:
         offset = end
 
 
-def _read(index: int, term: int, request: Any, keys: Collection[str]) -> Write | None:
+def _read(index: int, term: int, request: "InternalRaftRequest", keys: Collection[str]) -> Write | None:
     if not request.HasField("txn") or len(request.txn.compare) != 1 or len(request.txn.success) != 1:
         return None
     put = request.txn.success[0].request_put

@@ -1,26 +1,25 @@
-"""Collects what was written down of a pod: the object, its owners and events from the API; audit logs and etcd's log
-from the machines' own disks.
-"""
+"""Collects a pod's records: the object, its owners and events from the API, and the audit and etcd logs from disk."""
 
 import asyncio
 import re
 from collections.abc import Iterator
 from pathlib import Path
+from typing import cast
 
 import orjson
 
-from kubette.apimachinery import meta, status, timestamps
-from kubette.apimachinery.objects import Object
+from kubette.apimachinery import k8s, meta, status, timestamps
+from kubette.apimachinery.objects import Kind
 from kubette.client import kubeconfig, resources, rest
 from kubette.client.resources import Resource
 from kubette.cluster.access import admin_kubeconfig
 from kubette.cluster.errors import CommandError
 from kubette.machines import layout, spec
 from kubette.stdx import go_yaml
-from kubette.tools.trace import etcd_log, story
+from kubette.tools.trace import audit_records, etcd_log, story
 
 API_TIMEOUT_S = 10.0
-KINDS = {
+KINDS: dict[str, Resource] = {
     "Pod": resources.PODS,
     "Deployment": resources.DEPLOYMENTS,
     "ReplicaSet": resources.REPLICASETS,
@@ -43,7 +42,7 @@ _FILES = {"kubeadm": "etc/kubernetes/manifests/{}.yaml", "systemd": "etc/systemd
 
 
 def parse_target(text: str) -> tuple[str, str]:
-    """`pod/web`, `deployment/web`, or a pod's name alone: kind and name. Raises CommandError."""
+    """Return the kind and name in `pod/web`, `deployment/web` or a pod's bare name. Raises CommandError."""
     word, slash, name = text.partition("/")
     kind, name = (_NAMES.get(word.lower(), ""), name) if slash else ("Pod", word)
     if not kind or not name:
@@ -73,11 +72,13 @@ def records(cluster_dir: layout.Layout, cluster: spec.Cluster, kind: str, namesp
     return story.Records(pod, tuple(owners), tuple(events), tuple(audit), tuple(writes), begins, trouble)
 
 
-async def _ask(config: Path, kind: str, namespace: str, name: str) -> tuple[Object, list[Object], list[Object]]:
+async def _ask(
+    config: Path, kind: str, namespace: str, name: str
+) -> tuple[k8s.Pod, list[k8s.KubeObject], list[k8s.Event]]:
     async with rest.Client(kubeconfig.from_file(str(config)), user_agent="kubette", timeout_s=API_TIMEOUT_S) as api:
         found = await _get(api, kind, namespace, name)
-        pod = found if kind == "Pod" else await _newest_pod(api, found)
-        owners: list[Object] = []
+        pod = cast(k8s.Pod, found) if kind == "Pod" else await _newest_pod(api, found)
+        owners: list[k8s.KubeObject] = []
         while (
             len(owners) < _OWNERS_MAX
             and (reference := meta.controller_of([pod, *owners][-1])) is not None
@@ -87,41 +88,40 @@ async def _ask(config: Path, kind: str, namespace: str, name: str) -> tuple[Obje
                 owners.append(await _get(api, reference["kind"], namespace, reference["name"]))
             except status.ApiError:
                 break  # it is gone; the pod is not yet
-        events = (
-            await api.list_all(resources.EVENTS, namespace, field_selector=f"involvedObject.uid={meta.uid(pod)}")
-        )[0]
-        return pod, owners, list(events)
+        events, _ = await api.list_all(
+            resources.EVENTS, namespace, field_selector=f"involvedObject.uid={meta.uid(pod)}"
+        )
+        return pod, owners, events
 
 
-async def _get(api: rest.Client, kind: str, namespace: str, name: str) -> Object:
-    found = await api.get(KINDS[kind], namespace, name)
+async def _get(api: rest.Client, kind: str, namespace: str, name: str) -> k8s.KubeObject:
+    found: k8s.KubeObject = await api.get(KINDS[kind], namespace, name)
     return {**found, "kind": kind}
 
 
-async def _newest_pod(api: rest.Client, owner: Object) -> Object:
-    """The newest pod that `owner` has, itself or through what it owns."""
+async def _newest_pod(api: rest.Client, owner: k8s.KubeObject) -> k8s.Pod:
+    """Return the newest pod that `owner` has, itself or through what it owns."""
     namespace = meta.namespace(owner)
     mine = {meta.uid(owner)}
-    for between in (resources.REPLICASETS, resources.JOBS):
-        mine |= {meta.uid(one) for one in await _owned(api, between, namespace, mine)}
+    mine.update(map(meta.uid, await _owned(api, resources.REPLICASETS, namespace, mine)))
+    mine.update(map(meta.uid, await _owned(api, resources.JOBS, namespace, mine)))
     pods = await _owned(api, resources.PODS, namespace, mine)
     if not pods:
-        raise CommandError(f"{str(owner['kind']).lower()}/{meta.name(owner)} has no pod")
-    newest: Object = max(pods, key=_age)
-    return {**newest, "kind": "Pod"}
+        raise CommandError(f"{owner['kind'].lower()}/{meta.name(owner)} has no pod")
+    return {**max(pods, key=_age), "kind": "Pod"}
 
 
-def _age(obj: Object) -> tuple[str, int]:
+def _age(obj: k8s.KubeObject) -> tuple[str, int]:
     return meta.creation_timestamp(obj), int(meta.resource_version(obj))
 
 
-async def _owned(api: rest.Client, resource: Resource, namespace: str, owners: set[str]) -> list[Object]:
+async def _owned(api: rest.Client, resource: Resource[Kind], namespace: str, owners: set[str]) -> list[Kind]:
     listed = (await api.list_all(resource, namespace))[0]
     return [one for one in listed if (reference := meta.controller_of(one)) is not None and reference["uid"] in owners]
 
 
 def _file(cluster_dir: layout.Layout, machine: spec.Machine, style: str, component: str) -> Path:
-    """Where the flags of a component stand."""
+    """Return where the flags of a component stand."""
     return cluster_dir.machine_root(machine.name) / _FILES[style].format(component)
 
 
@@ -135,7 +135,7 @@ def _flag(file: Path, flag: str) -> str:
 
 
 def audit_log(cluster_dir: layout.Layout, cluster: spec.Cluster, machine: spec.Machine) -> tuple[str, str]:
-    """The file of a control plane that its API server writes the audit to, and why it does not."""
+    """Return the file of a control plane that its API server writes the audit to, and why it does not."""
     path, policy = (
         _flag(_file(cluster_dir, machine, cluster.style, "kube-apiserver"), flag)
         for flag in ("audit-log-path", "audit-policy-file")
@@ -153,10 +153,10 @@ def audit_log(cluster_dir: layout.Layout, cluster: spec.Cluster, machine: spec.M
 
 def _audit(
     cluster_dir: layout.Layout, cluster: spec.Cluster, names: list[str]
-) -> tuple[list[Object], float | None, str]:
-    """The records that may be about these names, the time of the oldest record of all, and why there is none."""
+) -> tuple[list[audit_records.Record], float | None, str]:
+    """Return the records that may be about these names, the time of the oldest record of all, and why there is none."""
     wanted = [f'"name":"{name}"'.encode() for name in names]
-    found: list[Object] = []
+    found: list[audit_records.Record] = []
     begins: list[float] = []
     troubles = []
     for machine in cluster.control_planes:
@@ -180,14 +180,14 @@ def _audit(
 
 
 def _may_concern_any(line: bytes) -> bool:
-    """Whether a record is of a watch of pods, or of a creation whose generated name upstream has left out."""
+    """Return whether a record is of a watch of pods, or of a creation whose generated name upstream has left out."""
     if b'"verb":"watch"' in line:
         return b'"resource":"pods"' in line
     return b'"code":201' in line and b'"name":' not in line
 
 
 def _log_files(path: Path) -> list[Path]:
-    """The log and those it was before, the oldest first."""
+    """Return the log and those it was before, the oldest first."""
     return [*sorted(path.parent.glob(f"{path.stem}-*{path.suffix}")), path]
 
 
@@ -196,7 +196,7 @@ def _lines(path: Path) -> Iterator[bytes]:
         yield from file
 
 
-def _parsed(line: bytes) -> list[Object]:
+def _parsed(line: bytes) -> list[audit_records.Record]:
     try:
         return [orjson.loads(line)]
     except orjson.JSONDecodeError:  # being written
@@ -204,7 +204,7 @@ def _parsed(line: bytes) -> list[Object]:
 
 
 def _wal(cluster_dir: layout.Layout, cluster: spec.Cluster, machine: spec.Machine) -> Path:
-    """The member's log: where its manifest mounts its data from, or its unit says."""
+    """Return the member's log: where its manifest mounts its data from, or its unit says."""
     file = _file(cluster_dir, machine, "systemd" if cluster.external_etcd else cluster.style, "etcd")
     directory = _flag(file, "data-dir") or "/var/lib/etcd"
     if file.suffix == ".yaml":
@@ -213,7 +213,7 @@ def _wal(cluster_dir: layout.Layout, cluster: spec.Cluster, machine: spec.Machin
 
 
 def _mounted_from(manifest: Path, directory: str) -> str:
-    """The machine's directory that a static pod sees as `directory`."""
+    """Return the machine's directory that a static pod sees as `directory`."""
     try:
         spec_of_pod = go_yaml.load(manifest.read_bytes())["spec"]
         volumes = {volume["name"]: volume["hostPath"]["path"] for volume in spec_of_pod["volumes"]}

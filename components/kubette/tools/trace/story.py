@@ -9,14 +9,15 @@ component for an event (upstream's event names end with their nanosecond). What 
 seen something, is the first thing that it then did.
 """
 
-from collections.abc import Iterable, Iterator, Sequence
+from collections.abc import Iterable, Iterator, Mapping, Sequence
 from dataclasses import dataclass, field
-from typing import Any
+from typing import cast
 
-from kubette.apimachinery import meta, timestamps
+from kubette.apimachinery import k8s, meta, timestamps
 from kubette.apimachinery.objects import Object
 from kubette.stdx.mappings import get_in
 from kubette.tools.trace import audit_records as audit
+from kubette.tools.trace.audit_records import Record
 
 NODE_PREFIX = "system:node:"
 # The kubelet's events of a start that goes well, as steps of the picture.
@@ -29,9 +30,7 @@ class MissingRecords(Exception):
 
 @dataclass(frozen=True, slots=True)
 class Write:
-    """One conditional write of a key in etcd's log: it took place if the key was at revision `expected` then (0: if
-    there was none).
-    """
+    """A conditional write in etcd's log. It took place if the key was at revision `expected`, where 0 means absent."""
 
     index: int
     term: int
@@ -48,7 +47,7 @@ class Written:
     term: int
     replaced: int
     revision: int
-    value: Object
+    value: k8s.Pod
 
 
 @dataclass(frozen=True, slots=True)
@@ -58,10 +57,10 @@ class Records:
     `begins` is when the oldest record of the audit was made, None without any.
     """
 
-    pod: Object
-    owners: tuple[Object, ...] = ()
-    events: tuple[Object, ...] = ()
-    audit: tuple[Object, ...] = ()
+    pod: k8s.Pod
+    owners: tuple[k8s.KubeObject, ...] = ()
+    events: tuple[k8s.Event, ...] = ()
+    audit: tuple[Record, ...] = ()
     writes: tuple[Write, ...] = ()
     begins: float | None = None
     audit_trouble: str = ""
@@ -75,16 +74,16 @@ class Step:
     name: str
     by: str
     what: str
-    details: Object = field(default_factory=dict)
+    details: Mapping[str, object] = field(default_factory=dict)
 
 
-def etcd_key(obj: Object) -> str:
-    """Where the API server keeps it."""
-    kind = str(obj["kind"]).lower()
+def etcd_key(obj: k8s.KubeObject) -> str:
+    """Return where the API server keeps it."""
+    kind = obj["kind"].lower()
     return f"/registry/{kind}s/{meta.namespace(obj)}/{meta.name(obj)}"
 
 
-def took_place(writes: Iterable[Write], obj: Object) -> list[Written]:
+def took_place(writes: Iterable[Write], obj: k8s.KubeObject) -> list[Written]:
     """The writes of this very object that took place, in order.
 
     Each names the revision it replaces. Of several that name the same one the first in the log was done and the others
@@ -100,7 +99,7 @@ def took_place(writes: Iterable[Write], obj: Object) -> list[Written]:
             done.setdefault(write.expected, write)
     made = [*list(done)[1:], now]
     return [
-        Written(write.index, write.term, write.expected, revision, write.value)
+        Written(write.index, write.term, write.expected, revision, cast(k8s.Pod, write.value))
         for write, revision in zip(done.values(), made, strict=False)
     ]
 
@@ -131,24 +130,20 @@ def _first(steps: Sequence[Step]) -> float:
     return min((step.time for step in steps), default=float("inf"))
 
 
-def _time(text: str) -> float:
-    return timestamps.parse_time(text)
-
-
-def _is_about(event: Object, resource: str, namespace: str, name: str | None, subresource: str = "") -> bool:
+def _is_about(event: Record, resource: str, namespace: str, name: str | None, subresource: str = "") -> bool:
     about = event.get("objectRef") or {}
     found = about.get("resource"), about.get("namespace", ""), about.get("name"), about.get("subresource", "")
     return found == (resource, namespace, name, subresource)
 
 
-def _creation(records: Records, obj: Object) -> Object | None:
-    """The request that made the object: the last that did, since a name may be used again."""
+def _creation(records: Records, obj: k8s.KubeObject) -> Record | None:
+    """Return the request that made the object: the last that did, since a name may be used again."""
     named = max(_creations(records, obj, meta.name(obj)), key=audit.received, default=None)
     return named or min(_nameless_creations(records, obj), key=audit.received, default=None)
 
 
-def _creations(records: Records, obj: Object, name: str | None) -> list[Object]:
-    resource = str(obj["kind"]).lower() + "s"
+def _creations(records: Records, obj: k8s.KubeObject, name: str | None) -> list[Record]:
+    resource = obj["kind"].lower() + "s"
     # An apply of what does not exist is a patch that creates.
     return [
         event
@@ -160,11 +155,11 @@ def _creations(records: Records, obj: Object, name: str | None) -> list[Object]:
     ]
 
 
-def _nameless_creations(records: Records, obj: Object) -> list[Object]:
+def _nameless_creations(records: Records, obj: k8s.KubeObject) -> list[Record]:
     """Return the requests that may have created the object. Upstream's audit log omits a name that was generated."""
     if not get_in(obj, "metadata", "generateName"):
         return []
-    created = _time(meta.creation_timestamp(obj))  # It has whole seconds.
+    created = timestamps.parse_time(meta.creation_timestamp(obj))  # It has whole seconds.
     return [
         event
         for event in _creations(records, obj, None)
@@ -195,25 +190,25 @@ def _why_missing(records: Records) -> str:
         return f"{what}: the audit log is empty"
     created = meta.creation_timestamp(pod)
     begins = timestamps.format_time(records.begins)
-    if _time(created) < records.begins:
+    if timestamps.parse_time(created) < records.begins:
         return f"{what}: it was created at {created}, and the audit log begins at {begins}"
     return f"{what}: the audit policy does not record such requests"
 
 
 def _place(written: Written | None) -> str:
-    """Where in etcd."""
+    """Describe a write's index and revision in etcd."""
     if written is None:
         return "etcd's log no longer has this entry"
     return f"index {written.index}, revision {written.revision}"
 
 
-def _details(written: Written | None, **more: Any) -> Object:
+def _details(written: Written | None, **more: object) -> dict[str, object]:
     place = {"index": written.index, "term": written.term, "revision": written.revision} if written is not None else {}
     return {**place, **more}
 
 
 def _owners(records: Records, seen: float) -> list[Step]:
-    """What made what, the farthest owner first; each is there before what it owns is asked for."""
+    """Return the creation of each owner, the farthest first. Each precedes the request for what it owns."""
     steps: list[Step] = []
     for owner in records.owners:
         made = _creation(records, owner)
@@ -236,7 +231,7 @@ def _owners(records: Records, seen: float) -> list[Step]:
     return steps[::-1]
 
 
-def _request(made: Object, pod: Object, written: Written | None, seen: float) -> Iterator[Step]:
+def _request(made: Record, pod: k8s.Pod, written: Written | None, seen: float) -> Iterator[Step]:
     user = made["user"]
     annotations = made.get("annotations") or {}
     received = audit.received(made)
@@ -244,9 +239,9 @@ def _request(made: Object, pod: Object, written: Written | None, seen: float) ->
     authenticated = received + audit.took(made, "authentication")
     authorized = authenticated + audit.took(made, "authorization")
     admitted = min(completed, max(authorized, audit.completed(made) - audit.took(made, "etcd")))
-    name = str(user.get("username", ""))
+    name = user.get("username", "")
     address = ", ".join(made.get("sourceIPs") or ())
-    agent = str(made.get("userAgent", "")).partition(" ")[0]
+    agent = made.get("userAgent", "").partition(" ")[0]
     audit_id = {"auditID": made["auditID"]}
     method = "PATCH" if made["verb"] == "patch" else "POST"
     yield Step(
@@ -279,8 +274,8 @@ def _request(made: Object, pod: Object, written: Written | None, seen: float) ->
     )
 
 
-def admission_marks(pod: Object) -> list[str]:
-    """What admission has left in a pod that its author did not write."""
+def admission_marks(pod: k8s.Pod) -> list[str]:
+    """Return what admission has left in a pod that its author did not write."""
     spec = pod.get("spec") or {}
     marks = []
     if spec.get("serviceAccountName"):
@@ -288,18 +283,14 @@ def admission_marks(pod: Object) -> list[str]:
         marks.append(f"ServiceAccount: {spec['serviceAccountName']}" + (f", volume {volume}" if volume else ""))
     if "priority" in spec:
         marks.append(f"Priority: {spec['priority']}")
-    seconds = {
-        t.get("tolerationSeconds")
-        for t in spec.get("tolerations") or ()
-        if str(t.get("key", "")).startswith("node.kubernetes.io/")
-    }
-    if seconds - {None}:
-        marks.append(f"DefaultTolerationSeconds: {', '.join(f'{s}s' for s in sorted(seconds - {None}))}")
+    defaults = [t for t in spec.get("tolerations") or () if str(t.get("key")).startswith("node.kubernetes.io/")]
+    if seconds := {t["tolerationSeconds"] for t in defaults if t.get("tolerationSeconds") is not None}:
+        marks.append(f"DefaultTolerationSeconds: {', '.join(f'{s}s' for s in sorted(seconds))}")
     return marks
 
 
 def _watch(records: Records, user: str, until: float) -> str:
-    """The watch by which `user` hears of pods, as the audit knows it."""
+    """Return the watch by which `user` hears of pods, as the audit knows it."""
     opened = [
         audit.completed(event)
         for event in records.audit
@@ -312,10 +303,10 @@ def _watch(records: Records, user: str, until: float) -> str:
     return f"its watch of pods, open since {timestamps.format_time(max(opened))}" if opened else "its watch of pods"
 
 
-def _scheduling(records: Records, made: Object, written: Sequence[Written], seen: float) -> Iterator[Step]:
+def _scheduling(records: Records, made: Record, written: Sequence[Written], seen: float) -> Iterator[Step]:
     pod = records.pod
     for event in _events(records, "FailedScheduling"):
-        yield Step(event_time(event), "not scheduled", _reporter(event), str(event.get("message", "")))
+        yield Step(event_time(event), "not scheduled", _reporter(event), event.get("message", ""))
     if (made_with := _creating(written)) is not None and get_in(made_with.value, "spec", "nodeName"):
         return  # a static pod or a pod whose author named the node: there is nothing to schedule
     bindings = [
@@ -343,7 +334,7 @@ def _scheduling(records: Records, made: Object, written: Sequence[Written], seen
     )
 
 
-def _on_the_node(records: Records, made: Object, written: Sequence[Written]) -> Iterator[Step]:
+def _on_the_node(records: Records, made: Record, written: Sequence[Written]) -> Iterator[Step]:
     pod = records.pod
     node = get_in(pod, "spec", "nodeName")
     if not node:
@@ -370,7 +361,7 @@ def _on_the_node(records: Records, made: Object, written: Sequence[Written]) -> 
         since = f"; startTime {acknowledged}" if acknowledged else ""
         yield Step(first, "noticed by the kubelet", kubelet, f"by {_watch(records, kubelet, first)}{since}")
     for event in events:
-        name = STEPS_OF_EVENTS.get(str(event["reason"]), str(event["reason"]))
+        name = STEPS_OF_EVENTS.get(event["reason"], event["reason"])
         yield Step(event_time(event), name, f"kubelet on {node}", _message(event), {"reason": event["reason"]})
     started = max((event_time(event) for event in events if event["reason"] == "Started"), default=None)
     if started is None:
@@ -389,36 +380,36 @@ def _on_the_node(records: Records, made: Object, written: Sequence[Written]) -> 
             yield Step(audit.completed(later), "ready", kubelet, f"condition Ready: {_place(ready)}", _details(ready))
 
 
-def _all_running(pod: Object) -> bool:
+def _all_running(pod: k8s.Pod) -> bool:
     statuses = get_in(pod, "status", "containerStatuses") or []
     return bool(statuses) and all(
         "running" in (one.get("state") or {}) or "terminated" in (one.get("state") or {}) for one in statuses
     )
 
 
-def _events(records: Records, *reasons: str) -> list[Object]:
-    """The pod's own events, in order."""
+def _events(records: Records, *reasons: str) -> list[k8s.Event]:
+    """Return the pod's own events, in order."""
     mine = [event for event in records.events if get_in(event, "involvedObject", "uid") == meta.uid(records.pod)]
     return sorted((event for event in mine if not reasons or event["reason"] in reasons), key=event_time)
 
 
-def _reporter(event: Object) -> str:
+def _reporter(event: k8s.Event) -> str:
     return str(event.get("reportingComponent") or get_in(event, "source", "component") or "")
 
 
-def _message(event: Object) -> str:
-    """Its text; of one that stands for several how many there were, and until when."""
+def _message(event: k8s.Event) -> str:
+    """Return an event's message and, if it was repeated, the count and the last time."""
     count = int(event.get("count") or 1)
     return f"{event.get('message', '')}" + (
-        f" ({count} times until {str(event['lastTimestamp'])[11:19]})" if count > 1 else ""
+        f" ({count} times until {event['lastTimestamp'][11:19]})" if count > 1 else ""
     )
 
 
-def event_time(event: Object) -> float:
+def event_time(event: k8s.Event) -> float:
     """When it happened first: to the nanosecond where the event's name says it, as client-go names them."""
     _, dot, suffix = meta.name(event).rpartition(".")
     first = event.get("eventTime") or event.get("firstTimestamp") or meta.creation_timestamp(event)
-    stamp = _time(first)
+    stamp = timestamps.parse_time(first)
     if dot:
         try:
             named = int(suffix, 16) / 1e9
@@ -429,8 +420,8 @@ def event_time(event: Object) -> float:
     return stamp
 
 
-def render(pod: Object, steps: Sequence[Step]) -> str:
-    """The table that is printed: time, milliseconds since the request, step, who, what."""
+def render(pod: k8s.Pod, steps: Sequence[Step]) -> str:
+    """Return the table that is printed: time, milliseconds since the request, step, who, what."""
     zero = next(step.time for step in steps if step.name == "asked for")
     rows = [
         ("TIME", "MS", "STEP", "BY", "WHAT"),
@@ -451,7 +442,7 @@ def render(pod: Object, steps: Sequence[Step]) -> str:
     return "\n".join(lines)
 
 
-def as_json(pod: Object, steps: Sequence[Step]) -> Object:
+def as_json(pod: k8s.Pod, steps: Sequence[Step]) -> dict[str, object]:
     shown = [
         {
             "time": timestamps.format_micro_time(step.time),

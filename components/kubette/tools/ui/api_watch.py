@@ -1,13 +1,11 @@
-"""Keeps the world's nodes, pods, workloads, services and leaders equal to the API's, by watches; and says whether the
-API answers.
-"""
+"""Watches the API's nodes, pods, workloads, services and leaders for the world, and reports whether it responds."""
 
 import asyncio
 import contextlib
-from collections.abc import Callable
+from collections.abc import Callable, Mapping
 
 from kubette.apimachinery import meta
-from kubette.apimachinery.objects import Object
+from kubette.apimachinery.objects import Kind, Object
 from kubette.client import kubeconfig, resources, rest
 from kubette.client.reflector import Reflector
 from kubette.client.resources import Resource
@@ -65,7 +63,7 @@ class ApiWatch:
         self._world.replace("api/", {"api/": {"kind": "api", "trouble": trouble}}, SYSTEM_CLOCK.wall())
 
     async def _follow(self, config: kubeconfig.ClientConfig, text: bytes) -> None:
-        """Until the kubeconfig is another."""
+        """Watch the API until the kubeconfig changes."""
         async with rest.Client(config, user_agent="kubette-ui") as api, tasks.Scope() as scope:
             self.api = api
             try:
@@ -80,7 +78,7 @@ class ApiWatch:
             finally:
                 self.api = None
 
-    async def _reflect(self, reflector: Reflector) -> None:
+    async def _reflect(self, reflector: Reflector[Kind]) -> None:
         """A server that is paused, or cut off from etcd, keeps its watches open and says nothing.
 
         So they are opened anew from where they were, often after a fault.
@@ -98,7 +96,7 @@ class ApiWatch:
 
 
 async def _trouble(api: rest.Client) -> str:
-    """By a read that needs etcd's quorum."""
+    """Return why the API fails a read that needs etcd's quorum, or an empty string."""
     try:
         await api.request("GET", resources.NAMESPACES.path(name="kube-system"), timeout_s=ASK_TIMEOUT_S)
     except rest.FAILURES as error:
@@ -126,7 +124,7 @@ class _Sink:
             self._world.put(summaries.key(self._kind, obj), thing, SYSTEM_CLOCK.wall(), _revision(obj))
 
 
-def _revision(obj: Object) -> int:
+def _revision(obj: Mapping[str, object]) -> int:
     with contextlib.suppress(ValueError):
         return int(meta.resource_version(obj))
     return 0

@@ -1,6 +1,4 @@
-"""Keeps the world's etcd members: what each says of itself. etcd has no watch of its own status, so each is asked, on a
-connection that stays open.
-"""
+"""Polls each etcd member for its status over a lasting connection, because etcd has no watch of that."""
 
 import asyncio
 import contextlib
@@ -14,6 +12,7 @@ from kubette.machines import layout, spec
 from kubette.stdx import tasks
 from kubette.stdx.clock import SYSTEM_CLOCK
 from kubette.tools.ui import machine_ports
+from kubette.tools.ui.journey import Entry
 from kubette.tools.ui.machine_ports import MachinePorts
 from kubette.tools.ui.world import Thing, World
 
@@ -39,10 +38,8 @@ class EtcdWatch:
                 scope.start(self._follow(machine.name))
             await scope.wait()
 
-    async def entries(self, member: str, after: int) -> list[dict[str, Any]]:
-        """When the member wrote and applied its entries since it was first asked;
-        none of a member that does not tell.
-        """
+    async def entries(self, member: str, after: int) -> list[Entry]:
+        """Return when the member wrote and applied each entry since it was first asked, if it tells that."""
         if member in self._sessions:
             with contextlib.suppress(*machine_ports.FAILURES, LookupError):
                 async with self._sessions[member].get(f"{_URL}/debug/entries", params={"after": after}) as answer:
@@ -78,9 +75,7 @@ class EtcdWatch:
             )
 
     def _tls(self, name: str) -> ssl.SSLContext:
-        """The server's certificate is not looked at: its CA would come from the machine whose loopback this is, and its
-        dates are by that machine's clock.
-        """
+        """Skip verification: the CA would come from the same machine, and the dates follow that machine's clock."""
         context = ssl.SSLContext(ssl.PROTOCOL_TLS_CLIENT)
         context.check_hostname = False
         context.verify_mode = ssl.CERT_NONE

@@ -1,16 +1,14 @@
-"""Why one pod does not run: its warnings, the last lines of the container that fails, and what the doctor's conditions
-make of it.
-"""
+"""Explains why a pod does not run, with its warnings, the failing container's log and the doctor's findings."""
 
 import asyncio
 import contextlib
 import copy
 
-from kubette.apimachinery import meta
+from kubette.apimachinery import k8s, meta
 from kubette.apimachinery.objects import Object
 from kubette.client import resources, rest
 from kubette.stdx.mappings import get_in
-from kubette.tools.doctor import finding
+from kubette.tools.doctor import finding, reading
 from kubette.tools.doctor.conditions import pods as conditions
 from kubette.tools.doctor.facts import Facts
 
@@ -20,7 +18,7 @@ NODES_MAX = 100  # whose taints are named
 TIMEOUT_S = 10.0
 
 
-async def of_pod(api: rest.Client, namespace: str, name: str, now: float) -> Object:
+async def of_pod(api: rest.Client, namespace: str, name: str, now: float) -> dict[str, object]:
     """Raises what a request raises."""
     pod = await api.get(resources.PODS, namespace, name)
     (events, _), nodes, (config_maps, _), (secrets, _), log = await asyncio.gather(
@@ -49,8 +47,8 @@ async def of_pod(api: rest.Client, namespace: str, name: str, now: float) -> Obj
     }
 
 
-def warnings(events: list[Object]) -> list[Object]:
-    """One line for each reason, in its newest words."""
+def warnings(events: list[k8s.Event]) -> list[dict[str, object]]:
+    """Return one line for each reason, in its newest words."""
     lines: dict[str, Object] = {}
     for event in sorted(events, key=lambda each: each.get("lastTimestamp") or each.get("eventTime") or ""):
         if event.get("type") == "Warning":
@@ -64,23 +62,18 @@ def warnings(events: list[Object]) -> list[Object]:
     return list(lines.values())
 
 
-def _statuses(pod: Object) -> list[Object]:
-    status = pod.get("status") or {}
-    return [*(status.get("initContainerStatuses") or ()), *(status.get("containerStatuses") or ())]
-
-
-def _as_waiting(pod: Object) -> Object:
-    """The doctor knows a crash by the wait that follows it; the page is quicker than that."""
+def _as_waiting(pod: k8s.Pod) -> k8s.Pod:
+    """Return the pod as if its crashed containers were in back-off already, which is how the doctor knows a crash."""
     pod = copy.deepcopy(pod)
-    for container in _statuses(pod):
+    for container in reading.container_statuses(pod):
         if get_in(container, "state", "terminated", "exitCode"):
             container["lastState"], container["state"] = container["state"], {"waiting": {"reason": "CrashLoopBackOff"}}
     return pod
 
 
-async def _log(api: rest.Client, pod: Object) -> Object | None:
-    """Of the first container that is not ready and has said something."""
-    for container in (each for each in _statuses(pod) if not each.get("ready")):
+async def _log(api: rest.Client, pod: k8s.Pod) -> dict[str, str] | None:
+    """Return the log of the first container that is not ready and has written something."""
+    for container in (each for each in reading.container_statuses(pod) if not each.get("ready")):
         for is_previous in (False, True):
             query = {
                 "container": container["name"],

@@ -7,6 +7,7 @@ It may say `{"at": TIME | null, "step": -1 | 0 | 1}` for a moment of the past, a
 import asyncio
 import contextlib
 import math
+from collections.abc import Mapping
 from typing import Any
 
 import orjson
@@ -32,8 +33,8 @@ class Feed:
         self._journey: object = None
         self._wanted: tuple[float, int] | None = None
 
-    async def serve(self, hello: dict[str, Any]) -> None:
-        """Until the page has gone."""
+    async def serve(self, hello: Mapping[str, object]) -> None:
+        """Serve the page until it closes."""
         self._world.listeners.append(self._note)
         self._recorder.listeners.append(self._wake.set)
         try:
@@ -58,7 +59,7 @@ class Feed:
             self._wanted = math.inf if wish["at"] is None else float(wish["at"]), int(wish.get("step", 0))
             self._wake.set()
 
-    async def _send(self, first: dict[str, Any]) -> None:
+    async def _send(self, first: dict[str, object]) -> None:
         with contextlib.suppress(ConnectionError):
             while True:
                 self._wake.clear()
@@ -69,10 +70,10 @@ class Feed:
                     async with asyncio.timeout(BEAT_S):
                         await self._wake.wait()
 
-    def _news(self) -> dict[str, Any]:
+    def _news(self) -> dict[str, object]:
         world = self._world
         (changed, self._changed) = (self._changed, set[str]())
-        news: dict[str, Any] = {"now": SYSTEM_CLOCK.wall(), "begins": world.begins, "revision": world.revision}
+        news: dict[str, object] = {"now": SYSTEM_CLOCK.wall(), "begins": world.begins, "revision": world.revision}
         news["things"] = {key: world.things.get(key) for key in changed}
         if world.marks and world.marks[-1]["id"] != self._last_mark:
             news["marks"] = [mark for mark in world.marks if mark["id"] > self._last_mark]
@@ -84,7 +85,7 @@ class Feed:
             news["past"], self._wanted = self._past(*self._wanted), None
         return news
 
-    def _past(self, wanted: float, step: int) -> dict[str, Any] | None:
+    def _past(self, wanted: float, step: int) -> dict[str, object] | None:
         time = self._world.neighbour(wanted, step) if step else wanted
         if time is None or time == math.inf:
             return None

@@ -23,7 +23,7 @@ HEADERS = {
 
 
 def refusal(token: str, path: str, host: str, origin: str | None) -> str:
-    """Why a request is not served; empty when it is.
+    """Return why a request is not served; empty when it is.
 
     The token is the first part of every path: a cookie would go to all ports of this host.
     """

@@ -7,13 +7,13 @@ Every time is one that its component wrote down, turned from that machine's cloc
 request is what is tied to its object: by owners, or as an endpoint.
 """
 
-from collections.abc import Iterator
+from collections.abc import Iterator, Mapping
 from dataclasses import asdict, dataclass, field
-from typing import NamedTuple
+from typing import NamedTuple, TypedDict
 
 import orjson
 
-from kubette.apimachinery import meta
+from kubette.apimachinery import k8s, meta
 from kubette.apimachinery.objects import Object
 from kubette.stdx.clock_setting import UNSET, Setting
 from kubette.stdx.mappings import get_in
@@ -28,6 +28,19 @@ _DOES = {"create": "creates", "update": "updates", "patch": "patches", "delete":
 _KNOWN_CONTROLLERS = ("deployment", "replicaset", "statefulset", "daemonset", "job", "cronjob", "endpointslice")
 
 
+class Entry(TypedDict, total=False):
+    """One member's record of a Raft entry, from etcd's `/debug/entries`."""
+
+    index: int
+    term: int
+    leader: bool
+    key: str
+    revision: int
+    appended: float
+    synced: float
+    committed: float
+
+
 class Ref(NamedTuple):
     resource: str
     namespace: str
@@ -38,11 +51,11 @@ class Ref(NamedTuple):
 class Records:
     """Each is kept by the machine that it is from."""
 
-    requests: list[tuple[str, Object]] = field(default_factory=list)  # audit records
-    entries: dict[int, dict[str, Object]] = field(default_factory=dict)  # by index and member
+    requests: list[tuple[str, audit.Record]] = field(default_factory=list)  # audit records
+    entries: dict[int, dict[str, Entry]] = field(default_factory=dict)  # by index and member
     # by revision: when a watch brought it, and the object
     seen: dict[tuple[Ref, int], tuple[float, Object]] = field(default_factory=dict)
-    events: dict[str, Object] = field(default_factory=dict)
+    events: dict[str, k8s.Event] = field(default_factory=dict)
     # of containers and sandboxes that were started, by name
     units: dict[str, tuple[str, Object]] = field(default_factory=dict)
     syncs: dict[str, list[float]] = field(default_factory=dict)  # when kube-proxy had written its rules
@@ -70,11 +83,11 @@ class Step:
     source: str
 
 
-def is_of_a_person(request: Object) -> bool:
+def is_of_a_person(request: audit.Record) -> bool:
     return not str(request["user"].get("username", "")).startswith("system:")
 
 
-def is_change(request: Object) -> bool:
+def is_change(request: audit.Record) -> bool:
     about = request.get("objectRef") or {}
     is_question = about.get("resource", "").endswith("reviews") or about.get("subresource") in (
         "exec",
@@ -89,8 +102,8 @@ def is_change(request: Object) -> bool:
     )
 
 
-def tell(records: Records) -> list[Object]:
-    """In the order of their times; none before a person has asked for something."""
+def tell(records: Records) -> list[dict[str, object]]:
+    """Return the steps in order of time, starting with a person's first request."""
     requests = sorted(records.requests, key=lambda each: records.host_time(each[0], audit.received(each[1])))
     asked = [(machine, request) for machine, request in requests if is_of_a_person(request)]
     if not asked:
@@ -111,7 +124,7 @@ def tell(records: Records) -> list[Object]:
     ][:STEPS_MAX]
 
 
-def _ref(request: Object) -> Ref:
+def _ref(request: audit.Record) -> Ref:
     about = request["objectRef"]
     return Ref(
         about["resource"],
@@ -124,7 +137,7 @@ def _named(ref: Ref) -> str:
     return f"{ref.resource}/{ref.name}"
 
 
-def _line(record: Object) -> str:
+def _line(record: Mapping[str, object]) -> str:
     return orjson.dumps(record).decode()
 
 
@@ -144,8 +157,8 @@ def _family(records: Records, roots: set[Ref]) -> set[Ref]:
     return family
 
 
-def _written(records: Records, machine: str, request: Object) -> dict[str, Object]:
-    """The entry that a request put into etcd's log, as each member has it."""
+def _written(records: Records, machine: str, request: audit.Record) -> dict[str, Entry]:
+    """Return the entry that a request put into etcd's log, as each member has it."""
     ref = _ref(request)
     ending = "/" + "/".join(filter(None, (_IN_ETCD.get(ref.resource, ref.resource), ref.namespace, ref.name)))
     begins, ends = (records.host_time(machine, time) for time in (audit.received(request), audit.completed(request)))
@@ -160,11 +173,11 @@ def _written(records: Records, machine: str, request: Object) -> dict[str, Objec
     return {}
 
 
-def _revision(members: dict[str, Object]) -> int:
+def _revision(members: dict[str, Entry]) -> int:
     return max((int(entry.get("revision", 0)) for entry in members.values()), default=0)
 
 
-def _request(records: Records, machine: str, request: Object, effects: list[float]) -> Iterator[Step]:
+def _request(records: Records, machine: str, request: audit.Record, effects: list[float]) -> Iterator[Step]:
     ref = _ref(request)
     user = request["user"]
     annotations = request.get("annotations") or {}
@@ -226,44 +239,24 @@ def _request(records: Records, machine: str, request: Object, effects: list[floa
     )
 
 
-def _in_etcd(records: Records, members: dict[str, Object], ref: Ref) -> Iterator[Step]:
+def _in_etcd(records: Records, members: dict[str, Entry], ref: Ref) -> Iterator[Step]:
     for name, entry in members.items():
         told = []
         if entry["leader"] and "appended" in entry:
-            told.append(
-                (
-                    "appended",
-                    "Proposed",
-                    f"the leader appends entry {entry['index']} in term {entry['term']}",
-                    "proposal",
-                )
-            )
+            detail = f"the leader appends entry {entry['index']} in term {entry['term']}"
+            told.append((entry["appended"], "Proposed", detail, "proposal"))
         if "synced" in entry and "appended" in entry:
-            told.append(
-                (
-                    "synced",
-                    f"fsync on {name}",
-                    f"written and synced in {(entry['synced'] - entry['appended']) * 1000:.1f} ms",
-                    "fsync",
-                )
-            )
+            detail = f"written and synced in {(entry['synced'] - entry['appended']) * 1000:.1f} ms"
+            told.append((entry["synced"], f"fsync on {name}", detail, "fsync"))
         if entry["leader"] and "committed" in entry:
-            told.append(
-                (
-                    "committed",
-                    "Quorum",
-                    f"a majority has it on disk: committed as revision {_revision(members)}",
-                    "quorum",
-                )
-            )
-        for stage, title, detail, source in told:
-            yield Step(
-                records.host_time(name, entry[stage]), "etcd", title, detail, "etcd", name, ref, _line(entry), source
-            )
+            detail = f"a majority has it on disk: committed as revision {_revision(members)}"
+            told.append((entry["committed"], "Quorum", detail, "quorum"))
+        for time, title, detail, source in told:
+            yield Step(records.host_time(name, time), "etcd", title, detail, "etcd", name, ref, _line(entry), source)
 
 
-def _consequence(records: Records, machine: str, request: Object) -> Iterator[Step]:
-    """What a component asked for because of it. A controller's report of what it did is no step."""
+def _consequence(records: Records, machine: str, request: audit.Record) -> Iterator[Step]:
+    """Yield the step for a component's request. A controller's status update is not a step."""
     ref = _ref(request)
     user = audit.user(request)
     subresource = request["objectRef"].get("subresource", "")
@@ -272,51 +265,24 @@ def _consequence(records: Records, machine: str, request: Object) -> Iterator[St
     time = records.host_time(machine, audit.received(request))
     stored = f"revision {revision}" if revision else ""
     does = f"{_DOES[request['verb']]} {_named(ref)}"
+
+    def step(lane: str, title: str, detail: str, process: str, source: str) -> Step:
+        host = user.removeprefix(story.NODE_PREFIX) if process == "kubelet" else records.leaders.get(process, "")
+        return Step(time, lane, title, detail, process, host, ref, _line(request), source)
+
     if subresource == "binding":
         node = get_in(obj, "spec", "nodeName", default="a node")
-        process = "kube-scheduler"
-        yield Step(
-            time,
-            "scheduler",
-            f"Binds {ref.name} to {node}",
-            stored,
-            process,
-            records.leaders.get(process, ""),
-            ref,
-            _line(request),
-            "scheduler",
-        )
+        yield step("scheduler", f"Binds {ref.name} to {node}", stored, "kube-scheduler", "scheduler")
     elif user.startswith(story.NODE_PREFIX):
-        state = (
-            "Ready" if meta.is_condition_true(obj, "Ready") else get_in(obj, "status", "phase", default="its status")
-        )
+        phase = get_in(obj, "status", "phase", default="its status")
+        state = "Ready" if meta.is_condition_true(obj, "Ready") else phase
         title = f"Reports {ref.name}: {state}" if subresource == "status" else does.capitalize()
-        yield Step(
-            time,
-            "kubelet",
-            title,
-            stored,
-            "kubelet",
-            user.removeprefix(story.NODE_PREFIX),
-            ref,
-            _line(request),
-            "status",
-        )
+        yield step("kubelet", title, stored, "kubelet", "status")
     elif subresource != "status" and ref.resource != "endpoints":
         who = user.rpartition(":")[2]
-        process = "kube-controller-manager"
         source = next((name for name in _KNOWN_CONTROLLERS if who == f"{name}-controller"), "controller")
-        yield Step(
-            time,
-            "controller",
-            does.capitalize(),
-            ", ".join(filter(None, (who, stored))),
-            process,
-            records.leaders.get(process, ""),
-            ref,
-            _line(request),
-            source,
-        )
+        detail = ", ".join(filter(None, (who, stored)))
+        yield step("controller", does.capitalize(), detail, "kube-controller-manager", source)
 
 
 def _of_events(records: Records, family: set[Ref]) -> Iterator[Step]:

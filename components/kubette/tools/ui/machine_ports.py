@@ -1,9 +1,9 @@
 """HTTP to a port on a machine's own loopback: it is reached also when the machine is cut off from all others."""
 
 import contextlib
+import socket
 import ssl
 from collections.abc import AsyncIterator, Callable, Mapping
-from typing import Any
 
 import aiohttp
 
@@ -25,7 +25,7 @@ class MachinePorts:
     async def session(self, machine: str, tls: ssl.SSLContext | None = None) -> AsyncIterator[aiohttp.ClientSession]:
         """Its requests raise one of FAILURES."""
 
-        def make(_: object) -> Any:
+        def make(_: object) -> socket.socket:
             if machine not in self._pids():
                 raise OSError("the machine does not run")
             return self._sockets.make(self._pids()[machine])

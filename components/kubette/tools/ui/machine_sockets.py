@@ -29,7 +29,7 @@ class MachineSockets:
         os.waitpid(self._helper, 0)
 
     def make(self, init_pid: int) -> socket.socket:
-        """A socket that is not connected yet. Raises OSError."""
+        """Return a socket that is not connected yet. Raises OSError."""
         question = str(init_pid).encode()
         self._channel.send(question)
         while True:

@@ -1,6 +1,4 @@
-"""Keeps the world's machines, processes and faults: from the supervisor, from each machine's init, which tells of a
-death at once, and from the journal of faults.
-"""
+"""Follows machines, processes and faults through the supervisor, each machine's init and the fault journal."""
 
 import asyncio
 import contextlib
@@ -15,20 +13,13 @@ from kubette.machines import client, layout, spec
 from kubette.machines.disk import replacements
 from kubette.stdx import tasks
 from kubette.stdx.clock import SYSTEM_CLOCK
+from kubette.tools import host_view
+from kubette.tools.check.processes import COMPONENTS as COMPONENTS
 from kubette.tools.ui.world import Thing, World
 
 Unit = dict[str, Any]
 
 ASK_EVERY_S = 0.5  # the supervisor has no events
-COMPONENTS = (
-    "etcd",
-    "kube-apiserver",
-    "kube-controller-manager",
-    "kube-scheduler",
-    "kubelet",
-    "containerd",
-    "kube-proxy",
-)
 _CONTAINER = "cri container "
 _OF_THE_SYSTEM = "cri:/var/log/pods/kube-system_"
 
@@ -68,10 +59,9 @@ class MachineWatch:
             self._lose_power(name, now)
 
     def _ask(self) -> tuple[list[Thing], list[Thing]]:
-        """The machines, and the faults in force."""
+        """Return the machines, and the faults in force."""
         try:
-            with client.Control(self._cluster_dir) as control:
-                status = control.status()
+            status = host_view.status(self._cluster_dir)
             return status["machines"], self._in_force(status["pid"])
         except (client.ControlError, OSError):
             stopped = {"state": "off", "pid": 0, "reason": "the cluster is stopped"}
@@ -100,7 +90,7 @@ class MachineWatch:
                 self._world.put(key, {**process, "state": "dead", "ended": "ended with its machine"}, now)
 
     async def _follow(self, machine: str, pid: int) -> None:
-        """Until its init hangs up."""
+        """Follow a machine's units until its init closes the connection."""
         with contextlib.suppress(init_client.InitUnavailable, init_client.InitError, TimeoutError):
             async with init_client.connect(f"/proc/{pid}/root{init_client.SOCKET_PATH}") as init:
                 await init.call("Subscribe")
@@ -136,7 +126,7 @@ class MachineWatch:
                 self._world.put(key, process, SYSTEM_CLOCK.wall())
 
     async def _process(self, init: init_client.Connection, machine: str, unit: Unit) -> Thing | None:
-        """The component that a unit is: a service of that name, or such a container of a pod in kube-system."""
+        """Return the component that a unit is: a service of that name, or such a container of a pod in kube-system."""
         is_container = unit["Description"].startswith(_CONTAINER)
         name = unit["Description"].removeprefix(_CONTAINER) if is_container else unit["Id"].removesuffix(".service")
         if (
@@ -171,7 +161,7 @@ class MachineWatch:
 
 
 async def _pod_of(init: init_client.Connection, unit: Unit) -> str:
-    """The name of a container's pod, if that is in kube-system."""
+    """Return the name of a container's pod, if that is in kube-system."""
     try:
         output = str((await init.call("GetUnit", name=unit["Id"])).get("StandardOutput", ""))
     except init_client.InitError:  # removed meanwhile

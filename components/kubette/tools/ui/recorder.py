@@ -1,6 +1,4 @@
-"""Records for `journey`, from when the page says so: the audit logs, etcd's entries, objects, events, the runtimes'
-units and the proxies' rules.
-"""
+"""Records the input of `journey` on request: audit logs, etcd's entries, objects, events, units and proxy rules."""
 
 import asyncio
 import contextlib
@@ -8,7 +6,6 @@ import os
 import re
 from collections.abc import Callable
 from pathlib import Path
-from typing import Any
 
 import orjson
 
@@ -21,7 +18,7 @@ from kubette.cluster.errors import CommandError
 from kubette.machines import layout, spec
 from kubette.stdx import tasks
 from kubette.stdx.clock import SYSTEM_CLOCK
-from kubette.tools.trace import gather
+from kubette.tools.trace import audit_records, gather
 from kubette.tools.ui import journey, machine_ports
 from kubette.tools.ui.api_watch import ApiWatch
 from kubette.tools.ui.etcd_watch import EtcdWatch
@@ -70,7 +67,7 @@ class Recorder:
                     scope.start(self._record())
                 is_on = await self._wishes.get()
 
-    def _show(self, **changes: Any) -> None:
+    def _show(self, **changes: object) -> None:
         self.shown = self.shown | changes
         for listener in self.listeners:
             listener()
@@ -200,7 +197,7 @@ class _Tail:
             self._inode = status.st_ino
             self._offset = status.st_size
 
-    def read(self) -> list[Object]:
+    def read(self) -> list[audit_records.Record]:
         try:
             with self._path.open("rb") as file:
                 if (inode := os.fstat(file.fileno()).st_ino) != self._inode:

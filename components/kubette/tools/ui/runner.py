@@ -45,7 +45,9 @@ class Runner:
         try:
             if self._running > RUNNING_MAX:
                 raise CommandError(f"{RUNNING_MAX} commands are running already")
-            ending = {"code": await self._run(page, await page.receive_json(timeout=FIRST_WORD_TIMEOUT_S))}
+            ending: dict[str, object] = {
+                "code": await self._run(page, await page.receive_json(timeout=FIRST_WORD_TIMEOUT_S))
+            }
         except CommandError as error:
             ending = _failed(str(error))
         except TimeoutError:
@@ -118,7 +120,7 @@ class Runner:
         return await asyncio.create_subprocess_exec(*words, env=environment, start_new_session=True, **streams)
 
 
-def _failed(text: str) -> dict[str, Any]:
+def _failed(text: str) -> dict[str, object]:
     return {"code": 1, "error": f"error: {text}"}
 
 
@@ -132,7 +134,7 @@ async def _pass_on(output: asyncio.StreamReader, page: web.WebSocketResponse) ->
 async def _listen(
     page: web.WebSocketResponse, process: asyncio.subprocess.Process | None, terminal: int | None = None
 ) -> None:
-    """Until the page has gone; `process` ends with it. It closes `terminal`."""
+    """Listen until the page closes, then end `process` and close `terminal`."""
     try:
         async for message in page:
             if terminal is not None and message.type is WSMsgType.BINARY:
@@ -148,7 +150,7 @@ async def _listen(
 
 
 async def _type(terminal: int, keys: bytes) -> None:
-    """What a program does not read for seconds is dropped."""
+    """Write keys to the terminal, and drop those that the program does not read within seconds."""
     with contextlib.suppress(OSError):  # a timeout is one
         async with asyncio.timeout(END_TIMEOUT_S):
             while keys:

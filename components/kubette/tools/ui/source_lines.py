@@ -5,7 +5,6 @@ They are found by name, in the files that are installed.
 
 import ast
 from pathlib import Path
-from typing import Any
 
 from kubette.stdx import package
 
@@ -33,7 +32,7 @@ TABLE = {
 }
 
 
-def find(name: str) -> dict[str, Any]:
+def find(name: str) -> dict[str, object]:
     """Raises KeyError for what is not in the table."""
     file, function = TABLE[name]
     text = (Path(package.DIRECTORY) / file).read_text(encoding="utf-8")

@@ -4,11 +4,12 @@ What changes with every heartbeat is left out, so that a quiet cluster sends not
 """
 
 import zlib
+from collections.abc import Callable, Mapping
 from typing import Any
 
 import orjson
 
-from kubette.apimachinery import meta
+from kubette.apimachinery import k8s, meta
 from kubette.apimachinery.objects import Object
 from kubette.stdx.mappings import get_in
 
@@ -19,7 +20,7 @@ MESSAGE_CHARACTERS_MAX = 400
 _ON_ITS_WAY = ("Pending", "ContainerCreating", "PodInitializing", "Terminating", "SchedulingGated")
 
 
-def key(kind: str, obj: Object) -> str:
+def key(kind: str, obj: Mapping[str, object]) -> str:
     return f"{kind}/{meta.key(obj)}"
 
 
@@ -27,11 +28,12 @@ def of(kind: str, obj: Object) -> Thing:
     """`kind` is in lower case, as kubectl takes it."""
     spec = obj.get("spec") or {}
     status = obj.get("status") or {}
-    summarize = {"pod": _pod, "node": _node, "service": _service, "lease": _lease}.get(kind, _workload)
+    by_kind: dict[str, Callable[..., Thing]] = {"pod": _pod, "node": _node, "service": _service, "lease": _lease}
+    summarize = by_kind.get(kind, _workload)
     return {"kind": kind, "name": meta.name(obj), "namespace": meta.namespace(obj), **summarize(obj, spec, status)}
 
 
-def _pod(pod: Object, spec: Object, status: Object) -> Thing:
+def _pod(pod: k8s.Pod, spec: k8s.PodSpec, status: k8s.PodStatus) -> Thing:
     statuses = status.get("containerStatuses") or []
     word, message = _pod_status(pod, status)
     is_ready = meta.is_condition_true(pod, "Ready")
@@ -61,8 +63,8 @@ def _pod(pod: Object, spec: Object, status: Object) -> Thing:
     }
 
 
-def _pod_status(pod: Object, status: Object) -> tuple[str, str]:
-    """The word that kubectl prints as its status, or Unschedulable; and what is said of it."""
+def _pod_status(pod: k8s.Pod, status: k8s.PodStatus) -> tuple[str, str]:
+    """Return the status that kubectl prints, or Unschedulable, and its message."""
     if meta.is_being_deleted(pod):
         return "Terminating", ""
     if status.get("phase") == "Succeeded":
@@ -72,8 +74,8 @@ def _pod_status(pod: Object, status: Object) -> tuple[str, str]:
     scheduled = meta.condition(pod, "PodScheduled") or {}
     if scheduled.get("status") == "False":
         return scheduled.get("reason") or "Pending", scheduled.get("message", "")
-    for prefix, field in (("Init:", "initContainerStatuses"), ("", "containerStatuses")):
-        for container in status.get(field) or ():
+    for prefix, containers in (("Init:", status.get("initContainerStatuses")), ("", status.get("containerStatuses"))):
+        for container in containers or ():
             state = container.get("state") or {}
             if waiting := state.get("waiting"):
                 return prefix + (waiting.get("reason") or "Pending"), waiting.get("message", "")
@@ -84,7 +86,7 @@ def _pod_status(pod: Object, status: Object) -> tuple[str, str]:
     return status.get("phase") or "Pending", ""
 
 
-def _node(node: Object, spec: Object, status: Object) -> Thing:
+def _node(node: k8s.Node, spec: k8s.NodeSpec, status: k8s.NodeStatus) -> Thing:
     return {
         "ready": meta.is_condition_true(node, "Ready"),
         "cordoned": bool(spec.get("unschedulable")),
@@ -104,13 +106,13 @@ def _workload(obj: Object, spec: Object, status: Object) -> Thing:
     }
 
 
-def _service(service: Object, spec: Object, status: Object) -> Thing:
+def _service(service: k8s.Service, spec: k8s.ServiceSpec, status: k8s.ServiceStatus) -> Thing:
     ports = [
         f"{port['port']}" + (f":{port['nodePort']}" if port.get("nodePort") else "") for port in spec.get("ports") or ()
     ]
     return {"type": spec.get("type", ""), "address": spec.get("clusterIP", ""), "ports": ports}
 
 
-def _lease(lease: Object, spec: Object, status: Object) -> Thing:
+def _lease(lease: k8s.Lease, spec: k8s.LeaseSpec, status: object) -> Thing:
     holder = spec.get("holderIdentity") or ""
     return {"holder": holder, "machine": holder.partition("_")[0]}

@@ -65,7 +65,7 @@ class World:
         self._store(key, thing)
 
     def replace(self, prefix: str, things: Mapping[str, Thing], now: float, revision: int = 0) -> None:
-        """All things whose keys begin so."""
+        """Replace all things whose keys have this prefix."""
         if prefix not in self._kinds_known:
             self._kinds_known.add(prefix)
             for key, thing in things.items():
@@ -103,7 +103,7 @@ class World:
             self.begins = self._changes.popleft().time
 
     def at(self, time: float) -> tuple[dict[str, Thing | None], int]:
-        """What was otherwise than now, and the revision."""
+        """Return the things that were different at that time, and the revision."""
         different: dict[str, Thing | None] = {}
         revision = self.revision
         for change in reversed(self._changes):
@@ -113,7 +113,7 @@ class World:
         return different, revision
 
     def neighbour(self, time: float, step: int) -> float | None:
-        """The moment after one change more, or one less; None is the present."""
+        """Return the moment after one change more, or one less; None is the present."""
         times = [change.time for change in self._changes if not change.is_counting]
         if step > 0:
             return next((each for each in times if each > time), None)

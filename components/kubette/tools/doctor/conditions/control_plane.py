@@ -3,7 +3,8 @@
 from collections.abc import Iterator
 
 from kubette.api import releases
-from kubette.apimachinery.objects import Object
+from kubette.apimachinery import k8s, meta
+from kubette.client import resources
 from kubette.stdx.mappings import get_in
 from kubette.tools.doctor import reading
 from kubette.tools.doctor.facts import Facts
@@ -58,7 +59,7 @@ def administrator_forbidden(facts: Facts) -> Iterator[Seen]:
 
 
 def leader_lost(facts: Facts) -> Iterator[Seen]:
-    leases = {reading.name(lease): lease.get("spec") or {} for lease in facts.listed("leases")}
+    leases = {meta.key(lease): lease.get("spec") or {} for lease in facts.all(resources.LEASES)}
     for name in LEADERS if facts.knows("leases") else ():
         spec = leases.get(f"kube-system/{name}")
         limit = 2 * float((spec or {}).get("leaseDurationSeconds") or 15)
@@ -89,14 +90,14 @@ def _version(text: str) -> releases.Release | None:
         return None
 
 
-def _image_tag(pod: Object) -> str:
+def _image_tag(pod: k8s.Pod) -> str:
     containers = get_in(pod, "spec", "containers") or [{}]
     return str(containers[0].get("image", "")).rpartition(":")[2]
 
 
 def component_skew(facts: Facts) -> Iterator[Seen]:
     apiserver = _version(facts.version)
-    for pod in facts.listed("pods") if apiserver else ():
+    for pod in facts.all(resources.PODS) if apiserver else ():
         component = get_in(pod["metadata"], "labels", "component", default="")
         version = (
             _version(_image_tag(pod))
@@ -116,11 +117,11 @@ def component_skew(facts: Facts) -> Iterator[Seen]:
 
 def kubelet_skew(facts: Facts) -> Iterator[Seen]:
     apiserver = _version(facts.version)
-    for node in facts.listed("nodes") if apiserver else ():
+    for node in facts.all(resources.NODES) if apiserver else ():
         version = _version(str(get_in(node, "status", "nodeInfo", "kubeletVersion") or ""))
         if version is None or apiserver is None:
             continue
-        name = reading.name(node)
+        name = meta.key(node)
         what = f"kubelet {version} beside kube-apiserver {apiserver}"
         if releases.is_newer_line(version, apiserver):
             remedy = (
@@ -143,7 +144,7 @@ def kubelet_skew(facts: Facts) -> Iterator[Seen]:
 
 def proxy_skew(facts: Facts) -> Iterator[Seen]:
     apiserver = _version(facts.version)
-    for pod in facts.listed("pods") if apiserver else ():
+    for pod in facts.all(resources.PODS) if apiserver else ():
         if get_in(pod["metadata"], "labels", "k8s-app") != "kube-proxy":
             continue
         version = _version(_image_tag(pod))
@@ -171,7 +172,7 @@ def proxy_skew(facts: Facts) -> Iterator[Seen]:
 
 def apiservers_skew(facts: Facts) -> Iterator[Seen]:
     versions = {}
-    for pod in facts.listed("pods"):
+    for pod in facts.all(resources.PODS):
         if get_in(pod["metadata"], "labels", "component") == "kube-apiserver" and (
             version := _version(_image_tag(pod))
         ):
@@ -189,10 +190,10 @@ def apiservers_skew(facts: Facts) -> Iterator[Seen]:
 
 
 def apiservice_unavailable(facts: Facts) -> Iterator[Seen]:
-    for service in facts.listed("apiservices"):
+    for service in facts.all(resources.APISERVICES):
         condition = reading.condition(service, "Available")
         if condition.get("status") == "False":
-            name = reading.name(service)
+            name = meta.key(service)
             why = "an aggregated API cannot be reached, so kubectl prints warnings and namespaces cannot be deleted"
             yield Seen(
                 f"apiservice/{name}",
@@ -203,9 +204,9 @@ def apiservice_unavailable(facts: Facts) -> Iterator[Seen]:
 
 
 def webhook_down(facts: Facts) -> Iterator[Seen]:
-    services = {reading.name(s) for s in facts.listed("services")}
+    services = {meta.key(s) for s in facts.all(resources.SERVICES)}
     backed = set()
-    for endpoint_slice in facts.listed("endpointslices"):
+    for endpoint_slice in facts.all(resources.ENDPOINTSLICES):
         endpoints = endpoint_slice.get("endpoints") or []
         if any(get_in(endpoint, "conditions", "ready") is not False for endpoint in endpoints):
             metadata = endpoint_slice["metadata"]
@@ -229,16 +230,16 @@ def webhook_down(facts: Facts) -> Iterator[Seen]:
                 why = (
                     "its failurePolicy is Fail, so every matching request is refused while the webhook does not respond"
                 )
-                remedy = f"bring the webhook's pods up, or: kubectl delete {resource} {reading.name(configuration)}"
-                yield Seen(f"{resource}/{reading.name(configuration)}", what, why, remedy)
+                remedy = f"bring the webhook's pods up, or: kubectl delete {resource} {meta.key(configuration)}"
+                yield Seen(f"{resource}/{meta.key(configuration)}", what, why, remedy)
 
 
 def csr_pending(facts: Facts) -> Iterator[Seen]:
-    for csr in facts.listed("certificatesigningrequests"):
+    for csr in facts.all(resources.CERTIFICATESIGNINGREQUESTS):
         conditions = get_in(csr, "status", "conditions") or []
         # Approved at once when anybody approves it at all.
         if not conditions and reading.age_s(csr, facts.now) > 30:
-            name = reading.name(csr)
+            name = meta.key(csr)
             spec = csr.get("spec") or {}
             why = (
                 f"{spec.get('username')} asks {spec.get('signerName')} for a certificate, and nobody has "
@@ -250,7 +251,7 @@ def csr_pending(facts: Facts) -> Iterator[Seen]:
 
 
 def token_expired(facts: Facts) -> Iterator[Seen]:
-    for token in reading.bootstrap_tokens(facts.listed("secrets")):
+    for token in reading.bootstrap_tokens(facts.all(resources.SECRETS)):
         if token.expires <= facts.now:
             what = f"bootstrap token {token.id} has expired"
             why = (

@@ -16,7 +16,7 @@ def _answers(facts: Facts) -> list[tuple[Machine, Etcd]]:
 
 
 def _told(facts: Facts) -> Etcd | None:
-    """The fullest answer."""
+    """Return the most complete of the machines' reports on etcd."""
     answered = [etcd for _, etcd in _answers(facts) if not etcd.error]
     return max(answered, key=lambda etcd: len(etcd.statuses), default=None)
 
@@ -69,7 +69,7 @@ def down(facts: Facts) -> Iterator[Seen]:
 
 
 def emptied(facts: Facts) -> Iterator[Seen]:
-    """It works, and knows nothing of the cluster whose machines and certificates are there."""
+    """Find an etcd that works, but has none of this cluster's data."""
     for machine, etcd in _answers(facts):
         if etcd.lacks:
             why = (
@@ -252,7 +252,7 @@ def data_dir_open(facts: Facts) -> Iterator[Seen]:
 
 
 def _host_path(machine: Machine, inside: str) -> str:
-    """Where the machine keeps what the container calls `inside`."""
+    """Return where the machine keeps what the container calls `inside`."""
     manifest = machine.manifest("etcd")
     if manifest is None or not manifest.document:
         return inside

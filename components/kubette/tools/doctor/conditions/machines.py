@@ -1,10 +1,9 @@
-"""Pure: machines and their units: what has no power, what does not run, what runs with other settings than its files
-say.
-"""
+"""Pure: finds machines without power, and units that do not run or whose settings differ from their files."""
 
 import re
 from collections.abc import Iterator
 
+from kubette.client import resources
 from kubette.stdx.mappings import get_in
 from kubette.tools.doctor import reading
 from kubette.tools.doctor.facts import CONTROL_PLANE, MANIFESTS, Facts, Machine
@@ -207,7 +206,7 @@ def _set_up_control_plane(facts: Facts, other_than: Machine) -> Machine | None:
 
 
 def _what_a_join_needs(facts: Facts) -> str:
-    """The two things of a join line that are wrong most often, as they are right here."""
+    """Return the two things of a join line that are wrong most often, as they are right here."""
     pins = {
         f"sha256:{c.key}"
         for machine in facts.control_planes
@@ -216,7 +215,7 @@ def _what_a_join_needs(facts: Facts) -> str:
     }
     if not pins or not facts.knows("secrets"):
         return ""
-    tokens = [token.id for token in reading.bootstrap_tokens(facts.listed("secrets")) if token.expires > facts.now]
+    tokens = [token.id for token in reading.bootstrap_tokens(facts.all(resources.SECRETS)) if token.expires > facts.now]
     valid = (
         f"valid tokens begin with {' or '.join(tokens)}"
         if tokens
@@ -247,7 +246,7 @@ def static_pod_path(facts: Facts) -> Iterator[Seen]:
 
 
 def cluster_dns(facts: Facts) -> Iterator[Seen]:
-    service = next((s for s in facts.listed("services") if reading.name(s) == "kube-system/kube-dns"), None)
+    service = facts.find(resources.SERVICES, "kube-system/kube-dns")
     address = get_in(service, "spec", "clusterIP")
     for machine in facts.machines:
         for path in ("/var/lib/kubelet/config.yaml", "/var/lib/kubelet/kubelet-config.yaml"):

@@ -3,11 +3,11 @@
 import re
 from collections.abc import Iterator
 
-from kubette.apimachinery import selectors
-from kubette.apimachinery.objects import Object
+from kubette.apimachinery import k8s, meta, selectors
+from kubette.client import resources
 from kubette.stdx.mappings import get_in
 from kubette.tools.doctor import reading
-from kubette.tools.doctor.facts import Container, Facts
+from kubette.tools.doctor.facts import NETWORKPOLICIES, Container, Facts
 from kubette.tools.doctor.finding import ERROR, WARNING, Condition, Seen
 
 _DNS_PORT = 53
@@ -43,12 +43,14 @@ def _corefile_fault(container: Container) -> Iterator[Seen]:
 
 def cni_broken(facts: Facts) -> Iterator[Seen]:
     failures = {}
-    for node in facts.listed("nodes"):
+    for node in facts.all(resources.NODES):
         message = str(reading.condition(node, "Ready").get("message") or "")
         if _CNI_FAILURE.search(message) and get_in(node, "spec", "podCIDR"):
-            failures[reading.name(node)] = message
-    without_address = {p["metadata"].get("uid"): p for p in facts.listed("pods") if not get_in(p, "status", "podIP")}
-    for event in facts.listed("events"):
+            failures[meta.key(node)] = message
+    without_address = {
+        p["metadata"].get("uid"): p for p in facts.all(resources.PODS) if not get_in(p, "status", "podIP")
+    }
+    for event in facts.all(resources.EVENTS):
         pod = without_address.get(get_in(event, "involvedObject", "uid"))
         message = str(event.get("message") or "")
         if pod and event.get("reason") == "FailedCreatePodSandBox" and _CNI_FAILURE.search(message):
@@ -67,9 +69,9 @@ def _first_cni_file(facts: Facts, name: str) -> str:
 
 def policy_blocks_dns(facts: Facts) -> Iterator[Seen]:
     """A policy that allows no egress at all is meant so. One that allows some has usually forgotten DNS."""
-    for pod in facts.listed("pods"):
-        policies = [policy for policy in facts.listed("networkpolicies") if _limits_egress(policy, pod)]
-        rules: list[Object] = []
+    for pod in facts.all(resources.PODS):
+        policies = [policy for policy in facts.all(NETWORKPOLICIES) if _limits_egress(policy, pod)]
+        rules: list[k8s.NetworkPolicyEgressRule] = []
         for policy in policies:
             rules += policy["spec"].get("egress") or []
         if rules and not any(map(_may_allow_dns, rules)):
@@ -79,7 +81,7 @@ def policy_blocks_dns(facts: Facts) -> Iterator[Seen]:
             yield Seen(f"networkpolicy/{names}{reading.in_namespace(pod)}", "DNS queries are dropped", why, remedy)
 
 
-def _limits_egress(policy: Object, pod: Object) -> bool:
+def _limits_egress(policy: k8s.NetworkPolicy, pod: k8s.Pod) -> bool:
     if policy["metadata"].get("namespace") != pod["metadata"].get("namespace") or get_in(pod, "spec", "hostNetwork"):
         return False
     if "Egress" not in (get_in(policy, "spec", "policyTypes") or ()):
@@ -88,13 +90,13 @@ def _limits_egress(policy: Object, pod: Object) -> bool:
     return selector.matches(pod["metadata"].get("labels") or {})
 
 
-def _may_allow_dns(rule: Object) -> bool:
+def _may_allow_dns(rule: k8s.NetworkPolicyEgressRule) -> bool:
     """A peer that is only a pod selector lies in the policy's own namespace. Any other peer may be the DNS server."""
     leaves_namespace = not rule.get("to") or any(peer.keys() != {"podSelector"} for peer in rule["to"])
     return leaves_namespace and (not rule.get("ports") or any(map(_covers_dns, rule["ports"])))
 
 
-def _covers_dns(port: Object) -> bool:
+def _covers_dns(port: k8s.NetworkPolicyPort) -> bool:
     first = port.get("port")
     if port.get("protocol") != "UDP":
         return False

@@ -2,7 +2,8 @@
 
 from collections.abc import Iterator
 
-from kubette.apimachinery.objects import Object
+from kubette.apimachinery import k8s, meta
+from kubette.client import resources
 from kubette.stdx.mappings import get_in
 from kubette.tools.doctor import reading
 from kubette.tools.doctor.facts import Facts
@@ -18,13 +19,13 @@ STARTING_S = 20.0  # a pod, a DaemonSet's or a namespace's first moments
 
 
 def _machine(facts: Facts, name: str) -> bool:
-    """Whether that machine has power."""
+    """Return whether that machine has power."""
     return any(machine.name == name for machine in facts.powered)
 
 
 def not_ready(facts: Facts) -> Iterator[Seen]:
-    for node in facts.listed("nodes"):
-        name = reading.name(node)
+    for node in facts.all(resources.NODES):
+        name = meta.key(node)
         ready = reading.condition(node, "Ready")
         if ready.get("status") == "True":
             continue
@@ -46,8 +47,8 @@ def not_ready(facts: Facts) -> Iterator[Seen]:
 
 
 def missing(facts: Facts) -> Iterator[Seen]:
-    """A machine with an identity whose Node is not there."""
-    known = {reading.name(node) for node in facts.listed("nodes")}
+    """Find machines that have joined, but have no Node."""
+    known = {meta.key(node) for node in facts.all(resources.NODES)}
     for machine in facts.powered if facts.knows("nodes") else ():
         joined = "/etc/kubernetes/kubelet.conf" in machine.files or "/var/lib/kubelet/kubeconfig" in machine.files
         if joined and machine.name not in known:
@@ -64,26 +65,24 @@ def missing(facts: Facts) -> Iterator[Seen]:
 
 
 def cordoned(facts: Facts) -> Iterator[Seen]:
-    for node in facts.listed("nodes"):
+    for node in facts.all(resources.NODES):
         if get_in(node, "spec", "unschedulable"):
-            name = reading.name(node)
+            name = meta.key(node)
             why = "it was cordoned or drained, so its pods keep running but no new ones are scheduled on it"
             yield Seen(
                 f"node/{name}",
-                "Ready,SchedulingDisabled"
-                if reading.condition(node, "Ready").get("status") == "True"
-                else "SchedulingDisabled",
+                "Ready,SchedulingDisabled" if meta.is_condition_true(node, "Ready") else "SchedulingDisabled",
                 why,
                 f"kubectl uncordon {name}",
             )
 
 
 def pressure(facts: Facts) -> Iterator[Seen]:
-    for node in facts.listed("nodes"):
+    for node in facts.all(resources.NODES):
         for kind, why in _PRESSURES.items():
             condition = reading.condition(node, kind)
             if condition.get("status") == "True":
-                name = reading.name(node)
+                name = meta.key(node)
                 yield Seen(
                     f"node/{name}",
                     f"{kind}: {condition.get('reason')}: {condition.get('message')}",
@@ -93,9 +92,9 @@ def pressure(facts: Facts) -> Iterator[Seen]:
 
 
 def pod_cidr(facts: Facts) -> Iterator[Seen]:
-    for node in facts.listed("nodes"):
+    for node in facts.all(resources.NODES):
         if not get_in(node, "spec", "podCIDR") and reading.age_s(node, facts.now) > STARTING_S:
-            name = reading.name(node)
+            name = meta.key(node)
             why = (
                 "kube-controller-manager gives each node its range of pod addresses: it is down, or "
                 "--allocate-node-cidrs and --cluster-cidr are not set"
@@ -108,8 +107,8 @@ def dns_down(facts: Facts) -> Iterator[Seen]:
         return
     what = ""
     why = ""
-    deployment = next((d for d in facts.listed("deployments") if reading.name(d) == "kube-system/coredns"), None)
-    service = next((s for s in facts.listed("services") if reading.name(s) == "kube-system/kube-dns"), None)
+    deployment = facts.find(resources.DEPLOYMENTS, "kube-system/coredns")
+    service = facts.find(resources.SERVICES, "kube-system/kube-dns")
     remedy = "kubectl -n kube-system describe deployment coredns"
     if service is None:
         what = 'services "kube-dns" not found'
@@ -133,7 +132,7 @@ def dns_down(facts: Facts) -> Iterator[Seen]:
 def proxy_missing(facts: Facts) -> Iterator[Seen]:
     if not facts.knows("daemonsets") or facts.style != "kubeadm":
         return
-    if not any(reading.name(d) == "kube-system/kube-proxy" for d in facts.listed("daemonsets")):
+    if not any(meta.key(d) == "kube-system/kube-proxy" for d in facts.all(resources.DAEMONSETS)):
         why = "Services have no proxy rules, so their addresses do not work, unless something else replaces kube-proxy"
         yield Seen(
             "kube-system/kube-proxy",
@@ -144,18 +143,13 @@ def proxy_missing(facts: Facts) -> Iterator[Seen]:
         return
     running = {
         get_in(p, "spec", "nodeName")
-        for p in facts.listed("pods")
+        for p in facts.all(resources.PODS)
         if _is_proxy(p) and get_in(p, "status", "phase") == "Running"
     }
-    for node in facts.listed("nodes"):
-        name = reading.name(node)
+    for node in facts.all(resources.NODES):
+        name = meta.key(node)
         is_old = reading.age_s(node, facts.now) > STARTING_S
-        if (
-            name not in running
-            and is_old
-            and reading.condition(node, "Ready").get("status") == "True"
-            and _machine(facts, name)
-        ):
+        if name not in running and is_old and meta.is_condition_true(node, "Ready") and _machine(facts, name):
             why = (
                 "no kube-proxy runs there: from this node no Service can be reached; the DaemonSet's node selector or "
                 "its pod's state says why"
@@ -168,11 +162,8 @@ def proxy_missing(facts: Facts) -> Iterator[Seen]:
             )
 
 
-def _is_proxy(pod: Object) -> bool:
-    return bool(
-        get_in(pod["metadata"], "labels", "k8s-app") == "kube-proxy"
-        and pod["metadata"].get("namespace") == "kube-system"
-    )
+def _is_proxy(pod: k8s.Pod) -> bool:
+    return meta.labels(pod).get("k8s-app") == "kube-proxy" and meta.namespace(pod) == "kube-system"
 
 
 CONDITIONS = (

@@ -4,8 +4,8 @@ import re
 from collections.abc import Iterator
 
 from kubette.api import taints, volumes
-from kubette.apimachinery import meta
-from kubette.apimachinery.objects import Object
+from kubette.apimachinery import k8s, meta
+from kubette.client import resources
 from kubette.stdx.mappings import get_in
 from kubette.tools.doctor import reading
 from kubette.tools.doctor.facts import CONTROL_PLANE, Facts
@@ -73,42 +73,35 @@ _PHRASES = (
 )
 
 
-def _statuses(pod: Object) -> Iterator[Object]:
-    status = pod.get("status") or {}
-    yield from status.get("initContainerStatuses") or []
-    yield from status.get("containerStatuses") or []
-
-
-def _waiting(facts: Facts) -> Iterator[tuple[Object, Object, Object]]:
-    """Pod, container status, `state.waiting`."""
-    for pod in facts.listed("pods"):
-        for status in _statuses(pod):
+def _waiting(facts: Facts) -> Iterator[tuple[k8s.Pod, k8s.ContainerStatus, k8s.ContainerStateWaiting]]:
+    for pod in facts.all(resources.PODS):
+        for status in reading.container_statuses(pod):
             waiting = get_in(status, "state", "waiting")
             if waiting:
                 yield pod, status, waiting
 
 
-def _where(pod: Object) -> str:
+def _where(pod: k8s.Pod) -> str:
     return f"pod/{pod['metadata']['name']}{reading.in_namespace(pod)}"
 
 
-def _describe(pod: Object) -> str:
+def _describe(pod: k8s.Pod) -> str:
     return f"kubectl describe pod {pod['metadata']['name']}{reading.in_namespace(pod)}"
 
 
-def _untolerated(pod: Object, facts: Facts) -> list[str]:
-    """The keys of the taints that keep it off nodes: the scheduler of newer releases does not name them."""
-    found = (taint for node in facts.listed("nodes") for taint in get_in(node, "spec", "taints") or ())
+def _untolerated(pod: k8s.Pod, facts: Facts) -> list[str]:
+    """Return the keys of the taints that keep the pod off nodes. Newer schedulers do not name them."""
+    found = (taint for node in facts.all(resources.NODES) for taint in get_in(node, "spec", "taints") or ())
     return sorted(
         {taint["key"] for taint in found if taint["effect"] != "PreferNoSchedule" and not taints.tolerates(pod, taint)}
     )
 
 
 def unschedulable(facts: Facts) -> Iterator[Seen]:
-    for pod in facts.listed("pods"):
+    for pod in facts.all(resources.PODS):
         scheduled = reading.condition(pod, "PodScheduled")
         if get_in(pod, "status", "phase") == "Pending" and scheduled.get("reason") == "Unschedulable":
-            message = str(scheduled.get("message") or "")
+            message = scheduled.get("message") or ""
             named = message.replace(
                 "untolerated taint(s)", f"untolerated taint {{{' or '.join(_untolerated(pod, facts))}}}"
             )
@@ -123,7 +116,7 @@ def unschedulable(facts: Facts) -> Iterator[Seen]:
 
 def unnoticed(facts: Facts) -> Iterator[Seen]:
     """Nobody has tried to schedule it."""
-    for pod in facts.listed("pods"):
+    for pod in facts.all(resources.PODS):
         spec = pod.get("spec") or {}
         status = pod.get("status") or {}
         is_tried = bool(reading.condition(pod, "PodScheduled"))
@@ -149,13 +142,13 @@ def unnoticed(facts: Facts) -> Iterator[Seen]:
 def image(facts: Facts) -> Iterator[Seen]:
     used = {
         str(s.get("image", "")).partition(":")[0]
-        for p in facts.listed("pods")
-        for s in _statuses(p)
+        for p in facts.all(resources.PODS)
+        for s in reading.container_statuses(p)
         if (s.get("imageID") or "")
     }
     for pod, status, waiting in _waiting(facts):
         if waiting.get("reason") in ("ErrImagePull", "ImagePullBackOff", "InvalidImageName", "ErrImageNeverPull"):
-            wanted = str(status.get("image") or "")
+            wanted = status.get("image") or ""
             near = reading.near(wanted.partition(":")[0], {*_IMAGES, *used} - {wanted.partition(":")[0]})
             told = re.sub(r"^Back-off pulling image \S+: ", "", str(waiting.get("message") or ""))
             tag = ", or it has no such tag" if ":" in wanted else ""
@@ -176,7 +169,7 @@ def crash_loop(facts: Facts) -> Iterator[Seen]:
         ):
             continue
         ended = get_in(status, "lastState", "terminated") or {}
-        code = int(ended.get("exitCode") or 0)
+        code = ended.get("exitCode") or 0
         message = " ".join(str(ended.get("message") or "").split())
         why = (
             _EXIT_CODES.get(code, "the program ends")
@@ -193,7 +186,7 @@ def crash_loop(facts: Facts) -> Iterator[Seen]:
         yield Seen(_where(pod), what, f"{why}; it was started {status.get('restartCount', 0) + 1} times", remedy)
 
 
-def _is_control_plane(facts: Facts, pod: Object) -> bool:
+def _is_control_plane(facts: Facts, pod: k8s.Pod) -> bool:
     """Judged by its machine's files, which know more."""
     return facts.style == "kubeadm" and get_in(pod["metadata"], "labels", "component") in CONTROL_PLANE
 
@@ -201,9 +194,9 @@ def _is_control_plane(facts: Facts, pod: Object) -> bool:
 def config_error(facts: Facts) -> Iterator[Seen]:
     for pod, status, waiting in _waiting(facts):
         if waiting.get("reason") in ("CreateContainerConfigError", "CreateContainerError"):
-            message = str(waiting.get("message") or "")
+            message = waiting.get("message") or ""
             found = re.search(r'(configmap|secret) "(\S+?)" not found', message)
-            names = [reading.name(o) for o in facts.listed(f"{found[1]}s")] if found else []
+            names = [meta.key(o) for o in facts.listed(f"{found[1]}s")] if found else []
             inside = [n.partition("/")[2] for n in names if n.startswith(f"{pod['metadata'].get('namespace')}/")]
             why = (
                 (
@@ -218,12 +211,12 @@ def config_error(facts: Facts) -> Iterator[Seen]:
 
 def mount(facts: Facts) -> Iterator[Seen]:
     pending = {
-        reading.name(pod): pod
+        meta.key(pod): pod
         for pod, _, waiting in _waiting(facts)
         if waiting.get("reason") in ("ContainerCreating", "PodInitializing")
     }
     seen = {}
-    for event in facts.listed("events"):
+    for event in facts.all(resources.EVENTS):
         about = event.get("involvedObject") or {}
         pod = pending.get(f"{about.get('namespace')}/{about.get('name')}")
         reason = event.get("reason")
@@ -238,14 +231,14 @@ def mount(facts: Facts) -> Iterator[Seen]:
 
 def not_ready(facts: Facts) -> Iterator[Seen]:
     probes = {}
-    for event in facts.listed("events"):
+    for event in facts.all(resources.EVENTS):
         if event.get("reason") == "Unhealthy":
-            probes[get_in(event, "involvedObject", "uid")] = str(event.get("message") or "")
-    for pod in facts.listed("pods"):
+            probes[get_in(event, "involvedObject", "uid")] = event.get("message") or ""
+    for pod in facts.all(resources.PODS):
         ready = reading.condition(pod, "Ready")
         told = probes.get(pod["metadata"].get("uid"), "")
         is_running = get_in(pod, "status", "phase") == "Running" and not pod["metadata"].get("deletionTimestamp")
-        waits = any(get_in(status, "state", "waiting") for status in _statuses(pod))
+        waits = any(get_in(status, "state", "waiting") for status in reading.container_statuses(pod))
         if is_running and ready.get("status") == "False" and told.startswith("Readiness probe") and not waits:
             yield Seen(
                 _where(pod),
@@ -257,7 +250,7 @@ def not_ready(facts: Facts) -> Iterator[Seen]:
 
 def restarting(facts: Facts) -> Iterator[Seen]:
     """Killed again and again by its liveness probe, and running meanwhile."""
-    for event in facts.listed("events"):
+    for event in facts.all(resources.EVENTS):
         about = event.get("involvedObject") or {}
         recent = facts.now - reading.moment(event.get("lastTimestamp") or event.get("eventTime")) < _STUCK_S
         if (
@@ -266,7 +259,7 @@ def restarting(facts: Facts) -> Iterator[Seen]:
             and str(event.get("message")).startswith("Liveness probe failed")
             and about.get("namespace") != "kube-system"
         ):
-            pod = next((p for p in facts.listed("pods") if p["metadata"].get("uid") == about.get("uid")), None)
+            pod = next((p for p in facts.all(resources.PODS) if p["metadata"].get("uid") == about.get("uid")), None)
             if pod:
                 yield Seen(
                     _where(pod),
@@ -277,12 +270,12 @@ def restarting(facts: Facts) -> Iterator[Seen]:
 
 
 def stuck_terminating(facts: Facts) -> Iterator[Seen]:
-    for pod in facts.listed("pods"):
+    for pod in facts.all(resources.PODS):
         metadata = pod["metadata"]
         due = reading.moment(metadata.get("deletionTimestamp"))
         if due and facts.now - due > _STUCK_S / 2:
             node = get_in(pod, "spec", "nodeName")
-            ready = next((reading.condition(n, "Ready") for n in facts.listed("nodes") if reading.name(n) == node), {})
+            ready = reading.condition(facts.find(resources.NODES, node or "") or {}, "Ready")
             if metadata.get("finalizers"):
                 why = f"finalizers hold it: {', '.join(metadata['finalizers'])}"
                 remedy = "the controller that set them must remove them"
@@ -298,8 +291,8 @@ def stuck_terminating(facts: Facts) -> Iterator[Seen]:
 
 
 def claim_pending(facts: Facts) -> Iterator[Seen]:
-    wanted = {f"{meta.namespace(pod)}/{name}" for pod in facts.listed("pods") for name in volumes.claims_of(pod)}
-    for claim in facts.listed("persistentvolumeclaims"):
+    wanted = {f"{meta.namespace(pod)}/{name}" for pod in facts.all(resources.PODS) for name in volumes.claims_of(pod)}
+    for claim in facts.all(resources.PERSISTENTVOLUMECLAIMS):
         if get_in(claim, "status", "phase") == "Pending" and reading.age_s(claim, facts.now) > UNSCHEDULED_S:
             storage_class = get_in(claim, "spec", "storageClassName")
             if storage_class and meta.key(claim) not in wanted:

@@ -1,6 +1,4 @@
-"""Pure: the control plane's manifests and what became of them: texts nobody can read, misspelt fields, images and
-flags; files that are not there.
-"""
+"""Pure: finds unreadable control plane manifests, misspelt fields, images and flags, and missing files."""
 
 import re
 from collections.abc import Iterator

@@ -1,10 +1,8 @@
-"""Pure: what the host does not give to the cluster: node ports that somebody else has, a kernel that enforces no
-network policies.
-"""
+"""Pure: finds what the host denies the cluster: node ports that are taken, and the enforcement of network policies."""
 
 from collections.abc import Iterator
 
-from kubette.tools.doctor.facts import Facts
+from kubette.tools.doctor.facts import NETWORKPOLICIES, Facts
 from kubette.tools.doctor.finding import WARNING, Condition, Seen
 
 
@@ -17,7 +15,7 @@ def port_taken(facts: Facts) -> Iterator[Seen]:
 
 def policies_without_effect(facts: Facts) -> Iterator[Seen]:
     refusal = facts.surroundings.get("policyRefusal")
-    if refusal and facts.listed("networkpolicies"):
+    if refusal and facts.all(NETWORKPOLICIES):
         remedy = "modprobe nf_tables on the host, as root; then kubectl rollout restart -n kube-system ds/kube-proxy"
         yield Seen(
             "networkpolicies",

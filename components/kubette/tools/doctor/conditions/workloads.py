@@ -1,10 +1,9 @@
-"""Pure: Services that lead nowhere, controllers that are refused, budgets and quotas that block, namespaces in a
-half-state.
-"""
+"""Pure: finds Services without endpoints, refused controllers, blocking budgets and quotas, and broken namespaces."""
 
 from collections.abc import Iterator
 
-from kubette.apimachinery.objects import Object
+from kubette.apimachinery import k8s, meta
+from kubette.client import resources
 from kubette.stdx.mappings import get_in
 from kubette.tools.doctor import reading
 from kubette.tools.doctor.facts import Facts
@@ -13,36 +12,36 @@ from kubette.tools.doctor.finding import ERROR, WARNING, Condition, Seen
 _YOUNG_S = 5.0  # what a controller may need for its first answer
 
 
-def _pods_of(facts: Facts, service: Object) -> list[Object]:
+def _pods_of(facts: Facts, service: k8s.Service) -> list[k8s.Pod]:
     selector = get_in(service, "spec", "selector") or {}
     namespace = service["metadata"].get("namespace")
-    inside = (pod for pod in facts.listed("pods") if pod["metadata"].get("namespace") == namespace)
+    inside = (pod for pod in facts.all(resources.PODS) if pod["metadata"].get("namespace") == namespace)
     return [pod for pod in inside if reading.matches(pod["metadata"].get("labels"), selector)]
 
 
-def _selecting(facts: Facts) -> Iterator[tuple[Object, list[Object]]]:
-    for service in facts.listed("services"):
+def _selecting(facts: Facts) -> Iterator[tuple[k8s.Service, list[k8s.Pod]]]:
+    for service in facts.all(resources.SERVICES):
         if get_in(service, "spec", "selector") and reading.age_s(service, facts.now) > _YOUNG_S:
             yield service, _pods_of(facts, service)
 
 
-def _where(service: Object) -> str:
+def _where(service: k8s.Service) -> str:
     return f"service/{service['metadata']['name']}{reading.in_namespace(service)}"
 
 
 def selects_nothing(facts: Facts) -> Iterator[Seen]:
     for service, pods in _selecting(facts):
         # The cluster's own DNS has a condition of its own.
-        if pods or reading.name(service) == "kube-system/kube-dns":
+        if pods or meta.key(service) == "kube-system/kube-dns":
             continue
         selector = service["spec"]["selector"]
         namespace = service["metadata"].get("namespace")
         typed = ",".join(f"{key}={value}" for key, value in selector.items())
         labels = {
             f"{k}={v}"
-            for p in facts.listed("pods")
+            for p in facts.all(resources.PODS)
             if p["metadata"].get("namespace") == namespace
-            for k, v in (p["metadata"].get("labels") or {}).items()
+            for k, v in meta.labels(p).items()
         }
         why = f"no pod in namespace {namespace} has the labels {typed}{reading.near(typed, labels)}"
         yield Seen(
@@ -58,8 +57,8 @@ def no_ready_endpoints(facts: Facts) -> Iterator[Seen]:
         alive = [p for p in pods if not p["metadata"].get("deletionTimestamp")]
         if (
             alive
-            and reading.name(service) != "kube-system/kube-dns"
-            and not any(reading.condition(p, "Ready").get("status") == "True" for p in alive)
+            and meta.key(service) != "kube-system/kube-dns"
+            and not any(meta.is_condition_true(p, "Ready") for p in alive)
         ):
             if all(reading.age_s(p, facts.now) > 20 for p in alive):
                 why = f"{len(alive)} pods have its labels, none of them is Ready"
@@ -74,7 +73,7 @@ def target_port(facts: Facts) -> Iterator[Seen]:
             (port, c) for p in pods[:1] for c in get_in(p, "spec", "containers") or [] for port in c.get("ports") or []
         ]
         numbers = {port.get("containerPort") for port, _ in declared}
-        names = {port.get("name") for port, _ in declared} - {None}
+        names = {port["name"] for port, _ in declared if port.get("name") is not None}
         for port in service["spec"].get("ports") or []:
             target = port.get("targetPort", port.get("port"))
             if isinstance(target, str) and not target.isdigit() and pods and target not in names:
@@ -88,10 +87,10 @@ def target_port(facts: Facts) -> Iterator[Seen]:
 
 def create_refused(facts: Facts) -> Iterator[Seen]:
     """ReplicaSets that may not make their pods."""
-    for owner in facts.listed("replicasets"):
+    for owner in facts.all(resources.REPLICASETS):
         failure = reading.condition(owner, "ReplicaFailure")
         if failure.get("status") == "True" and get_in(owner, "spec", "replicas"):
-            message = str(failure.get("message") or "")
+            message = failure.get("message") or ""
             why = "admission refuses its pods"
             remedy = f"kubectl describe replicaset {owner['metadata']['name']}{reading.in_namespace(owner)}"
             if "exceeded quota" in message:
@@ -121,7 +120,7 @@ def create_refused(facts: Facts) -> Iterator[Seen]:
 
 
 def progress(facts: Facts) -> Iterator[Seen]:
-    for deployment in facts.listed("deployments"):
+    for deployment in facts.all(resources.DEPLOYMENTS):
         condition = reading.condition(deployment, "Progressing")
         if condition.get("reason") == "ProgressDeadlineExceeded":
             name = f"deployment/{deployment['metadata']['name']}{reading.in_namespace(deployment)}"
@@ -130,13 +129,13 @@ def progress(facts: Facts) -> Iterator[Seen]:
 
 
 def budget_blocks(facts: Facts) -> Iterator[Seen]:
-    """A budget that no drain can ever satisfy; one that is only tight at this moment is no fault."""
-    for budget in facts.listed("poddisruptionbudgets"):
+    """Find budgets that no drain can ever satisfy. One that is only tight at the moment is no fault."""
+    for budget in facts.all(resources.PODDISRUPTIONBUDGETS):
         status = budget.get("status") or {}
         spec = budget.get("spec") or {}
-        expected = int(status.get("expectedPods") or 0)
-        healthy = int(status.get("currentHealthy") or 0)
-        desired = int(status.get("desiredHealthy") or 0)
+        expected = status.get("expectedPods") or 0
+        healthy = status.get("currentHealthy") or 0
+        desired = status.get("desiredHealthy") or 0
         if expected and not status.get("disruptionsAllowed") and desired >= expected:
             rule = (
                 f"minAvailable {spec['minAvailable']}"
@@ -153,7 +152,7 @@ def budget_blocks(facts: Facts) -> Iterator[Seen]:
 
 
 def quota_full(facts: Facts) -> Iterator[Seen]:
-    for quota in facts.listed("resourcequotas"):
+    for quota in facts.all(resources.RESOURCEQUOTAS):
         status = quota.get("status") or {}
         hard = status.get("hard") or {}
         used = status.get("used") or {}
@@ -169,9 +168,9 @@ def quota_full(facts: Facts) -> Iterator[Seen]:
 
 
 def default_account(facts: Facts) -> Iterator[Seen]:
-    accounts = {reading.name(account) for account in facts.listed("serviceaccounts")}
-    for namespace in facts.listed("namespaces") if facts.knows("serviceaccounts") else ():
-        name = reading.name(namespace)
+    accounts = {meta.key(account) for account in facts.all(resources.SERVICEACCOUNTS)}
+    for namespace in facts.all(resources.NAMESPACES) if facts.knows("serviceaccounts") else ():
+        name = meta.key(namespace)
         active = get_in(namespace, "status", "phase") == "Active"
         if active and f"{name}/default" not in accounts and reading.age_s(namespace, facts.now) > _YOUNG_S:
             what = f'error looking up service account {name}/default: serviceaccount "default" not found'
@@ -188,7 +187,7 @@ def default_account(facts: Facts) -> Iterator[Seen]:
 
 
 def namespace_stuck(facts: Facts) -> Iterator[Seen]:
-    for namespace in facts.listed("namespaces"):
+    for namespace in facts.all(resources.NAMESPACES):
         status = namespace.get("status") or {}
         since = facts.now - reading.moment(namespace["metadata"].get("deletionTimestamp") or "")
         told = [
@@ -204,7 +203,7 @@ def namespace_stuck(facts: Facts) -> Iterator[Seen]:
             )
         ]
         if status.get("phase") == "Terminating" and told and since > 60:
-            name = reading.name(namespace)
+            name = meta.key(namespace)
             yield Seen(
                 f"namespace/{name}",
                 f"Terminating: {told[-1].get('message')}",
