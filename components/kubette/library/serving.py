@@ -2,8 +2,8 @@
 
 import datetime
 import math
-from collections.abc import Callable, Collection, Mapping
-from typing import Any, cast
+from collections.abc import Callable, Collection
+from typing import cast
 
 from kubette.apimachinery import k8s, meta
 from kubette.apimachinery.objects import Kind
@@ -68,20 +68,17 @@ def booted_at(cluster_dir: layout.Layout) -> float:
 
 def wait_rolled_out(api: Api) -> None:
     """Wait until a new cluster has all the pods that `wait` looks at."""
-    _wait(
-        api,
-        resources.DEPLOYMENTS,
-        "",
-        "CoreDNS",
-        lambda found: all(_is_whole(one, "replicas", "updatedReplicas") for one in found),
-    )
-    _wait(
-        api,
-        resources.DAEMONSETS,
-        "",
-        "kube-proxy",
-        lambda found: all(_is_whole(one, "desiredNumberScheduled", "numberReady") for one in found),
-    )
+    _wait_whole(api, resources.DEPLOYMENTS, "CoreDNS", "replicas", "updatedReplicas")
+    _wait_whole(api, resources.DAEMONSETS, "kube-proxy", "desiredNumberScheduled", "numberReady")
+
+
+def _wait_whole(api: Api, resource: Resource[Kind], what: str, wanted: str, done: str) -> None:
+    def is_whole(workload: Kind) -> bool:
+        status = workload.get("status") or {}
+        is_observed = status.get("observedGeneration") == meta.generation(workload)
+        return bool(is_observed and status.get(done, 0) == status.get(wanted))
+
+    _wait(api, resource, "", what, lambda found: all(map(is_whole, found)))
 
 
 def have_leaders(leases: Collection[k8s.Lease], since: float) -> bool:
@@ -102,12 +99,6 @@ def runs(pod: k8s.Pod, since: float) -> bool:
         and meta.is_condition_true(pod, "Ready")
         and min(started, default=0) >= math.floor(since)
     )
-
-
-def _is_whole(workload: Mapping[str, Any], wanted: str, done: str) -> bool:
-    status = workload.get("status") or {}
-    is_observed = status.get("observedGeneration") == meta.generation(workload)
-    return bool(is_observed and status.get(done, 0) == status.get(wanted))
 
 
 def _ready(slices: Collection[k8s.EndpointSlice]) -> set[str]:

@@ -68,7 +68,7 @@ def without_item(flag: str, item: str, *, default: str = "", instead: str = "") 
 
 
 def strong_ciphers() -> Wish:
-    """Return those with forward secrecy that authenticate what they encrypt."""
+    """Require cipher suites with forward secrecy and authenticated encryption."""
     good = "TLS_ECDHE_ECDSA_WITH_AES_128_GCM_SHA256,TLS_ECDHE_RSA_WITH_AES_128_GCM_SHA256"
     return Wish(
         "tls-cipher-suites",

@@ -10,9 +10,9 @@ import re
 import resource
 import signal
 import threading
-from pathlib import Path
 
 from kubette.machines import client
+from kubette.tools import host_view
 from kubette.tools.chaos import aiming, names, targets
 from kubette.tools.chaos.fault import Fault
 from kubette.tools.chaos.targets import Process
@@ -24,10 +24,8 @@ PROOF_TIMEOUT_S = 10.0
 
 def _memory_bytes(process: Process) -> int:
     """Return the process's memory, including its share of shared pages."""
-    with contextlib.suppress(OSError):
-        if found := re.search(r"^Pss:\s*(\d+)", Path(f"/proc/{process.pid}/smaps_rollup").read_text(), re.MULTILINE):
-            return int(found[1]) << 10
-    return 0
+    found = re.search(r"^Pss:\s*(\d+)", host_view.read_text(f"/proc/{process.pid}/smaps_rollup"), re.MULTILINE)
+    return int(found[1]) << 10 if found else 0
 
 
 def _size(count: int) -> str:

@@ -8,8 +8,9 @@ import concurrent.futures
 import dataclasses
 import json
 import ssl
-from typing import Any
+from typing import Any, cast
 
+from kubette.apimachinery import k8s
 from kubette.component_base.crypto import tls
 from kubette.component_base.http import http_client
 from kubette.component_base.run import StartupError
@@ -86,6 +87,11 @@ def read_object(site: Site, path: str) -> dict[str, Any]:
     return {}
 
 
+def read_lease(site: Site, component: str) -> k8s.LeaseSpec:
+    lease = read_object(site, f"/apis/coordination.k8s.io/v1/namespaces/kube-system/leases/{component}")
+    return cast(k8s.LeaseSpec, lease.get("spec", {}))
+
+
 def leader(site: Site, component: str) -> str:
     """Return the leader's machine, after waiting for any election. Raises ChaosError."""
     if component not in (names.ETCD, *names.ELECTED):
@@ -119,7 +125,7 @@ def _etcd_leader(site: Site) -> str:
 
 def _renewer(site: Site, component: str, seen: set[str]) -> str:
     """Return the machine that renews the lease. A lease also names a dead holder, so only a renewal counts."""
-    lease = read_object(site, f"/apis/coordination.k8s.io/v1/namespaces/kube-system/leases/{component}").get("spec", {})
+    lease = read_lease(site, component)
     if renewed := lease.get("renewTime"):
         seen.add(renewed)
     return (

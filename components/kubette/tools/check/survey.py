@@ -102,9 +102,8 @@ class Survey:
             async with self._api() as api:
                 services, _ = await api.list_all(resources.SERVICES)
                 slices, _ = await api.list_all(resources.ENDPOINTSLICES)
-                nodes = {
-                    each["metadata"]["name"] for each in (await api.list_all(resources.NODES, metadata_only=True))[0]
-                }
+                listed, _ = await api.list_all(resources.NODES, metadata_only=True)
+                nodes = set(map(meta.name, listed))
         except rest.FAILURES as error:
             return Sight(unseen=[f"the API: {error}"])
         sight = Sight()

@@ -45,7 +45,7 @@ LISTED: tuple[Resource, ...] = (
     resources.PODDISRUPTIONBUDGETS,
     resources.CERTIFICATESIGNINGREQUESTS,
     NETWORKPOLICIES,
-    Resource("apiregistration.k8s.io", "v1", "apiservices", "APIService", namespaced=False),
+    resources.APISERVICES,
     Resource(
         "admissionregistration.k8s.io",
         "v1",

@@ -8,7 +8,7 @@ import os
 import re
 import sys
 from collections.abc import Mapping
-from dataclasses import dataclass, field
+from dataclasses import dataclass, field, replace
 from pathlib import Path
 from typing import Any
 
@@ -139,13 +139,9 @@ def of_all(pids: Mapping[str, int], wanted: Mapping[str, Wanted], timeout_s: flo
     for name, report in reports.items():
         for component in sorted(c for c in CONTROL_PLANE if _UNKNOWN_FLAG.search("\n".join(_words_of(report, c)))):
             usage = on_machines.run(pids[name], [component, "--help"], timeout_s).output
-            reports[name] = _with_program(reports[name], component, tuple(re.findall(r"--([a-z][a-z0-9-]+)", usage)))
+            flags = tuple(re.findall(r"--([a-z][a-z0-9-]+)", usage))
+            reports[name] = replace(reports[name], programs={**reports[name].programs, component: flags})
     return reports
-
-
-def _with_program(report: Report, component: str, flags: tuple[str, ...]) -> Report:
-    programs = {**report.programs, component: flags}
-    return Report(report.units, report.journals, report.containers, report.command_lines, programs, report.etcd)
 
 
 def _words_of(report: Report, component: str) -> tuple[str, ...]:
@@ -188,9 +184,7 @@ def _json(lines: list[str]) -> Any:
 
 
 def _containers(sections: Mapping[str, list[str]]) -> tuple[Container, ...]:
-    """Return the newest attempt of each container, and what the last two attempts wrote (a new one has written nothing
-    yet).
-    """
+    """Return each container's newest attempt with the last two logs, because a new attempt has written nothing."""
     newest: dict[tuple[str, str], dict[str, Any]] = {}
     for each in (_json(sections.get("containers", [])) or {}).get("containers") or []:
         labels = each["labels"]
@@ -198,26 +192,20 @@ def _containers(sections: Mapping[str, list[str]]) -> tuple[Container, ...]:
         if key not in newest or int(each["createdAt"]) > int(newest[key]["createdAt"]):
             newest[key] = each
     found = []
+    created: dict[tuple[str, str], list[int]] = {}
     for (uid, name), each in newest.items():
         labels = each["labels"]
         pod = labels["io.kubernetes.pod.name"]
         namespace = labels["io.kubernetes.pod.namespace"]
         log = sections.get(f"log /var/log/pods/{namespace}_{pod}_{uid}/{name}", [])
+        created.setdefault((pod, name), []).append(int(each["createdAt"]))
         attempt = int(each["metadata"].get("attempt", 0))
         stand_in = get_in(each, "annotations", "kubette.dev/stand-in", default="")
         found.append(
             Container(name, pod, namespace, each["state"], attempt, tuple(map(diagnosis.content, log)), stand_in)
         )
     # A static pod that was edited is a new pod: the newest of its name counts.
-    found.sort(
-        key=lambda c: (
-            -max(
-                int(e["createdAt"])
-                for (_, n), e in newest.items()
-                if n == c.name and e["labels"]["io.kubernetes.pod.name"] == c.pod
-            )
-        )
-    )
+    found.sort(key=lambda c: -max(created[c.pod, c.name]))
     return tuple({(c.namespace, c.pod, c.name): c for c in reversed(found)}.values())
 
 

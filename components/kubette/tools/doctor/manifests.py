@@ -33,13 +33,10 @@ def parse(path: str, text: str) -> Manifest:
         return Manifest(path, error=str(error))
     if not isinstance(document, dict):
         return Manifest(path, error="it is not a mapping: a Pod is expected")
+    problem = ""
     if document.get("kind") != "Pod" or document.get("apiVersion") != "v1":
-        return Manifest(
-            path,
-            cast(k8s.Pod, document),
-            f'expected a Pod of v1, got kind "{document.get("kind", "")}" of "{document.get("apiVersion", "")}"',
-        )
-    return Manifest(path, cast(k8s.Pod, document))
+        problem = f'expected a Pod of v1, got kind "{document.get("kind", "")}" of "{document.get("apiVersion", "")}"'
+    return Manifest(path, cast(k8s.Pod, document), problem)
 
 
 def read(path: str, text: str) -> Manifest:

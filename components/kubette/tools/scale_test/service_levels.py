@@ -1,4 +1,4 @@
-"""Pure: computes the service levels (kubernetes/community, sig-scalability/slos) from histograms and the test's data."""
+"""Pure: computes service levels (kubernetes/community, sig-scalability/slos) from histograms and the test's data."""
 
 import math
 import re

@@ -55,7 +55,7 @@ def is_elected(site: Site, component: str) -> bool:
         return False
     if any("--leader-elect=false" in process.command_line() for process in site.components(component)):
         return False
-    return bool(_renewed(site, component))
+    return bool(questions.read_lease(site, component).get("renewTime", ""))
 
 
 def wait_leader(site: Site, component: str, timeout_s: float) -> bool:
@@ -63,12 +63,7 @@ def wait_leader(site: Site, component: str, timeout_s: float) -> bool:
     renewals: set[str] = set()
     # The first value may be a stopped leader's, and the second is only the taking of the lease.
     for _ in polling.Attempts(timeout_s, _PAUSE_S):
-        renewals.add(_renewed(site, component))
+        renewals.add(questions.read_lease(site, component).get("renewTime", ""))
         if len(renewals - {""}) >= 3:
             return True
     return False
-
-
-def _renewed(site: Site, component: str) -> str:
-    lease = questions.read_object(site, f"/apis/coordination.k8s.io/v1/namespaces/kube-system/leases/{component}")
-    return str(lease.get("spec", {}).get("renewTime", ""))

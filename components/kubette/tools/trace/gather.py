@@ -16,6 +16,7 @@ from kubette.cluster.access import admin_kubeconfig
 from kubette.cluster.errors import CommandError
 from kubette.machines import layout, spec
 from kubette.stdx import go_yaml
+from kubette.tools import host_view
 from kubette.tools.trace import audit_records, etcd_log, story
 
 API_TIMEOUT_S = 10.0
@@ -126,10 +127,7 @@ def _file(cluster_dir: layout.Layout, machine: spec.Machine, style: str, compone
 
 
 def _flag(file: Path, flag: str) -> str:
-    try:
-        text = file.read_text()
-    except OSError:
-        return ""
+    text = host_view.read_text(str(file))
     found = re.search(rf"--{flag}=(\S+)", text)
     return found[1] if found else ""
 

@@ -92,27 +92,15 @@ def expired(facts: Facts) -> Iterator[Seen]:
     for machine in facts.machines:
         for certificate in _in_use(machine):
             if certificate.not_after <= facts.now:
-                what = (
-                    "x509: certificate has expired or is not yet valid: current time "
-                    + f"{_date(facts.now)} is after {_date(certificate.not_after)}"
-                )
-                yield Seen(
-                    machine.name,
-                    f"{certificate.path}: {what}",
-                    f"{certificate.subject} ended",
-                    _renewal(facts, certificate.path),
-                )
+                limit = f"after {_date(certificate.not_after)}"
+                why = f"{certificate.subject} ended"
             elif certificate.not_before > facts.now + 60:
-                what = (
-                    "x509: certificate has expired or is not yet valid: current time "
-                    + f"{_date(facts.now)} is before {_date(certificate.not_before)}"
-                )
-                yield Seen(
-                    machine.name,
-                    f"{certificate.path}: {what}",
-                    "the clock was ahead when it was made",
-                    _renewal(facts, certificate.path),
-                )
+                limit = f"before {_date(certificate.not_before)}"
+                why = "the clock was ahead when it was made"
+            else:
+                continue
+            what = f"x509: certificate has expired or is not yet valid: current time {_date(facts.now)} is {limit}"
+            yield Seen(machine.name, f"{certificate.path}: {what}", why, _renewal(facts, certificate.path))
 
 
 def expiring(facts: Facts) -> Iterator[Seen]:

@@ -90,29 +90,23 @@ def _version(text: str) -> releases.Release | None:
         return None
 
 
-def _image_tag(pod: k8s.Pod) -> str:
-    containers = get_in(pod, "spec", "containers") or [{}]
-    return str(containers[0].get("image", "")).rpartition(":")[2]
+def _versions(facts: Facts, label: str, *names: str) -> Iterator[tuple[k8s.Pod, str, releases.Release]]:
+    """Yield each pod whose label has one of these values, with its node and the release in its image's tag."""
+    for pod in facts.all(resources.PODS):
+        containers = get_in(pod, "spec", "containers") or [{}]
+        tag = str(containers[0].get("image", "")).rpartition(":")[2]
+        if meta.labels(pod).get(label) in names and (version := _version(tag)):
+            yield pod, get_in(pod, "spec", "nodeName") or "?", version
 
 
 def component_skew(facts: Facts) -> Iterator[Seen]:
-    apiserver = _version(facts.version)
-    for pod in facts.all(resources.PODS) if apiserver else ():
-        component = get_in(pod["metadata"], "labels", "component", default="")
-        version = (
-            _version(_image_tag(pod))
-            if component in LEADERS and pod["metadata"].get("namespace") == "kube-system"
-            else None
-        )
-        against = releases.component_skew(version, apiserver) if version and apiserver else ""
-        if version and against:
-            node = get_in(pod, "spec", "nodeName") or "?"
-            yield Seen(
-                node,
-                f"{component} {version} beside kube-apiserver {apiserver}",
-                f"{component} {against}",
-                "kubeadm upgrade plan",
-            )
+    if not (apiserver := _version(facts.version)):
+        return
+    for pod, node, version in _versions(facts, "component", *LEADERS):
+        if meta.namespace(pod) == "kube-system" and (against := releases.component_skew(version, apiserver)):
+            component = meta.labels(pod)["component"]
+            what = f"{component} {version} beside kube-apiserver {apiserver}"
+            yield Seen(node, what, f"{component} {against}", "kubeadm upgrade plan")
 
 
 def kubelet_skew(facts: Facts) -> Iterator[Seen]:
@@ -143,40 +137,22 @@ def kubelet_skew(facts: Facts) -> Iterator[Seen]:
 
 
 def proxy_skew(facts: Facts) -> Iterator[Seen]:
-    apiserver = _version(facts.version)
-    for pod in facts.all(resources.PODS) if apiserver else ():
-        if get_in(pod["metadata"], "labels", "k8s-app") != "kube-proxy":
-            continue
-        version = _version(_image_tag(pod))
-        if (
-            version
-            and apiserver
-            and (
-                releases.is_newer_line(version, apiserver)
-                or releases.is_newer_line(releases.oldest_kubelet(apiserver), version)
-            )
-        ):
+    if not (apiserver := _version(facts.version)):
+        return
+    for _, node, version in _versions(facts, "k8s-app", "kube-proxy"):
+        is_too_new = releases.is_newer_line(version, apiserver)
+        if is_too_new or releases.is_newer_line(releases.oldest_kubelet(apiserver), version):
             what = f"kube-proxy {version} beside kube-apiserver {apiserver}"
             why = (
                 f"kube-proxy must not be newer than kube-apiserver and may be at most {releases.KUBELET_LINES_BEHIND} "
                 "minor versions older"
             )
-            yield Seen(
-                get_in(pod, "spec", "nodeName") or "?",
-                what,
-                why,
-                "kubectl -n kube-system set image daemonset/kube-proxy kube-proxy=registry.k8s.io/kube-proxy:"
-                + str(apiserver),
-            )
+            image = f"registry.k8s.io/kube-proxy:{apiserver}"
+            yield Seen(node, what, why, f"kubectl -n kube-system set image daemonset/kube-proxy kube-proxy={image}")
 
 
 def apiservers_skew(facts: Facts) -> Iterator[Seen]:
-    versions = {}
-    for pod in facts.all(resources.PODS):
-        if get_in(pod["metadata"], "labels", "component") == "kube-apiserver" and (
-            version := _version(_image_tag(pod))
-        ):
-            versions[version] = get_in(pod, "spec", "nodeName") or "?"
+    versions = {version: node for _, node, version in _versions(facts, "component", "kube-apiserver")}
     if versions and max(versions).minor - min(versions).minor > 1:
         oldest = min(versions)
         newest = max(versions)

@@ -49,23 +49,14 @@ def down(facts: Facts) -> Iterator[Seen]:
         yield Seen("etcd", f"etcdserver: no leader ({answers[0][1].error})", why, remedy)
         return
     for machine, etcd in answers:
-        if not machine.flags("etcd"):
-            why = (
-                "the external etcd does not respond at "
-                f"{machine.flags('kube-apiserver').get('etcd-servers')}, so kube-apiserver cannot read or "
-                "write"
-            )
-            yield Seen(
-                machine.name, etcd.error, why, "on the machine of etcd: systemctl status etcd; journalctl -u etcd -n 20"
-            )
-            continue
-        why = "etcd does not respond on this machine, so kube-apiserver cannot read or write"
-        yield Seen(
-            machine.name,
-            etcd.error,
-            why,
-            "crictl ps -a --name etcd; crictl logs ID" if facts.style == "kubeadm" else "journalctl -u etcd -n 20",
-        )
+        if machine.flags("etcd"):
+            why = "etcd does not respond on this machine"
+            is_pod = facts.style == "kubeadm"
+            remedy = "crictl ps -a --name etcd; crictl logs ID" if is_pod else "journalctl -u etcd -n 20"
+        else:
+            why = f"the external etcd does not respond at {machine.flags('kube-apiserver').get('etcd-servers')}"
+            remedy = "on the machine of etcd: systemctl status etcd; journalctl -u etcd -n 20"
+        yield Seen(machine.name, etcd.error, f"{why}, so kube-apiserver cannot read or write", remedy)
 
 
 def emptied(facts: Facts) -> Iterator[Seen]:

@@ -66,18 +66,14 @@ def _state(name: str, unit: dict[str, str]) -> str:
 
 
 def _stopped(machine: Machine, name: str, unit: dict[str, str], effect: str) -> Seen:
-    told = reading.last_error(machine.journals.get(name, ()))
     if unit["ActiveState"] == "inactive":
-        return Seen(
-            machine.name, _state(name, unit), f"it was stopped, or never started: {effect}", f"systemctl start {name}"
-        )
-    why = f"it exits as soon as it starts: {told or 'its journal says why'}"
-    return Seen(
-        machine.name,
-        _state(name, unit),
-        f"{why}; {effect}",
-        f"journalctl -u {name} -n 20, repair what it names, then: systemctl restart {name}",
-    )
+        why = f"it was stopped, or never started: {effect}"
+        remedy = f"systemctl start {name}"
+    else:
+        told = reading.last_error(machine.journals.get(name, ()))
+        why = f"it exits as soon as it starts: {told or 'its journal says why'}; {effect}"
+        remedy = f"journalctl -u {name} -n 20, repair what it names, then: systemctl restart {name}"
+    return Seen(machine.name, _state(name, unit), why, remedy)
 
 
 def kubelet_config(facts: Facts) -> Iterator[Seen]:
