@@ -57,7 +57,7 @@ class Run:
 
 
 def lock(folder: Path, wait: bool = True) -> int:
-    """Return the descriptor that holds it. Raises BlockingIOError instead of waiting."""
+    """Lock a directory, and return the descriptor. Raises BlockingIOError instead of waiting."""
     fd = os.open(folder, os.O_RDONLY | os.O_DIRECTORY | os.O_CLOEXEC)
     try:
         fcntl.flock(fd, fcntl.LOCK_EX | (0 if wait else fcntl.LOCK_NB))

@@ -67,7 +67,7 @@ def _port_of(service: k8s.Service | None) -> int:
 
 
 def _choose_port(requested: int, current: int) -> int:
-    """Return the port is part of every image's name, so the registry keeps its port, and starts with a free one."""
+    """The port is part of every image's name, so the registry keeps its port, and starts with a free one."""
     if current and requested in (0, current):
         return current
     ports = [requested] if requested else range(DEFAULT_PORT, DEFAULT_PORT + PORTS_TRIED)

@@ -24,7 +24,7 @@ async def newest_revision(api: rest.Client) -> int:
 
 
 async def oldest_revision(api: rest.Client, gone: int = 0) -> int:
-    """Return the first after `gone` that is not compacted."""
+    """Return the first revision after `gone` that is not compacted."""
     kept = await newest_revision(api)
     while kept - gone > 1:
         middle = (gone + kept) // 2

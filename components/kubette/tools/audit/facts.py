@@ -46,8 +46,8 @@ class Process:
 
 @dataclass(frozen=True, slots=True)
 class Machine:
-    """Return `files` has them by what they are for: `pki`, `cni`, `admin`, `etcd data`, `COMPONENT
-    start|config|kubeconfig`, `kubelet authority`.
+    """`files` has them by what they are for: `pki`, `cni`, `admin`, `etcd data`, `COMPONENT start|config|kubeconfig`,
+    `kubelet authority`.
     """
 
     name: str

@@ -48,11 +48,8 @@ class Site:
 
     def machines(self) -> dict[str, tuple[str, int]]:
         """State and PID 1 of those that have power. Raises ControlError."""
-        return {
-            each["name"]: (each["state"], each["pid"])
-            for each in host_view.status(self.cluster_dir)["machines"]
-            if each["pid"]
-        }
+        machines = host_view.status(self.cluster_dir)["machines"]
+        return {each["name"]: (each["state"], each["pid"]) for each in machines if each["pid"]}
 
     @property
     def place(self) -> layout.Layout:

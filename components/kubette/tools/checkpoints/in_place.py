@@ -193,7 +193,7 @@ class _Rollback:
             machine_images.restore_catalogue(self._live.cluster_dir, name, wanted)
 
     def _remove_volumes(self) -> None:
-        """Return the provisioner deletes a directory when its volume is released, which a rollback does not wait for."""
+        """The provisioner deletes a directory when its volume is released, which a rollback does not wait for."""
         base, _, last = facts.VOLUMES.rpartition("/")
         for name in self._live.init_pids:
             before = self._wanted.facts[name]

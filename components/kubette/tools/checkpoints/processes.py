@@ -30,7 +30,7 @@ class Processes:
         return [f"{self._proc}/{pid}" for pid in self._pids()]
 
     def facts(self) -> dict[str, str]:
-        """Return the children that a container or a service forks come and go, and are its own business."""
+        """The children that a container or a service forks come and go, and are its own business."""
         found = {pid: status for pid in self._pids() if (status := self._status(pid))}
         return {
             _thing(pid, status): f"{status.started} {status.state in 'Tt'}"

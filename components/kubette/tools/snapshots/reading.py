@@ -12,9 +12,7 @@ from kubette.tools.snapshots.member import Member
 
 
 def read(machine: str, files: Mapping[str, File]) -> Member:
-    """Return the member of a machine, by its files. Raises CommandError when there is none, or one that cannot be
-    handled.
-    """
+    """Read a machine's member from its files. Raises CommandError if it has none that we can handle."""
     command = manifests.commands(files, {}).get("etcd")
     if command is None:
         raise CommandError(f'machine "{machine}" has no etcd: neither {MANIFESTS}/etcd.yaml nor an etcd.service')

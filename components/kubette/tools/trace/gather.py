@@ -185,7 +185,7 @@ def _may_concern_any(line: bytes) -> bool:
 
 
 def _log_files(path: Path) -> list[Path]:
-    """Return the log and those it was before, the oldest first."""
+    """Return the log and its rotated files, the oldest first."""
     return [*sorted(path.parent.glob(f"{path.stem}-*{path.suffix}")), path]
 
 

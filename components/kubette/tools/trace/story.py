@@ -78,7 +78,7 @@ class Step:
 
 
 def etcd_key(obj: k8s.KubeObject) -> str:
-    """Return where the API server keeps it."""
+    """Return the key under which the API server stores the object."""
     kind = obj["kind"].lower()
     return f"/registry/{kind}s/{meta.namespace(obj)}/{meta.name(obj)}"
 
