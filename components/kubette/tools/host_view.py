@@ -1,19 +1,20 @@
 """Looks at a running cluster from the host, through its supervisor and /proc."""
 
 from pathlib import Path
-from typing import Any
 
 from kubette.machines import client, layout
+from kubette.machines.statuses import SupervisorStatus
 
 
-def status(cluster_dir: layout.Layout) -> dict[str, Any]:
+def status(cluster_dir: layout.Layout) -> SupervisorStatus:
     with client.Control(cluster_dir) as control:
         return control.status()
 
 
 def running_machines(cluster_dir: layout.Layout) -> dict[str, int]:
     """Return the PID 1 of each running machine."""
-    return {each["name"]: each["pid"] for each in status(cluster_dir)["machines"] if each["state"] == "running"}
+    with client.Control(cluster_dir) as control:
+        return control.init_pids()
 
 
 def read_text(path: str) -> str:

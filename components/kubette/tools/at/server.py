@@ -9,7 +9,6 @@ import secrets
 import ssl
 from collections.abc import AsyncIterator
 from pathlib import Path
-from typing import Any
 
 import aiohttp
 import orjson
@@ -27,7 +26,7 @@ HOST = "127.0.0.1"
 
 
 @contextlib.asynccontextmanager
-async def serving(past: Past, folder: Path) -> AsyncIterator[dict[str, Any]]:
+async def serving(past: Past, folder: Path) -> AsyncIterator[kubeconfigs.Kubeconfig]:
     """Returns the kubeconfig that leads there. `folder` is private, and takes the key."""
     now = datetime.datetime.fromtimestamp(SYSTEM_CLOCK.host_wall(), datetime.UTC)
     token = secrets.token_urlsafe()

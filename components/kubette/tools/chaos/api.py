@@ -40,7 +40,7 @@ class Fault:
 
     @property
     def machine(self) -> str:
-        """Return the first of `machines`, which is usually the only one."""
+        """The first of `machines`, which is usually the only one."""
         return self.machines[0] if self.machines else ""
 
     def heal(self) -> None:

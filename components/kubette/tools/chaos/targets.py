@@ -12,6 +12,7 @@ from typing import Any, TypeVar
 
 from kubette.machines import client, layout, spec
 from kubette.machines.isolation import namespaces, processes
+from kubette.machines.statuses import MachineStatus
 from kubette.stdx.polling import POLL_S_MAX as POLL_S_MAX
 from kubette.stdx.polling import POLL_S_MIN as POLL_S_MIN
 from kubette.stdx.polling import wait_for as wait_for
@@ -138,11 +139,11 @@ class Site:
     def cluster(self) -> spec.Cluster:
         return self.cluster_dir.load()
 
-    def call(self, method: str, **params: Any) -> Any:
+    def call(self, method: str, **params: object) -> Any:
         with client.Control(self.cluster_dir) as control:
             return control.call(method, **params)
 
-    def machines(self) -> dict[str, dict[str, Any]]:
+    def machines(self) -> dict[str, MachineStatus]:
         """Their lines of `kubette status -o json`."""
         return {each["name"]: each for each in self.call("Status")["machines"]}
 
@@ -158,7 +159,7 @@ class Site:
         status = self.machines()[machine]
         if status["state"] != "running":
             raise names.ChaosError(f'machine "{machine}" is {status["state"]}')
-        return int(status["pid"])
+        return status["pid"]
 
     def switch(self) -> str:
         """Its network namespace, the only one that the supervisor holds open.

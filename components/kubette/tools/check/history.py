@@ -52,7 +52,7 @@ class Call(NamedTuple):
 
     @property
     def value(self) -> str | None:
-        """Return what a write leaves."""
+        """The value that a write leaves."""
         value: str | None = self.argument[1] if self.kind == "cas" else self.argument
         return value
 

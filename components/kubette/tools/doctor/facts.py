@@ -11,6 +11,7 @@ from typing import Any, cast
 from kubette.apimachinery import k8s, meta
 from kubette.apimachinery.objects import Kind, Object
 from kubette.client.resources import Resource
+from kubette.machines.statuses import GatewayStatus
 from kubette.stdx.mappings import get_in
 from kubette.tools.log_check.incidents import Incident
 
@@ -161,7 +162,7 @@ class Facts:
     machines: tuple[Machine, ...] = ()
     objects: Mapping[str, list[Object]] | None = None
     api_error: str = ""
-    surroundings: Mapping[str, Any] = field(default_factory=dict)  # what the gateway reports
+    surroundings: GatewayStatus = field(default_factory=GatewayStatus)  # what the gateway reports
     disk_fault: str = ""  # why nothing can be written to the cluster's directory on the host
     disk_remedy: str = ""
     operations: tuple[Mapping[str, Any], ...] = ()  # the unfinished ones, as `kubette status` lists them

@@ -7,9 +7,7 @@ Everything that cannot be had is left out; nothing here judges.
 import asyncio
 import os
 import stat
-from collections.abc import Mapping
 from pathlib import Path
-from typing import Any
 
 from kubette.apimachinery.objects import Kind, Object
 from kubette.client import kubeconfig, resources, rest
@@ -19,6 +17,7 @@ from kubette.cluster.errors import CommandError
 from kubette.cluster.operations import report as operations
 from kubette.machines import layout, os_errors, spec
 from kubette.machines.disk import clocks
+from kubette.machines.statuses import GatewayStatus, MachineStatus
 from kubette.tools import host_view
 from kubette.tools.doctor import machine_files, machine_report, manifests, pki
 from kubette.tools.doctor.facts import MANIFESTS, NETWORKPOLICIES, Facts, File, Machine
@@ -65,8 +64,8 @@ LISTED: tuple[Resource, ...] = (
 
 def gather(cluster_dir: layout.Layout, cluster: spec.Cluster) -> Facts:
     """Everything about a cluster, in a second or two."""
-    states: dict[str, dict[str, Any]] = {}
-    surroundings: dict[str, Any] = {}
+    states: dict[str, MachineStatus] = {}
+    surroundings: GatewayStatus = {}
     if cluster_dir.is_running():
         status = host_view.status(cluster_dir)
         states = {each["name"]: each for each in status["machines"]}
@@ -100,7 +99,7 @@ def gather(cluster_dir: layout.Layout, cluster: spec.Cluster) -> Facts:
 
 
 def _machine(
-    root: Path, machine: spec.Machine, state: Mapping[str, Any] | None, report: machine_report.Report | None
+    root: Path, machine: spec.Machine, state: MachineStatus | None, report: machine_report.Report | None
 ) -> Machine:
     files = machine_files.read(root)
     certificates, keys = pki.read({path: file.text for path, file in files.items() if file.text})
@@ -109,7 +108,7 @@ def _machine(
         machine.name,
         machine.role,
         machine.address,
-        str(state["state"]) if state else "off",
+        state["state"] if state else "off",
         str(state["reason"] or "") if state else "",
         files,
         _folders(root),

@@ -85,7 +85,7 @@ class Exercise:
 
     @property
     def topic(self) -> str:
-        """Return the subject of the first row, in one word."""
+        """The subject of the first row, in one word."""
         return _TOPICS[self.rows[0][0]]
 
     doctor: str = ""

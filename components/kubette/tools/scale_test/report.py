@@ -1,4 +1,4 @@
-"""The report of a scale test as text."""
+"""Pure: the report of a scale test as text."""
 
 from typing import TypedDict
 

@@ -3,7 +3,7 @@
 import asyncio
 import contextlib
 import signal
-from collections.abc import Callable
+from collections.abc import Callable, Mapping, Sequence
 from typing import Any
 
 from kubette.cluster import fault_journal
@@ -58,7 +58,7 @@ class MachineWatch:
         for name in (each["name"] for each in machines if each["state"] == "off"):
             self._lose_power(name, now)
 
-    def _ask(self) -> tuple[list[Thing], list[Thing]]:
+    def _ask(self) -> tuple[Sequence[Mapping[str, Any]], list[Thing]]:
         """Return the machines, and the faults in force."""
         try:
             status = host_view.status(self._cluster_dir)
@@ -176,5 +176,5 @@ def _ending(unit: Unit) -> str:
     return f"exited with code {status}" if unit.get("ExecMainCode") else "was not started"
 
 
-def _machine(status: Thing) -> Thing:
+def _machine(status: Mapping[str, object]) -> Thing:
     return {"kind": "machine", **{name: status[name] for name in ("name", "role", "address", "state", "reason")}}
