@@ -9,7 +9,6 @@ import secrets
 import ssl
 from collections.abc import AsyncIterator
 from pathlib import Path
-from typing import Any
 
 import aiohttp
 import orjson
@@ -27,7 +26,7 @@ HOST = "127.0.0.1"
 
 
 @contextlib.asynccontextmanager
-async def serving(past: Past, folder: Path) -> AsyncIterator[dict[str, Any]]:
+async def serving(past: Past, folder: Path) -> AsyncIterator[kubeconfigs.Kubeconfig]:
     """Returns the kubeconfig that leads there. `folder` is private, and takes the key."""
     now = datetime.datetime.fromtimestamp(SYSTEM_CLOCK.host_wall(), datetime.UTC)
     token = secrets.token_urlsafe()
@@ -87,7 +86,7 @@ async def _answer(past: Past, request: web.BaseRequest) -> web.StreamResponse:
 async def _replay(
     past: Past, request: web.BaseRequest, target: paths.Target, params: dict[str, str], accept: str
 ) -> web.StreamResponse:
-    """A watch tells what came after. One that names no revision begins with what there was."""
+    """Serve a watch of the later changes. A watch without a revision begins with the existing objects."""
     first = b""
     if params.get("resourceVersion", "0") in ("", "0"):
         then = await past.collection(

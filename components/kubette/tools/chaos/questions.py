@@ -8,8 +8,9 @@ import concurrent.futures
 import dataclasses
 import json
 import ssl
-from typing import Any
+from typing import Any, cast
 
+from kubette.apimachinery import k8s
 from kubette.component_base.crypto import tls
 from kubette.component_base.http import http_client
 from kubette.component_base.run import StartupError
@@ -41,7 +42,7 @@ def _ask(process: Process, url: str, context: ssl.SSLContext, body: bytes | None
 
 
 def _ask_etcd(member: Process, path: str, request: dict[str, Any]) -> dict[str, Any]:
-    """By the member's own flags and certificate; empty for no answer."""
+    """Ask a member, using its own flags and certificate. Return an empty dict if it does not respond."""
     flags = reading.flags_of(member.command_line())
     url = flags.get("listen-client-urls", "http://127.0.0.1:2379").split(",")[0]
     pair = [f"/proc/{member.pid}/root/{flags[name]}" if flags.get(name) else "" for name in ("cert-file", "key-file")]
@@ -65,7 +66,7 @@ def etcd_version(member: Process) -> str:
 
 
 def read_object(site: Site, path: str) -> dict[str, Any]:
-    """From the first API server that has it; empty when none does."""
+    """Return the object from the first API server that has it, or an empty dict."""
     from kubette.apimachinery.status import ApiError
     from kubette.client import kubeconfig, rest, transport
 
@@ -86,8 +87,13 @@ def read_object(site: Site, path: str) -> dict[str, Any]:
     return {}
 
 
+def read_lease(site: Site, component: str) -> k8s.LeaseSpec:
+    lease = read_object(site, f"/apis/coordination.k8s.io/v1/namespaces/kube-system/leases/{component}")
+    return cast(k8s.LeaseSpec, lease.get("spec", {}))
+
+
 def leader(site: Site, component: str) -> str:
-    """The machine of the one that leads now; an election that is under way is waited for. Raises ChaosError."""
+    """Return the leader's machine, after waiting for any election. Raises ChaosError."""
     if component not in (names.ETCD, *names.ELECTED):
         raise names.ChaosError(f"{component} has no leader")
     if not site.components(component):
@@ -118,8 +124,8 @@ def _etcd_leader(site: Site) -> str:
 
 
 def _renewer(site: Site, component: str, seen: set[str]) -> str:
-    """A lease names its holder also after his death: only a renewal shows that he lives."""
-    lease = read_object(site, f"/apis/coordination.k8s.io/v1/namespaces/kube-system/leases/{component}").get("spec", {})
+    """Return the machine that renews the lease. A lease also names a dead holder, so only a renewal counts."""
+    lease = read_lease(site, component)
     if renewed := lease.get("renewTime"):
         seen.add(renewed)
     return (
@@ -128,7 +134,7 @@ def _renewer(site: Site, component: str, seen: set[str]) -> str:
 
 
 def serves(process: Process) -> bool:
-    """Whether a component does its work; true of any other process."""
+    """Return whether a component does its work. Any other process counts as serving."""
     if not process.is_component:
         return True
     if process.name == names.ETCD:

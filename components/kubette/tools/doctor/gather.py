@@ -7,20 +7,20 @@ Everything that cannot be had is left out; nothing here judges.
 import asyncio
 import os
 import stat
-from collections.abc import Mapping
 from pathlib import Path
-from typing import Any
 
-from kubette.apimachinery.objects import Object
+from kubette.apimachinery.objects import Kind, Object
 from kubette.client import kubeconfig, resources, rest
 from kubette.client.resources import Resource
 from kubette.cluster.access import admin_kubeconfig
 from kubette.cluster.errors import CommandError
 from kubette.cluster.operations import report as operations
-from kubette.machines import client, layout, os_errors, spec
+from kubette.machines import layout, os_errors, spec
 from kubette.machines.disk import clocks
+from kubette.machines.statuses import GatewayStatus, MachineStatus
+from kubette.tools import host_view
 from kubette.tools.doctor import machine_files, machine_report, manifests, pki
-from kubette.tools.doctor.facts import MANIFESTS, Facts, File, Machine
+from kubette.tools.doctor.facts import MANIFESTS, NETWORKPOLICIES, Facts, File, Machine
 from kubette.tools.log_check import reader
 
 SCRIPT_TIMEOUT_S = 30.0
@@ -43,8 +43,8 @@ LISTED: tuple[Resource, ...] = (
     resources.RESOURCEQUOTAS,
     resources.PODDISRUPTIONBUDGETS,
     resources.CERTIFICATESIGNINGREQUESTS,
-    Resource("networking.k8s.io", "v1", "networkpolicies", "NetworkPolicy"),
-    Resource("apiregistration.k8s.io", "v1", "apiservices", "APIService", namespaced=False),
+    NETWORKPOLICIES,
+    resources.APISERVICES,
     Resource(
         "admissionregistration.k8s.io",
         "v1",
@@ -64,11 +64,10 @@ LISTED: tuple[Resource, ...] = (
 
 def gather(cluster_dir: layout.Layout, cluster: spec.Cluster) -> Facts:
     """Everything about a cluster, in a second or two."""
-    states: dict[str, dict[str, Any]] = {}
-    surroundings: dict[str, Any] = {}
+    states: dict[str, MachineStatus] = {}
+    surroundings: GatewayStatus = {}
     if cluster_dir.is_running():
-        with client.Control(cluster_dir) as control:
-            status = control.status()
+        status = host_view.status(cluster_dir)
         states = {each["name"]: each for each in status["machines"]}
         surroundings = status.get("gateway") or {}
     wanted = {m.name: machine_report.Wanted(cluster.style, m.role == "control-plane") for m in cluster.nodes}
@@ -100,7 +99,7 @@ def gather(cluster_dir: layout.Layout, cluster: spec.Cluster) -> Facts:
 
 
 def _machine(
-    root: Path, machine: spec.Machine, state: Mapping[str, Any] | None, report: machine_report.Report | None
+    root: Path, machine: spec.Machine, state: MachineStatus | None, report: machine_report.Report | None
 ) -> Machine:
     files = machine_files.read(root)
     certificates, keys = pki.read({path: file.text for path, file in files.items() if file.text})
@@ -109,7 +108,7 @@ def _machine(
         machine.name,
         machine.role,
         machine.address,
-        str(state["state"]) if state else "off",
+        state["state"] if state else "off",
         str(state["reason"] or "") if state else "",
         files,
         _folders(root),
@@ -144,7 +143,7 @@ def _folders(root: Path) -> dict[str, File]:
 
 
 def _api(cluster_dir: layout.Layout, cluster: spec.Cluster) -> tuple[dict[str, list[Object]] | None, str, str]:
-    """The lists, the API server's version, and what was refused, or why there is no answer."""
+    """Return the lists, the API server's version, and what was refused, or why there is no answer."""
     try:
         return asyncio.run(_ask(admin_kubeconfig.of_cluster(cluster_dir, cluster)))
     except (*rest.FAILURES, CommandError) as error:
@@ -169,8 +168,8 @@ async def _ask(path: Path) -> tuple[dict[str, list[Object]], str, str]:
         return listed, str(version.get("gitVersion", "")), next(iter(refusals), "")
 
 
-async def _list(api: rest.Client, resource: Resource) -> list[Object] | str:
-    """The objects, or why there are none to be had."""
+async def _list(api: rest.Client, resource: Resource[Kind]) -> list[Kind] | str:
+    """Return the objects, or why there are none to be had."""
     try:
         return (await api.list_all(resource))[0]
     except rest.FAILURES as error:

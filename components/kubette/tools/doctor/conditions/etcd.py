@@ -16,7 +16,7 @@ def _answers(facts: Facts) -> list[tuple[Machine, Etcd]]:
 
 
 def _told(facts: Facts) -> Etcd | None:
-    """The fullest answer."""
+    """Return the most complete of the machines' reports on etcd."""
     answered = [etcd for _, etcd in _answers(facts) if not etcd.error]
     return max(answered, key=lambda etcd: len(etcd.statuses), default=None)
 
@@ -49,27 +49,18 @@ def down(facts: Facts) -> Iterator[Seen]:
         yield Seen("etcd", f"etcdserver: no leader ({answers[0][1].error})", why, remedy)
         return
     for machine, etcd in answers:
-        if not machine.flags("etcd"):
-            why = (
-                "the external etcd does not respond at "
-                f"{machine.flags('kube-apiserver').get('etcd-servers')}, so kube-apiserver cannot read or "
-                "write"
-            )
-            yield Seen(
-                machine.name, etcd.error, why, "on the machine of etcd: systemctl status etcd; journalctl -u etcd -n 20"
-            )
-            continue
-        why = "etcd does not respond on this machine, so kube-apiserver cannot read or write"
-        yield Seen(
-            machine.name,
-            etcd.error,
-            why,
-            "crictl ps -a --name etcd; crictl logs ID" if facts.style == "kubeadm" else "journalctl -u etcd -n 20",
-        )
+        if machine.flags("etcd"):
+            why = "etcd does not respond on this machine"
+            is_pod = facts.style == "kubeadm"
+            remedy = "crictl ps -a --name etcd; crictl logs ID" if is_pod else "journalctl -u etcd -n 20"
+        else:
+            why = f"the external etcd does not respond at {machine.flags('kube-apiserver').get('etcd-servers')}"
+            remedy = "on the machine of etcd: systemctl status etcd; journalctl -u etcd -n 20"
+        yield Seen(machine.name, etcd.error, f"{why}, so kube-apiserver cannot read or write", remedy)
 
 
 def emptied(facts: Facts) -> Iterator[Seen]:
-    """It works, and knows nothing of the cluster whose machines and certificates are there."""
+    """Find an etcd that works, but has none of this cluster's data."""
     for machine, etcd in _answers(facts):
         if etcd.lacks:
             why = (
@@ -252,7 +243,7 @@ def data_dir_open(facts: Facts) -> Iterator[Seen]:
 
 
 def _host_path(machine: Machine, inside: str) -> str:
-    """Where the machine keeps what the container calls `inside`."""
+    """Return where the machine keeps what the container calls `inside`."""
     manifest = machine.manifest("etcd")
     if manifest is None or not manifest.document:
         return inside
