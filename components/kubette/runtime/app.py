@@ -97,7 +97,7 @@ def _handler(grpc: ModuleType, method: services.Method, implementation: Callable
         except CriError as error:
             await fail(context, error)
         except TimeoutError as error:
-            await fail(context, CriError("DEADLINE_EXCEEDED", f"{error or 'context deadline exceeded'}"))
+            await fail(context, CriError("DEADLINE_EXCEEDED", str(error) or "context deadline exceeded"))
         except (OSError, init_client.InitError) as error:
             await fail(context, CriError("UNKNOWN", str(error)))
         return None

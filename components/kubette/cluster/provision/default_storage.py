@@ -21,7 +21,7 @@ def offer(kubeconfig: Path) -> None:
     except rest.FAILURES as error:
         raise PhaseError(
             "kube-apiserver",
-            f"cannot write the default StorageClass and the metrics API: {error or type(error).__name__}",
+            f"cannot write the default StorageClass and the metrics API: {str(error) or type(error).__name__}",
             [],
         ) from error
 

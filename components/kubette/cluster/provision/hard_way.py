@@ -135,7 +135,7 @@ class HardWay(BringUp):
             asyncio.run(self._apply_objects())
         except rest.FAILURES as error:
             raise PhaseError(
-                "kube-apiserver", f"cannot write the cluster's first objects: {error or type(error).__name__}", []
+                "kube-apiserver", f"cannot write the cluster's first objects: {str(error) or type(error).__name__}", []
             ) from error
         for machine in self.cluster.machines:
             node_labels.apply(self._cluster_dir.kubeconfig, machine.name, _labels(machine))

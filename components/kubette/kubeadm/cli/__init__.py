@@ -165,7 +165,7 @@ def _failed(error: Exception) -> int:
         from kubette.kubeadm.phases.context import PhaseError
 
         if not isinstance(failure, PhaseError):
-            text = f"error: {failure or type(failure).__name__}"
+            text = f"error: {str(failure) or type(failure).__name__}"
         elif failure.findings:
             code = 2
             text = f"{failure.findings}\n{_prefix()}{failure.short}" if _prefix() else text

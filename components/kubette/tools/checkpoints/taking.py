@@ -64,7 +64,7 @@ async def _what_serves(cluster_dir: layout.Layout) -> tuple[list[str], bool]:
             pods, _ = await api.list_all(resources.PODS)
             leases, _ = await api.list_all(resources.LEASES, "kube-system")
     except rest.FAILURES as error:
-        raise CommandError(f"the API does not respond: {error or type(error).__name__}") from None
+        raise CommandError(f"the API does not respond: {str(error) or type(error).__name__}") from None
     machines = {machine.name for machine in cluster.machines}
     ready = [pod for pod in pods if pod["spec"].get("nodeName") in machines and meta.is_condition_true(pod, "Ready")]
     held = {meta.name(lease) for lease in leases if get_in(lease, "spec", "holderIdentity")}

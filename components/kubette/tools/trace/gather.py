@@ -63,7 +63,7 @@ def records(cluster_dir: layout.Layout, cluster: spec.Cluster, kind: str, namesp
     except status.ApiError as error:
         raise CommandError(str(error)) from None
     except rest.FAILURES as error:
-        raise CommandError(f"cannot ask the API server: {error or type(error).__name__}") from error
+        raise CommandError(f"cannot ask the API server: {str(error) or type(error).__name__}") from error
     objects = [pod, *owners]
     audit, begins, trouble = _audit(cluster_dir, cluster, [meta.name(one) for one in objects])
     keys = {story.etcd_key(one) for one in objects}
