@@ -29,3 +29,16 @@ def test_the_exec_helper_imports_nothing_that_slows_a_fork() -> None:
     source = "import sys; old = set(sys.modules); import kubette.runtime.exec_helper; print(*set(sys.modules) - old)"
     imported = subprocess.check_output([sys.executable, "-c", source], text=True).split()
     assert {"asyncio", "logging", "random", "ssl", "threading"}.isdisjoint(imported)
+
+
+@pytest.mark.parametrize(
+    "library",
+    ["", "malloc_trim=int, sbrk=lambda _: 1 << 30, malloc=lambda _: 0"],
+    ids=["not glibc", "out of memory"],
+)
+def test_a_heap_whose_holes_cannot_be_filled_is_still_frozen(library):
+    source = (
+        "import gc, sys, types; from kubette.kernel import libc, shared_heap; vars(sys).pop('_clear_type_cache', 0);"
+        f"libc.library = lambda: types.SimpleNamespace({library}); shared_heap.seal(); print(gc.get_freeze_count() > 0)"
+    )
+    assert subprocess.check_output([sys.executable, "-c", source], text=True) == "True\n"

@@ -110,6 +110,7 @@ CERTIFICATESIGNINGREQUESTS: Resource[k8s.CertificateSigningRequest] = Resource(
 LEASES: Resource[k8s.Lease] = Resource("coordination.k8s.io", "v1", "leases", "Lease")
 ENDPOINTSLICES: Resource[k8s.EndpointSlice] = Resource("discovery.k8s.io", "v1", "endpointslices", "EndpointSlice")
 IPADDRESSES: Resource[k8s.IPAddress] = Resource("networking.k8s.io", "v1", "ipaddresses", "IPAddress", namespaced=False)
+NETWORKPOLICIES: Resource[k8s.NetworkPolicy] = Resource("networking.k8s.io", "v1", "networkpolicies", "NetworkPolicy")
 SERVICECIDRS: Resource[k8s.ServiceCIDR] = Resource(
     "networking.k8s.io", "v1", "servicecidrs", "ServiceCIDR", namespaced=False
 )

@@ -7,10 +7,16 @@ import ssl
 import sys
 from collections.abc import Iterable
 
+from kubette.kernel import libc
+
+# In CPython up to 3.14, the pointer to the SSL_CTX is the first field after the object's header.
+_POINTER_OFFSET = object.__basicsize__
+_PROBED_BYTES = 512  # An SSL_CTX is larger than this, and has its options within.
 _SSL_CTRL_SET_GROUPS_LIST = 92
 _POINTER = ctypes.c_void_p
 # The result type and the argument types of each function.
 _SIGNATURES = {
+    "SSL_CTX_get_options": (ctypes.c_ulong, (_POINTER,)),
     "SSL_CTX_ctrl": (ctypes.c_long, (_POINTER, ctypes.c_int, ctypes.c_long, ctypes.c_char_p)),
     "SSL_CTX_set_client_CA_list": (None, (_POINTER, _POINTER)),
     "SSL_add_file_cert_subjects_to_stack": (ctypes.c_int, (_POINTER, ctypes.c_char_p)),
@@ -22,9 +28,9 @@ _SIGNATURES = {
 def set_groups(context: ssl.SSLContext, groups: str) -> None:
     """Set the key exchanges. Nothing changes if OpenSSL is out of reach, or refuses one of them."""
     library = _library()
-    if library is None:
+    if library is None or (pointer := _pointer(library, context)) is None:
         return
-    if not library.SSL_CTX_ctrl(_pointer(context), _SSL_CTRL_SET_GROUPS_LIST, 0, groups.encode()):
+    if not library.SSL_CTX_ctrl(pointer, _SSL_CTRL_SET_GROUPS_LIST, 0, groups.encode()):
         library.ERR_clear_error()
 
 
@@ -34,18 +40,31 @@ def name_client_authorities(context: ssl.SSLContext, ca_files: Iterable[str]) ->
     If OpenSSL is out of reach, the server names none, which lets a client send any certificate.
     """
     library = _library()
-    if library is None:
+    if library is None or (pointer := _pointer(library, context)) is None:
         return
     names = library.OPENSSL_sk_new_null()
     for path in ca_files:
         library.SSL_add_file_cert_subjects_to_stack(names, os.fsencode(path))
     library.ERR_clear_error()
-    library.SSL_CTX_set_client_CA_list(_pointer(context), names)  # The context now owns the list.
+    library.SSL_CTX_set_client_CA_list(pointer, names)  # The context now owns the list.
 
 
-def _pointer(context: ssl.SSLContext) -> ctypes.c_void_p:
-    # In CPython up to 3.14, the pointer to the SSL_CTX is the first field after the object's header.
-    return _POINTER.from_address(id(context) + object.__basicsize__)
+def _pointer(library: ctypes.PyDLL, context: ssl.SSLContext) -> int | None:
+    """Return the address of the context's SSL_CTX, or None if OpenSSL does not find the context's options there."""
+    address = _POINTER.from_address(id(context) + _POINTER_OFFSET).value
+    if address and _is_readable(address) and library.SSL_CTX_get_options(address) == context.options:
+        return address
+    return None
+
+
+def _is_readable(address: int) -> bool:
+    """Let the kernel read first. It reports a bad address as an error, where our own read would crash."""
+    try:
+        reader, writer = os.pipe()
+        with open(reader, "rb"), open(writer, "wb"):
+            return libc.call("write", writer, address, _PROBED_BYTES) == _PROBED_BYTES
+    except OSError:
+        return False
 
 
 @functools.cache

@@ -19,7 +19,7 @@ _FILLED_BYTES_MAX = 8 << 20
 def seal() -> None:
     """Call this last before forking. Nothing that exists by then is ever examined by the garbage collector again."""
     gc.freeze()
-    if sys.version_info < (3, 12):
+    if sys.version_info < (3, 12) and hasattr(sys, "_clear_type_cache"):
         # Each entry of the method cache holds a reference to a name. A child that replaces the entry would write to the
         # page of that name. Later versions do not count references to such names.
         sys._clear_type_cache()
@@ -39,6 +39,6 @@ def _fill_holes() -> None:
     end = library.sbrk(0) - 2 * _PAGE_BYTES
     filled_bytes = 0
     for size in _BLOCK_SIZES:
-        # malloc takes a block from the end only when no hole fits.
-        while filled_bytes < _FILLED_BYTES_MAX and library.malloc(size) < end:
+        # malloc takes a block from the end only when no hole fits. The blocks of a preloaded allocator lie beyond it.
+        while filled_bytes < _FILLED_BYTES_MAX and 0 < library.malloc(size) < end:
             filled_bytes += size

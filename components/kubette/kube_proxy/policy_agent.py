@@ -11,7 +11,6 @@ import contextlib
 from kubette.apimachinery import k8s, meta
 from kubette.client import resources
 from kubette.client.informer import Handler, Informer
-from kubette.client.resources import Resource
 from kubette.client.rest import Client
 from kubette.component_base import logs
 from kubette.component_base.node import pod_announcement
@@ -21,7 +20,7 @@ from kubette.stdx.tasks import Scope
 
 log = logs.logger(__name__)
 
-NETWORK_POLICIES: Resource[k8s.NetworkPolicy] = Resource("networking.k8s.io", "v1", "networkpolicies", "NetworkPolicy")
+NETWORK_POLICIES = resources.NETWORKPOLICIES
 _PAUSE_S = 0.05  # changes that come together are one pass
 _RETRY_S = 30.0  # The kernel may have refused the rules, or a firewall manager may have deleted them.
 

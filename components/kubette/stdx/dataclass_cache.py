@@ -11,6 +11,7 @@ import marshal
 import zlib
 from collections.abc import Iterator
 from pathlib import Path
+from types import CodeType
 from typing import Any
 
 from kubette.stdx import files
@@ -24,19 +25,24 @@ def in_use(file: Path) -> Iterator[None]:
 
     The file holds code that is executed, so it belongs in a `__pycache__` directory. No directory is created for it.
     """
+    if "exec" in vars(dataclasses):  # It no longer calls the built-in function, or this block is within another.
+        yield
+        return
     stored = _read(file)
     added: dict[str, bytes] = {}
     uses = 0
 
-    def execute(source: str, *namespaces: Any) -> None:
+    def execute(source: str | CodeType, *namespaces: Any, **options: Any) -> None:
         nonlocal uses
+        if not isinstance(source, str):  # A later Python may compile the text itself.
+            return exec(source, *namespaces, **options)
         uses += 1
         if source in stored:
             code = marshal.loads(stored[source])
         else:
             code = compile(source, "<string>", "exec", dont_inherit=True)
             added[source] = marshal.dumps(code)
-        exec(code, *namespaces)
+        exec(code, *namespaces, **options)
 
     # This hides the built-in function from that one module.
     vars(dataclasses)["exec"] = execute

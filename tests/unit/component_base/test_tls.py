@@ -87,3 +87,10 @@ def test_a_client_offers_x25519_first_and_a_server_still_takes_other_groups() ->
         client = unverified_client()
         client.set_ecdh_curve(curve)
         assert shake_hands(client, self_signed.server_context("localhost"))[0].version() == "TLSv1.3"
+
+
+@pytest.mark.parametrize("offset", [0, 8], ids=["not an address", "the address of something else"])
+def test_tls_works_if_python_keeps_its_pointer_to_openssl_elsewhere(offset, monkeypatch):
+    monkeypatch.setattr("kubette.kernel.openssl_library._POINTER_OFFSET", offset)
+    client = tls.client_context(verify=False)
+    assert shake_hands(client, self_signed.server_context("localhost"))[0].version() == "TLSv1.3"

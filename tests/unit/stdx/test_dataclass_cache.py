@@ -39,3 +39,14 @@ def test_a_cache_that_is_damaged_or_cannot_be_written_does_no_harm(tmp_path: Pat
     assert define(file, 80)("web").port == 80
     assert file.stat().st_size > 100
     assert define(tmp_path / "missing" / "cache", 80)("web").port == 80
+
+
+def test_the_cache_stands_aside_if_dataclasses_works_in_another_way(tmp_path, monkeypatch):
+    namespace = {}
+    with dataclass_cache.in_use(tmp_path / "cache"):
+        dataclasses.exec(compile("port = 80", "<string>", "exec"), namespace)
+    assert namespace["port"] == 80
+    monkeypatch.setattr(dataclasses, "exec", exec, raising=False)
+    assert define(tmp_path / "cache", 80)("web").port == 80
+    assert dataclasses.exec is exec
+    assert not (tmp_path / "cache").exists()

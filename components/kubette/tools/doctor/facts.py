@@ -16,7 +16,7 @@ from kubette.stdx.mappings import get_in
 from kubette.tools.log_check.incidents import Incident
 
 CONTROL_PLANE = ("etcd", "kube-apiserver", "kube-controller-manager", "kube-scheduler")
-NETWORKPOLICIES: Resource[k8s.NetworkPolicy] = Resource("networking.k8s.io", "v1", "networkpolicies", "NetworkPolicy")
+
 MANIFESTS = "/etc/kubernetes/manifests"
 
 

@@ -20,7 +20,7 @@ from kubette.machines.disk import clocks
 from kubette.machines.statuses import GatewayStatus, MachineStatus
 from kubette.tools import host_view
 from kubette.tools.doctor import machine_files, machine_report, manifests, pki
-from kubette.tools.doctor.facts import MANIFESTS, NETWORKPOLICIES, Facts, File, Machine
+from kubette.tools.doctor.facts import MANIFESTS, Facts, File, Machine
 from kubette.tools.log_check import reader
 
 SCRIPT_TIMEOUT_S = 30.0
@@ -43,7 +43,7 @@ LISTED: tuple[Resource, ...] = (
     resources.RESOURCEQUOTAS,
     resources.PODDISRUPTIONBUDGETS,
     resources.CERTIFICATESIGNINGREQUESTS,
-    NETWORKPOLICIES,
+    resources.NETWORKPOLICIES,
     resources.APISERVICES,
     Resource(
         "admissionregistration.k8s.io",

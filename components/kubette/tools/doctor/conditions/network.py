@@ -7,7 +7,7 @@ from kubette.apimachinery import k8s, meta, selectors
 from kubette.client import resources
 from kubette.stdx.mappings import get_in
 from kubette.tools.doctor import reading
-from kubette.tools.doctor.facts import NETWORKPOLICIES, Container, Facts
+from kubette.tools.doctor.facts import Container, Facts
 from kubette.tools.doctor.finding import ERROR, WARNING, Condition, Seen
 
 _DNS_PORT = 53
@@ -70,7 +70,7 @@ def _first_cni_file(facts: Facts, name: str) -> str:
 def policy_blocks_dns(facts: Facts) -> Iterator[Seen]:
     """A policy that allows no egress at all is meant so. One that allows some has usually forgotten DNS."""
     for pod in facts.all(resources.PODS):
-        policies = [policy for policy in facts.all(NETWORKPOLICIES) if _limits_egress(policy, pod)]
+        policies = [policy for policy in facts.all(resources.NETWORKPOLICIES) if _limits_egress(policy, pod)]
         rules: list[k8s.NetworkPolicyEgressRule] = []
         for policy in policies:
             rules += policy["spec"].get("egress") or []

@@ -2,7 +2,8 @@
 
 from collections.abc import Iterator
 
-from kubette.tools.doctor.facts import NETWORKPOLICIES, Facts
+from kubette.client import resources
+from kubette.tools.doctor.facts import Facts
 from kubette.tools.doctor.finding import WARNING, Condition, Seen
 
 
@@ -15,7 +16,7 @@ def port_taken(facts: Facts) -> Iterator[Seen]:
 
 def policies_without_effect(facts: Facts) -> Iterator[Seen]:
     refusal = facts.surroundings.get("policyRefusal")
-    if refusal and facts.all(NETWORKPOLICIES):
+    if refusal and facts.all(resources.NETWORKPOLICIES):
         remedy = "modprobe nf_tables on the host, as root; then kubectl rollout restart -n kube-system ds/kube-proxy"
         yield Seen(
             "networkpolicies",
