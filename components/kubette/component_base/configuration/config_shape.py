@@ -27,7 +27,7 @@ _ALSO_TAKEN: dict[type, type] = {float: int, list: tuple, dict: Mapping}
 
 
 class ShapeError(ValueError):
-    """A configuration does not fit its shape. `fields` are the paths of the fields at fault."""
+    """A configuration does not fit its shape or its rules. `fields` are the paths of the fields at fault."""
 
     def __init__(self, message: str, *fields: str) -> None:
         super().__init__(message)

@@ -1,5 +1,7 @@
-"""HTTP/1.1 on a connection that its user opens and closes: where it may become something else afterwards, or where a
-pool of connections costs more than it saves.
+"""Speaks HTTP/1.1 on a connection that the caller opens and closes.
+
+This exists beside `http_client` for two reasons. aiohttp cannot hand over an upgraded connection, and a probe through
+it takes about 1.7 times the CPU time (0.83 ms against 0.49 ms for a GET on a new connection over loopback).
 """
 
 import asyncio

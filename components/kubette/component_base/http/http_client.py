@@ -1,8 +1,8 @@
 """The one set-up of HTTP clients: proxies, trust and timeouts.
 
 Code in an event loop opens a `session`, and other code calls `send` or `fetch`. Those two do without aiohttp, because
-its import takes longer than the whole of a short command. Only the caller knows whether a request may be repeated, so
-it retries with `stdx.polling`.
+its import takes five times as long as this module's, and short commands would wait for it. Only the caller knows
+whether a request may be repeated, so it retries with `stdx.polling`.
 """
 
 import base64

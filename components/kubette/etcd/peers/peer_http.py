@@ -1,5 +1,7 @@
-"""HTTP/1.1 on the peer port, the asking side: a connection to a peer URL, and answers of any length,
-also endless ones.
+"""Sends HTTP/1.1 requests to a peer, and reads responses that may be endless.
+
+Every Raft message passes here, so this does without `http_client`. A request through aiohttp takes more than twice the
+CPU time, and etcd would have to import aiohttp, which takes a third of a second.
 """
 
 import asyncio

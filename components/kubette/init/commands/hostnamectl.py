@@ -14,6 +14,7 @@ from collections.abc import Sequence
 from pathlib import Path
 
 from kubette.component_base.node import hostname
+from kubette.init.commands.systemctl_options import UsageError
 from kubette.init.unit_files import unit_file
 from kubette.stdx import boot_id, files, saved_text
 
@@ -50,10 +51,6 @@ Options:
                          Generate JSON output
 
 See the hostnamectl(1) man page for details."""
-
-
-class UsageError(Exception):
-    """The text is what the command says."""
 
 
 def main(argv: Sequence[str] | None = None) -> int:

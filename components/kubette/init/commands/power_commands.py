@@ -12,6 +12,7 @@ from collections.abc import Sequence
 from datetime import UTC, datetime, timedelta
 
 from kubette.init.commands.bus import Bus, BusError, NotBooted
+from kubette.init.commands.systemctl_options import UsageError
 from kubette.stdx.clock import SYSTEM_CLOCK
 
 SCHEDULED = "scheduled-shutdown.service"
@@ -47,10 +48,6 @@ Options:
      --show      Show pending shutdown
 
 See the shutdown(8) man page for details."""
-
-
-class UsageError(Exception):
-    pass
 
 
 def main(name: str, argv: Sequence[str]) -> int:

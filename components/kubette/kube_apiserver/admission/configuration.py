@@ -10,6 +10,7 @@ from pathlib import Path
 from kubette.apimachinery import codec, validation
 from kubette.apimachinery.objects import Object
 from kubette.apimachinery.schema import Schema
+from kubette.component_base.configuration.config_shape import ShapeError
 from kubette.component_base.run import StartupError
 
 TEXT = Schema("string")
@@ -27,8 +28,7 @@ _DOCUMENT = Schema(
 )
 
 
-class ConfigurationError(ValueError):
-    """A document cannot be used; the text is upstream's."""
+ConfigurationError = ShapeError  # A former name.
 
 
 def document(name: str, **fields: Schema) -> Schema:
@@ -37,22 +37,20 @@ def document(name: str, **fields: Schema) -> Schema:
 
 
 def decode(found: object, schema: Schema, api_versions: frozenset[str]) -> Object:
-    """Return a copy of the document, checked against the schema. Raises ConfigurationError."""
+    """Return a copy of the document, checked against the schema. Raises ShapeError."""
     given = found if isinstance(found, dict) else {}
     for field, label in (("kind", "Kind"), ("apiVersion", "apiVersion")):
         if not given.get(field):
-            raise ConfigurationError(
-                f"Object '{label}' is missing in '{codec.encode(found).decode() if found else ''}'"
-            )
+            raise ShapeError(f"Object '{label}' is missing in '{codec.encode(found).decode() if found else ''}'")
     if given["apiVersion"] not in api_versions or given["kind"] != schema.name:
-        raise ConfigurationError(f'no kind "{given["kind"]}" is registered for version "{given["apiVersion"]}"')
+        raise ShapeError(f'no kind "{given["kind"]}" is registered for version "{given["apiVersion"]}"')
     given = dict(validation.copy(given))
     try:
         unknown = validation.conform(given, schema)
     except validation.DecodeError as error:
-        raise ConfigurationError(str(error)) from None
+        raise ShapeError(str(error)) from None
     if unknown:
-        raise ConfigurationError(validation.strict_decoding_error(validation.strict_errors(unknown)))
+        raise ShapeError(validation.strict_decoding_error(validation.strict_errors(unknown)))
     return given
 
 
@@ -67,7 +65,7 @@ def read(path: str) -> dict[str, object]:
         raise _unreadable(
             f'unable to read admission control configuration from "{path}" [open {path}: {why}]'
         ) from error
-    except (codec.CodecError, ConfigurationError) as error:
+    except (codec.CodecError, ShapeError) as error:
         raise _unreadable(f"{error}: from file {path}") from error
     documents: dict[str, object] = {}
     for plugin in given.get("plugins") or ():

@@ -9,6 +9,7 @@ from typing import Any
 from kubette.apimachinery import field_errors, k8s, status
 from kubette.apimachinery.field_errors import FieldError
 from kubette.apimachinery.schema import Schema
+from kubette.component_base.configuration.config_shape import ShapeError
 from kubette.kube_apiserver.admission import configuration
 from kubette.kube_apiserver.admission.interfaces import AdmissionAttributes, Operation, Plugin
 from kubette.stdx.clock import Clock
@@ -88,7 +89,7 @@ class EventRateLimit(Plugin):
 def _limits(document: object) -> list[dict[str, Any]]:
     try:
         limits: list[dict[str, Any]] = configuration.decode(document, _DOCUMENT, _VERSIONS).get("limits") or []
-    except configuration.ConfigurationError as error:
+    except ShapeError as error:
         raise configuration.unusable(EventRateLimit.name, error) from None
     errors = [error for number, limit in enumerate(limits) for error in _faults(limit, f"limits[{number}]")]
     if not limits:

@@ -16,6 +16,7 @@ from kubette.apimachinery import field_errors, k8s, meta, quantity
 from kubette.apimachinery.objects import Object
 from kubette.apimachinery.schema import Schema
 from kubette.apimachinery.status import ApiError
+from kubette.component_base.configuration.config_shape import ShapeError
 from kubette.kube_apiserver.admission import configuration
 from kubette.kube_apiserver.admission.interfaces import AdmissionAttributes, Operation, Plugin, Writer, forbidden
 from kubette.kube_apiserver.lister import Lister
@@ -272,7 +273,7 @@ def _limited_resources(document: object) -> list[Object]:
         return []
     try:
         found: list[Object] = configuration.decode(document, _DOCUMENT, _VERSIONS).get("limitedResources") or []
-    except configuration.ConfigurationError as error:
+    except ShapeError as error:
         raise configuration.unusable(ResourceQuota.name, error) from None
     errors = [
         str(field_errors.required(f"limitedResources[{number}].resource"))

@@ -14,9 +14,10 @@ from kubette.apimachinery import field_errors
 from kubette.component_base import logs
 from kubette.component_base.configuration import config_file
 from kubette.component_base.configuration.config_file import ConfigFileError
+from kubette.component_base.configuration.config_shape import ShapeError
 from kubette.component_base.run import StartupError
 from kubette.kube_apiserver.encryption import configuration
-from kubette.kube_apiserver.encryption.configuration import ANY, EVERYTHING, ConfigurationError, GroupResource, Provider
+from kubette.kube_apiserver.encryption.configuration import ANY, EVERYTHING, GroupResource, Provider
 from kubette.kube_apiserver.encryption.kms import PREFIX as KMS_PREFIX
 from kubette.kube_apiserver.encryption.kms import Plugin
 from kubette.kube_apiserver.encryption.metrics import Metrics
@@ -75,34 +76,34 @@ _IDENTITY = Identity()
 
 
 def _content(path: str) -> tuple[bytes, str]:
-    """Raises ConfigurationError."""
+    """Raises ShapeError."""
     try:
         content = config_file.read_bytes(path)
     except ConfigFileError as error:
-        raise ConfigurationError(
+        raise ShapeError(
             f'error while loading file: error reading encryption provider configuration file "{path}": {error}'
         ) from error
     if not content:
-        raise ConfigurationError(f'error while loading file: encryption provider configuration file "{path}" is empty')
+        raise ShapeError(f'error while loading file: encryption provider configuration file "{path}" is empty')
     return content, f"sha256:{hashlib.sha256(content).hexdigest()}"
 
 
 def read(path: str, is_reloaded: bool, metrics: Metrics) -> Reading:
-    """The file as it is now. Raises ConfigurationError."""
+    """The file as it is now. Raises ShapeError."""
     try:
         content, digest = _content(path)
         try:
             rules = configuration.load(config_file.parse_document(content, path), is_reloaded)
         except ConfigFileError as error:
-            raise ConfigurationError(
+            raise ShapeError(
                 f'error decoding encryption provider configuration file "{path}": {error.cause}'
             ) from error
-    except ConfigurationError as error:
-        raise ConfigurationError(f"error while parsing file: {error}") from error
+    except ShapeError as error:
+        raise ShapeError(f"error while parsing file: {error}") from error
     try:
         return _build(rules, digest, metrics)
-    except ConfigurationError as error:
-        raise ConfigurationError(f"error while building transformers: {error}") from error
+    except ShapeError as error:
+        raise ShapeError(f"error while building transformers: {error}") from error
 
 
 def _build(rules: Sequence[configuration.Rule], digest: str, metrics: Metrics) -> Reading:
@@ -143,7 +144,7 @@ class AtRest:
         self._metrics = metrics
         try:
             self._reading = read(path, is_reloaded, metrics)
-        except ConfigurationError as error:
+        except ShapeError as error:
             raise StartupError(str(error)) from error
         metrics.in_force(self._reading.digest)
 
@@ -190,7 +191,7 @@ class AtRest:
             except BaseException:
                 await _close(reading)
                 raise
-        except ConfigurationError as error:
+        except ShapeError as error:
             self._metrics.reloaded("failure")
             log.error(f"error processing encryption config file {self._path}", err=error)
             return False
@@ -207,7 +208,7 @@ class AtRest:
 
 
 async def _wait_healthy(reading: Reading) -> None:
-    """Raises ConfigurationError when a plugin does not respond in time."""
+    """Raises ShapeError when a plugin does not respond in time."""
     reason = None
     try:
         async with asyncio.timeout(max(reading.grace_s, PLUGINS_WAIT_S_MIN)):
@@ -215,7 +216,7 @@ async def _wait_healthy(reading: Reading) -> None:
                 if (reason := await reading.check()) is None:
                     return
     except TimeoutError:
-        raise ConfigurationError(
+        raise ShapeError(
             f"health check for new transformers failed, polling error timed out waiting for the condition: {reason}"
         ) from None
 

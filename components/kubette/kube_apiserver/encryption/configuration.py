@@ -39,8 +39,7 @@ _RULE = Struct("ResourceConfiguration", {"resources": [str], "providers": [Struc
 _DOCUMENT = Struct("EncryptionConfiguration", {"resources": [_RULE]})
 
 
-class ConfigurationError(ValueError):
-    """The configuration cannot be used; the text is upstream's."""
+ConfigurationError = ShapeError  # A former name.
 
 
 @dataclass(frozen=True, slots=True, order=True)
@@ -96,30 +95,27 @@ class Rule:
 
 
 def load(document: object, is_reloaded: bool = False) -> list[Rule]:
-    """The rules of a file's document. Raises ConfigurationError."""
+    """The rules of a file's document. Raises ShapeError."""
     _check_type(document)
-    try:
-        document, unknown = versioned_config.unmarshal(document, _DOCUMENT, "v1")
-    except ShapeError as error:
-        raise ConfigurationError(str(error)) from None
+    document, unknown = versioned_config.unmarshal(document, _DOCUMENT, "v1")
     if unknown:
-        raise ConfigurationError(versioned_config.strict_decoding_error(unknown))
+        raise ShapeError(versioned_config.strict_decoding_error(unknown))
     if errors := _validate(document.get("resources") or [], is_reloaded):
-        raise ConfigurationError(versioned_config.aggregate(errors))
+        raise ShapeError(versioned_config.aggregate(errors))
     return [_rule(one) for one in document["resources"]]
 
 
 def check_together(rules: Sequence[Rule]) -> None:
-    """What makes single rules useless. Raises ConfigurationError."""
+    """What makes single rules useless. Raises ShapeError."""
     seen: set[GroupResource] = set()
     for rule in rules:
         for resource in rule.resources:
             for earlier in (GroupResource(resource.group, ANY), EVERYTHING):
                 if earlier in seen:
-                    raise ConfigurationError(f'resource "{resource}" is masked by earlier rule "{earlier}"')
+                    raise ShapeError(f'resource "{resource}" is masked by earlier rule "{earlier}"')
             seen.add(resource)
         if any(provider.kms is not None and provider.kms.api_version == "v1" for provider in rule.providers):
-            raise ConfigurationError(
+            raise ShapeError(
                 "KMSv1 is deprecated and will only receive security updates going forward. Use KMSv2 instead."
             )
 
@@ -143,9 +139,9 @@ def _check_type(document: object) -> None:
     kind = found.get("kind")
     for name, value in (("Kind", kind), ("apiVersion", api_version)):
         if not value:
-            raise ConfigurationError(f"Object '{name}' is missing in the configuration")
+            raise ShapeError(f"Object '{name}' is missing in the configuration")
     if (api_version, kind) not in KINDS:
-        raise ConfigurationError(f'no kind "{kind}" is registered for version "{api_version}"')
+        raise ShapeError(f'no kind "{kind}" is registered for version "{api_version}"')
 
 
 def _at_least_one(path: str, what: str = "") -> FieldError:
@@ -276,7 +272,7 @@ def _validate_kms(given: dict[str, Any], path: str, plugins: set[str], is_reload
         if flags.parse_duration(timeout) <= 0:
             errors.append(field_errors.invalid(child(path, "timeout"), timeout, "timeout should be a positive value"))
     except ValueError as error:
-        raise ConfigurationError(str(error)) from None
+        raise ShapeError(str(error)) from None
     if not endpoint:
         errors.append(field_errors.invalid(child(path, "endpoint"), "", "endpoint is a mandatory field for a kms"))
     elif (scheme := urlsplit(endpoint).scheme) != "unix":

@@ -1,7 +1,4 @@
-"""Sends a probe's HTTP/1.1 request. It uses no proxy, verifies no certificate, and follows same-host redirects.
-
-Written on a plain connection: an HTTP client library for a GET each second would cost more than the probe.
-"""
+"""Sends a probe's HTTP/1.1 request. It uses no proxy, verifies no certificate, and follows same-host redirects."""
 
 import dataclasses
 import os

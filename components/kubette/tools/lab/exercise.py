@@ -45,8 +45,7 @@ FIRST = ""  # the first control plane, whatever it is called
 _MARK = "kubette-lab-check"
 
 
-class ExerciseError(ValueError):
-    """The file is no exercise."""
+ExerciseError = ValueError  # A former name.
 
 
 @dataclass(frozen=True, slots=True)
@@ -107,27 +106,27 @@ class Exercise:
 
 
 def parse(name: str, document: object) -> Exercise:
-    """Raises ExerciseError with the first thing that is wrong."""
+    """Raises ValueError with the first thing that is wrong."""
     if not isinstance(document, dict):
-        raise ExerciseError(f"{name}: not a mapping")
+        raise ValueError(f"{name}: not a mapping")
     if unknown := sorted(document.keys() - _KEYS):
-        raise ExerciseError(f"{name}: unknown key {unknown[0]}")
+        raise ValueError(f"{name}: unknown key {unknown[0]}")
     if lacking := sorted({"title", "rows", "task", "hints", "check", *_SCRIPTS} - document.keys()):
-        raise ExerciseError(f"{name}: {lacking[0]} is missing")
+        raise ValueError(f"{name}: {lacking[0]} is missing")
     styles = tuple(document.get("styles") or STYLES)
     if strange := [style for style in styles if style not in STYLES]:
-        raise ExerciseError(f"{name}: there is no style {strange[0]}")
+        raise ValueError(f"{name}: there is no style {strange[0]}")
     scripts = {(which, style): _steps(name, which, document[which], style) for which in _SCRIPTS for style in styles}
     given = document["check"] or []
     if not isinstance(given, list) or any(
         not isinstance(one, dict) or not {"run", "missing"} <= one.keys() <= {"run", "missing", "at"} for one in given
     ):
-        raise ExerciseError(f"{name}: a check is a mapping of run, missing and perhaps at")
+        raise ValueError(f"{name}: a check is a mapping of run, missing and perhaps at")
     checks = tuple(
         Check(str(one["run"]).strip(), str(one["missing"]).strip(), str(one.get("at", FIRST))) for one in given
     )
     if not checks or not document["hints"]:
-        raise ExerciseError(f"{name}: no {'check' if not checks else 'hints'}")
+        raise ValueError(f"{name}: no {'check' if not checks else 'hints'}")
     return Exercise(
         name,
         str(document["title"]),
@@ -151,7 +150,7 @@ def _steps(name: str, which: str, value: object, style: str) -> tuple[Step, ...]
         pairs = one.items() if isinstance(one, dict) else [(FIRST, one)]
         for at, shell in pairs:
             if not isinstance(shell, str) or not shell.strip():
-                raise ExerciseError(f"{name}: {which} says nothing for style {style}")
+                raise ValueError(f"{name}: {which} says nothing for style {style}")
             steps.append(Step(at, shell.strip()))
     return tuple(steps)
 

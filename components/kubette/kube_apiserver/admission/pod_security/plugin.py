@@ -7,6 +7,7 @@ from collections.abc import Iterable
 from typing import Any
 
 from kubette.apimachinery import field_errors, k8s, meta, status
+from kubette.component_base.configuration.config_shape import ShapeError
 from kubette.component_base.monitoring import metrics
 from kubette.component_base.run import StartupError
 from kubette.kube_apiserver.admission import configuration as files
@@ -222,7 +223,7 @@ def _configure(document: object) -> Configuration:
         given = files.decode(
             document, files.document("PodSecurityConfiguration", **configuration.FIELDS), configuration.API_VERSIONS
         )
-    except files.ConfigurationError as error:
+    except ShapeError as error:
         raise files.unusable(PodSecurity.name, error) from None
     defaults, exemptions = configuration.faults(given)
     if defaults or exemptions:

@@ -16,8 +16,8 @@ import orjson
 from kubette.apimachinery import k8s, meta, patch, status
 from kubette.apimachinery.objects import Object
 from kubette.component_base import logs
+from kubette.component_base.configuration.config_shape import ShapeError
 from kubette.kube_apiserver.admission import configuration, matching
-from kubette.kube_apiserver.admission.configuration import ConfigurationError
 from kubette.kube_apiserver.admission.interfaces import AdmissionAttributes, Plugin, Version, forbidden
 from kubette.kube_apiserver.auth.interfaces import Authorizer
 from kubette.kube_apiserver.extensions.webhooks import review
@@ -66,7 +66,7 @@ class _Webhooks(Plugin):
         self._means = means
         try:
             self._credentials = Credentials(_kubeconfig_path(document))
-        except ConfigurationError as error:
+        except ShapeError as error:
             raise configuration.unusable(self.name, error) from error
 
     def handles(self, attrs: AdmissionAttributes) -> bool:
@@ -232,5 +232,5 @@ def _kubeconfig_path(document: object) -> str:
     schema = configuration.document(kind, kubeConfigFile=configuration.TEXT)
     path: str = configuration.decode(document, schema, frozenset({_CONFIGURATIONS[kind]})).get("kubeConfigFile", "")
     if not os.path.isabs(path):
-        raise ConfigurationError(f'kubeConfigFile: Invalid value: "{path}": must be an absolute file path')
+        raise ShapeError(f'kubeConfigFile: Invalid value: "{path}": must be an absolute file path')
     return path

@@ -6,7 +6,7 @@ from typing import Any, NamedTuple
 
 from kubette.client import kubeconfig
 from kubette.client.kubeconfig import ClientConfig, KubeconfigError
-from kubette.kube_apiserver.admission.configuration import ConfigurationError
+from kubette.component_base.configuration.config_shape import ShapeError
 from kubette.kube_apiserver.extensions.services import Address
 
 
@@ -22,7 +22,7 @@ ANONYMOUS = Identity(ClientConfig(""), {})
 
 class Credentials:
     def __init__(self, path: str = "") -> None:
-        """Without a file nobody is told anything. Raises ConfigurationError."""
+        """Without a file nobody is told anything. Raises ShapeError."""
         try:
             document = kubeconfig.read_document(path) if path else {}
             self._users = {
@@ -32,9 +32,9 @@ class Credentials:
             contexts = {one.get("name"): one.get("context") or {} for one in document.get("contexts") or ()}
             self._current = self._users.get(contexts.get(document.get("current-context"), {}).get("user"), ANONYMOUS)
         except KubeconfigError as error:
-            raise ConfigurationError(str(error)) from error
+            raise ShapeError(str(error)) from error
         except (AttributeError, TypeError) as error:
-            raise ConfigurationError(
+            raise ShapeError(
                 f'error loading config file "{path}": users and contexts must be lists of named mappings'
             ) from error
 

@@ -15,8 +15,9 @@ from kubette.client import kubeconfig
 from kubette.client.kubeconfig import KubeconfigError
 from kubette.component_base import logs
 from kubette.component_base.cli.flags import format_duration
+from kubette.component_base.configuration.config_shape import ShapeError
 from kubette.kube_apiserver.admission import configuration
-from kubette.kube_apiserver.admission.configuration import TEXT, ConfigurationError
+from kubette.kube_apiserver.admission.configuration import TEXT
 from kubette.kube_apiserver.admission.interfaces import AdmissionAttributes, Operation, Plugin, forbidden
 from kubette.kube_apiserver.connections import BadCredentials, Connections, Unreachable
 from kubette.kube_apiserver.extensions.webhooks import client
@@ -64,7 +65,7 @@ class ImagePolicyWebhook(Plugin):
         self._answers: dict[bytes, tuple[float, Object]] = {}  # by question: until when, and the status
         try:
             if not isinstance(document, dict):
-                raise ConfigurationError("no config specified")
+                raise ShapeError("no config specified")
             validation.conform(document, _DOCUMENT)
             settings = document.get("imagePolicy") or {}
             self._backoff_s = _seconds(settings.get("retryBackoff"), 0.001, default_s=0.5, min_s=1e-9, max_s=300)
@@ -161,7 +162,7 @@ def _seconds(given: int | None, unit_s: float, *, default_s: float, min_s: float
     if not given or given == -1:
         return 0 if given else default_s
     if not min_s <= given * unit_s <= max_s:
-        raise ConfigurationError(
+        raise ShapeError(
             "valid value is between {} and {}, got {}".format(*map(format_duration, (min_s, max_s, given * unit_s)))
         )
     return given * unit_s
