@@ -210,7 +210,12 @@ def wants_more(claim: k8s.PersistentVolumeClaim, volume: k8s.PersistentVolume | 
 def growing(claim: k8s.PersistentVolumeClaim, now: str) -> k8s.PersistentVolumeClaimStatus:
     """Return the claim's status during a resize."""
     status = (claim.get("status") or {}).copy()
-    condition: k8s.PersistentVolumeClaimCondition = {"type": "Resizing", "status": "True", "lastTransitionTime": now}
+    condition: k8s.PersistentVolumeClaimCondition = {
+        "type": "Resizing",
+        "status": "True",
+        "lastProbeTime": None,
+        "lastTransitionTime": now,
+    }
     status["conditions"] = [*_others(status), condition]
     status["allocatedResources"] = {**(status.get("allocatedResources") or {}), "storage": requested(claim)}
     status["allocatedResourceStatuses"] = {
