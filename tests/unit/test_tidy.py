@@ -65,7 +65,7 @@ BANS = {
     r"\{(error|failure) or ": ("str(error), because an exception is true even without a text", r"^$"),
     r"\bget_event_loop\(": ("asyncio.get_running_loop", r"^$"),
     r"^Object = dict\[": ("apimachinery.objects.Object", r"apimachinery/objects\.py"),
-    r"(?<![*\w])options: Any\b": ("the program's class of options (component_base.option)", r"^$"),
+    r"(?<![*\w])options: Any\b": ("the program's class of options (component_base.cli.option)", r"^$"),
     # The accessors of meta.py are called so often that they do without a second call.
     r"\.get\([^(),]*\) or \{\}\)\.get\(": ("stdx.mappings.get_in", r"apimachinery/meta\.py"),
     r"\bkubette\.__(version|file)__": ("stdx.package", r"^$"),

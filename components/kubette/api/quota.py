@@ -55,7 +55,7 @@ def _devices(spec: k8s.ResourceClaimSpec) -> Amounts:
     found: Amounts = {}
     for request in get_in(spec, "devices", "requests") or ():
         most: Amounts = {}
-        for option in request.get("firstAvailable") or (request.get("exactly", {}),):
+        for option in request.get("firstAvailable") or (request.get("exactly") or k8s.ExactDeviceRequest(),):
             name = f"{option.get('deviceClassName')}{DEVICES_OF_CLASS}"
             count = _ALL_DEVICES if option.get("allocationMode") == "All" else option.get("count", 0)
             most[name] = max(most.get(name, quantity.zero()), quantity.of(count))

@@ -2,6 +2,7 @@
 upstream's limits.
 """
 
+import functools
 import itertools
 import random
 import signal
@@ -234,7 +235,10 @@ def _resident_bytes(context: Context, when: str) -> float:
                 tls.verify_mode = ssl.CERT_NONE
             if settings.cert:
                 tls.load_cert_chain(settings.cert, settings.key)
-        with http_client.send(url, settings.command_timeout_s, tls=tls, may_use_proxy=True) as answer:
+        get = functools.partial(http_client.send, timeout_s=settings.command_timeout_s, tls=tls, may_use_proxy=True)
+        with http_client.follow(url, get) as answer:
+            if answer.status >= 300:
+                raise OSError(f"HTTP Error {answer.status}: {answer.reason}")
             lines = answer.read(16 << 20).decode().splitlines()
         return next(float(line.split()[1]) for line in lines if line.startswith(_RESIDENT))
     except StopIteration:

@@ -6,10 +6,11 @@ import io
 import urllib.parse
 from typing import IO
 
+from kubette.component_base.http import http_client
 from kubette.oci import errors, hosts
 from kubette.oci.transport import Transport
 
-_REDIRECTS_MAX = 10
+_HEADERS = {"User-Agent": "kubette"}
 _CHUNK_BYTES = 1 << 20
 
 
@@ -42,19 +43,11 @@ def copy(transport: Transport, url: str, file: IO[bytes], bytes_max: int, sha256
 def _open(transport: Transport, url: str) -> IO[bytes]:
     if url.startswith("file://"):
         return open(urllib.parse.unquote(url.removeprefix("file://")), "rb")
-    location = url
-    for _ in range(_REDIRECTS_MAX):
-        try:
-            response = transport.send(hosts.Host(location), "GET", location, {"User-Agent": "kubette"})
-        except errors.ImageError as error:
-            raise OSError(str(error)) from error
-        if response.status == 200:
-            return response
+    try:
+        response = http_client.follow(url, lambda at: transport.send(hosts.Host(at), "GET", at, _HEADERS))
+    except errors.ImageError as error:
+        raise OSError(str(error)) from error
+    if response.status != 200:
         response.close()
-        target = response.getheader("Location")
-        if not (300 <= response.status < 400 and target):
-            raise OSError(f"{url}: {response.status} {response.reason}")
-        location = urllib.parse.urljoin(location, target)
-        if url.startswith("https:") and not location.startswith("https:"):
-            raise OSError(f"{url} redirects to an address without TLS")
-    raise OSError(f"{url} redirects more than {_REDIRECTS_MAX} times")
+        raise OSError(f"{url}: {response.status} {response.reason}")
+    return response

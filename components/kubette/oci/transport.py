@@ -58,7 +58,7 @@ class Transport:
 
     def send(
         self, host: hosts.Host, method: str, url: str, headers: dict[str, str], body: bytes | None = None
-    ) -> http.client.HTTPResponse:
+    ) -> http_client.Response:
         """The response, whatever its status; closing it closes the connection. Raises ImageError."""
         doing = f'failed to do request: {method.title()} "{url.partition("?")[0]}"'  # a query may hold a signature
         try:
@@ -85,7 +85,7 @@ class Transport:
 
     def _send(
         self, host: hosts.Host, method: str, url: urllib.parse.SplitResult, headers: dict[str, str], body: bytes | None
-    ) -> http.client.HTTPResponse:
+    ) -> http_client.Response:
         sock, proxy = self._connect(url)
         sock.settimeout(self._patience_s)
         tls = None

@@ -8,7 +8,7 @@ import yaml
 
 from kubette.api.releases import Release
 from kubette.kubeadm.cli import main
-from kubette.kubeadm.configuration import documents
+from kubette.kubeadm.configuration import config, documents, schemas
 from kubette.kubeadm.configuration.config import Cluster, ConfigError, Local
 from kubette.kubeadm.control_plane import manifests
 from kubette.kubeadm.host import local_address, unmounting
@@ -388,3 +388,10 @@ def test_an_argument_given_several_times_reaches_the_command_line_as_often() -> 
     pod = manifests.kube_apiserver(cluster, Local("n", "192.168.56.11"))
     flags = [each for each in pod["spec"]["containers"][0]["command"] if "issuer" in each or "secure-port" in each]
     assert flags == ["--secure-port=7443", "--service-account-issuer=https://a", "--service-account-issuer=https://b"]
+
+
+@pytest.mark.parametrize("argument", ["{name: a}", "{name: a, value: null}"])
+def test_an_extra_argument_without_a_value_has_an_empty_one(argument):
+    document = yaml.safe_load(f"{HEAD}apiServer: {{extraArgs: [{argument}]}}")
+    decoded = schemas.decode(document, "v1beta4", "ClusterConfiguration")
+    assert config.arguments(decoded["apiServer"]["extraArgs"]) == (("a", ""),)

@@ -128,6 +128,8 @@ def _in_gos_words(problem: Problem, go_package: str) -> str:
 
 def _go_type(shape: object, package: str) -> str:
     match shape:
+        case config_shape.Adapted():
+            return _go_type(shape.shape, package)
         case Struct():
             return f"{package}.{shape.go_name}"
         case list():

@@ -23,6 +23,7 @@ Url = urllib.parse.SplitResult
 FAILURES = (OSError, http.client.HTTPException)  # A blocking request raises these, and so does reading its body.
 BODY_BYTES_MAX = 64 << 20
 CONNECTIONS_MAX = 100
+REDIRECTS_MAX = 10
 IDLE_CONNECTION_S = 60.0  # Servers close an idle connection after 90 seconds.
 
 
@@ -87,6 +88,21 @@ def fetch(
     """Ask a server directly, and return the status and the body."""
     with send(url, timeout_s, method=method, body=body, tls=tls) as response:
         return response.status, response.read(BODY_BYTES_MAX)
+
+
+def follow(url: str, get: Callable[[str], Response]) -> Response:
+    """Call `get` with the URL and with each one that it redirects to, and return the last response."""
+    location = url
+    for _ in range(REDIRECTS_MAX):
+        response = get(location)
+        target = response.getheader("Location")
+        if not (300 <= response.status < 400 and target):
+            return response
+        response.close()
+        location = urllib.parse.urljoin(location, target)
+        if url.startswith("https:") and not location.startswith("https:"):
+            raise OSError(f"{url} redirects to an address without TLS")
+    raise OSError(f"{url} redirects more than {REDIRECTS_MAX} times")
 
 
 def send_on(

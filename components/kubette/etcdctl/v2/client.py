@@ -177,10 +177,13 @@ class Client:
         raise ClusterError(problems, are_connections)
 
     def _ask(self, method: str, url: str, headers: dict[str, str], body: bytes | None, limit_s: float | None) -> Answer:
+        def send(at: str) -> http_client.Response:
+            return http_client.send(
+                at, limit_s, method=method, headers=headers, body=body, tls=self._context, may_use_proxy=True
+            )
+
         try:
-            with http_client.send(
-                url, limit_s, method=method, headers=headers, body=body, tls=self._context, may_use_proxy=True
-            ) as response:
+            with http_client.follow(url, send) if method == "GET" else send(url) as response:
                 return _answer(response.status, response.read(_ANSWER_BYTES_MAX), dict(response.headers))
         except http.client.HTTPException as error:
             raise OSError(f"malformed HTTP response: {error}") from error

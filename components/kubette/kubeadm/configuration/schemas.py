@@ -4,7 +4,7 @@ from collections.abc import Mapping
 from typing import Any, Final
 
 from kubette.component_base.configuration import versioned_config
-from kubette.component_base.configuration.config_shape import ShapeError, Struct
+from kubette.component_base.configuration.config_shape import Adapted, ShapeError, Struct
 from kubette.component_base.configuration.versioned_config import INT32
 from kubette.stdx.mappings import get_in
 
@@ -26,8 +26,16 @@ LAST_READ_BY: Final = {
 # ResetConfiguration's unmountFlags, by their numbers in umount2(2).
 UNMOUNT_FLAGS: Final = {"MNT_FORCE": 1, "MNT_DETACH": 2, "MNT_EXPIRE": 4, "UMOUNT_NOFOLLOW": 8}
 
-_EXTRA_ARGS = {"v1beta3": {str: str}, "v1beta4": [Struct("Arg", {"name": str, "value": str})]}
-_VOLUME = {"name": str, "hostPath": str, "mountPath": str, "readOnly": bool, "pathType": str}
+
+def _entry(go_name: str, *texts: str, **others: type) -> Adapted:
+    """Return the shape of a list's entry. As in Go, each of `texts` is an empty string unless it is given."""
+    shape = Struct(go_name, dict.fromkeys(texts, str) | others)
+    return Adapted(shape, convert=lambda given: dict.fromkeys(texts, "") | given)
+
+
+_EXTRA_ARGS = {"v1beta3": {str: str}, "v1beta4": [_entry("Arg", "name", "value")]}
+_VARIABLE = _entry("EnvVar", "name", value=str)
+_VOLUME = _entry("HostPathMount", "name", "hostPath", "mountPath", readOnly=bool, pathType=str)
 _TIMEOUTS = dict.fromkeys(
     (
         "controlPlaneComponentHealthCheck",
@@ -44,7 +52,7 @@ _ENDPOINT = {"advertiseAddress": str, "bindPort": INT32}
 
 
 def _component(version: str) -> dict[str, object]:
-    environment = {"extraEnvs": [{"name": str, "value": str}]} if version == "v1beta4" else {}
+    environment = {"extraEnvs": [_VARIABLE]} if version == "v1beta4" else {}
     return {"extraArgs": _EXTRA_ARGS[version], "extraVolumes": [_VOLUME], **environment}
 
 
@@ -52,7 +60,7 @@ def _registration(version: str) -> dict[str, object]:
     fields: dict[str, object] = {
         "name": str,
         "criSocket": str,
-        "taints": [{"key": str, "value": str, "effect": str}],
+        "taints": [_entry("Taint", "key", "effect", value=str)],
         "kubeletExtraArgs": _EXTRA_ARGS[version],
         "ignorePreflightErrors": [str],
         "imagePullPolicy": str,
@@ -71,7 +79,7 @@ def _cluster(version: str) -> dict[str, object]:
                 "extraArgs": _EXTRA_ARGS[version],
                 "serverCertSANs": [str],
                 "peerCertSANs": [str],
-                **({"extraEnvs": [{"name": str, "value": str}]} if new else {}),
+                **({"extraEnvs": [_VARIABLE]} if new else {}),
             },
             "external": {"endpoints": [str], "caFile": str, "certFile": str, "keyFile": str},
         },

@@ -10,6 +10,7 @@ from kubette.kubeadm.control_plane import addons
 
 # Modules that are imported when they are first needed.
 _LATER = (
+    "kubette.oci.downloads",
     "concurrent.futures.thread",
     "encodings.idna",
     "grpc.aio",

@@ -83,7 +83,6 @@ class Containers:
     # -- life
 
     def _check_room(self, sandbox: records.Sandbox, config: api_pb2.ContainerConfig) -> None:
-
         meta = config.metadata
         if not sandbox.status.ready:
             raise CriError("UNKNOWN", f'failed to find sandbox id "{sandbox.id}": sandbox container is not running')
