@@ -95,7 +95,7 @@ def base_environment() -> dict[str, str]:
 
 
 def _report(loop: asyncio.AbstractEventLoop, context: dict[str, object]) -> None:
-    """An exception in a callback: PID 1 says so and goes on."""
+    """Log an exception from a callback. PID 1 must go on, because its end is the machine's."""
     error = context.get("exception")
     log.error("Callback failed", err=error if isinstance(error, BaseException) else str(context.get("message", "")))
     if isinstance(error, BaseException):

@@ -204,7 +204,7 @@ def _name(params: Params) -> str:
 
 
 def _loaded(manager: Manager, name: str) -> Unit:
-    """A unit that exists. Raises MethodError."""
+    """Return a unit that exists. Raises MethodError."""
     unit = manager.unit(name)
     if unit.loaded.load_state == "not-found":
         raise MethodError("NoSuchUnit", f"Unit {name} not loaded.")

@@ -100,7 +100,7 @@ class Manager:
 
     # ---- units
     def unit(self, name: str) -> Unit:
-        """The unit, loaded if need be; one that does not exist has load state not-found and is not kept."""
+        """Return the unit, and load it if necessary. A missing unit has the load state not-found, and is not kept."""
         found = self.units.get(self._aliases.get(name, name))
         if found is not None and not (found.loaded.load_state != "loaded" and not found.is_up):
             return found
@@ -148,7 +148,7 @@ class Manager:
         return unit.times.inactive_exit, unit.times.inactive_enter, self.is_up(name)
 
     def _trigger(self, name: str) -> None:
-        """A timer is due."""
+        """Start the unit of a timer that is due."""
         try:
             self.enqueue(name, START).finished.append(lambda: self._refresh_timers(name))
         except MethodError as error:
@@ -488,7 +488,7 @@ class Manager:
                     unit.runner.something_died()
 
     def unit_of_pid(self, pid: int) -> ServiceRunner | None:
-        """The service a process belongs to (who sent a notification?)."""
+        """Return the service that a process belongs to, such as the sender of a notification."""
         seen = 0
         current = pid
         while current > 1 and seen < 64:  # deeper than any real tree

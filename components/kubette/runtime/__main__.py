@@ -61,7 +61,6 @@ async def serve(options: Options) -> None:
 
 
 def main(argv: Sequence[str] | None = None) -> int:
-    """The program."""
     return run.run(FLAGS, argv, serve, VERSION_LINE)
 
 

@@ -85,7 +85,7 @@ class _Backend(streaming.Backend):
 
 
 def _handler(grpc: ModuleType, method: services.Method, implementation: Callable[[Message], Any]) -> object:
-    """A gRPC handler that turns CriError into its status and logs the call's failure once."""
+    """Return a gRPC handler that turns CriError into its status and logs the call's failure once."""
 
     async def fail(context: "ServicerContext", error: CriError) -> None:
         log.error(f"{method.name} failed", err=error)

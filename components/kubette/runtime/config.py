@@ -47,7 +47,7 @@ class Settings:
         return self.root / "io.containerd.snapshotter.v1.overlayfs" / "snapshots"
 
     def task(self, container_id: str) -> Path:
-        """A container's bundle: its specification, pid and mount point."""
+        """Return a container's bundle: its specification, pid and mount point."""
         return self.tasks / container_id
 
     def agent_socket(self, container_id: str) -> Path:
@@ -55,7 +55,7 @@ class Settings:
         return self.state / "s" / container_id[:32]
 
     def layer(self, container_id: str) -> Path:
-        """A container's writable layer."""
+        """Return a container's writable layer."""
         return self.layers / container_id
 
 

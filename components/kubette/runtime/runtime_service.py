@@ -349,7 +349,7 @@ class RuntimeService:
     # -- what init tells
 
     def unit_changed(self, unit: Unit) -> None:
-        """A unit of ours changed its state."""
+        """Handle a change in the state of a sandbox's or a container's unit."""
         name = unit.get("Id", "")
         if not (name.startswith("cri-") and name.endswith(".scope")):
             return

@@ -36,7 +36,7 @@ class Bus:
         self._id = 0
 
     def call(self, method: str, **params: Any) -> Any:
-        """The result. Raises BusError when refused, NotBooted when init went away."""
+        """Return the result. Raises BusError when refused, NotBooted when init went away."""
         self._id += 1
         try:
             self._socket.sendall(json.dumps({"id": self._id, "method": method, "params": params}).encode() + b"\n")

@@ -70,7 +70,7 @@ _ENTRIES = (
 
 
 def explain(record: Record) -> list[str]:
-    """The lines shown below a message; none for messages of services."""
+    """Return the lines that are shown below one of init's own messages."""
     if record.identifier != "systemd" or record.pid != 1:
         return []
     for pattern, subject, text in _ENTRIES:

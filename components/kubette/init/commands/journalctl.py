@@ -218,7 +218,7 @@ def _show(options: dict[str, list[str]], accept: Filter, directory: str, look: "
 
 
 def _select(options: dict[str, list[str]], accept: Filter, directory: str) -> tuple[list[Record], Record | None]:
-    """The records in the order in which they are shown, and the newest that was read: following goes on behind it."""
+    """Return the records in the order in which they are shown, and the newest one, after which `-f` goes on."""
     cursor = _cursor(options)
     is_reversed = "reverse" in options
     count = _count(options, "follow" in options and not cursor)

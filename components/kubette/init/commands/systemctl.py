@@ -256,7 +256,7 @@ def _status(bus: Bus, names: list[str], options: Options) -> int:
 
 
 def _name_of(bus: Bus, name: str) -> str:
-    """`systemctl status PID` is the unit of that process."""
+    """Return the name of the unit that a word means. A PID means the unit of that process."""
     if name.isdigit():
         unit: str = bus.call("GetUnitByPID", pid=int(name))["Id"]
         return unit
@@ -452,7 +452,7 @@ def _set_default(bus: Bus, names: list[str], options: Options) -> int:
 
 
 def _list_dependencies(bus: Bus, names: list[str], options: Options) -> int:
-    """The tree of what a unit requires and wants."""
+    """Print the tree of the units that a unit requires and wants."""
 
     def walk(name: str, indent: str, seen: tuple[str, ...]) -> None:
         unit = bus.call("GetUnit", name=name)

@@ -103,7 +103,7 @@ class Options:
         return name in self.values
 
     def list(self, name: str) -> list[str]:
-        """The values of an option that takes a comma-separated list."""
+        """Return the values of an option that takes a comma-separated list."""
         return [part for value in self.values.get(name, []) for part in value.split(",") if part]
 
     def last(self, name: str, default: str = "") -> str:

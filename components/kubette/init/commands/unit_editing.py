@@ -25,7 +25,7 @@ class EditError(Exception):
 
 
 def editor() -> list[str]:
-    """The command of the administrator's editor. Raises EditError."""
+    """Return the command of the administrator's editor. Raises EditError."""
     wishes = (os.environ.get(name) for name in ("SYSTEMD_EDITOR", "EDITOR", "VISUAL"))
     for each in (*filter(None, wishes), "editor", "nano", "vim", "vi"):
         if shutil.which(each.split()[0]):
@@ -86,7 +86,7 @@ def change(name: str, paths: Sequence[str], full: bool, runtime: bool = False, d
 
 
 def set_properties(name: str, assignments: Sequence[str], runtime: bool) -> list[str]:
-    """A drop-in for each, or for none. Returns the keys that are set now; raises EditError."""
+    """Write a drop-in for every property or for none, and return their keys. Raises EditError."""
     values = {}
     for assignment in assignments:
         key, has_value, value = assignment.partition("=")

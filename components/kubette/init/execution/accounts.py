@@ -28,7 +28,7 @@ def is_mapped(account: pwd.struct_passwd, gid: int) -> bool:
 
 
 def owner(user: str, group: str) -> tuple[int, int] | None:
-    """Whose the files of a service are; None where that is root's business, or will fail when it starts."""
+    """Return the owner of a service's files, or None if that is root or the start will fail anyway."""
     try:
         account, gid = resolve(user, group)
     except UnknownAccount:

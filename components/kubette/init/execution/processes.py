@@ -44,7 +44,7 @@ def read(pid: int) -> Process | None:
 
 
 def is_alive(pid: int) -> bool:
-    """Whether `pid` is a process that is not merely waiting to be reaped."""
+    """Return whether `pid` is a process that is not merely waiting to be reaped."""
     process = read(pid)
     return process is not None and process.state not in ("Z", "X")
 

@@ -7,7 +7,7 @@ from kubette.component_base.installation import programs
 
 
 def entry_point_of(executable: str, known: Mapping[str, str]) -> str:
-    """`module:function` when `executable` is the script of one of the `known` programs; else the empty string."""
+    """Return `module:function` if the executable is the script of a `known` program, or else an empty string."""
     entry = known.get(os.path.basename(executable), "")
     if not entry:
         return ""

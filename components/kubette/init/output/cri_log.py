@@ -24,7 +24,7 @@ class LineFormatter:
     _pending: bytes = b""
 
     def feed(self, data: bytes, now_ns: int) -> bytes:
-        """The lines that `data` completes; the rest is kept (never more than one part)."""
+        """Return the lines that `data` completes, and keep the rest, which is at most one part."""
         *lines, rest = (self._pending + data).split(b"\n")
         head = f"{timestamp(now_ns)} {self.stream} ".encode()
         out: list[bytes] = []

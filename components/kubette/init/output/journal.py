@@ -48,7 +48,7 @@ class Journal:
             self.lost += 1
 
     def manager(self, priority: int, message: str, unit: str = "") -> None:
-        """A message of PID 1 itself."""
+        """Write a message of PID 1 itself."""
         self.write(unit, "systemd", 1, priority, message)
 
     def rotate(self) -> None:
@@ -82,13 +82,13 @@ def _archived(directory: Path) -> list[Path]:
 
 
 def files(directory: str = DIRECTORY) -> list[Path]:
-    """The journal's files, oldest first."""
+    """Return the journal's files, oldest first."""
     active = Path(directory, _ACTIVE)
     return [*_archived(Path(directory)), *([active] if active.exists() else [])]
 
 
 def read_file(path: Path, accept: Filter) -> list[Record]:
-    """The wanted records of one file, oldest first."""
+    """Return the wanted records of one file, oldest first."""
     import orjson
 
     found = []
@@ -104,13 +104,13 @@ def read_file(path: Path, accept: Filter) -> list[Record]:
 
 
 def read(accept: Filter, directory: str = DIRECTORY) -> Iterator[Record]:
-    """The wanted records, oldest first, a file at a time."""
+    """Yield the wanted records, oldest first, and read one file at a time."""
     for path in files(directory):
         yield from read_file(path, accept)
 
 
 def tail(accept: Filter, count: int, directory: str = DIRECTORY) -> list[Record]:
-    """The last `count` wanted records, oldest first; files are read from the newest back, only as far as needed."""
+    """Return the last `count` wanted records, oldest first. Older files are read only if they are needed."""
     found: list[Record] = []
     for path in reversed(files(directory)):
         if len(found) >= count:

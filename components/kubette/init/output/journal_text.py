@@ -35,7 +35,7 @@ class Record:
     message: str
 
     def encode(self) -> bytes:
-        """The stored form: a JSON array, one a line."""
+        """Return the stored form, which is one line with a JSON array."""
         row = [
             self.time_us,
             self.boot_id,
@@ -73,7 +73,7 @@ class Record:
 
 
 def decode(row: Any) -> Record | None:
-    """The record of a stored row; None for one torn by a crash."""
+    """Return the record in a stored row, or None if a crash has torn the row."""
     if not isinstance(row, list) or len(row) != 8:
         return None
     return Record(*row)
@@ -160,7 +160,7 @@ def _moment(record: Record, zone: datetime.tzinfo | None) -> datetime.datetime:
 
 
 def stamp(record: Record, mode: str, zone: datetime.tzinfo | None = None) -> str:
-    """The time as the output mode writes it."""
+    """Return the time as the output mode writes it."""
     moment = _moment(record, zone)
     if mode == "short-full":
         return moment.strftime("%a %Y-%m-%d %H:%M:%S %Z")

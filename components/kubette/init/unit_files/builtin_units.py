@@ -44,7 +44,7 @@ _TARGETS = {
 
 
 def text(name: str) -> str | None:
-    """The unit file init has built in under this name, or None."""
+    """Return the unit file init has built in under this name, or None."""
     entry = _TARGETS.get(name)
     if entry is None:
         return None

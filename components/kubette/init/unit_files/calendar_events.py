@@ -32,7 +32,7 @@ class Calendar:
     is_utc: bool = False
 
     def next_after(self, moment: datetime.datetime) -> datetime.datetime | None:
-        """The first time later than `moment`, in its zone; None when there is none before the end of time."""
+        """Return the first time after `moment` in its zone, or None if the event never occurs again."""
         zone = datetime.UTC if self.is_utc else moment.tzinfo
         start = moment.astimezone(zone).replace(microsecond=0) + datetime.timedelta(seconds=1)
         day = start.date()

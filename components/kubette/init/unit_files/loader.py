@@ -31,7 +31,7 @@ UNIT_FILE_BYTES_MAX = 1 << 20
 
 
 def search_path() -> tuple[str, ...]:
-    """The directories to read on this machine."""
+    """Return the directories to read on this machine."""
     # Not os.path.ismount: a bind mount may be on the same device as its parent.
     with open("/proc/self/mountinfo") as file:
         own = any(line.split()[4] == VENDOR_DIRECTORY for line in file)
@@ -61,7 +61,7 @@ class Loader:
     search_path: Sequence[str] = SEARCH_PATH
 
     def find_fragment(self, name: str) -> Path | None:
-        """The file that defines `name`; for an instance its own file, else the template's."""
+        """Return the file that defines a unit. An instance without a file of its own has its template's."""
         for candidate in filter(None, (name, unit_file.template_of(name))):
             for directory in self.search_path:
                 path = Path(directory, candidate)
@@ -70,7 +70,7 @@ class Loader:
         return None
 
     def resolve(self, name: str) -> str:
-        """The unit's true name: an alias is a symbolic link to a file of another name."""
+        """Return the unit's true name: an alias is a symbolic link to a file of another name."""
         for _ in range(8):  # a chain of links longer than this is a loop
             path = self.find_fragment(name)
             if path is None or not path.is_symlink():
@@ -99,7 +99,7 @@ class Loader:
         return [path for _, path in sorted(chosen.items()) if os.path.realpath(path) != "/dev/null"]
 
     def links(self, name: str, kind: str) -> list[str]:
-        """The units linked in `name.wants/` or `name.requires/`."""
+        """Return the units linked in `name.wants/` or `name.requires/`."""
         found: dict[str, None] = {}
         for directory in self.search_path:
             try:
@@ -172,7 +172,7 @@ class Loader:
         return LoadedUnit(name, "loaded", spec, service, timer, path, drop_ins, stamps=stamps)
 
     def changed_on_disk(self, loaded: LoadedUnit) -> bool:
-        """Whether reading the unit again could give something else."""
+        """Return whether reading the unit again could give something else."""
         for path, stamp in loaded.stamps:
             try:
                 if os.stat(path).st_mtime_ns != stamp:
@@ -248,7 +248,7 @@ def specifiers(name: str) -> dict[str, str]:
 
 
 def read_id(path: str) -> str:
-    """The id in a one-line file; empty when there is none."""
+    """Return the ID in a file of one line, or an empty string if there is none."""
     try:
         with open(path) as file:
             return file.readline().strip()

@@ -55,7 +55,7 @@ NONE = Sandbox()
 
 
 def read(reader: Reader, specifiers: Mapping[str, str]) -> Sandbox:
-    """The sandbox of a service."""
+    """Return the sandbox of a service."""
     system = _level(reader, "ProtectSystem", ("full", "strict"), "protect system value")
     home = _level(reader, "ProtectHome", ("read-only", "tmpfs"), "protect home value")
     homes = tuple(f"-{path}" for path in _HOMES)

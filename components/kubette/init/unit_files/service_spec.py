@@ -153,7 +153,7 @@ class UnitSpec:
     warnings: tuple[str, ...] = ()
 
     def of(self, key: str) -> tuple[str, ...]:
-        """The units named by a dependency setting."""
+        """Return the units named by a dependency setting."""
         return self.dependencies.get(key, ())
 
 

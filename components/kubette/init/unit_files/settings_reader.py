@@ -39,7 +39,7 @@ class Reader:
         self.warnings.append(f"{entry.path}:{entry.line}: {text}" if entry.path else text)
 
     def entries(self, key: str) -> list[Assignment]:
-        """The assignments of a list setting; an empty one resets it."""
+        """Return the assignments of a list setting since the last empty one, which resets it."""
         found: list[Assignment] = []
         for entry in self.unit.assignments:
             if entry.section == self.section and entry.key == key:
@@ -47,7 +47,7 @@ class Reader:
         return found
 
     def value(self, key: str, parse: Callable[[str], T], default: T, complaint: str) -> T:
-        """A setting given once, its last assignment that can be read; `complaint` has a `{}` for the value."""
+        """Return the last readable assignment of a single setting. `complaint` has a `{}` for a bad value."""
         result = default
         for entry in self.unit.assignments:
             if entry.section != self.section or entry.key != key:
@@ -59,7 +59,7 @@ class Reader:
         return result
 
     def words(self, key: str) -> list[str]:
-        """A list of words, first mention first, each once."""
+        """Return the distinct words of a list setting, in the order of their first mention."""
         found: dict[str, None] = {}
         for entry in self.entries(key):
             try:

@@ -9,7 +9,7 @@ _UNIT_PROPERTIES = frozenset({"Description"})
 
 
 def unit_file(properties: Mapping[str, Any]) -> UnitFile:
-    """A list appends, everything else is one assignment. `ExecStart` and its kin are argv lists, taken literally."""
+    """Turn properties into a unit file. Lists append, and commands such as `ExecStart` are taken literally."""
     parsed = UnitFile()
     for key, value in properties.items():
         section = "Unit" if key in _UNIT_PROPERTIES else "Service"
@@ -26,6 +26,6 @@ def unit_file(properties: Mapping[str, Any]) -> UnitFile:
 
 
 def _quote(word: str, literal: bool = False) -> str:
-    """A word as systemd.syntax(7) writes it; `literal` also keeps `$` from expansion."""
+    """Return a word as systemd.syntax(7) writes it; `literal` also keeps `$` from expansion."""
     escaped = word.replace("\\", "\\\\").replace('"', '\\"').replace("\n", "\\n").replace("%", "%%")
     return '"' + (escaped.replace("$", "$$") if literal else escaped) + '"'

@@ -50,7 +50,7 @@ class UnitFile:
     sections: list[tuple[str, int, str]] = field(default_factory=list)  # path, line, name
 
     def values(self, section: str, key: str) -> list[str]:
-        """The assignments of a list setting; an empty assignment resets it."""
+        """Return the assignments of a list setting since the last empty one, which resets it."""
         found: list[str] = []
         for entry in self.assignments:
             if entry.section == section and entry.key == key:
@@ -58,7 +58,7 @@ class UnitFile:
         return found
 
     def value(self, section: str, key: str, default: str = "") -> str:
-        """The last assignment of a setting given once; an empty assignment restores the default."""
+        """Return the last assignment of a single setting. An empty assignment restores the default."""
         result = default
         for entry in self.assignments:
             if entry.section == section and entry.key == key:
@@ -66,7 +66,7 @@ class UnitFile:
         return result
 
     def words(self, section: str, key: str) -> list[str]:
-        """A list setting whose assignments are words (`After=a.service b.service`), first mention first, each once."""
+        """Return the distinct words of a setting such as `After=`, in the order of their first mention."""
         return list(dict.fromkeys(word for value in self.values(section, key) for word in split_words(value)))
 
     def extend(self, other: "UnitFile") -> None:
@@ -120,7 +120,7 @@ def parse(text: str, path: str = "") -> UnitFile:
 
 
 def _unescape(text: str, at: int) -> tuple[str, int]:
-    """The character written by the backslash sequence at `at` (just behind the backslash), and where it ends."""
+    """Return the character written by the backslash sequence at `at` (just behind the backslash), and where it ends."""
     letter = text[at : at + 1]
     if letter in _ESCAPES and letter:
         return _ESCAPES[letter], at + 1
@@ -189,7 +189,7 @@ class ExecCommand:
 
 
 def parse_exec(line: str) -> list[ExecCommand]:
-    """The commands of an Exec line (`;` as a word of its own separates them). Raises UnitFileError."""
+    """Return the commands of an Exec line (`;` as a word of its own separates them). Raises UnitFileError."""
     groups: list[list[str]] = [[]]
     for word in split_words(line.replace(" \\; ", " \x00 ")):
         if word == ";":
@@ -258,7 +258,7 @@ def expand_specifiers(text: str, specifiers: Mapping[str, str]) -> str:
 
 
 def name_specifiers(unit: str) -> dict[str, str]:
-    """The specifiers that follow from the unit's name alone."""
+    """Return the specifiers that follow from the unit's name alone."""
     without_suffix = unit.rpartition(".")[0]
     prefix, at, instance = without_suffix.partition("@")
     last = prefix.rpartition("-")[2]

@@ -57,7 +57,7 @@ _TESTS: dict[str, Callable[[str], bool]] = {
 
 
 def first_unmet(conditions: Iterable[Condition]) -> Condition | None:
-    """The condition that does not hold, or None. Of those marked `|` one must hold; of the others all."""
+    """Return a condition that fails, or None. One of those marked `|` must hold, and all of the others."""
     unmet_trigger: Condition | None = None
     triggered = False
     for condition in conditions:

@@ -47,11 +47,11 @@ class Host(Protocol):
     base_environment: dict[str, str]
 
     def adopt(self, pid: int, runner: "ServiceRunner") -> None:
-        """`pid` is this unit's: its exit belongs to `runner`."""
+        """Report the exit of this process to `runner`."""
         ...
 
     def take_exit(self, pid: int) -> tuple[str, int] | None:
-        """The exit of an unclaimed child that is already reaped."""
+        """Return the exit of a child that was reaped before any unit claimed it."""
         ...
 
     def foreign_pids(self, runner: "ServiceRunner") -> Collection[int]:
@@ -63,11 +63,11 @@ class Host(Protocol):
         ...
 
     def will_start_again(self, name: str) -> bool:
-        """Whether the unit's stop is the first half of a restart."""
+        """Return whether the unit's stop is the first half of a restart."""
         ...
 
     def changed(self, name: str) -> None:
-        """The unit's state or properties changed."""
+        """Announce that the unit's state or properties have changed."""
         ...
 
     def restart_due(self, name: str) -> None: ...
@@ -173,7 +173,7 @@ class ServiceRunner:
         self.handle(unit_events.Timeout())
 
     def hurry(self) -> None:
-        """The machine goes down: a stop already under way gets no more than what is left."""
+        """Shorten a stop that is under way to the time that the machine's shutdown has left."""
         if self.machine.active_state == "deactivating":
             self._set_timer(self.spec.timeout_stop_s)
 
@@ -213,13 +213,13 @@ class ServiceRunner:
         asyncio.get_running_loop().add_reader(report, self._reported, report)
 
     def _begins_run(self, key: str, index: int) -> bool:
-        """Whether this is the first command of a run."""
+        """Return whether this is the first command of a run."""
         return index == 0 and key == next(
             each for each in ("ExecCondition", "ExecStartPre", "ExecStart") if self.spec.commands[each]
         )
 
     def _begin_run(self) -> None:
-        """A new run of the service: its own invocation id, its directories, its group."""
+        """Give a new run of the service its invocation ID, its directories and its cgroup."""
         self.invocation_id = uuid.uuid4().hex
         self.status_text = ""
         self._namespace = 0
@@ -278,7 +278,7 @@ class ServiceRunner:
 
     @staticmethod
     def _resolve(program: str, environment: Mapping[str, str]) -> str:
-        """A program's path; a name without a slash is looked up in the default PATH."""
+        """Return a program's path. A name without a slash is looked up in the default PATH."""
         if "/" in program:
             return program
         for folder in environment.get("PATH", spawn.DEFAULT_PATH).split(":"):
@@ -330,7 +330,7 @@ class ServiceRunner:
 
     # ---- streams
     def _stdio(self, program: str, opened: list[int]) -> tuple[int, int, int]:
-        """The child's three descriptors; those to close after the fork are added to `opened`."""
+        """Return the child's three descriptors, and add those that must be closed after the fork to `opened`."""
         kind = self.spec.standard_input
         null = os.open("/dev/null", os.O_RDWR | os.O_CLOEXEC)
         opened.append(null)
@@ -434,7 +434,7 @@ class ServiceRunner:
 
     # ---- news of processes
     def _reported(self, fd: int) -> None:
-        """The report pipe: end of file means the program runs, anything else why it does not."""
+        """Read the report pipe. Its end means that the program runs, and any text says why it does not."""
         which, path = self._reports[fd]
         try:
             content = os.read(fd, 4096)
@@ -462,7 +462,7 @@ class ServiceRunner:
             self.feed_watchdog()
 
     def exited(self, pid: int, code: str, status: int) -> None:
-        """A process init forked for this unit, or adopted, is reaped."""
+        """Handle the exit of a process that init has forked or adopted for this unit."""
         for report in list(self._reports):
             if report in self._reports:
                 self._reported(report)
@@ -539,7 +539,7 @@ class ServiceRunner:
 
     # ---- killing
     def members(self) -> list[int]:
-        """The living processes of the unit."""
+        """Return the living processes of the unit."""
         if self._group is not None:
             alive = [pid for pid in self._group.pids() if processes.is_alive(pid)]
             # A container leaves the group when its runtime moves it to one with limits; its first process is still
@@ -595,7 +595,7 @@ class ServiceRunner:
         self.handle(unit_events.Gone())
 
     def _release(self) -> None:
-        """The unit is down: nothing of it stays open."""
+        """Close all that a stopped unit still has open."""
         self._cancel_watchdog()
         for reader in list(self._readers):
             reader.drain()
@@ -621,7 +621,7 @@ class ServiceRunner:
         )
 
     def close(self) -> None:
-        """The unit is forgotten: nobody reads its output any more."""
+        """Stop reading the output of a unit that init forgets."""
         for reader in list(self._readers):
             reader.close()
         if self._cri_log is not None:

@@ -73,7 +73,7 @@ class Graph:
 
 
 def plan(graph: Graph, anchor: str, job: str, active: Callable[[str], bool]) -> Transaction:
-    """The transaction for one request. `active` says whether a unit is up or on its way. Raises TransactionError."""
+    """Plan the jobs of one request. `active` says whether a unit is up or starting. Raises TransactionError."""
     transaction = Transaction(anchor)
     if job in (START, RESTART, ISOLATE):
         spec = graph.load(anchor)
@@ -219,7 +219,7 @@ def _order(graph: Graph, transaction: Transaction) -> None:
 
 
 def _required(transaction: Transaction) -> set[str]:
-    """The anchor and all that it needs, directly or not."""
+    """Return the anchor and all that it needs, directly or not."""
     found = {transaction.anchor}
     pending = [transaction.anchor]
     while pending:

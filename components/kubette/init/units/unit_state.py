@@ -157,7 +157,7 @@ class ServiceMachine:
 
     @property
     def started(self) -> bool:
-        """Whether this run got as far as being up (a oneshot: as having done its work)."""
+        """Return whether this run came up or, for a oneshot service, has done its work."""
         return self._started
 
     def adopt(self, unit: UnitSpec, spec: ServiceSpec) -> None:
@@ -195,7 +195,7 @@ class ServiceMachine:
             self._main_exit = (event.code, event.status)
 
     def judge(self, event: Exited, ignore_failure: bool = False) -> str:
-        """The result an exit stands for: success, exit-code, signal or core-dump."""
+        """Return the result an exit stands for: success, exit-code, signal or core-dump."""
         if ignore_failure or (event.code, event.status) in self.spec.success_exit:
             return "success"
         if event.code == "exited":

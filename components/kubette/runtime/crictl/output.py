@@ -82,7 +82,7 @@ def short(identifier: str, is_whole: bool = False) -> str:
 def metadata_lines(
     item: api_pb2.Container | api_pb2.PodSandbox | api_pb2.ContainerStatus | api_pb2.PodSandboxStatus,
 ) -> list[str]:
-    """The labels and annotations in a verbose listing."""
+    """Return the labels and annotations in a verbose listing."""
     lines = []
     for title, pairs in (("Labels:", item.labels), ("Annotations:", item.annotations)):
         if pairs:
@@ -106,17 +106,17 @@ def verbose_info(info: Mapping[str, str]) -> dict[str, object]:
 
 
 def listed(options: Options, message: Message, as_table: Callable[[], str]) -> str:
-    """The output of a command that prints a table by default."""
+    """Return the output of a command that prints a table by default."""
     return as_table() if options.output == "table" else formatted(options, document(message))
 
 
 def wants_table(options: Options) -> bool:
-    """Whether a command that prints JSON by default was asked for a table."""
+    """Return whether a command that prints JSON by default was asked for a table."""
     return "output" in options.changed and options.output == "table"
 
 
 def formatted(options: Options, data: object, sort_keys: bool = False) -> str:
-    """The data as JSON, or as `--output` wants it."""
+    """Return the data as JSON, or as `--output` wants it."""
     form = options.output if "output" in options.changed else "json"
     if form == "json":
         return json.dumps(data, indent=2, sort_keys=sort_keys)

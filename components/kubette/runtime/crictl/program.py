@@ -30,7 +30,6 @@ _INTERRUPTED = 130
 
 
 def main(argv: Sequence[str] | None = None) -> int:
-    """The program."""
     try:
         if text := _run(sys.argv[1:] if argv is None else argv):
             print(text)

@@ -44,7 +44,7 @@ def _is_part(path: str, content: launch_spec.Content) -> bool:
 
 
 def layer_files(image: image_catalogue.Image) -> dict[str, specs.File]:
-    """The rest, which is in the image itself, as `launch_spec.image_files` has them."""
+    """Return the files that belong in the image's own layer, in the form of `launch_spec.image_files`."""
     content = _content(image)
     return {
         **{path: {"directory": True, "mode": mode} for path, mode in content.root["directories"].items()},

@@ -51,7 +51,7 @@ class Mirror:
         return web.Response(body=self._blobs[digest], content_type=kind, headers={"Docker-Content-Digest": digest})
 
     def _pack(self, wanted: reference.Reference, only_own: bool) -> str:
-        """The digest of its manifest, or nothing."""
+        """Pack an image, and return the digest of its manifest or an empty string."""
         image = image_catalogue.find(self._catalogue, wanted)
         if image is None or (only_own and not image_catalogue.is_the_clusters_own(image)):
             return ""
@@ -82,5 +82,4 @@ async def serve(options: Options) -> None:
 
 
 def main(argv: Sequence[str] | None = None) -> int:
-    """The program."""
     return run.run(FLAGS, argv, serve)

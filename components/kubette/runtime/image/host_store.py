@@ -62,7 +62,7 @@ class HostStore:
         return sum(one.bytes for one in found), sum(one.inodes for one in found)
 
     async def pull(self, image: Reference, credentials: Credentials, insisting: bool) -> tuple[str, str]:
-        """The image's id, and where it came from in words. Raises ImageError."""
+        """Return the image's ID and a description of its source. Raises ImageError."""
         self._silent_until = {
             name: until for name, until in self._silent_until.items() if until > self._clock.monotonic()
         }

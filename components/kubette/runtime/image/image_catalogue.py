@@ -53,11 +53,11 @@ class Image:
         return "sha256:" + hashlib.sha256(content).hexdigest()
 
     def id(self, tag: str) -> str:
-        """The image's id: upstream's is the digest of its configuration, another than the manifest's."""
+        """Return the image's ID. As upstream, it differs from the digest of the manifest."""
         return "sha256:" + hashlib.sha256(b"config " + self.digest(tag).encode()).hexdigest()
 
     def environment(self, tag: str) -> dict[str, str]:
-        """The image's environment; a program that runs as many releases learns from the tag which one it is."""
+        """Return the image's environment, which tells a program the release that its tag names."""
         return {
             **dict(self.env),
             **({self.version_variable: tag} if self.version_variable and tag[:1] in "v0123456789" else {}),
@@ -344,7 +344,7 @@ def entries(host: Host) -> dict[str, Image]:
 
 
 def find(catalogue: dict[str, Image], reference: Reference) -> Image | None:
-    """The entry of a reference; None when there is no such image, tag or digest."""
+    """Return the entry of a reference, or None if there is no such image, tag or digest."""
     image = catalogue.get(reference.repository)
     if image is None:
         return None
@@ -356,12 +356,12 @@ def find(catalogue: dict[str, Image], reference: Reference) -> Image | None:
 
 
 def is_the_clusters_own(image: Image) -> bool:
-    """Whether kubette's programs are this image, also where the real one could be had."""
+    """Return whether our programs replace this image even where the real one could be pulled."""
     return image.pinned or any(program.startswith("ours:") for _, program in image.programs)
 
 
 def has_no_shell(image: Image) -> bool:
-    """Whether the machine's commands are hidden. Guides on debugging use pause as the image without a shell."""
+    """Return whether the machine's commands are hidden. Guides on debugging use pause as the image without a shell."""
     return image.repository == "registry.k8s.io/pause"
 
 

@@ -30,7 +30,7 @@ class Tags:
     prefix: str = ""  # `v` where versions have one
 
     def __contains__(self, tag: object) -> bool:
-        """Whether the image is published under this tag."""
+        """Return whether the image is published under this tag."""
         begin, *rest = str(tag).split("-")
         if not (begin in self.words or self._has_version(begin)):
             if "latest" not in self.words:

@@ -75,7 +75,7 @@ def _short(name: str) -> str:
 
 
 def recognized(names: Iterable[str]) -> list[str]:
-    """The names that have an effect under containerd and runc, which ignore all others.
+    """Return the names that have an effect under containerd and runc, which ignore all others.
 
     containerd puts `CAP_` before every name, so a name that has this prefix already is ignored too.
     """

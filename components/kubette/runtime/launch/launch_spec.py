@@ -313,10 +313,10 @@ def container(
     places: dict[str, Any],
     content: Content,
 ) -> specs.Spec:
-    """A container's specification.
+    """Return a container's specification.
 
-    `places` carries layer, fallback_layer, rootfs, shm, pid_file, error_file, the sandbox's files in /etc,
-    `devices`, and `sources`: what the runtime has found out about each volume, by its path in the container.
+    `places` carries layer, fallback_layer, rootfs, shm, pid_file, error_file, the sandbox's files in /etc, `devices`,
+    and `sources`: what the runtime has found out about each volume, by its path in the container.
     """
     context = config.linux.security_context
     mounts = [_mount(m) for m in config.mounts]

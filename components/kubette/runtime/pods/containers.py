@@ -554,7 +554,7 @@ def repair_directory_modes(settings: settings_module.Settings) -> None:
 
 
 def _catches(pid: int, number: int) -> bool:
-    """Whether the process has a handler for the signal."""
+    """Return whether the process has a handler for the signal."""
     try:
         text = Path(f"/proc/{pid}/status").read_text()
     except OSError:

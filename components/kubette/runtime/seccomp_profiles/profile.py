@@ -55,7 +55,7 @@ class Profile:
 
     @property
     def hides_newer_calls(self) -> bool:
-        """Whether a call newer than all of the profile's fails with ENOSYS. A C library then uses an older one."""
+        """Return whether calls newer than the profile's fail with ENOSYS, so that a C library uses older ones."""
         is_permissive = self.default_action in (ALLOW, LOG) or self.default_action & ~0xFFFF == TRACE
         return not is_permissive
 

@@ -191,7 +191,7 @@ _COMMANDS: dict[str, Callable[[list[str]], int]] = {
 
 
 def main(argv: Sequence[str] | None = None) -> int:
-    """The program agnhost."""
+    """Run the program agnhost."""
     words = list(sys.argv[1:] if argv is None else argv)
     command = _COMMANDS.get(words[0] if words else "")
     if command is None:

@@ -30,7 +30,7 @@ class _Handler(http.server.BaseHTTPRequestHandler):
 
 
 def main(argv: Sequence[str] | None = None) -> int:
-    """The program hello-app, which takes no arguments."""
+    """Run the program hello-app, which takes no arguments."""
     port = os.environ.get("PORT") or "8080"
     try:
         server = http.server.ThreadingHTTPServer(("", int(port)), _Handler)

@@ -29,7 +29,7 @@ def _options(words: list[str]) -> dict[str, str]:
 
 
 def main(argv: Sequence[str] | None = None) -> int:
-    """The program http-echo."""
+    """Run the program http-echo."""
     words = list(sys.argv[1:] if argv is None else argv)
     try:
         options = _options(list(words))

@@ -65,7 +65,7 @@ def candidates(name: str, resolver: Resolver) -> Iterator[str]:
 
 
 def exchange(query: dnslib.DNSRecord, server: str, resolver: Resolver) -> dnslib.DNSRecord | None:
-    """The server's answer; None when there is none within all tries. One that did not fit is asked for again by TCP."""
+    """Return the server's response, or None after all tries. A truncated one is asked for again by TCP."""
     family = socket.AF_INET6 if ":" in server else socket.AF_INET
     for _ in range(resolver.tries):
         with socket.socket(family, socket.SOCK_DGRAM) as asking:
@@ -139,7 +139,7 @@ def look_up(name: str, types: Sequence[str], server: str, resolver: Resolver) ->
 
 
 def main(argv: Sequence[str] | None = None) -> int:
-    """The program nslookup."""
+    """Run the program nslookup."""
     resolver = parse_resolv_conf(Path("/etc/resolv.conf").read_text())
     types = ["A", "AAAA"]
     names = list[str]()

@@ -71,7 +71,7 @@ def _start_worker(work: Callable[[], NoReturn]) -> int:
 
 
 def _wait_for_failure(timeout_s: int) -> bool:
-    """Whether a worker ended before the time was over. SIGCHLD must be blocked."""
+    """Return whether a worker ended before the time was over. SIGCHLD must be blocked."""
     while True:
         if not timeout_s:
             signal.sigwait({signal.SIGCHLD})
@@ -86,7 +86,7 @@ def _wait_for_failure(timeout_s: int) -> bool:
 
 
 def main(argv: Sequence[str] | None = None) -> int:
-    """The program stress of Linux distributions."""
+    """Run the program stress of Linux distributions."""
     parser = argparse.ArgumentParser("stress", description="kubette's stand-in for stress")
     parser.add_argument("-c", "--cpu", type=int, default=0)
     parser.add_argument("-m", "--vm", type=int, default=0)
@@ -117,7 +117,7 @@ def main(argv: Sequence[str] | None = None) -> int:
 
 
 def vish(argv: Sequence[str] | None = None) -> int:
-    """The program of the image vish/stress, which keeps its load until it is stopped."""
+    """Run the program of the image vish/stress, which keeps its load until it is stopped."""
     parser = argparse.ArgumentParser("stress", description="kubette's stand-in for vish/stress")
     parser.add_argument("-cpus", "--cpus", type=int, default=0)
     parser.add_argument("-mem-total", "--mem-total", type=quantity.parse, default="0")

@@ -74,7 +74,7 @@ _ACCEPTED = {
 
 
 def parse_nginx(text: str, where: str) -> list[Site]:
-    """The `server` blocks of a configuration.
+    """Return the `server` blocks of a configuration.
 
     Raises ConfigurationError for a directive that would matter and is not played.
     """
@@ -169,7 +169,7 @@ def _page(status: int, product: str) -> Answer:
 
 
 def answer(site: Site, method: str, target: str, modified_since: str = "") -> Answer:
-    """What a request gets."""
+    """Return the response to a request."""
     path = os.path.normpath("/" + urllib.parse.unquote(target.partition("?")[0]).lstrip("/"))
     if target.partition("?")[0].endswith("/") and path != "/":
         path += "/"
@@ -329,7 +329,7 @@ def _notice(text: str) -> None:
 
 
 def nginx(argv: Sequence[str] | None = None) -> int:
-    """The program nginx."""
+    """Run the program nginx."""
     words = list(sys.argv[1:] if argv is None else argv)
     if "-v" in words or "-V" in words:
         print(f"nginx version: {NGINX_VERSION} (kubette's stand-in)", file=sys.stderr)
@@ -398,7 +398,7 @@ def _signal_running(names: list[str]) -> int:
 
 
 def httpd(argv: Sequence[str] | None = None) -> int:
-    """The program httpd."""
+    """Run the program httpd."""
     words = list(sys.argv[1:] if argv is None else argv)
     if "-v" in words:
         print(f"Server version: {HTTPD_VERSION} (kubette's stand-in)")
@@ -418,7 +418,7 @@ def httpd(argv: Sequence[str] | None = None) -> int:
 
 
 def httpd_foreground(argv: Sequence[str] | None = None) -> int:
-    """The image's start script."""
+    """Run the image's start script."""
     return httpd(["-DFOREGROUND", *(sys.argv[1:] if argv is None else argv)])
 
 

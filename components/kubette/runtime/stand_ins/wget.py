@@ -30,7 +30,7 @@ CHUNK_BYTES = 1 << 16
 
 
 class WgetError(Exception):
-    """What stands behind `wget: `."""
+    """A transfer has failed. The message is printed after `wget: `."""
 
 
 class Transfer:
@@ -159,7 +159,7 @@ def _copy(response: http.client.HTTPResponse, target: IO[bytes]) -> None:
 
 
 def main(argv: Sequence[str] | None = None) -> int:
-    """The program wget."""
+    """Run the program wget."""
     words = list(sys.argv[1:] if argv is None else argv)
     try:
         options, urls = getopt.gnu_getopt(words, "cqSO:o:Y:P:U:T:t:n:", LONG)

@@ -51,7 +51,7 @@ SessionOpener = Callable[[], contextlib.AbstractAsyncContextManager[sessions.Ses
 
 
 def status(code: int, argv: Sequence[str] = ()) -> k8s.Status:
-    """The Status of an exit code, as remotecommand's v4 writes it."""
+    """Return the Status of an exit code, as remotecommand's v4 writes it."""
     if code == 0:
         return {"metadata": {}, "status": "Success"}
     cause = f"error executing command [{' '.join(argv)}], exit code {code}"
@@ -65,7 +65,7 @@ def status(code: int, argv: Sequence[str] = ()) -> k8s.Status:
 
 
 def failure(message: str) -> k8s.Status:
-    """The Status of a command that could not be run."""
+    """Return the Status of a command that could not be run."""
     return {
         "metadata": {},
         "status": "Failure",

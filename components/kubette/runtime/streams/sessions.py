@@ -16,7 +16,7 @@ class Session(Protocol):
 
     @property
     def ends_with_input(self) -> bool:
-        """Whether the session is over when the client's input ends, although the process runs on."""
+        """Return whether the session is over when the client's input ends, although the process runs on."""
         ...
 
     def output(self) -> AsyncIterator[tuple[str, bytes]]: ...
@@ -28,7 +28,7 @@ class Session(Protocol):
     async def resize(self, width: int, height: int) -> None: ...
 
     async def wait(self) -> int:
-        """The exit code."""
+        """Return the exit code."""
         ...
 
 

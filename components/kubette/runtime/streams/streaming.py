@@ -70,7 +70,7 @@ class Server:
         self.port = 0
 
     def url(self, kind: str, ticket: Ticket) -> str:
-        """An address for one connection."""
+        """Return an address for one connection."""
         now = self._clock.monotonic()
         self._tokens = {token: entry for token, entry in self._tokens.items() if entry[1] > now}
         if len(self._tokens) >= TOKENS_MAX:

@@ -80,7 +80,7 @@ def report(error: BaseException) -> None:
 
 
 def choose(offered: Sequence[str], supported: Sequence[str]) -> str | None:
-    """The client's first choice that is supported; nothing offered means the oldest, the empty name."""
+    """Return the client's first protocol that is supported. Without an offer, that is the oldest, with no name."""
     if not offered:
         return "" if "" in supported else None
     return next((name for name in offered if name in supported), None)
@@ -266,6 +266,6 @@ class SpdyServer:
         return None
 
     def forget(self, stream: SpdyStream) -> None:
-        """A stream that is over for us."""
+        """Drop a stream that is over on our side."""
         stream.abandon()
         self._streams.pop(stream.number, None)
