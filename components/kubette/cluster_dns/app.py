@@ -72,7 +72,7 @@ class _Server:
         output.write(VERSION)
 
     async def reload_if_changed(self) -> None:
-        """A Corefile that cannot be served does not replace one that can."""
+        """Reload the Corefile if it has changed. If the new one cannot be served, keep the running configuration."""
         try:
             blocks = configuration.read(self._path, self._default_port, [])
         except CorefileError as error:
@@ -99,7 +99,7 @@ class _Server:
         output.error(f"plugin/reload: Corefile changed but reload failed: {error}")
 
     async def _serve(self, blocks: Sequence[Block]) -> None:
-        """The configuration before goes on serving until the new one has its data and its sockets."""
+        """Switch to a new configuration. The old one keeps serving until the new one has its data and its sockets."""
         made = configuration.build(blocks, self._metrics)
         tasks = [self._scope.start(job(), "plugin") for job in made.jobs]
         try:

@@ -118,7 +118,7 @@ def _hosts(directive: Directive, block: Block, root: Path) -> Hosts:
 
 
 def _hosts_file(path: Path) -> list[list[str]]:
-    """The words of each line that begins with an address. As in CoreDNS, the file may be missing."""
+    """Return the words of each line that begins with an address. As in CoreDNS, the file may be missing."""
     try:
         text = path.read_text(errors="replace")
     except OSError as error:

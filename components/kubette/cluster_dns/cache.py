@@ -57,7 +57,7 @@ class Cache:
         self._entries: OrderedDict[_Key, _Entry] = OrderedDict()
 
     def find(self, query: dnslib.DNSRecord) -> Response | None:
-        """The stored response, with the time that is left as its TTL."""
+        """Return the cached response with its remaining time as the TTL, or None on a miss."""
         key = _key(query)
         if names.closest_zone(key.name, self._settings.zones) is None:
             return None

@@ -1,4 +1,4 @@
-"""What plugins pass to each other. A plugin responds to a query, or hands it to the plugins that follow."""
+"""Defines the values that plugins pass along. A plugin responds to a query, or hands it to the plugins that follow."""
 
 import functools
 from collections.abc import Awaitable, Callable, Sequence

@@ -42,7 +42,7 @@ class Directive:
     place: str = field(default="Corefile", repr=False, compare=False)
 
     def option(self, name: str) -> list[str] | None:
-        """The words after `name` in the block; None if it is not there."""
+        """Return the words after `name` in the block, or None if the option is missing."""
         return next((line[1:] for line in self.block if line[0] == name), None)
 
     @contextlib.contextmanager

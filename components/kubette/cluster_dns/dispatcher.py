@@ -1,4 +1,4 @@
-"""From a query's bytes to a response's, through the server block whose zone is closest to the name."""
+"""Parses a query, passes it to the server block whose zone is closest to the name, and encodes the response."""
 
 from collections.abc import Mapping
 from dataclasses import dataclass
@@ -32,7 +32,7 @@ class Dispatcher:
         self._forwards = any(service.forwards for service in services.values())
 
     async def resolve(self, wire: bytes, *, tcp: bool, client: str = "") -> bytes | None:
-        """None for what is not a query: a server must not answer noise."""
+        """Return the encoded response. Return None if `wire` is not a query, as a server must not answer noise."""
         try:
             message = dnslib.DNSRecord.parse(wire)
         except messages.PARSE_ERRORS:
@@ -73,7 +73,7 @@ class Dispatcher:
 
 
 def _refusal(message: dnslib.DNSRecord, forwards: bool) -> Outcome | None:
-    """The error for a query that reaches no plugin."""
+    """Return the error for a query that must not reach any plugin, or None if the query is acceptable."""
     option = messages.edns(message)
     if message.header.opcode not in (dnslib.OPCODE.QUERY, dnslib.OPCODE.NOTIFY):
         return chain.failure(RCODE.NOTIMP)

@@ -17,7 +17,7 @@ _FORWARDS_MAX = 1000
 
 
 class TooManyQueries(Exception):
-    """As many queries are under way as one forwarder allows."""
+    """The forwarder has reached its limit of concurrent queries."""
 
 
 class Forwarder:
@@ -35,9 +35,9 @@ class Forwarder:
         self.cache = cache.Cache(cache.Settings(rule, rule), clock, metrics) if cache_s else None
 
     async def ask(self, query: dnslib.DNSRecord, wire: bytes, tcp: bool = False) -> bytes | None:
-        """The first response, or None. A client that asks by TCP wants all of it, so the servers are asked likewise.
+        """Forward the query, and return the first response or None. Raises TooManyQueries.
 
-        Raises TooManyQueries.
+        A query that came over TCP is forwarded over TCP, because its client wants the complete response.
         """
         if self._slots.locked():  # Waiting queries would pile up until the server drops those for the cluster's names.
             raise TooManyQueries(f"concurrent queries exceeded maximum {_FORWARDS_MAX}")
@@ -68,7 +68,7 @@ class Route:
 
 
 class Router(Forwarder):
-    """All `forward` directives of a server block. The first that takes a name is asked."""
+    """Routes a query to the first `forward` directive of a server block that matches its name."""
 
     def __init__(self, routes: Sequence[Route], clock: Clock, metrics: QueryMetrics) -> None:
         super().__init__((), 0, clock, metrics)

@@ -40,7 +40,7 @@ class Hosts:
                     self._names.setdefault(names.normalize(host), []).append(address)
 
     def lookup(self, name: str, kind: str) -> Answer | None:
-        """None for a name that the next plugin may know."""
+        """Look up a name in the hosts entries. Return None to pass the query to the next plugin."""
         if kind == "PTR":
             return self._reverse(name)
         if names.closest_zone(name, self._zones) is None:

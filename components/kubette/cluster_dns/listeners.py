@@ -80,6 +80,6 @@ class Listeners:
 
 
 def _sockets(configuration: Configuration) -> list[_Socket]:
-    """The DNS sockets come first, because the kubelet sends clients as soon as the probes succeed."""
+    """List the sockets to open. DNS comes first, because the kubelet sends clients as soon as the probes succeed."""
     dns = [_Socket(address, is_http=False) for address in configuration.dns]
     return dns + [_Socket(address, is_http=True) for address in configuration.http]

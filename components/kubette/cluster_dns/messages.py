@@ -22,7 +22,7 @@ _TYPES_WITH_NAMES = ("NS", "CNAME", "SOA", "PTR", "MX", "SRV")
 
 @dataclass(slots=True)
 class Response:
-    """What a plugin responds, without what depends on the query's header and transport."""
+    """A plugin's response, without the parts that depend on the query's header and transport."""
 
     rcode: int = RCODE.NOERROR
     answers: list[dnslib.RR] = field(default_factory=list)
@@ -39,7 +39,7 @@ class Response:
 
     @property
     def is_denial(self) -> bool:
-        """Whether an SOA record proves that the name, or the type of record, does not exist."""
+        """Return whether an SOA record proves that the name, or the type of record, does not exist."""
         is_empty = self.rcode == RCODE.NXDOMAIN or (self.rcode == RCODE.NOERROR and not self.answers)
         return is_empty and any(record.rtype == QTYPE.SOA for record in self.authority)
 
@@ -55,7 +55,7 @@ def label(name: str) -> dnslib.DNSLabel:
 
 
 def edns(query: dnslib.DNSRecord) -> dnslib.RR | None:
-    """The query's OPT record."""
+    """Return the query's OPT record."""
     return next((record for record in query.ar if record.rtype == QTYPE.OPT), None)
 
 
@@ -112,7 +112,7 @@ class _Compressed(dnslib.DNSBuffer):  # type: ignore[misc]
         self._forget_distant_names()
 
     def encode_name_nocompress(self, name: dnslib.DNSLabel) -> None:
-        """An SRV target is written in full, but its additional records may point at it."""
+        """Write a name in full, as an SRV target must be, but let the additional records point at it."""
         self.names.setdefault(tuple(name.label), self.offset)
         super().encode_name_nocompress(name)
         self._forget_distant_names()
@@ -164,7 +164,7 @@ def _header(query: dnslib.DNSRecord, response: Response) -> dnslib.DNSHeader:
 
 
 def _own_edns(query: dnslib.DNSRecord, rcode: int) -> bytes:
-    """The OPT record of the response. It repeats the client's buffer size and DNSSEC bit."""
+    """Return the OPT record of the response. It repeats the client's buffer size and DNSSEC bit."""
     asked = edns(query)
     if asked is None:
         return b""

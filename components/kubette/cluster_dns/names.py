@@ -15,7 +15,7 @@ def is_within(name: str, zone: str) -> bool:
 
 
 def closest_zone(name: str, zones: Iterable[str]) -> str | None:
-    """The longest of the zones that contains the name."""
+    """Return the longest of the zones that contains the name."""
     return max((zone for zone in zones if is_within(name, zone)), key=len, default=None)
 
 
@@ -24,7 +24,7 @@ def is_reverse(name: str) -> bool:
 
 
 def zones_of(words: Iterable[str]) -> tuple[str, ...]:
-    """The zones that the words of a Corefile name. A CIDR stands for its reverse zones. Raises ValueError."""
+    """Return the zones that the words of a Corefile name. A CIDR stands for its reverse zones. Raises ValueError."""
     zones = []
     for word in words:
         if "/" not in word:
@@ -46,7 +46,7 @@ def canonical_address(text: str) -> str | None:
 
 
 def address_of(name: str) -> str | None:
-    """The address that a name in a reverse zone stands for, if it is a whole one."""
+    """Return the address that a name in a reverse zone stands for, or None if it is not a complete address."""
     labels = name.split(".")[-3::-1]
     if name.endswith(".in-addr.arpa"):
         return canonical_address(".".join(labels))

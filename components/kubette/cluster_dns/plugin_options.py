@@ -60,7 +60,7 @@ class Kubernetes:
 
 
 def without_effect(directive: Directive) -> list[str]:
-    """The options in a directive's block that this server does not apply."""
+    """Return the options in a directive's block that this server does not apply."""
     unused = _OPTIONS.get(directive.name, _Options()).without_effect
     return [line[0] for line in directive.block if line[0] in unused and line[0] != _UNMENTIONED]
 
@@ -135,7 +135,7 @@ def _kubernetes(directive: Directive, block_zones: list[str]) -> Kubernetes:
 
 
 def cache_settings(directive: Directive) -> cache.Settings:
-    """`cache [TTL] [ZONES...]` and its block. Raises CorefileError."""
+    """Parse `cache [TTL] [ZONES...]` and its block. Raises CorefileError."""
     settings = cache.Settings()
     zones = list(directive.arguments)
     with directive.reading():
@@ -169,7 +169,7 @@ def _with_cache_option(settings: cache.Settings, line: list[str]) -> cache.Setti
 
 
 def _with_bounds(rule: cache.Rule, bounds: list[str]) -> cache.Rule:
-    """The words after the capacity are the longest TTL and the shortest."""
+    """Apply the words after the capacity to the rule. They are the maximum TTL and the minimum TTL."""
     if bounds:
         rule = replace(rule, ttl_s_max=int(bounds[0]))
     if len(bounds) > 1:

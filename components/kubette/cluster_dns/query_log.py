@@ -50,7 +50,7 @@ def _classes(line: list[str]) -> Sequence[str]:
 
 
 def format_for(rules: Sequence[Rule], name: str, response: messages.Response) -> str | None:
-    """The first rule for the name decides whether a query is logged."""
+    """Return the log format for a query, or None if it is not logged. The first rule for the name decides."""
     for rule in rules:
         if names.closest_zone(name, rule.zones) is not None:
             return rule.format if _class_of(response) in rule.classes else None

@@ -1,5 +1,5 @@
-"""Pure: what CoreDNS's dashboards ask: queries and answers by kind, their time and size, and what the cache saved
-(CoreDNS: plugins metrics, cache).
+"""Pure: records the metrics that CoreDNS's dashboards use: queries and responses by type, their duration and size, and
+cache hits (CoreDNS: plugins metrics, cache).
 """
 
 import copy

@@ -57,5 +57,5 @@ class Resolver(Dispatcher):
         return self._loop.seen
 
     def loop_probe(self) -> bytes:
-        """The query to send to ourselves once."""
+        """Return the query that the server sends to itself once, to detect a forwarding loop."""
         return self._loop.probe()

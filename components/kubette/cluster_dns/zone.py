@@ -68,7 +68,7 @@ class _Target:
 
 @dataclass(frozen=True, slots=True)
 class _Selection:
-    """What the labels before a Service's name select. An empty field selects everything."""
+    """The endpoint, port and protocol that the labels before a Service's name select. An empty field matches all."""
 
     endpoint: str = ""
     port: str = ""
@@ -113,11 +113,11 @@ class Zone:
         return names.closest_zone(name, (self.domain, *self.options.other_zones))
 
     def covers(self, name: str) -> bool:
-        """Whether the name is in the cluster's domain."""
+        """Return whether the name is in the cluster's domain."""
         return names.is_within(name, self.domain)
 
     def falls_through(self, name: str) -> bool:
-        """Whether the next plugin is asked if the name does not exist here."""
+        """Return whether the next plugin is asked if the name does not exist here."""
         return names.closest_zone(name, self.options.fallthrough) is not None
 
     def lookup(self, name: str, kind: str) -> Answer:
@@ -158,7 +158,7 @@ class Zone:
         return list(dict.fromkeys(hosts))
 
     def _address_records(self, name: str, kind: str, origin: str) -> list[Record]:
-        """A chain of aliases that ends in the zone without an address gives no records at all."""
+        """Return a name's aliases and addresses, or no records if the aliases end in the zone without an address."""
         aliases: list[Record] = []
         while len(aliases) <= ALIASES_MAX:
             targets = self._targets(name, origin) or []
@@ -197,7 +197,7 @@ class Zone:
         return not self.options.exposed_namespaces or namespace in self.options.exposed_namespaces
 
     def _pod_targets(self, key: Key, origin: str) -> list[_Target]:
-        """The address is in the name, as in `10-244-1-2.default.pod`."""
+        """Return the target for a pod name, which contains the address, as in `10-244-1-2.default.pod`."""
         is_ipv4 = key.name.count("-") == 3 and "--" not in key.name
         address = names.canonical_address(key.name.replace("-", "." if is_ipv4 else ":"))
         if address is None:
@@ -278,7 +278,7 @@ def _cluster_ip_targets(service: Service, selection: _Selection, host: str) -> l
 
 
 def _service_records(name: str, targets: list[_Target]) -> Answer:
-    """The targets share a weight of 100, even those that turn out to be duplicates."""
+    """Build the SRV records. The targets share a weight of 100, even those that turn out to be duplicates."""
     weight = max(100 // max(len(targets), 1), 1)
     records = []
     additional = []

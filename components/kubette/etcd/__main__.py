@@ -46,7 +46,7 @@ async def _serve(options: Options) -> None:
 
 
 def _notices(options: Options) -> Iterator[flags.Notice]:
-    """The settings without effect, whether they came from the command line, the environment or a file."""
+    """Yield a notice for each setting without effect, from the command line, the environment or a file."""
     for row in known_flags.of_release("etcd"):
         if row.section == "idle" and row.name in options.changed:
             yield flags.Notice(support.NO_EFFECT, f"--{row.name}", row.reason)
@@ -56,7 +56,7 @@ def _notices(options: Options) -> Iterator[flags.Notice]:
 
 
 def _completed(options: Options, log: "Logger") -> Options:
-    """The options with what the environment or a configuration file says. Raises FlagError."""
+    """Return the options, completed from the environment or read from a configuration file. Raises FlagError."""
     path = options.config_file or os.environ.get(config_sources.variable("config-file"), "")
     if not path:
         config_sources.apply_environment(FLAGS, options, os.environ, log.warning)
@@ -103,7 +103,7 @@ def main(argv: Sequence[str] | None = None) -> int:
 
 
 def _die_by(which: signal.Signals) -> None:
-    """As upstream's: whoever has started it sees which signal ended it. PID 1 cannot die so."""
+    """Die of the signal, as upstream does, so that the parent sees which one it was. PID 1 cannot die this way."""
     if os.getpid() != 1:
         signal.signal(which, signal.SIG_DFL)
         os.kill(os.getpid(), which)

@@ -1,4 +1,4 @@
-"""What the log says of a member's life, in upstream's words: operators and their tools look for these lines."""
+"""Logs a member's lifecycle events in upstream's words, because operators and their tools look for these lines."""
 
 import contextlib
 import glob
@@ -14,7 +14,7 @@ log = logs.logger(__name__)
 
 
 def starting(config: Config, version: str) -> None:
-    """With which options."""
+    """Log the version and the options that the server starts with."""
     # pathlib's raises for what may not be read
     is_initialized = bool(glob.glob(f"{glob.escape(config.wal_dir)}/*.wal"))
     log.info(
@@ -47,7 +47,7 @@ def starting(config: Config, version: str) -> None:
 
 
 def started(member: int, cluster: int, committed: int, is_initialized: bool) -> None:
-    """As whom."""
+    """Log the member ID and the cluster ID that the member starts or restarts with."""
     who = {"cluster_id": f"{cluster:x}", "local_member_id": f"{member:x}"}
     if is_initialized:
         log.info("restarting local member", **who, commit_index=committed)

@@ -142,10 +142,9 @@ async def serve(config: Config, version: str) -> None:
 
 
 async def _hand_over(server: Server, peers: Transport, election_s: float) -> None:
-    """A leader that is told to end leaves its office to whom it has heard of for longest, so that nobody waits for an
-    election.
+    """Transfer leadership on shutdown to the voter that has been connected longest, to avoid an election.
 
-    It does not wait for longer than that would take: the others may be ending too.
+    This waits for one election timeout at most, because the other members may be stopping too.
     """
     others = {
         member.id: peers.active_s(member.id)
@@ -199,7 +198,7 @@ class _Port:
     async def listen_clients(
         self, stack: contextlib.AsyncExitStack, url: str, grpc: GrpcHandler | None, http: http1.Handler | None
     ) -> asyncio.Server:
-        """A client port, where nobody is served yet: HTTP requests pass the rules for host names and origins first."""
+        """Open a client port without serving it yet. HTTP requests must pass the host name and origin checks."""
         if http is not None:
             http = origin.guarded(
                 http,
@@ -270,14 +269,14 @@ class _Services:
         return self._admit(call.path, token.decode("latin-1"), name)
 
     def _admit(self, path: bytes, token: str, common_name: str = "") -> "asyncio.Future[None] | None":
-        """What it answers is to be waited for (see Callers.identify)."""
+        """Admit a call and identify its caller. The call must await any future returned (see Callers.identify)."""
         server = self._server
         if server.is_learner and not path.startswith(_BY_LEARNERS):
             raise errors.error(errors.NOT_SUPPORTED_FOR_LEARNER)
         return server.callers.identify(Credentials(token, common_name)) if server.state.auth.enabled else None
 
     def _names(self) -> set[str]:
-        """Of the gRPC services."""
+        """Return the names of the gRPC services."""
         return {path.decode().split("/")[1] for path in self.methods}
 
     async def handle_client(self, request: http1.Request) -> http1.Response:

@@ -1,7 +1,7 @@
-"""From an empty or used data directory to a node that can run.
+"""Builds a Raft node that is ready to run from an empty or existing data directory.
 
-A new cluster's log begins with one configuration entry a member, committed: every member writes the same ones, and from
-there on starting for the first time and restarting are the same thing.
+A new cluster's log begins with one committed configuration entry per member. Every member writes the same entries, and
+from then on a first start is the same as a restart.
 """
 
 import asyncio
@@ -36,7 +36,7 @@ BOOTSTRAP_TIMEOUT_S = 1.0  # for asking whether this member has run before
 
 @dataclass(slots=True)
 class Booted:
-    """What `open_member` found or made."""
+    """The state, Raft node and WAL that `open_member` loaded or created."""
 
     member_id: int
     cluster_id: int
@@ -74,11 +74,11 @@ async def open_member(config: Config, peer_context: ssl.SSLContext | None) -> Bo
 
 
 def _check_no_database(path: Path, wal_dir: Path) -> None:
-    """A new log would begin below the database's index, and all that it said up to there be taken for applied. Raises
-    StartupError, SnapshotError.
+    """Refuse to start with a database but no log. Raises StartupError, SnapshotError.
 
-    It happens where the log is elsewhere (--wal-dir) or its disk is not mounted. Upstream starts all the same, and its
-    writes time out.
+    A new log would begin below the database's index, and its entries up to that index would count as applied. This
+    happens if the log is elsewhere (--wal-dir) or its disk is not mounted. Upstream starts anyway, and its writes time
+    out.
     """
     if index := _index_of(path, SYSTEM_DISK):
         raise StartupError(f"snap: database {path} is at index {index}, but there is no log in {wal_dir}")
@@ -121,10 +121,7 @@ async def _create(config: Config, wal_dir: Path, peer_context: ssl.SSLContext | 
 
 
 async def _names_of(there: list[Member], initial: Mapping[str, Sequence[str]], cluster_id: int) -> dict[int, str]:
-    """The members of the cluster to join by the names that they have here: the same ones, or something is wrong.
-
-    Raises StartupError.
-    """
+    """Map the member IDs of the cluster to join to their names in `initial`. Raises StartupError on a mismatch."""
     error = ""
     names = dict[int, str]()
     if len(there) != len(initial):
@@ -144,7 +141,7 @@ async def _names_of(there: list[Member], initial: Mapping[str, Sequence[str]], c
 
 
 async def _are_same(some: Sequence[str], others: Sequence[str]) -> bool:
-    """Whether these URLs lead to the same places, some perhaps by a name and others by its address."""
+    """Return whether two lists of URLs are equal, if necessary after resolving their host names."""
     if sorted(some) == sorted(others):
         return True
     if len(some) != len(others):
@@ -166,10 +163,9 @@ async def _resolved(url: str) -> tuple[str, object]:
 
 
 def _check_not_started(own: list[Member]) -> None:
-    """A member that has lost its data must not come back as itself: it has forgotten votes and entries that others
-    count on.
+    """Raise StartupError if this member has already run in the cluster.
 
-    Raises StartupError.
+    A member that lost its data must not reuse its ID, because it has forgotten votes and entries that others rely on.
     """
     for member in own:
         if member.client_urls:
@@ -177,7 +173,7 @@ def _check_not_started(own: list[Member]) -> None:
 
 
 def write_first_log(config: Config, initial: dict[str, tuple[str, ...]], disk: Disk) -> None:
-    """The log of a member of a new cluster: who belongs to it, committed."""
+    """Create the WAL for a member of a new cluster, with one committed entry that adds each member."""
     members = membership.bootstrap(initial, config.token)
     cluster_id = membership.cluster_id(member.id for member in members.values())
     ordered = sorted(members.values(), key=lambda member: member.id)
@@ -188,7 +184,7 @@ def write_first_log(config: Config, initial: dict[str, tuple[str, ...]], disk: D
 def write_log(
     wal_dir: Path, member_id: int, cluster_id: int, state: HardState, entries: list[Entry], disk: Disk
 ) -> None:
-    """A log that begins with these entries; without any, of a member that joins and is told everything."""
+    """Create a WAL that begins with these entries. A joining member has none, and gets them from the leader."""
     disk.make_directory(wal_dir.parent)
     metadata = Metadata(NodeID=member_id, ClusterID=cluster_id).SerializeToString()
     created = wal.Wal.create(wal_dir, metadata, state, entries, disk)
@@ -196,7 +192,7 @@ def write_log(
 
 
 async def _ask_members(urls: list[str], context: ssl.SSLContext | None) -> tuple[list[Member], int]:
-    """The members of the cluster to join, from any member that answers."""
+    """Fetch the members and the ID of the cluster to join from the first peer that responds."""
     for url in urls:
         answer = await _ask(url, context, peer_http.QUESTION_TIMEOUT_S)
         if answer is not None:
@@ -207,7 +203,7 @@ async def _ask_members(urls: list[str], context: ssl.SSLContext | None) -> tuple
 
 
 async def _ask(url: str, context: ssl.SSLContext | None, timeout_s: float) -> tuple[list[Member], int] | None:
-    """Who is in the cluster of the member there, and the cluster's id."""
+    """Fetch the member list and the cluster ID from the peer at `url`. Return None on failure."""
     import json
 
     try:
@@ -223,9 +219,9 @@ async def _ask(url: str, context: ssl.SSLContext | None, timeout_s: float) -> tu
 
 
 def open_files(config: Config, fresh: bool, seeds: list[Member], disk: Disk, rng: random.Random) -> Booted:
-    """A node as its files say it was left.
+    """Restore a node from its WAL, snapshot and database.
 
-    Raises WalError (also when another process has them), SnapshotError, StartupError, OSError.
+    Raises WalError (also if another process has locked the WAL), SnapshotError, StartupError, OSError.
     """
     log_file = wal.Wal.lock(Path(config.wal_dir), disk)
     try:
@@ -270,7 +266,7 @@ def _open_held(
 
 
 def _put_in_place(snap_directory: Path, snapshot: Snapshot, disk: Disk) -> None:
-    """The database that came with the snapshot: etcd does this last, and may have been stopped before."""
+    """Move a received snapshot's database into place. etcd does this last, and may have been stopped before it."""
     received = snap_directory / f"{snapshot.index:016x}.snap.db"
     database = snap_directory / "db"
     if disk.exists(received) and _index_of(database, disk) < snapshot.index:
@@ -279,17 +275,18 @@ def _put_in_place(snap_directory: Path, snapshot: Snapshot, disk: Disk) -> None:
 
 
 def _is_made_by(log: RaftLog, state: State) -> bool:
-    """Whether the state is what the log's own entries made.
+    """Return whether the state results from applying this log's entries.
 
-    Not that of a database which was received right before a crash: the log does not know of it yet, and may end in what
-    the leader's snapshot was to replace.
+    This is false for a database that was received right before a crash. The log does not know of it yet, and may end in
+    entries that the leader's snapshot was meant to replace.
     """
     return state.applied_index == log.offset or log.match_term(state.applied_index, state.applied_term)
 
 
 def _seems_made_by(log: RaftLog, state: State) -> bool:
-    """The same, or likely so: the database of an etcd 3.4 that was killed is ahead of what its log knows to be
-    committed, and does not say its term.
+    """Return whether the state certainly or probably results from this log.
+
+    The database of a killed etcd 3.4 is ahead of its log's commit index, and does not record its term.
     """
     return _is_made_by(log, state) or (not state.applied_term and state.applied_index <= log.last_index)
 
@@ -297,7 +294,7 @@ def _seems_made_by(log: RaftLog, state: State) -> bool:
 def load_state(
     snap_directory: Path, snapshot: Snapshot, contents: wal.Contents, min_ttl: int, disk: Disk, max_learners: int = 1
 ) -> State:
-    """The state as database and snapshot have it; the log's entries behind the snapshot are still to be applied.
+    """Load the state from the database and the snapshot. The entries after the snapshot are still to be applied.
 
     Raises SnapshotError, StartupError.
     """
@@ -322,7 +319,7 @@ def load_state(
 
 
 def _members_of_the_log(state: State, entries: list[Entry]) -> None:
-    """Who is a member as of the state, by snapshot and log."""
+    """Rebuild the state's membership from the snapshot and the log, up to the applied index."""
     believed = v2_apply.corrected(state.membership, state.v2)
     for entry in entries:
         if entry.index > state.applied_index:

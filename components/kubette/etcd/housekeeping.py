@@ -1,5 +1,5 @@
-"""What needs a clock, but not an exact one: requests and reads whose time is over, progress that waited, streams
-without a leader.
+"""Runs the periodic work that needs no exact timing: request and read timeouts, delayed watch progress, and closing
+streams when there is no leader.
 """
 
 import asyncio
@@ -11,7 +11,7 @@ HOUSEKEEPING_S = 0.25  # timeouts of requests are as exact as this
 
 
 async def run(server: Server, watch: Watch, election_s: float) -> None:
-    """For ever."""
+    """Do the housekeeping at regular intervals, until cancelled."""
     leaderless_since: float | None = None
     while True:
         await asyncio.sleep(HOUSEKEEPING_S)

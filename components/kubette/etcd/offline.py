@@ -52,7 +52,7 @@ def held(data_dir: Path, wal_dir: Path, wait: Callable[[Path], None]) -> Iterato
 
 
 def read(data_dir: Path, wal_dir: Path) -> tuple[Snapshot, wal.Contents]:
-    """The newest snapshot that can be read, and the log behind it. Raises OfflineError."""
+    """Return the newest readable snapshot and the log that follows it. Raises OfflineError."""
     try:
         os.listdir(data_dir / "member" / "snap")
         if not wal.segments(wal_dir):
@@ -66,7 +66,7 @@ def read(data_dir: Path, wal_dir: Path) -> tuple[Snapshot, wal.Contents]:
 
 
 def recover(data_dir: Path, wal_dir: Path, *, committed_only: bool = False) -> State:
-    """The state with everything in the log applied, or as far as it is known to be committed. Raises OfflineError."""
+    """Return the state after applying the whole log, or only its committed part. Raises OfflineError."""
     snapshot, contents = read(data_dir, wal_dir)
     try:
         state = bootstrap.load_state(data_dir / "member" / "snap", snapshot, contents, 1, SYSTEM_DISK)
@@ -126,7 +126,7 @@ def has_v2_content(data_dir: Path) -> bool:
 
 
 def database(data_dir: Path) -> tuple[bbolt.Buckets, dict[bytes, bytes]]:
-    """Its buckets, and the one called `meta` as a mapping. Raises OfflineError."""
+    """Return the database's buckets, and its `meta` bucket as a mapping. Raises OfflineError."""
     path = data_dir / "member" / "snap" / "db"
     try:
         found = bbolt.Database(path.read_bytes())
@@ -165,7 +165,7 @@ def v2_nodes(state: State, with_ttl: bool) -> Nodes:
 
 
 def as_pairs(nodes: Nodes) -> list[KeyValue]:
-    """What a node becomes unless somebody else decides: its indexes are its revisions."""
+    """Convert v2 nodes to v3 key-value pairs in the default way, where indexes become revisions."""
     return [
         KeyValue(
             key=node["key"].encode(),
@@ -180,7 +180,7 @@ def as_pairs(nodes: Nodes) -> list[KeyValue]:
 
 
 def node_json(node: Mapping[str, object]) -> bytes:
-    """A node as a transformer reads it."""
+    """Encode a v2 node as the JSON that a transformer reads."""
     return json.dumps(node, separators=(",", ":"), ensure_ascii=False).encode()
 
 

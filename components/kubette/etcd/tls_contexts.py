@@ -1,6 +1,4 @@
-"""TLS of the two sides, clients and members: contexts out of files, certificates made where none are given, and who is
-let in.
-"""
+"""Builds the TLS contexts for clients and peers, generates missing certificates, and decides who may connect."""
 
 import asyncio
 import os
@@ -24,7 +22,7 @@ _LOOKUP_TIMEOUT_S = 5.0
 
 
 def prepare(files: Tls, side: str, data_dir: str, urls: Iterable[str], years: int) -> Tls:
-    """The files to use: those given, or (with --auto-tls) a self-signed pair in the data directory, made once.
+    """Return the given TLS files, or with --auto-tls a self-signed pair that is created once in the data directory.
 
     Raises StartupError.
     """
@@ -68,7 +66,7 @@ def _restrict(context: ssl.SSLContext, files: Tls) -> None:
 
 
 def server_context(files: Tls) -> ssl.SSLContext | None:
-    """Of a listener; None without files. A CA file means that clients must show a certificate, as upstream has it."""
+    """Return a listener's context, or None without files. A CA file requires client certificates, as upstream."""
     if not files.cert_file:
         return None
     required = bool(files.ca_file) or files.client_cert_auth
@@ -81,7 +79,7 @@ def server_context(files: Tls) -> ssl.SSLContext | None:
 
 
 def when_calling(files: Tls) -> Tls:
-    """The files with the certificate that this member shows where it is the one who calls."""
+    """Return the files with the certificate that this member presents when it acts as a client."""
     return (
         replace(files, cert_file=files.client_cert_file, key_file=files.client_key_file)
         if files.client_cert_file
@@ -90,7 +88,7 @@ def when_calling(files: Tls) -> Tls:
 
 
 def client_context(files: Tls) -> ssl.SSLContext | None:
-    """For calling members; None without files. A certificate that the other made itself cannot be verified."""
+    """Return the context for dialing peers, or None without files. Auto-generated certificates cannot be verified."""
     files = when_calling(files)
     if not files.cert_file and not files.ca_file:  # who has no certificate yet may call those that have one
         return None
@@ -157,7 +155,7 @@ class ClientVerifier:
         self._stamp = stamp
 
     def refusal(self, transport: asyncio.BaseTransport) -> str | None:
-        """Why the connection is refused, empty when it is let in; None when that takes a look-up (see `looked_up`)."""
+        """Return why the connection is rejected, an empty string to accept it, or None if `looked_up` must decide."""
         if self._files.crl_file:
             try:
                 self._load_revoked()
@@ -179,8 +177,8 @@ class ClientVerifier:
         return "" if verdict else f"x509: certificate is not valid for {remote}"
 
     async def looked_up(self, transport: asyncio.BaseTransport) -> str:
-        """The verdict when only the name service can tell: by the names of the address, or the addresses of the
-        certificate's DNS names.
+        """Match the peer's address to its certificate's DNS names, by reverse and then forward lookups. Return why the
+        connection is rejected, or an empty string to accept it.
         """
         certificate = transport.get_extra_info("peercert") or {}
         remote = _remote(transport)
@@ -207,14 +205,14 @@ class ClientVerifier:
 
 
 def _serials(transport: asyncio.BaseTransport, certificate: peer_identity.Certificate) -> list[int]:
-    """Of every certificate that the other end sent. With a session that is resumed there is only its own."""
+    """Return the serial numbers of the certificates that the other end sent. A resumed session has only the leaf."""
     # `SSLObject.get_unverified_chain` of Python 3.13, which is not public before.
     chain = transport.get_extra_info("ssl_object")._sslobj.get_unverified_chain() or ()
     return [int(each["serialNumber"], 16) for each in (certificate, *(sent.get_info() for sent in chain))]
 
 
 async def _names_of(address: str) -> list[str]:
-    """What a reverse look-up finds."""
+    """Return the names that a reverse DNS lookup finds for the address."""
     try:
         async with asyncio.timeout(_LOOKUP_TIMEOUT_S):
             name, aliases, _ = await asyncio.get_running_loop().run_in_executor(None, socket.gethostbyaddr, address)

@@ -1,13 +1,11 @@
-"""Pure: what etcd accepts as the URLs of listeners and members, and its words for what it does not (upstream's
-`types.NewURLs`).
-"""
+"""Pure: validates the URLs of listeners and members, with etcd's error messages (upstream's `types.NewURLs`)."""
 
 from collections.abc import Iterable
 from urllib.parse import urlsplit
 
 
 def checked(urls: Iterable[str]) -> tuple[str, ...]:
-    """The same, in their order. Raises ValueError."""
+    """Validate the URLs, and return them in their original order. Raises ValueError."""
     found = tuple(url.strip() for url in urls)
     if not found:
         raise ValueError("no valid URLs given")

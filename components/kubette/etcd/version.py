@@ -14,12 +14,12 @@ _VERSION = re.compile(r"[0-9]+\.[0-9]+\.[0-9]+([-+]|$)", re.ASCII)
 
 
 def server_version(environment: dict[str, str]) -> str:
-    """For instance `3.6.5`."""
+    """Return the etcd version that the server reports, such as `3.6.5`."""
     return environment.get("KUBETTE_ETCD_VERSION", "").lstrip("v").split("-")[0] or DEFAULT_VERSION
 
 
 def cluster_version(server: str) -> str:
-    """For instance `3.6.0`: members of one minor release speak the same protocol."""
+    """Return a server's cluster version, such as `3.6.0`. Members of one minor release speak the same protocol."""
     major, minor = server.split(".")[:2]
     return f"{major}.{minor}.0"
 
@@ -29,7 +29,7 @@ def _minor(version: str) -> tuple[int, ...]:
 
 
 def is_before(version: str, other: str) -> bool:
-    """Whether a version such as `3.4.0` is of an earlier minor release than `3.5`."""
+    """Return whether `version`, such as `3.4.0`, belongs to an earlier minor release than `other`, such as `3.5`."""
     return _minor(version) < _minor(other)
 
 
@@ -38,17 +38,15 @@ def is_version(text: str) -> bool:
 
 
 def is_compatible(server: str, min_cluster: str, own: str) -> bool:
-    """Whether a member of version `server`, which can live with clusters from `min_cluster` on, and we can be in one
-    cluster.
-    """
+    """Return whether we can share a cluster with a member of version `server` that needs at least `min_cluster`."""
     if not is_version(server) or not is_version(min_cluster):
         return False
     return not is_before(server, MIN_CLUSTER_VERSION) and not is_before(own, min_cluster)
 
 
 def decide(current: str, servers: Sequence[str]) -> str:
-    """The version that a cluster at `current` (empty: none yet) should be at; a member that cannot be asked is an empty
-    version.
+    """Return the version that the cluster should have. `current` is empty if it has none yet, and an empty string in
+    `servers` stands for an unreachable member.
     """
     known = [cluster_version(each) for each in servers if each]
     lowest = min(known, key=_minor)

@@ -9,10 +9,10 @@ varint = varints.encode
 
 
 def int_field(number: int, value: int) -> bytes:
-    """An integer or bool field; nothing for zero (proto3)."""
+    """Encode an integer or bool field. A zero value is omitted, as in proto3."""
     return varint(number << 3) + varint(value) if value else b""
 
 
 def bytes_field(number: int, value: bytes) -> bytes:
-    """A length-delimited field, present even if empty (a message, or one of a repeated field)."""
+    """Encode a length-delimited field, even if it is empty, as a message or an item of a repeated field requires."""
     return varint(number << 3 | 2) + varint(len(value)) + value

@@ -37,7 +37,7 @@ class Channels:
         return len(self._channels)
 
     def leave(self, at: int) -> None:
-        """The endpoint `at` failed: use the next one, unless another caller has already moved on."""
+        """Switch from the failed endpoint `at` to the next one, unless another caller has already done so."""
         if self.current == at:
             self.current = (at + 1) % len(self._channels)
 
@@ -60,7 +60,7 @@ class Channels:
         return answer
 
     async def stream(self, at: int, method: str, request: bytes) -> Call:
-        """A call with many answers, which a member ends when it has no leader. Raises EtcdError."""
+        """Start a streaming call, which the member ends if it has no leader. Raises EtcdError."""
         connection = await self._channels[at].connected(DIAL_TIMEOUT_S)
         return await connection.begin(method, request, ("hasleader", "true"), is_unary=False)
 

@@ -28,7 +28,7 @@ Answer = TypeVar("Answer", bound=Message)
 
 
 def prefix_end(prefix: bytes) -> bytes:
-    """The end of the range of all keys that begin with `prefix`."""
+    """Return the end of the range of all keys that begin with `prefix`."""
     for at in reversed(range(len(prefix))):
         if prefix[at] < 0xFF:
             return prefix[:at] + bytes([prefix[at] + 1])
@@ -74,7 +74,7 @@ class Client:
         idempotent: bool,
         patience_s: float | None = None,
     ) -> Answer:
-        """One unary call, tried again wherever that is safe."""
+        """Make a unary call, and retry it whenever that is safe."""
         body = request.SerializeToString()
         failures = 0
         failing_since = 0.0
@@ -107,14 +107,14 @@ class Client:
         keys_only: bool = False,
         patience_s: float | None = None,
     ) -> pb.RangeResponse:
-        """A linearizable read."""
+        """Read a key or a range with a linearizable read."""
         request = pb.RangeRequest(key=key, range_end=range_end, limit=limit, revision=revision, keys_only=keys_only)
         return await self._call(
             "/etcdserverpb.KV/Range", request, pb.RangeResponse, idempotent=True, patience_s=patience_s
         )
 
     async def range_as_is(self, key: bytes, range_end: bytes = b"") -> pb.RangeResponse:
-        """A serializable read: of whatever revision the member has reached."""
+        """Read a key or a range with a serializable read, at whatever revision the member has reached."""
         request = pb.RangeRequest(key=key, range_end=range_end, serializable=True)
         return await self._call("/etcdserverpb.KV/Range", request, pb.RangeResponse, idempotent=True)
 
@@ -127,13 +127,11 @@ class Client:
         return await self._call("/etcdserverpb.KV/DeleteRange", request, pb.DeleteRangeResponse, idempotent=False)
 
     async def txn(self, request: pb.TxnRequest) -> pb.TxnResponse:
-        """A transaction, as etcd's own message."""
+        """Run a transaction that is given as etcd's own TxnRequest."""
         return await self._call("/etcdserverpb.KV/Txn", request, pb.TxnResponse, idempotent=False)
 
     async def put_if(self, key: bytes, value: bytes, mod_revision: int, *, lease: int = 0) -> pb.TxnResponse:
-        """Put if the key's mod_revision is still this one (0: the key does not exist); otherwise the response carries
-        the key as it is.
-        """
+        """Put the key if its mod_revision still matches (0: absent). Otherwise the response has its current value."""
         request = _guarded(key, mod_revision)
         put = request.success.add().request_put
         put.key = key
@@ -194,13 +192,13 @@ class Client:
         )
 
     async def hash_kv(self, revision: int) -> pb.HashKVResponse:
-        """The checksum of all up to that revision, of the endpoint that is in use."""
+        """Return the current endpoint's checksum of all keys up to `revision`."""
         return await self._call(
             "/etcdserverpb.Maintenance/HashKV", pb.HashKVRequest(revision=revision), pb.HashKVResponse, idempotent=True
         )
 
     async def status(self) -> pb.StatusResponse:
-        """The status of the endpoint that is in use."""
+        """Return the status of the endpoint that is in use."""
         return await self._call(
             "/etcdserverpb.Maintenance/Status", pb.StatusRequest(), pb.StatusResponse, idempotent=True
         )

@@ -57,7 +57,7 @@ class Call:
         self.news = asyncio.Event()
 
     async def read(self) -> bytes | None:
-        """The next message, without waiting if it is here; None after the last. Raises EtcdError."""
+        """Return the next message, at once if it is buffered, or None after the last one. Raises EtcdError."""
         received = self.received
         while True:
             if len(received) >= _MESSAGE.size and len(received) >= (
@@ -75,7 +75,7 @@ class Call:
             await self.news.wait()
 
     def write(self, message: bytes) -> None:
-        """A further request on a stream; one that has ended says so when it is read."""
+        """Send another request on the stream. If the stream has ended, `read` reports that."""
         if not self.has_ended:
             self.unsent = memoryview(bytes(self.unsent) + _MESSAGE.pack(0, len(message)) + message)
             self._connection.send_rest(self)
@@ -132,7 +132,7 @@ class Connection(asyncio.Protocol):
             self.end(call, EtcdError(Code.UNAVAILABLE, why, definite=False))
 
     def _refuse(self, why: str) -> None:
-        """The connection ends with its last call."""
+        """Refuse new calls, and close the connection once its last call has ended."""
         self.refusal = self.refusal or why
         self.settled.set()
         self._has_room.set()

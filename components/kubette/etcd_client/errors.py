@@ -22,7 +22,7 @@ _DEFINITE = frozenset(
 
 
 class EtcdError(Exception):
-    """What etcd, or the way to it, answered."""
+    """An error from etcd, or from the connection to it."""
 
     def __init__(self, code: Code, message: str, definite: bool) -> None:
         super().__init__(message)
@@ -32,14 +32,12 @@ class EtcdError(Exception):
 
     @property
     def never_sent(self) -> bool:
-        """Whether another endpoint may be asked without any risk of doing it twice."""
+        """Return whether the call can be retried on another endpoint without any risk of running twice."""
         return self.code is Code.UNAVAILABLE and self.definite
 
 
 class CompactedError(EtcdError):
-    """The revision asked for is gone; `compact_revision` is the oldest that is left
-    (0 when the response did not say).
-    """
+    """The requested revision was compacted. `compact_revision` is the oldest one left, or 0 if it was not reported."""
 
     def __init__(self, compact_revision: int = 0) -> None:
         super().__init__(Code.OUT_OF_RANGE, COMPACTED[1], definite=True)
@@ -47,7 +45,7 @@ class CompactedError(EtcdError):
 
 
 def from_status(code: Code, message: str) -> EtcdError:
-    """What a server answered to one call, judged."""
+    """Convert a gRPC status to an EtcdError, and decide whether the error is definite."""
     if message == COMPACTED[1]:
         return CompactedError()
     if message == NOT_SUPPORTED_FOR_LEARNER[1]:

@@ -19,7 +19,7 @@ def encode(*headers: tuple[str, str]) -> bytes:
 
 
 def decode(block: bytes) -> Mapping[str, str]:
-    """A block of a server that was told HEADER_TABLE_SIZE 0. Raises HPACKError."""
+    """Decode a header block from a server that was sent HEADER_TABLE_SIZE 0. Raises HPACKError."""
     return _decode(block) if len(block) <= _REMEMBERED_BYTES_MAX else _decode.__wrapped__(block)
 
 

@@ -108,7 +108,7 @@ class Watcher:
         )
 
     async def _broke(self, failure: EtcdError | None) -> None:
-        """The stream ended: go to the next endpoint and pause, or raise if the failure is the response."""
+        """Switch to the next endpoint and pause after the stream has ended. Raise a failure that no retry can fix."""
         self.close()
         self._channels.leave(self._endpoint)
         if failure is not None and failure.code in (

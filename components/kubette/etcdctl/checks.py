@@ -1,5 +1,5 @@
-"""`check perf|datascale`: puts at a given rate, or a given number of them; what that did to the server, judged by
-upstream's limits.
+"""Implements `check perf|datascale`, which send puts at a given rate or in a given number, and judge the effect on the
+server by upstream's limits.
 """
 
 import functools
@@ -68,7 +68,7 @@ def _refuse_used(context: Context, prefix: bytes) -> None:
 
 
 def _put_all(context: Context, kind: str, prefix: bytes, workers: int, turns: Iterator[None]) -> _Report:
-    """One put a turn, by as many workers; durations and errors of all."""
+    """Send one put for each item of `turns` from `workers` threads, and report all durations and errors."""
     report = _Report()
     lock = threading.Lock()
     source = random.Random()
@@ -119,8 +119,8 @@ def _at_rate(per_second: int, seconds: float, tell: Callable[[float], None]) -> 
 
 
 def _interruption() -> threading.Event:
-    """Set by the first SIGINT, after which the keys are still deleted; the next one ends the process, as before 3.5
-    each does.
+    """Return an event that the first SIGINT sets, so that the keys can still be deleted. A second SIGINT ends the
+    process, as every SIGINT does before 3.5.
     """
     interrupted = threading.Event()
 
@@ -218,7 +218,7 @@ def _datascale(context: Context) -> None:
 
 
 def _resident_bytes(context: Context, when: str) -> float:
-    """The server's resident memory, by its metrics."""
+    """Read the server's resident memory from its metrics."""
     import ssl
 
     from kubette.component_base.http import http_client

@@ -17,7 +17,7 @@ Flags = Callable[[FlagSet], None]
 
 
 def no_flags(flags: FlagSet) -> None:
-    """A command without flags of its own."""
+    """Declare no flags, for a command that has none of its own."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -44,7 +44,7 @@ class Command:
 
 @dataclass(slots=True)
 class Invocation:
-    """What a command's function gets: parsed flags as attributes of `options`, the other words as `args`."""
+    """A parsed command line, with the flags as attributes of `options` and the other words as `args`."""
 
     command: Command
     options: Options
@@ -119,7 +119,7 @@ class Program:
         return Invocation(command, options, options.args, rest)
 
     def _explained(self, words: Sequence[str]) -> ShowHelp:
-        """What `help WORDS` shows."""
+        """Return the output of `help WORDS`."""
         path, rest = self.find(words)
         if len(path) == 1 and rest:
             topic = " ".join(f"`{word}`" if "`" not in word else golang.quote(word) for word in words)
@@ -127,7 +127,7 @@ class Program:
         return ShowHelp(self.usage(path))
 
     def find(self, words: Sequence[str]) -> tuple[list[Command], list[str]]:
-        """The commands named by `words`, from the root on, and what is left of these."""
+        """Return the path of commands that `words` name, starting at the root, and the remaining words."""
         path = [self.root]
         rest = list(words)
         while path[-1].commands and (at := subcommands.next_word(rest, self.flags(path))) is not None:
@@ -152,14 +152,14 @@ class Program:
         return self.flags([self.root])
 
     def inherited_flags(self, path: Sequence[Command]) -> FlagSet:
-        """What the commands above the last one hand down to it."""
+        """Return the flags that the last command in `path` inherits from its parents."""
         flags = FlagSet(self.name)
         for command in path[:-1]:
             command.inherited(flags)
         return flags
 
     def own_flags(self, path: Sequence[Command]) -> FlagSet:
-        """What the last command itself declares, for itself and for what is below."""
+        """Return the flags that the last command in `path` declares, for itself and for its subcommands."""
         flags = FlagSet(self.name)
         path[-1].inherited(flags)
         path[-1].flags(flags)
@@ -214,7 +214,7 @@ class Program:
 
 
 def _as_of(release: str, command: Command) -> Command:
-    """The command with those of its subcommands that the release has."""
+    """Return the command with only the subcommands that exist in `release`."""
     known = tuple(_as_of(release, each) for each in command.commands if _numbers(each.since) <= _numbers(release))
     return replace(command, commands=known) if command.commands else command
 
@@ -224,7 +224,7 @@ def _numbers(release: str) -> list[int]:
 
 
 def value_flag(word: str, flags: FlagSet) -> Flag | None:
-    """The flag whose value is the word after this one."""
+    """Return the flag that `word` names if it takes the next word as its value, or else None."""
     if "=" in word or not word.startswith("-"):
         return None
     if word.startswith("--"):

@@ -1,8 +1,8 @@
-"""What could stand next on a command line, and the scripts with which shells ask.
+"""Computes command-line completions, and prints the shell scripts that request them.
 
-A script calls the program itself, as cobra's scripts do: `etcdctl __complete WORDS... WORD` answers a candidate a line
-(with a description behind a tab), then `:` and a directive. The responses are cobra's; the scripts are our own, shorter
-ones (`shell_scripts`).
+A script calls the program itself, as cobra's scripts do. `etcdctl __complete WORDS... WORD` prints one candidate per
+line, with a description after a tab, and then `:` and a directive. The output is the same as cobra's, but the scripts
+are our own shorter ones (`shell_scripts`).
 """
 
 import sys
@@ -18,7 +18,7 @@ QUESTIONS = ("__complete", "__completeNoDesc")
 
 
 class Directive(IntEnum):
-    """What the shell may offer besides, by cobra's names and numbers."""
+    """Tells the shell what it may offer besides the candidates. The names and numbers are cobra's."""
 
     Default = 0  # files
     NoFileComp = 4
@@ -51,7 +51,7 @@ def answer(program: Program, argv: Sequence[str]) -> None:
 
 
 def candidates(program: Program, words: Sequence[str], begun: str) -> tuple[list[Candidate], Directive]:
-    """What the last word, of which `begun` is typed, could become after these words. Raises _NothingError."""
+    """Return the completions of the partial word `begun`, which follows `words`. Raises _NothingError."""
     path, rest = program.find(words)
     flags = program.flags(path)
     if len(path) == 1 and _arguments(rest, flags):
@@ -78,7 +78,7 @@ def candidates(program: Program, words: Sequence[str], begun: str) -> tuple[list
 
 
 def _arguments(rest: Sequence[str], flags: FlagSet) -> list[str]:
-    """The words that are no flags and no values of them."""
+    """Return the words that are neither flags nor flag values."""
     found = []
     skip = False
     for word in rest:
@@ -89,7 +89,7 @@ def _arguments(rest: Sequence[str], flags: FlagSet) -> list[str]:
 
 
 def _flags(program: Program, path: Sequence[Command], begun: str, changed: set[str]) -> Iterator[Candidate]:
-    """The flags from above, then the command's own; one that was given and cannot be repeated is left out."""
+    """Yield the inherited flags, then the command's own. Skip a flag that was given and cannot be repeated."""
     inherited = program.inherited_flags(path)
     own = program.own_flags(path)
     own.bool("help", False, f"help for {path[-1].name}", "h")
@@ -144,7 +144,7 @@ def _no_descriptions(flags: FlagSet) -> None:
 
 
 def command(name: str) -> Command:
-    """`completion SHELL`, of the program of this name."""
+    """Build the `completion SHELL` command for the program called `name`."""
 
     def of(shell: str) -> Command:
         def write(context: Context) -> None:

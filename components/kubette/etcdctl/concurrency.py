@@ -67,7 +67,7 @@ class _Claim:
         )
 
     def wait(self) -> int:
-        """Until every key made before ours is gone; returns the revision at which that was so."""
+        """Wait until every key created before ours is gone, and return the revision at which that was seen."""
         while True:
             request = pb.RangeRequest(
                 key=self._prefix,
@@ -83,7 +83,7 @@ class _Claim:
             _wait_deleted(self._session.connection, earlier.kvs[0].key, earlier.header.revision)
 
     def read(self) -> pb.RangeResponse:
-        """The key, if it is still there."""
+        """Read our key. The response is empty if the key is gone."""
         return self._call("KV/Range", pb.RangeRequest(key=self.key), pb.RangeResponse)  # type: ignore[no-any-return]
 
     def give_up(self) -> None:

@@ -140,7 +140,7 @@ class Connection:
             channel.close()
 
     def only(self, endpoint: str) -> "Connection":
-        """A connection to one endpoint alone."""
+        """Return a connection that uses only this endpoint."""
         return Connection(replace(self.settings, endpoints=(endpoint,)))
 
     # Calls
@@ -193,7 +193,7 @@ class Connection:
     def server_stream(
         self, method: str, request: Message, response: type[Response], timeout_s: float | None = None
     ) -> Iterator[Response]:
-        """A call that is answered by many messages, at the first endpoint."""
+        """Make a server-streaming call to the first endpoint, and yield its responses."""
         self._authenticate(self.settings.command_timeout_s)
         stub = self._channel(self.settings.endpoints[0]).unary_stream(_path(method), _serialized, response.FromString)
         try:
@@ -329,7 +329,9 @@ def _reads(method: str) -> bool:
 
 
 def without_brackets(endpoint: str) -> str:
-    """`https://[127.0.0.1]:2379`, as Go accepts it and people type it, without the brackets that only IPv6 needs."""
+    """Remove the brackets around an IPv4 address, as in `https://[127.0.0.1]:2379`. Go accepts them and people type
+    them, although only IPv6 needs them.
+    """
     return _BRACKETED_IPV4.sub(r"\1", endpoint)
 
 
@@ -343,7 +345,7 @@ def _file(path: str) -> bytes | None:
 
 
 def _whatever_it_shows(host: str, port: int, settings: Settings) -> tuple[bytes, str]:
-    """The certificate that the server shows, and a name that stands in it: trusted without a question."""
+    """Fetch the server's certificate and one of its names, so that it can be trusted without verification."""
     from cryptography import x509
 
     context = ssl.create_default_context()
@@ -375,7 +377,7 @@ def _whatever_it_shows(host: str, port: int, settings: Settings) -> tuple[bytes,
 
 
 def all_endpoints(settings: Settings, cluster: bool) -> Sequence[str]:
-    """The endpoints that were given, or, with `--cluster`, the client URLs of all members."""
+    """Return the endpoints that were given, or, with `--cluster`, the client URLs of all members."""
     if not cluster:
         return settings.endpoints
     with Connection(replace(settings, user="", password="")) as connection:

@@ -1,4 +1,4 @@
-"""What every command has at hand: its arguments, the connection, and the printer that its flags ask for."""
+"""Gives every command its arguments, its connection, and the printer that its flags select."""
 
 import getpass
 import os
@@ -23,7 +23,7 @@ _WITHOUT_FLAG = frozenset({"ETCDCTL_API", "ETCDCTL_WATCH_KEY", "ETCDCTL_WATCH_RA
 
 
 def global_flags(flags: FlagSet) -> None:
-    """The flags of every command."""
+    """Declare the flags that every command accepts."""
     flags.strings("endpoints", ["127.0.0.1:2379"], "gRPC endpoints")
     flags.bool("debug", False, "enable client-side debug logging")
     flags.string("write-out", "simple", "set the output format (fields, json, protobuf, simple, table)", "w")
@@ -54,7 +54,7 @@ def global_flags(flags: FlagSet) -> None:
 
 
 def apply_environment(flags: FlagSet, options: Options, environment: Mapping[str, str]) -> None:
-    """`ETCDCTL_CACERT` and so on stand in for flags that were not given. Both at once are refused, as upstream does."""
+    """Set missing flags from variables such as `ETCDCTL_CACERT`. Giving both is an error, as it is upstream."""
     for flag in flags.flags.values():
         name = ENVIRONMENT_PREFIX + flag.name.upper().replace("-", "_")
         value = environment.get(name, "")
@@ -84,7 +84,7 @@ def apply_environment(flags: FlagSet, options: Options, environment: Mapping[str
 
 
 def _as_go(value: Any, kind: str) -> str:
-    """A flag's value as Go prints it."""
+    """Format a flag's value as Go prints it."""
     if kind == "duration":
         return format_duration(value)
     if kind == "strings":
@@ -140,7 +140,7 @@ class Context:
         return self._settings
 
     def connect(self) -> Connection:
-        """The connection of this command; the printer's format is checked first, before anything is changed."""
+        """Return this command's connection. The output format is checked first, before anything is changed."""
         _ = self.style
         if not self._connections:
             self._connections.append(Connection(self.settings))

@@ -11,7 +11,7 @@ _RESOLV_CONF = Path("/etc/resolv.conf")
 
 
 def endpoints(domain: str, service_name: str, insecure: bool) -> tuple[str, ...]:
-    """The https endpoints, then, if `insecure`, the http ones. Raises CommandError when neither kind is known."""
+    """Look up the https endpoints, then the http ones if `insecure`. Raises CommandError if both SRV lookups fail."""
     found = []
     errors = []
     for scheme, service in (("https", "etcd-client-ssl"), ("http", "etcd-client")):

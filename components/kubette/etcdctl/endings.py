@@ -10,7 +10,7 @@ from kubette.etcdctl.errors import Exit
 
 
 def run(program: Callable[[], int]) -> int:
-    """The exit code. `program` begins with what takes long to import: it may be interrupted there too."""
+    """Run `program` and return its exit code. It does its slow imports itself, so they can be interrupted too."""
     signal.signal(signal.SIGPIPE, signal.SIG_DFL)  # `etcdctl get ... | head` ends quietly
     sys.stdout, sys.stderr = sys.stdout or _nowhere(), sys.stderr or _nowhere()  # closed by the shell, as by `>&-`
     try:

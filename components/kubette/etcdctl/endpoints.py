@@ -44,7 +44,7 @@ def _health(context: Context) -> None:
 
 
 def _health_of(connection: Connection, endpoint: str) -> dict[str, Any]:
-    """A linearizable read of any key: who answers it is healthy, also when it refuses permission."""
+    """Check an endpoint's health with a linearizable read. A response of permission denied also counts as healthy."""
     start = time.monotonic()
     problem = ""
     try:
@@ -80,7 +80,7 @@ def _active_alarms(connection: Connection) -> str:
 def _each(
     context: Context, what: str, ask: Callable[[Connection, str], Response]
 ) -> tuple[list[tuple[str, Response]], CommandError | None]:
-    """The responses of all endpoints; failures are told on standard error, the last one is returned."""
+    """Query every endpoint, and return the responses and the last error. Print each failure on standard error."""
     connection = context.connect()
     answers: list[tuple[str, Response]] = []
     last: CommandError | None = None
@@ -138,7 +138,7 @@ def _defrag(context: Context) -> None:
 
 
 def defragment_offline(data_dir: str) -> None:
-    """The database of a member that does not run; waits for one that is about to end."""
+    """Defragment the database of a stopped member. If the member still holds the lock, wait for it to exit."""
     from kubette.etcd.storage import snapshot_files
 
     for attempt in polling.Attempts(pause=0.2):

@@ -1,6 +1,4 @@
-"""Pure: how etcdctl fails: a message on standard error and an exit code that says what kind of failure it was
-(upstream's table).
-"""
+"""Pure: defines etcdctl's errors. Each has a message for standard error and an exit code from upstream's table."""
 
 from enum import IntEnum
 

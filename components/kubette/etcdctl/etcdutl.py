@@ -1,5 +1,5 @@
-"""etcdutl: work on etcd's files without a server: `snapshot status|restore`, `hashkv`, `defrag`, `migrate`, `check`,
-`backup`, `completion`, `version`.
+"""Implements etcdutl, which works on etcd's files without a server: `snapshot status|restore`, `hashkv`, `defrag`,
+`migrate`, `check`, `backup`, `completion`, `version`.
 """
 
 import sys

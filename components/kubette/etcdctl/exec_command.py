@@ -8,7 +8,7 @@ from collections.abc import Mapping, Sequence
 
 
 def run(words: Sequence[str], environment: Mapping[str, str]) -> tuple[int, str]:
-    """Its exit code, and what went wrong; empty if nothing did. It reads nothing of what is typed."""
+    """Run a command without standard input. Return its exit code and an error message, which is empty on success."""
     sys.stdout.flush()
     try:
         code = subprocess.run(words, env=environment, stdin=subprocess.DEVNULL, check=False).returncode

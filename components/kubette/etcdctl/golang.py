@@ -18,7 +18,7 @@ def quote(value: str | bytes) -> str:
 
 
 def unquote(text: str) -> bytes:
-    """What a double-quoted Go string says. Raises ValueError."""
+    """Decode a double-quoted Go string. Raises ValueError."""
     if len(text) < 2 or text[0] != '"' or text[-1] != '"':
         raise ValueError("expected quoted string")
     out = bytearray()
@@ -58,7 +58,7 @@ def _code(digits: str, count: int, base: int) -> int:
 
 
 def argify(line: str) -> list[str]:
-    """The words of a line, in quotes or not. Raises ValueError."""
+    """Split a line into words, which may be quoted. Raises ValueError."""
     words = []
     for word in _ARGUMENT.findall(line):
         if word.startswith("'"):
@@ -100,7 +100,7 @@ _UNITS = ("B", "kB", "MB", "GB", "TB", "PB", "EB")
 
 
 def table(header: Sequence[str], rows: Sequence[Sequence[str]]) -> str:
-    """A table as olekukonko/tablewriter draws it, cells to the right; long texts are wrapped between words."""
+    """Draw a table as olekukonko/tablewriter does, with cells aligned right and long text wrapped between words."""
     titles = [name.upper().replace("_", " ") for name in header]
     cells = [[_wrapped(cell) for cell in row] for row in rows]
     widths = []

@@ -36,7 +36,7 @@ _SECOND_THOUGHTS_S = 2.0
 
 
 def encoded(text: str) -> bytes:
-    """The bytes of an argument, whatever they are."""
+    """Return the original bytes of an argument, even if they are not valid UTF-8."""
     return text.encode("utf-8", "surrogateescape")
 
 

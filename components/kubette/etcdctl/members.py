@@ -17,7 +17,7 @@ def _member_id(context: Context) -> int:
 
 
 def _urls(text: str) -> tuple[str, ...]:
-    """The client refuses what cannot be a member's URL before anybody is asked."""
+    """Parse a list of member URLs, and reject invalid ones before any request is sent."""
     from kubette.etcd.options import flag_table
 
     try:

@@ -1,5 +1,5 @@
-"""`make-mirror`: the keys of a prefix copied to another cluster, then every change of them,
-one transaction a revision.
+"""Implements `make-mirror`, which copies the keys under a prefix to another cluster and then follows their changes,
+with one transaction per revision.
 """
 
 import threading

@@ -23,7 +23,7 @@ _NEWER_THAN_CLIENT = frozenset({"storageVersion", "dbSizeQuota", "downgradeInfo"
 
 @dataclass(frozen=True, slots=True)
 class Answer:
-    """What a command has to show. `more` is what the message itself does not say (a role's name, an endpoint)."""
+    """A command's result. `more` holds what the message itself lacks, such as a role's name or an endpoint."""
 
     kind: str
     message: Any
@@ -40,7 +40,7 @@ class Style:
 
 
 def render(answer: Answer, style: Style) -> bytes:
-    """The bytes for standard output. Raises CommandError when the format cannot show this kind."""
+    """Render a result for standard output. Raises CommandError if the format does not support this kind of result."""
     if style.format == "json":
         return _json(answer)
     if style.format == "protobuf":
@@ -69,7 +69,7 @@ def _lines(lines: Sequence[str | bytes]) -> bytes:
 
 
 def prefix_end(prefix: bytes) -> bytes:
-    """The end of the range of all keys with this prefix."""
+    """Return the end of the range of all keys with this prefix."""
     for at in reversed(range(len(prefix))):
         if prefix[at] < 0xFF:
             return prefix[:at] + bytes([prefix[at] + 1])
@@ -568,7 +568,9 @@ def _plain(value: object) -> object:
 
 
 def _with_header(**members: Callable[[Any], Any]) -> Callable[[Answer], dict[str, Any]]:
-    """The client's own lease answers: the header's fields beside the others, which are never left out."""
+    """Return a JSON converter for the client's own lease responses. It puts the header's fields beside the other
+    fields, which are never omitted.
+    """
     return lambda answer: {
         **message_json(answer.message.header),
         **{name.replace("_", "-"): read(answer.message) for name, read in members.items()},

@@ -10,7 +10,7 @@ from kubette.etcdctl.errors import CommandError, Exit
 
 
 def run(program: Program, argv: Sequence[str]) -> int:
-    """The exit code."""
+    """Run the command that `argv` names, and return the exit code."""
     try:
         if argv and argv[0] in completion.QUESTIONS:
             completion.answer(program, argv)

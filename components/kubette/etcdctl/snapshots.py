@@ -23,7 +23,7 @@ _NO_LIMIT_S = 24 * 3600.0  # a save has no timeout of its own unless one is give
 
 
 def log_line(message: str, level: str = "info", **values: object) -> None:
-    """A line as upstream's zap logger writes it."""
+    """Print a log line in the format of upstream's zap logger."""
     print(
         json.dumps(
             {"level": level, "ts": round(SYSTEM_CLOCK.wall(), 3), "msg": message, **values}, separators=(",", ":")
@@ -96,7 +96,7 @@ def save(connection: Connection, path: Path, endpoint: str, timeout_s: float) ->
 
 
 def status(context: Context) -> None:
-    """`snapshot status`."""
+    """Run `snapshot status`."""
     context.need_args(1, "snapshot status requires exactly one argument")
     from kubette.etcd.storage import snapshot_files
 
@@ -109,7 +109,7 @@ def status(context: Context) -> None:
 
 
 def restore(context: Context) -> None:
-    """`snapshot restore`."""
+    """Run `snapshot restore`."""
     context.need_args(1, "snapshot restore requires exactly one argument")
     from kubette.etcd.storage import snapshot_files
 

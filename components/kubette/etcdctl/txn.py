@@ -1,6 +1,4 @@
-"""`txn`: comparisons, requests if they hold, requests if they do not;
-each part lines of text ended by an empty line.
-"""
+"""Implements `txn`, which reads comparisons, success requests and failure requests. An empty line ends each part."""
 
 import re
 import sys
@@ -29,7 +27,7 @@ _COMPARE = re.compile(r"""\s*("(?:[^"\\]|\\.)*")\)\s*(\S+)\s+("(?:[^"\\]|\\.)*")
 
 
 def parse_compare(line: str) -> pb.Compare:
-    """`mod("key") > "0"`. Raises CommandError."""
+    """Parse a comparison such as `mod("key") > "0"`. Raises CommandError."""
     target, parenthesis, rest = line.partition("(")
     match = _COMPARE.match(rest)
     if not parenthesis or match is None:
@@ -55,7 +53,7 @@ def parse_compare(line: str) -> pb.Compare:
 
 
 def parse_request(line: str) -> pb.RequestOp:
-    """`put k v`, `get k`, `del k`, with their flags. Raises CommandError."""
+    """Parse `put k v`, `get k` or `del k`, with its flags. Raises CommandError."""
     try:
         words = golang.argify(line)
     except ValueError as error:
@@ -83,7 +81,7 @@ def _invalid(message: str) -> CommandError:
 
 
 def _part() -> Iterator[str]:
-    """The lines up to the next empty one."""
+    """Yield the lines of standard input up to the next empty one."""
     while True:
         raw = sys.stdin.buffer.readline()
         if not raw.endswith(b"\n"):

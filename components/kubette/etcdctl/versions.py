@@ -6,13 +6,13 @@ from kubette.etcdctl.context import Context, environment
 
 
 def release() -> tuple[str, str]:
-    """For instance `3.6.5` and its API, `3.6`."""
+    """Return the client's version and its API version, such as `3.6.5` and `3.6`."""
     server = version.server_version(environment())
     return server, ".".join(server.split(".")[:2])
 
 
 def since(minor: str) -> bool:
-    """Whether this client has what came with a release such as `3.5`."""
+    """Return whether this client's release is at least `minor`, such as `3.5`."""
     return not version.is_before(release()[0], minor)
 
 

@@ -42,9 +42,9 @@ def _flags(flags: FlagSet) -> None:
 
 
 def wanted(options: Options, words: Sequence[str], args: Sequence[str], env_key: str, env_range: str) -> Wanted:
-    """What the words after `watch` ask for.
+    """Parse the words after `watch` into a watch request and a command to run.
 
-    `words` are as typed (with `--`), `args` those that are no flags. Raises CommandError.
+    `words` are as typed (with `--`), and `args` are those that are not flags. Raises CommandError.
     """
     command: tuple[str, ...] = ()
     keys = list(args)
@@ -185,7 +185,7 @@ def _interactive(context: Context, env_key: str, env_range: str) -> None:
 
 
 def _obey(session: _Session, line: str, env_key: str, env_range: str) -> None:
-    """One line of an interactive run. Raises CommandError."""
+    """Execute one line of an interactive session. Raises CommandError."""
     try:
         words = golang.argify(line)
     except ValueError as error:

@@ -30,7 +30,7 @@ class Watches:
         self._requests: queue.SimpleQueue[pb.WatchRequest | None] = queue.SimpleQueue()
 
     def __len__(self) -> int:
-        """How many are open."""
+        """Return the number of open watches."""
         return len(self._open)
 
     def add(self, request: pb.WatchCreateRequest) -> None:
@@ -49,9 +49,9 @@ class Watches:
         self._requests.put(pb.WatchRequest(progress_request=pb.WatchProgressRequest()))
 
     def __iter__(self) -> Iterator[pb.WatchResponse]:
-        """What the watches are told; `watch_id` is a watch's number.
+        """Yield the responses of all watches, with `watch_id` set to the watch's number.
 
-        Raises CommandError if no endpoint was ever reached, or no other stream would do.
+        Raises CommandError if no endpoint was ever reached, or if a new stream would fail too.
         """
         while True:
             requests = self._requests
@@ -79,7 +79,7 @@ class Watches:
                 self._ask(number)
 
     def _addressed(self, response: pb.WatchResponse) -> list[pb.WatchResponse]:
-        """A response as those watches get it that it is for."""
+        """Return the response once for each watch that it is meant for, with that watch's number as `watch_id`."""
         with self._lock:
             if response.created:
                 self._numbers[response.watch_id] = self._asked.popleft()
@@ -100,7 +100,7 @@ class Watches:
 
 
 def watch(connection: Connection, request: pb.WatchCreateRequest) -> Iterator[pb.WatchResponse]:
-    """What one watch is told, until it is canceled. Raises CommandError."""
+    """Yield the responses of one watch until it is canceled. Raises CommandError."""
     watches = Watches(connection)
     watches.add(request)
     for response in watches:

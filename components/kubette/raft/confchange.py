@@ -17,12 +17,12 @@ class ConfChangeError(Exception):
 
 
 def enters_joint(change: ConfChange) -> bool:
-    """Whether the change goes through a joint configuration."""
+    """Return whether the change goes through a joint configuration."""
     return change.transition is not Transition.AUTO or len(change.changes) > 1
 
 
 def apply(config: Config, change: ConfChange) -> Config:
-    """The configuration after `change`. Raises ConfChangeError."""
+    """Return the configuration after `change`. Raises ConfChangeError."""
     if not change.changes:
         return leave_joint(config)
     if enters_joint(change):
@@ -51,14 +51,14 @@ def enter_joint(config: Config, changes: Sequence[Change], auto_leave: bool) -> 
 
 
 def leave_joint(config: Config) -> Config:
-    """The incoming half alone; demoted voters become learners now."""
+    """Return only the incoming half of a joint configuration. Demoted voters become learners now."""
     if not config.joint:
         raise ConfChangeError("can't leave a non-joint config")
     return _checked(Config(config.voters, (), tuple(sorted({*config.learners, *config.learners_next}))))
 
 
 def restore(state: ConfState) -> Config:
-    """The configuration a snapshot carries."""
+    """Return the configuration a snapshot carries."""
     return _checked(Config(state.voters, state.voters_outgoing, state.learners, state.learners_next, state.auto_leave))
 
 
@@ -88,7 +88,7 @@ def _changed(config: Config, changes: Sequence[Change]) -> Config:
 
 
 def _checked(config: Config) -> Config:
-    """The invariants of every configuration."""
+    """Assert the invariants that every configuration must meet, and return the configuration."""
     voters = {*config.voters, *config.outgoing}
     assert not voters.intersection(config.learners), f"members both vote and learn: {config}"
     assert {*config.learners_next} <= {*config.outgoing}, (

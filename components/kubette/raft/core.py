@@ -26,7 +26,7 @@ class Raft(Member):
     """`tick` and `step` in, the outbox and the log's markers out."""
 
     def tick(self) -> None:
-        """One unit of the driver's time has passed."""
+        """Advance the logical clock by one tick."""
         if self.role is Role.LEADER:
             leader.tick(self)
             return
@@ -107,9 +107,7 @@ class Raft(Member):
     # What the driver reports
 
     def apply_conf_change(self, change: ConfChange) -> ConfState:
-        """The entry with this change is being applied: it is in force from now on
-        (on every member at the same index).
-        """
+        """Put a configuration change into effect as its entry is applied, at the same index on every member."""
         was_member = self.id in self.tracker.progress
         self._switch_config(confchange.apply(self.tracker.config, change))
         self.has_left = self.id not in self.tracker.progress and (was_member or self.has_left)
@@ -118,16 +116,16 @@ class Raft(Member):
         return self.tracker.config.conf_state()
 
     def vote_persisted(self) -> None:
-        """The own vote of this term is on disk: with no other voter it decides.
+        """Record that this member's vote in this term is on disk. A sole voter wins the election now.
 
-        Not earlier: learners would hold entries of a term that this member forgets in a crash, and then uses for other
+        If it won earlier, learners could hold entries of a term that it forgets in a crash and then reuses for other
         entries.
         """
         if self.role is Role.CANDIDATE and self.tracker.tally() is VoteResult.WON:
             leader.take_office(self)
 
     def stable_to(self, index: int, term: int) -> None:
-        """The log is on disk up to there: now, and only now, the leader counts itself."""
+        """Record that the log is on disk up to `index`. Only now does the leader count itself towards the quorum."""
         self.log.stable_to(index, term)
         if self.role is Role.LEADER:
             leader.persisted(self)

@@ -16,7 +16,7 @@ def snapshot(value: Snapshot) -> str:
 
 
 def message(value: Message) -> str:
-    """`1->2 APP term 1 log 1/4 commit 3 entries [...]`: only the fields that are set."""
+    """Format a message as `1->2 APP term 1 log 1/4 commit 3 entries [...]`, with only the fields that are set."""
     parts = [f"{value.from_:x}->{value.to:x} {value.type.name} term {value.term} log {value.log_term}/{value.index}"]
     if value.reject:
         parts.append(f"rejected (hint {value.reject_hint})")
@@ -32,7 +32,7 @@ def message(value: Message) -> str:
 
 
 def status(node: Node) -> str:
-    """A member in one line."""
+    """Describe a member's state in one line."""
     raft = node.raft
     log = raft.log
     return (

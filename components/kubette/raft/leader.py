@@ -19,7 +19,7 @@ from kubette.raft.read_index import MAX_PENDING
 
 
 def take_office(raft: Member) -> None:
-    """The election is won."""
+    """Become the leader after winning an election, and append an empty entry."""
     raft.become_leader()
     # The new leader learns what is committed by committing an entry of its own term (§8).
     accepted = append_entries(raft, (Entry(0, 0),))
@@ -48,7 +48,7 @@ def tick(raft: Member) -> None:
 
 
 def _check_quorum(raft: Member) -> None:
-    """A leader that has not heard of a majority for an election timeout steps down (diss. §6.2)."""
+    """Step down if no majority has been heard from for an election timeout (diss. §6.2)."""
     own = raft.tracker.progress.get(raft.id)
     if own is not None:
         own.recent_active = True
@@ -143,7 +143,7 @@ def _propose(raft: Member, message: Message) -> None:
 
 
 def persisted(raft: Member) -> None:
-    """The own log is on disk up to `stable`."""
+    """Record that the leader's own log is on disk up to `stable`, and advance the commit index if possible."""
     own = raft.tracker.progress.get(raft.id)
     if own is not None and own.maybe_update(raft.log.stable) and _maybe_commit(raft):
         broadcast_append(raft)
@@ -161,7 +161,7 @@ def _maybe_commit(raft: Member) -> bool:
 
 
 def committed_in_term(raft: Member) -> bool:
-    """Whether the leader has committed an entry of its own term, and so knows what is committed (diss. §6.4)."""
+    """Return whether the leader has committed an entry of its own term, so it knows the commit index (diss. §6.4)."""
     return raft.log.term(raft.log.committed) == raft.term
 
 
@@ -305,7 +305,7 @@ def _transfer(raft: Member, target: int, progress: Progress) -> None:
 
 
 def config_changed(raft: Member) -> None:
-    """The configuration in force changed under this leader."""
+    """Update the leader's state after a configuration change has taken effect."""
     own = raft.tracker.progress.get(raft.id)
     if own is None or own.is_learner:
         # Removed or demoted: it led until the change was committed, and now it stops (diss. §4.2.2). Not at once: in a
@@ -323,7 +323,7 @@ def config_changed(raft: Member) -> None:
 
 
 def maybe_leave_joint(raft: Member) -> None:
-    """A joint configuration that was entered with auto-leave ends as soon as it is applied."""
+    """Append the entry that leaves a joint configuration with auto-leave, once that configuration is applied."""
     if raft.tracker.config.auto_leave and raft.log.applied >= raft.pending_conf_index:
         if append_entries(raft, (Entry(0, 0, b"", EntryType.CONF_CHANGE_V2),)):
             raft.pending_conf_index = raft.log.last_index

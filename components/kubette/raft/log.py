@@ -42,7 +42,7 @@ class RaftLog:
         return self._entries[-1].term if self._entries else self.offset_term
 
     def term(self, index: int) -> int | None:
-        """The term of the entry at `index`; None when it is compacted or not there yet."""
+        """Return the term of the entry at `index`, or None if it is compacted or does not exist yet."""
         at = index - self.offset
         if 0 < at <= len(self._entries):
             return self._entries[at - 1].term
@@ -52,8 +52,8 @@ class RaftLog:
         return self.term(index) == term
 
     def is_up_to_date(self, last_index: int, last_term: int, committed_only: bool = False) -> bool:
-        """Whether a log that ends there is at least as up to date as this one (Raft §5.4.1), or as what is known to be
-        committed of it.
+        """Return whether a log with this last index and term is at least as up to date as ours (Raft §5.4.1). With
+        `committed_only`, compare it with only the committed part of our log.
         """
         own = self.committed if committed_only else self.last_index
         return (last_term, last_index) >= (self.term(own) or 0, own)
@@ -84,8 +84,8 @@ class RaftLog:
         self.stable = min(self.stable, after)
 
     def maybe_append(self, index: int, log_term: int, commit: int, entries: Sequence[Entry]) -> int | None:
-        """A leader's append after (index, log_term): the new last index of what it sent, or None if the logs do not
-        match there.
+        """Append a leader's entries after (index, log_term). Return the last index that it sent, or None if the logs do
+        not match at that position.
         """
         if not self.match_term(index, log_term):
             return None
@@ -101,14 +101,14 @@ class RaftLog:
         return last_new
 
     def _find_conflict(self, entries: Sequence[Entry]) -> int:
-        """The index of the first entry that is new or differs from ours; 0 when all are there."""
+        """Return the index of the first entry that is new or differs from ours, or 0 if we have them all."""
         for entry in entries:
             if not self.match_term(entry.index, entry.term):
                 return entry.index
         return 0
 
     def find_conflict_by_term(self, index: int, term: int) -> tuple[int, int]:
-        """The highest position at or before `index` whose term is at most `term`: where two logs may meet."""
+        """Return the highest position up to `index` whose term is at most `term`. The two logs may match there."""
         index = min(index, self.last_index)
         while index > self.offset:
             ours = self.term(index)

@@ -56,7 +56,7 @@ class Options:
 
 @dataclass(slots=True)
 class Outbox:
-    """What the member wants sent since the last Ready."""
+    """The output that the member has queued since the last Ready."""
 
     messages: list[Message] = field(default_factory=list)
     messages_after_persist: list[Message] = field(default_factory=list)
@@ -65,7 +65,7 @@ class Outbox:
 
 
 class Member:
-    """What follower.py, candidate.py and leader.py work on."""
+    """The state of one Raft member, which follower.py, candidate.py and leader.py work on."""
 
     def __init__(
         self, options: Options, log: RaftLog, hard_state: HardState, conf_state: ConfState, rng: random.Random
@@ -109,7 +109,7 @@ class Member:
         return progress is not None and progress.is_learner
 
     def promotable(self) -> bool:
-        """Whether the member may stand for election: a voter, with no snapshot still to apply."""
+        """Return whether the member may stand for election. It must be a voter with no pending snapshot."""
         progress = self.tracker.progress.get(self.id)
         return progress is not None and not progress.is_learner and self.log.pending_snapshot is None
 
@@ -227,8 +227,8 @@ class Member:
     # Messages
 
     def send(self, message: Message) -> None:
-        """Queue a message, with sender (unless it is passed on) and term filled in; promises wait until the disk has
-        them.
+        """Queue a message, and fill in its term and, unless it is forwarded, its sender. Votes and acknowledgements
+        wait until the state that they promise is on disk.
         """
         kind = message.type
         sender = message.from_ or self.id

@@ -50,7 +50,7 @@ class Entry(NamedTuple):
 
 @dataclass(frozen=True, slots=True)
 class ConfState:
-    """Who votes and who learns, sorted. `voters_outgoing` is not empty while the configuration is joint."""
+    """The sorted IDs of voters and learners. `voters_outgoing` is not empty while the configuration is joint."""
 
     voters: tuple[int, ...] = ()
     learners: tuple[int, ...] = ()
@@ -70,7 +70,7 @@ class Snapshot:
 
 
 class Message(NamedTuple):
-    """What members tell each other. `term` 0 marks a local message."""
+    """A Raft message between members. A `term` of 0 marks a local message."""
 
     type: MessageType
     to: int = 0
@@ -87,7 +87,7 @@ class Message(NamedTuple):
 
 
 class HardState(NamedTuple):
-    """What must survive a crash before a message that depends on it is sent."""
+    """The state that must be on disk before any message that depends on it is sent."""
 
     term: int = 0
     vote: int = NO_NODE
@@ -146,7 +146,7 @@ ENTRY_OVERHEAD = 16  # term, index and type count too, so that empty entries can
 
 
 def entry_size(entry: Entry) -> int:
-    """The bytes that limits count for an entry."""
+    """Return the number of bytes that an entry counts towards the size limits."""
     return len(entry.data) + ENTRY_OVERHEAD
 
 

@@ -24,14 +24,14 @@ from kubette.raft.messages import (
 
 
 class SoftState(NamedTuple):
-    """What need not survive: who leads, and what this member is."""
+    """The state that need not survive a crash: the current leader and this member's role."""
 
     lead: int
     role: Role
 
 
 class Ready(NamedTuple):
-    """What the driver must do now. See the package's docstring for the order."""
+    """The work that the driver must do now. See the package's docstring for the order."""
 
     soft_state: SoftState | None  # when it changed
     hard_state: HardState | None  # when it changed
@@ -102,7 +102,7 @@ class Node:
 
     @property
     def compacted(self) -> int:
-        """The index after which the log begins."""
+        """Return the index after which the log begins."""
         return self.raft.log.offset
 
     @property
@@ -110,18 +110,18 @@ class Node:
         return self.raft.log.snapshot.index
 
     def entries(self) -> Sequence[Entry]:
-        """All that the log still holds."""
+        """Return all entries that the log still holds."""
         return self.raft.log.slice(self.raft.log.first_index, self.raft.log.last_index + 1)
 
     def match(self, node: int) -> int | None:
-        """How much of this leader's log that member is known to have; None for one that is no member."""
+        """Return the highest index that `node` is known to have of this leader's log, or None for a non-member."""
         progress = self.raft.tracker.progress.get(node)
         return None if progress is None else progress.match
 
     # Inputs
 
     def advance_election(self, ticks: int) -> None:
-        """As if nobody had been heard for so long."""
+        """Set the election timer as if no leader had been heard from for `ticks` ticks."""
         self.raft.election_elapsed = ticks
 
     def step_down(self) -> None:
@@ -134,7 +134,7 @@ class Node:
         self.raft.step(Message(MessageType.HUP))
 
     def step(self, message: Message) -> None:
-        """A message from another member."""
+        """Process a message from another member."""
         if message.type in LOCAL:
             return
         if message.type in RESPONSES and message.from_ not in self.raft.tracker.progress:
@@ -168,12 +168,12 @@ class Node:
         self.raft.step(Message(MessageType.UNREACHABLE, from_=node))
 
     def report_snapshot(self, node: int, failed: bool) -> None:
-        """A snapshot's transfer to `node` ended."""
+        """Report that a snapshot transfer to `node` has finished or failed."""
         self.raft.step(Message(MessageType.SNAP_STATUS, from_=node, reject=failed))
 
     def compact(self, index: int, snapshot: Snapshot | None = None) -> None:
-        """Forget entries up to `index`; `snapshot`
-        (durable, at `index` or later) is for members that need them still.
+        """Drop the entries up to `index`. Members that still need them get `snapshot`, which must be durable and at
+        `index` or later.
         """
         if snapshot is not None:
             assert snapshot.index >= index, f"snapshot {snapshot.index} does not cover {index}"
@@ -184,8 +184,8 @@ class Node:
     # Outputs
 
     def take_immediate(self) -> tuple[Sequence[Message], Sequence[ReadState]]:
-        """What depends on nothing that is still to be persisted, also while a Ready is under way: requests of a leader,
-        reads.
+        """Take the output that need not wait for the disk, such as a leader's requests and read states. This may be
+        called while a Ready is in progress.
         """
         out = self.raft.out
         messages = out.messages
@@ -244,7 +244,7 @@ class Node:
         return ready
 
     def advance(self) -> None:
-        """The Ready under way is carried out: persisted, sent, applied."""
+        """Acknowledge that the current Ready has been persisted, sent and applied."""
         ready = self._under_way
         self._under_way = None
         assert ready is not None, "nothing to advance"

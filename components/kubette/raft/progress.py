@@ -99,7 +99,7 @@ class Progress:
         self.next = index + 1
 
     def sent_entries(self, count: int, size: int) -> None:
-        """An APP message with `count` entries left."""
+        """Record that an APP message with `count` entries was sent."""
         if self.state is State.REPLICATE:
             if count:
                 self.next += count
@@ -112,7 +112,7 @@ class Progress:
             raise AssertionError(f"sending entries in state {self.state}")
 
     def maybe_update(self, index: int) -> bool:
-        """The member acknowledged everything up to `index`; returns whether that is news."""
+        """Record that the member acknowledged the entries up to `index`. Return whether `match` advanced."""
         if index <= self.match:
             return False
         self.match = index
@@ -121,7 +121,7 @@ class Progress:
         return True
 
     def maybe_decr_to(self, rejected: int, hint: int) -> bool:
-        """The member refused the entries after `rejected`; returns False when the refusal is stale."""
+        """Lower `next`, as the member rejected the entries after `rejected`. Return False for a stale rejection."""
         if self.state is State.REPLICATE:
             if rejected <= self.match:
                 return False

@@ -13,8 +13,8 @@ class VoteResult(Enum):
 
 
 def committed_index(voters: Sequence[int], match: Mapping[int, int]) -> int:
-    """The highest index that a majority has; an empty configuration agrees to anything (it is the other half of a joint
-    one).
+    """Return the highest index that a majority has. An empty configuration sets no limit, because it is the unused half
+    of a joint one.
     """
     if not voters:
         return NO_LIMIT
@@ -23,7 +23,7 @@ def committed_index(voters: Sequence[int], match: Mapping[int, int]) -> int:
 
 
 def vote_result(voters: Sequence[int], votes: Mapping[int, bool]) -> VoteResult:
-    """Whether the votes cast so far decide; an empty configuration votes yes."""
+    """Return whether the vote is won, lost or still pending. An empty configuration votes yes."""
     if not voters:
         return VoteResult.WON
     yes = missing = 0

@@ -37,7 +37,7 @@ class ReadOnly:
         return True
 
     def recv_ack(self, node: int, context: bytes) -> dict[int, bool]:
-        """A member confirmed the heartbeat that carried `context`; returns all who did."""
+        """Record that a member acknowledged the heartbeat with `context`, and return all members that have."""
         pending = self._pending.get(context)
         if pending is None:
             return {}
@@ -45,7 +45,7 @@ class ReadOnly:
         return pending.acks
 
     def advance(self, context: bytes) -> list[Pending]:
-        """The read with `context` is confirmed, and with it every earlier one."""
+        """Remove and return the confirmed read with `context`, together with every earlier read."""
         if context not in self._pending:
             return []
         released = []
@@ -56,5 +56,5 @@ class ReadOnly:
         return released
 
     def last_context(self) -> bytes:
-        """The newest read's context: one heartbeat confirms them all."""
+        """Return the context of the newest read. One heartbeat with it confirms all pending reads."""
         return next(reversed(self._pending)) if self._pending else b""

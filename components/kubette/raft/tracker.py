@@ -9,7 +9,7 @@ from kubette.raft.progress import Inflights, Progress
 
 @dataclass(frozen=True, slots=True)
 class Config:
-    """Who votes and who learns, sorted tuples. Joint while `outgoing` is not empty."""
+    """The voters and learners, as sorted tuples. The configuration is joint while `outgoing` is not empty."""
 
     voters: tuple[int, ...] = ()
     outgoing: tuple[int, ...] = ()
@@ -22,7 +22,7 @@ class Config:
         return bool(self.outgoing)
 
     def all_voters(self) -> list[int]:
-        """The voters of both halves, sorted."""
+        """Return the voters of both halves, sorted."""
         return sorted({*self.voters, *self.outgoing})
 
     def conf_state(self) -> ConfState:
@@ -46,12 +46,12 @@ class Tracker:
         return len(self.config.voters) == 1 and not self.config.outgoing
 
     def committed(self) -> int:
-        """The highest index that the configuration's quorum has."""
+        """Return the highest index that the configuration's quorum has."""
         match = {node: progress.match for node, progress in self.progress.items()}
         return quorum.joint_committed_index(self.config.voters, self.config.outgoing, match)
 
     def quorum_active(self) -> bool:
-        """Whether a quorum was heard of since the last check."""
+        """Return whether a quorum has been active since the last check."""
         active = {node: progress.recent_active for node, progress in self.progress.items() if not progress.is_learner}
         return quorum.joint_vote_result(self.config.voters, self.config.outgoing, active) is quorum.VoteResult.WON
 
@@ -59,7 +59,7 @@ class Tracker:
         self.votes = {}
 
     def record_vote(self, node: int, granted: bool) -> None:
-        """The first vote of a member counts; a repeated message changes nothing."""
+        """Record a member's vote. Only its first vote counts, so a repeated message changes nothing."""
         self.votes.setdefault(node, granted)
 
     def tally(self) -> quorum.VoteResult:

@@ -84,7 +84,7 @@ def _is_found(outcome: Outcome) -> bool:
 
 
 def _with_alias(outcome: Outcome, query: Query) -> Outcome:
-    """A client accepts records of another name only after an alias that leads there."""
+    """Prepend a CNAME, because a client accepts records of another name only after an alias that leads there."""
     answers = outcome.response.answers
     if not answers:
         return outcome

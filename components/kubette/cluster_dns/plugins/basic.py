@@ -16,7 +16,7 @@ _SHUFFLED_TYPES = (QTYPE.A, QTYPE.AAAA, QTYPE.MX)
 
 
 def limiting_buffer(bytes_max: int) -> Plugin:
-    """The limit holds for the response to the client, and for the servers that the query is forwarded to."""
+    """Return a plugin that caps the EDNS buffer size, both for the response and for forwarded queries."""
 
     async def serve(query: Query, following: Handler) -> Outcome:
         option = messages.edns(query.message)

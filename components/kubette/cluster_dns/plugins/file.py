@@ -111,7 +111,7 @@ class ZoneFile:
             raise ValueError(f'file "{self._path}" {error}') from error
 
     async def follow(self) -> None:
-        """A file with a mistake leaves the records as they are."""
+        """Reload the zone file periodically. If the file has an error, keep the current records."""
         while self._reload_s > 0:
             await asyncio.sleep(self._reload_s)
             try:

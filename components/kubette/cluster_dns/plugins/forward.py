@@ -61,7 +61,7 @@ async def _ask(forwarder: Forwarder, query: Query, by_tcp: bool) -> Outcome:
 
 
 def _servers(target: str) -> list[tuple[str, int]]:
-    """A target is an address or a host name, with a port or without, or a file like /etc/resolv.conf."""
+    """Return the servers of a target: an address or host name with an optional port, or a file like resolv.conf."""
     scheme, _, address = target.rpartition("://")
     if scheme not in ("", "dns"):
         raise ValueError(corefile.lacking(f"forwarding to {scheme}://"))

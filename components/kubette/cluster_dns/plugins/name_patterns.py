@@ -37,7 +37,7 @@ def zone_replacer(old: str, new: str) -> Replacer:
 
 
 def _regex_replacer(old: str, new: str) -> Replacer:
-    """The whole name is replaced, and `{1}` in `new` stands for the first group."""
+    """Return a function that replaces the whole of a matching name. `{1}` in `new` stands for the first group."""
     try:
         pattern = regex.compile_pattern(old, captures=True)
     except ValueError:

@@ -59,7 +59,7 @@ def _match_kind(rule: str, word: str) -> str:
 
 @dataclass(slots=True)
 class _Answers:
-    """What a name rule does to the response. `is_automatic` undoes the change of the name."""
+    """The changes that a name rule makes to the response. `is_automatic` undoes the change of the name."""
 
     is_automatic: bool = False
     renames_owners: bool = False
@@ -151,7 +151,7 @@ def _response_rule(matches: Replacer, change: Change) -> Apply:
 
 
 def _ttl_change(word: str) -> Change:
-    """The word is one TTL, or a range of which either end may be left out."""
+    """Parse the value of a ttl rule, which is one TTL or a range of which either end may be left out."""
     found = _TTL_RANGE.fullmatch(word)
     if found and word.strip("-"):
         shortest_s = int(found[1] or 0)

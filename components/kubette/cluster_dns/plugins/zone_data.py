@@ -35,7 +35,7 @@ class ZoneData:
         return name in self._records
 
     def lookup(self, name: str, kind: int) -> Response:
-        """An alias is returned as it is, and the caller follows it."""
+        """Look up a name in the zone. An alias is returned as it is, and the caller follows it."""
         if referral := self._referral(name):
             return Response(authority=referral, additional=self._addresses(referral, (QTYPE.NS,)))
         source = self._source(name)

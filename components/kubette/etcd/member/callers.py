@@ -1,6 +1,4 @@
-"""Who makes the call under way, and whether they may:
-tokens and certificates against the replicated users and roles.
-"""
+"""Authenticates and authorizes the current call's token or certificate against the replicated users and roles."""
 
 import asyncio
 from collections.abc import Callable
@@ -16,7 +14,7 @@ from kubette.stdx.clock import Clock
 
 @dataclass(frozen=True, slots=True)
 class Credentials:
-    """What a call came with."""
+    """The token and the certificate's common name that a call presented."""
 
     token: str = ""
     common_name: str = ""  # of the client's certificate, where those are asked for
@@ -34,10 +32,10 @@ class Callers:
         self._false_token = ""  # the last one that was found out
 
     def identify(self, credentials: Credentials) -> "asyncio.Future[None] | None":
-        """What the task of this call, and the tasks it starts, come with; `Credentials()` is nobody's.
+        """Set the credentials for this call's task and the tasks that it starts. `Credentials()` is anonymous.
 
-        Returns what the call has to wait for where the token may be so new that this member has yet to apply, or to
-        hear of, the entry which made it.
+        Return a future that the call must await if the token may be so new that this member has not yet received or
+        applied the entry that created it.
         """
         self._credentials.set(credentials)
         token = credentials.token.removeprefix("Bearer ")
@@ -58,16 +56,16 @@ class Callers:
         return self._state.auth.made_at(token) >= self._state.applied_index
 
     def _judge(self, token: str, caught_up: "asyncio.Future[None]") -> None:
-        """What is still not known was made by nobody, or by a cluster before this one: the call, which is about to come
-        back, does not wait again.
+        """Remember a token that is still unknown after catching up, so that the resumed call does not wait again. Such
+        a token was never issued, or comes from an earlier cluster.
         """
         if not caught_up.cancelled() and caught_up.exception() is None and self._may_be_new(token):
             self._false_token = token
 
     def current(self) -> Caller | None:
-        """Who makes the call under way; None when nobody said.
+        """Return the user who makes the current call, or None if the call is anonymous.
 
-        Raises RpcError for a token that is not valid (any more).
+        Raises RpcError for an invalid or expired token.
         """
         credentials = self._credentials.get()
         auth = self._state.auth

@@ -10,7 +10,7 @@ REMOVED_DELAY_S = 1.0  # a removed member goes on helping for this long, at leas
 
 
 class Departure:
-    """Of the member `member_id`, as its own state and its peers tell of it."""
+    """Tracks whether the member `member_id` has been removed, according to its own state and to its peers."""
 
     def __init__(self, member_id: int, state: State) -> None:
         self._member_id = member_id
@@ -23,7 +23,7 @@ class Departure:
             self.removed.set()
 
     def refused_by(self, node: int) -> None:
-        """A peer says that this member has been removed."""
+        """Handle a peer's report that this member has been removed."""
         members = self._state.membership.members
         if members and node not in members:
             return

@@ -67,7 +67,7 @@ class JwtTokens:
 
 
 def parse(text: str, clock: Clock) -> JwtTokens | None:
-    """The value of --auth-token; None for simple tokens. Raises FlagError."""
+    """Parse the value of --auth-token. Return None for simple tokens. Raises FlagError."""
     kind, *options = text.split(",")
     if kind == "simple":
         return None

@@ -1,6 +1,4 @@
-"""What the leader alone does about time: it proposes the end of leases, and of keys of the v2 store, whose time is
-over.
-"""
+"""Proposes the removal of expired leases and of expired keys in the v2 store. Only the leader does this."""
 
 import asyncio
 
@@ -74,7 +72,7 @@ class LeaseExpirer:
                 pass
 
     def expire_v2(self) -> None:
-        """As leader, let the nodes of the v2 store expire whose time is over; called every tick or so."""
+        """If this member is the leader, propose to remove expired v2 nodes. This is called about once per tick."""
         due = self._state.v2.next_expiration
         now = int(self._clock.wall() * 1e9)
         if self._is_leader and due and due <= now:

@@ -7,7 +7,7 @@ REQUEST_OVERHEAD_BYTES = 512 * 1024  # gRPC's allowance beyond --max-request-byt
 
 @dataclass(frozen=True, slots=True)
 class Limits:
-    """What a member accepts."""
+    """A member's configured limits, such as the request size and the storage quota."""
 
     max_request_bytes: int = 1536 * 1024
     max_txn_ops: int = 128

@@ -62,7 +62,7 @@ class LinearizableReads:
         self._ask(context)
 
     def retry(self, has_leader: bool) -> None:
-        """A request for a read index may get lost; called every tick or so. A read that has waited too long fails."""
+        """Resend a read index request, which may be lost, and fail overdue reads. Call this about once per tick."""
         if self._flight is None:
             return
         context, asked, reads = self._flight

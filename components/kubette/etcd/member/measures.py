@@ -1,6 +1,4 @@
-"""What is measured where it happens: the histograms and counters that `/metrics` shows and that no state can tell
-afterwards.
-"""
+"""Records the histograms and counters of `/metrics` that cannot be derived from the state afterwards."""
 
 from collections import Counter as Tally
 from collections.abc import Callable, Iterator
@@ -104,7 +102,7 @@ _MILLISECONDS = (
 
 
 class Measures:
-    """Of one server; `monotonic` is its clock."""
+    """The histograms and counters of one server. `monotonic` is its clock."""
 
     def __init__(self, monotonic: Callable[[], float]) -> None:
         self._monotonic = monotonic
@@ -126,7 +124,7 @@ class Measures:
 
     @contextmanager
     def timed(self, *shorts: str) -> Iterator[None]:
-        """The block's seconds, for each of these."""
+        """Record the duration of the block, in seconds, in each of the named histograms."""
         began = self._monotonic()
         try:
             yield
@@ -136,6 +134,6 @@ class Measures:
                 self.observe(short, took)
 
     def compacted(self, seconds: float) -> None:
-        """A compaction is one step: it pauses everything for as long as it takes."""
+        """Record a compaction's duration. It runs in one step, so its pause is as long as its total time."""
         for short, *_ in _MILLISECONDS:
             self.observe(short, seconds * 1000)

@@ -27,7 +27,7 @@ _HEADER_TAG = varint(100 << 3 | 2)
 
 
 class Proposals:
-    """Those that this member made. `raft` is set before the first."""
+    """Tracks the proposals that this member has made. `raft` must be set before the first one."""
 
     raft: RaftLoop
 

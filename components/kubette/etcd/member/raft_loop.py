@@ -33,7 +33,7 @@ MAX_BATCH_BYTES = 4 << 20  # of proposals in one step: bounds the size of a sing
 
 
 class StateMachine(Protocol):
-    """What the loop needs from the server."""
+    """The interface through which the Raft loop calls the server."""
 
     def apply(self, entries: Sequence[Entry]) -> None:
         """Apply committed entries, in order."""
@@ -46,7 +46,7 @@ class StateMachine(Protocol):
     def read_states(self, states: Sequence[ReadState]) -> None: ...
 
     def is_waiting(self, request_id: int) -> bool:
-        """Whether anyone still waits for a proposal that has not been made yet."""
+        """Return whether anyone still waits for a proposal that has not been made yet."""
 
     def proposed(self, request_ids: Sequence[int], term: int) -> None:
         """These have been handed to the leader of `term`."""
@@ -56,7 +56,7 @@ class Observer(Protocol):
     """Somebody who wants to know when each entry got how far."""
 
     def reached(self, stage: str, entries: Sequence[Entry]) -> None:
-        """`stage` is appended, synced, committed or applied."""
+        """Record that the entries have reached `stage`: appended, synced, committed or applied."""
 
 
 class RaftLoop:
@@ -112,8 +112,8 @@ class RaftLoop:
         return self._queued_bytes
 
     def propose(self, request_id: int, data: bytes, as_leader_of: int = 0) -> None:
-        """What a leader decided (`as_leader_of` its term) is for this member alone to append, in that term: else it is
-        dropped, not passed on.
+        """Queue a proposal. If `as_leader_of` names a term, only this member may append it, as the leader of that term.
+        Otherwise such a proposal is dropped, and never forwarded.
         """
         self._proposals.append((request_id, data, as_leader_of))
         self._queued_bytes += len(data)
@@ -137,8 +137,8 @@ class RaftLoop:
         self._after_input()
 
     def snapshot_saved(self, snapshot: Snapshot, compact_to: int, purge: Callable[[], None]) -> None:
-        """A snapshot is on disk: record it in the log, forget entries up to `compact_to`, then `purge` older snapshots
-        (in a thread).
+        """Have the loop record a saved snapshot in the WAL, drop the entries up to `compact_to`, and then `purge` older
+        snapshots in a thread.
         """
         self._finished_snapshot = (snapshot, compact_to, purge)
         self._wake.set()
@@ -194,7 +194,7 @@ class RaftLoop:
             node.step_down()
 
     async def run(self) -> None:
-        """Until cancelled, or until the disk fails: an OSError from here must end the process."""
+        """Run the loop until it is cancelled or the disk fails. An OSError from here must end the process."""
         try:
             while True:
                 await self._wake.wait()
@@ -221,7 +221,7 @@ class RaftLoop:
             self._disk.shutdown()
 
     async def _write_commit_index(self) -> None:
-        """A commit index alone can be learnt again, so it is written but not synced."""
+        """Write the commit index without syncing it, because a lost commit index can be learnt again."""
         await asyncio.sleep(0)  # The events of what was just applied leave first.
         self._wal.save(self._deferred_state, ())
         self._wal.flush()
@@ -318,20 +318,18 @@ class RaftLoop:
             self.observer.reached(stage, entries)
 
     def _sync(self) -> "asyncio.Future[tuple[float, float]]":
-        """Under way when this returns; done, with the times of writing and syncing, when everything saved so far is
-        durable.
-        """
+        """Start syncing all that was saved. The future returns the write and sync times once it is durable."""
         return self._on_disk(self._timed_sync, asyncio.get_running_loop().time)
 
     def _on_disk(self, work: Callable[..., Result], *args: object) -> "asyncio.Future[Result]":
-        """In a thread, one after the other. Under way when this returns."""
+        """Submit `work` at once to the disk thread, which runs its jobs in order."""
         self._disk_ticks = 0
         self._disk_work = working = self._disk.submit(work, *args)
         return working
 
     @property
     def written_bytes(self) -> int:
-        """Of the log, since the start."""
+        """Return how many bytes have been written to the WAL since the start."""
         return self._wal.written_bytes
 
     def _timed_sync(self, now: Callable[[], float]) -> tuple[float, float]:

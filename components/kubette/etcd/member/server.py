@@ -116,11 +116,11 @@ class Server:
         return self.node.is_learner
 
     def storage_version(self, own: str) -> str:
-        """The oldest release that can go on with the files of this member, which runs `own`."""
+        """Return the oldest release that can use the files of this member, which runs version `own`."""
         return self.state.downgrade if self.snapshots.is_downgraded else cluster_version(own)
 
     def header(self, revision: int) -> bytes:
-        """The bytes of a response's ResponseHeader."""
+        """Return a serialized ResponseHeader for this revision."""
         return self._header_prefix + int_field(3, revision) + int_field(4, self.node.term)
 
     def header_now(self) -> bytes:

@@ -54,17 +54,16 @@ class Snapshots:
         self.installing = False  # a snapshot of the leader's
 
     def passed(self, index: int) -> None:
-        """The log has been gone through up to there: the next snapshot may be due."""
+        """Record that the log has been processed up to `index`, and start a snapshot if one is due."""
         self._passed_index = index
         if self._state.applied_index - self._snapshot_index >= self._limits.snapshot_count:
             self._start(self._limits.catch_up_entries)
         self.follow_downgrade()
 
     def follow_downgrade(self) -> None:
-        """The older program must find a database in its layout, and nothing to replay of the time before: that takes a
-        snapshot.
+        """Take the snapshot that a downgrade needs. This is called about once per tick.
 
-        Called every tick or so.
+        The older release must find a database in its own layout, and no entries from before the downgrade to replay.
         """
         state = self._state
         if not state.downgrade or state.membership.version != state.downgrade:
@@ -76,19 +75,19 @@ class Snapshots:
 
     @property
     def is_downgraded(self) -> bool:
-        """Whether the files are ready for the release that the cluster is on its way down to."""
+        """Return whether the files are ready for the release that the cluster is downgrading to."""
         return 0 < self._lowered_index <= self.raft.node.snapshot_index
 
     @property
     def is_replaying(self) -> bool:
-        """Whether the database is ahead of the log, as it may be after a start: the configuration and the v2 store are
-        still those of an older index.
+        """Return whether the database is ahead of the log, as it may be after a start. The configuration and the v2
+        store are then still at an older index.
         """
         return self._state.applied_index > max(self._passed_index, self.raft.node.applied)
 
     def forget_log(self) -> None:
-        """Let the log begin anew, with what is applied now (or at the end of a snapshot that is being written or
-        installed: ask again then).
+        """Take a snapshot and drop all applied entries from the log. If a snapshot is already being written or
+        installed, call this again when it has finished.
         """
         self._start(kept_entries=0)
 
@@ -122,17 +121,17 @@ class Snapshots:
         )
 
     def capture(self) -> snapshotter.Image:
-        """The state now, for a member that needs it. Raises ReplayingError."""
+        """Capture the current state for a member that needs a snapshot. Raises ReplayingError."""
         if self.is_replaying:
             raise ReplayingError("the log has not caught up with the database yet")
         return self.backup()
 
     def backup(self) -> snapshotter.Image:
-        """The state now, for somebody who takes the data alone."""
+        """Capture the current state for a caller that needs only the data, even during a replay."""
         return snapshotter.capture(self._state, self.raft.node.conf_state)
 
     def received_path(self, index: int) -> Path:
-        """Where the transport puts the database of a snapshot on its way."""
+        """Return the path where the transport stores the database of an incoming snapshot."""
         return self._directory / f"{index:016x}.snap.db"
 
     async def install(self, snapshot: Snapshot) -> None:

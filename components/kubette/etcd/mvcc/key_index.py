@@ -36,7 +36,7 @@ class Generation:
 
 
 class KeyIndex:
-    """All that is known of one key."""
+    """The revision history of one key, in generations."""
 
     __slots__ = ("generations",)
 
@@ -45,12 +45,12 @@ class KeyIndex:
 
     @property
     def live(self) -> int:
-        """The revision of the current value; 0 when the key does not exist now."""
+        """Return the revision of the current value, or 0 if the key does not exist now."""
         generation = self.generations[-1]
         return 0 if generation.ended else generation.revisions[-1]
 
     def put(self, at: int) -> Generation:
-        """A put at revision `at`; returns the generation, with its version counted up."""
+        """Record a put at revision `at`, and return the generation with its version incremented."""
         generation = self.generations[-1] if self.generations else None
         if generation is None or generation.ended:
             generation = Generation(at)
@@ -60,7 +60,7 @@ class KeyIndex:
         return generation
 
     def restore(self, at: int, created_main: int, version: int) -> None:
-        """A put read back from disk, where earlier ones of its generation may be compacted away."""
+        """Record a put that was read from disk. Earlier puts of its generation may have been compacted."""
         if (
             not self.generations
             or self.generations[-1].ended
@@ -78,9 +78,7 @@ class KeyIndex:
         generation.ended = True
 
     def get(self, before: int) -> int:
-        """The revision seen by a read of everything below packed revision `before`;
-        0 when the key did not exist then.
-        """
+        """Return the key's last revision below the packed revision `before`, or 0 if the key did not exist then."""
         for generation in reversed(self.generations):
             revisions = generation.revisions
             if revisions[0] >= before:
@@ -115,19 +113,19 @@ Known = int | KeyIndex  # what a store keeps of a key
 
 
 def live(known: Known) -> int:
-    """The revision of the current value; 0 when the key does not exist now."""
+    """Return the revision of the current value, or 0 if the key does not exist now."""
     return known if isinstance(known, int) else known.live
 
 
 def get(known: Known, before: int) -> int:
-    """As KeyIndex.get."""
+    """Return the revision that a read below `before` sees, as KeyIndex.get does."""
     if isinstance(known, int):
         return known if known < before else 0
     return known.get(before)
 
 
 def widened(known: Known) -> KeyIndex:
-    """With room for more than one put."""
+    """Convert a bare revision to a KeyIndex, which can hold more than one put."""
     if not isinstance(known, int):
         return known
     index = KeyIndex()
@@ -136,7 +134,7 @@ def widened(known: Known) -> KeyIndex:
 
 
 def narrowed(index: KeyIndex) -> Known:
-    """The revision alone where that says everything."""
+    """Reduce the index to a bare revision if that loses no information."""
     only = index.generations[0]
     return (
         only.revisions[0]

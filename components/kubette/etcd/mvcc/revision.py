@@ -20,18 +20,18 @@ def main_of(revision: int) -> int:
 
 
 def end_of(main: int) -> int:
-    """The packed revision after every change of transaction `main`."""
+    """Return the packed revision after every change of transaction `main`."""
     return (main + 1) << SUB_BITS
 
 
 def to_key(revision: int, tombstone: bool) -> bytes:
-    """The key of a revision in etcd's `key` bucket."""
+    """Return the key of a revision in etcd's `key` bucket."""
     key = _STRUCT.pack(revision >> SUB_BITS, b"_", revision & _SUB_MASK)
     return key + TOMBSTONE_MARK if tombstone else key
 
 
 def from_key(key: bytes) -> tuple[int, bool]:
-    """The revision of a bucket key, and whether it is a tombstone's. Raises ValueError."""
+    """Parse a bucket key into its revision and whether it marks a tombstone. Raises ValueError."""
     tombstone = len(key) == 18 and key[17:] == TOMBSTONE_MARK
     if len(key) != 17 and not tombstone:
         raise ValueError(f"invalid revision key {key.hex()}")

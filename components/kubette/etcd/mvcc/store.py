@@ -95,9 +95,9 @@ class Store:
     def range(
         self, key: bytes, range_end: bytes = b"", at: int = 0, limit: int = 0, count_only: bool = False, latest: int = 0
     ) -> RangeResult:
-        """The records of a range at revision `at` (0: now). Raises CompactedError, FutureRevisionError.
+        """Return the records of a range at revision `at` (0: now). Raises CompactedError, FutureRevisionError.
 
-        `latest` is the revision of what is live, where a transaction under way has changed something.
+        `latest` is the revision of the live values if an open transaction has changed something.
         """
         self.check_revision(at)
         index = self._index
@@ -121,14 +121,14 @@ class Store:
         return RangeResult([records[found] for found in revisions], count, self.current)
 
     def live_record(self, key: bytes) -> bytes | None:
-        """The current KeyValue of a key."""
+        """Return the current KeyValue of a key."""
         known = self._index.get(key)
         return self._records[live] if known is not None and (live := key_index.live(known)) else None
 
     # Writing
 
     def begin(self) -> "Transaction":
-        """A transaction; its changes are visible at once, its revision is taken by `end`."""
+        """Begin a transaction. Its changes are visible at once, but the revision advances only at `end`."""
         return Transaction(self)
 
     def _put(self, at: int, key: bytes, value: bytes, lease: int) -> Change:
@@ -248,13 +248,11 @@ class Store:
     # Comparing members, and files
 
     def hash_kv(self, main: int = 0) -> int:
-        """The checksum of everything up to revision `main` (0: now), defined as upstream's HashKV so that members can
-        be compared.
-        """
+        """Return the checksum up to revision `main` (0: now). It equals upstream's HashKV, so members can compare."""
         return self.hashing(main)()
 
     def hashing(self, main: int = 0) -> Callable[[], int]:
-        """`hash_kv` as of now, for another thread to work out: it takes seconds in a large store.
+        """Return a function that computes the current `hash_kv` in another thread, as a large store takes seconds.
 
         Raises CompactedError, FutureRevisionError.
         """
@@ -289,7 +287,7 @@ class Store:
             yield revision.to_key(at, at in self._tombstones), self._records[at]
 
     def capture(self) -> tuple[list[int], dict[int, bytes], set[int]]:
-        """What `items` needs, copied, so that another thread may write it down."""
+        """Copy the data that `items` needs, so that another thread can write it out."""
         return list(self._order), dict(self._records), set(self._tombstones)
 
     def restore(self, items: Iterable[tuple[bytes, bytes]], compacted: int) -> list[tuple[bytes, int]]:
@@ -353,7 +351,7 @@ class Transaction:
 
     @property
     def revision(self) -> int:
-        """What a response's header says: the revision of this transaction if it changed something."""
+        """Return the revision for the response header, which is a new one if this transaction changed something."""
         return self._store.current + 1 if self.changes else self._store.current
 
     def range(

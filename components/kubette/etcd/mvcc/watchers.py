@@ -48,7 +48,7 @@ class Watcher:
 
 @dataclass(slots=True)
 class WatcherHub:
-    """All watchers of one store."""
+    """Holds the watchers of one store, and delivers changes to them."""
 
     store: Store
     _by_key: dict[bytes, dict[Watcher, None]] = field(default_factory=dict)
@@ -90,7 +90,7 @@ class WatcherHub:
         return watcher not in self._unsynced
 
     def notify(self, changes: Sequence[Change]) -> None:
-        """One transaction's changes, right after it ended."""
+        """Deliver one transaction's changes to the synced watchers. Call this right after the transaction ends."""
         if not self._by_key and not self._by_range:
             return
         main = revision.main_of(changes[0].revision)
@@ -126,7 +126,7 @@ class WatcherHub:
         return [watcher for watcher in covering if not watcher.no_put]
 
     def replace_store(self, store: Store) -> None:
-        """The store was replaced by a snapshot: every watcher goes on from history, where it stopped."""
+        """Switch to a store restored from a snapshot. Each watcher resumes from history where it stopped."""
         for group in [*self._by_key.values(), *self._by_range.values()]:
             for watcher in group:
                 # It has everything of the store before: what is compacted of that, it does not miss.
@@ -144,9 +144,7 @@ class WatcherHub:
         return sum(max(0, self.store.current + 1 - watcher.next_revision) for watcher in self._unsynced)
 
     def sync(self) -> bool:
-        """Feed the unsynced watchers from history, in turns and one batch or so in all; returns whether any of them
-        made progress.
-        """
+        """Feed the unsynced watchers in turn from history, about one batch in total. Return whether any advanced."""
         progressed = False
         fed = 0
         for watcher in list(self._unsynced):

@@ -64,7 +64,7 @@ class Tls:
 
 @dataclass(frozen=True, slots=True)
 class Logging:
-    """Where log lines go, and which."""
+    """The level, format and outputs of the log."""
 
     level: str = "info"
     format: str = "json"
@@ -149,7 +149,7 @@ class Config:
 
     @property
     def features(self) -> dict[str, bool]:
-        """Which of upstream's feature gates are on."""
+        """Return whether each of upstream's feature gates is enabled."""
         own = {"InitialCorruptCheck": self.initial_corrupt_check, "CompactHashCheck": self.compact_hash_check_s > 0}
         return {**own, **_FIXED_GATES, "AllAlpha": False, "AllBeta": False}
 

@@ -58,7 +58,7 @@ def apply_environment(
 
 
 def from_file(flags: FlagSet, document: object) -> Options:
-    """The options a configuration file says, and defaults for the rest. Raises FlagError."""
+    """Return the options that a configuration file sets, with defaults for the rest. Raises FlagError."""
     if document is None:
         document = {}
     if not isinstance(document, dict):

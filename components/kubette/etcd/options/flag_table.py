@@ -41,7 +41,7 @@ REFUSED: dict[str, tuple[tuple[str, ...], str]] = {
 
 
 def flag_set() -> FlagSet:
-    """What the command line, the environment and the configuration file may say."""
+    """Return the flags that the command line, the environment and the configuration file may set."""
     flags = option.flag_set(
         Options, "etcd", "etcd: a distributed reliable key-value store.", single_dash=True, positional=True
     )
@@ -86,7 +86,7 @@ def deprecations(changed: set[str]) -> list[str]:
 
 
 def strings(text: str) -> tuple[str, ...]:
-    """A comma-separated list without repetitions."""
+    """Split a comma-separated list, and drop duplicates."""
     return tuple(dict.fromkeys(filter(None, (each.strip() for each in text.split(",")))))
 
 

@@ -63,7 +63,7 @@ class Follower:
 
 @dataclass(slots=True)
 class AppendTraffic:
-    """Of one member."""
+    """Statistics about the append messages that one member sends and receives."""
 
     sent: Flow = field(default_factory=Flow)
     received: Flow = field(default_factory=Flow)

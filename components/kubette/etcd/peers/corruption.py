@@ -25,7 +25,7 @@ ALARM = 10  # field of InternalRaftRequest
 
 @dataclass(frozen=True, slots=True)
 class KeysHash:
-    """Of one member; `current` is the revision it was at."""
+    """One member's hash of its keys. `current` is the revision that the member was at."""
 
     member: int
     hash: int
@@ -35,8 +35,8 @@ class KeysHash:
 
 
 def suspects(own: KeysHash, current: int, compacted: int, others: Sequence[KeysHash]) -> list[int]:
-    """Pure: the followers whose responses cannot be, seen by a leader that is at revision `current`, compacted at
-    `compacted`, after having asked.
+    """Pure: return the followers that are ahead of the leader or whose hash differs from its own. `current` and
+    `compacted` are the leader's revisions after it has asked them.
     """
     found = []
     for other in others:
@@ -48,8 +48,8 @@ def suspects(own: KeysHash, current: int, compacted: int, others: Sequence[KeysH
 
 
 def outvoted(own: KeysHash, others: Sequence[KeysHash], member_count: int) -> list[int]:
-    """Pure: members whose hash differs from what a majority has; 0 stands for the whole cluster when there is no
-    majority.
+    """Pure: return the members whose hash differs from the majority's. Without a majority, return the ID 0, which
+    stands for the whole cluster.
     """
     groups: dict[int, list[int]] = {own.hash: [own.member]}
     for other in others:
@@ -77,7 +77,7 @@ class Checker:
         return KeysHash(self._server.member_id, await asyncio.to_thread(store.hashing(revision)), *revisions)
 
     async def _others(self, revision: int) -> list[KeysHash]:
-        """Of the members that answer."""
+        """Fetch the hash at `revision` from each other member that responds."""
         found = []
         for member in self._server.state.membership.sorted():
             if member.id == self._server.member_id:
@@ -127,7 +127,7 @@ class Checker:
         log.info("initial corruption checking passed; no corruption", local_member_id=name)
 
     async def periodically(self, interval_s: float) -> None:
-        """As long as this member leads, every so often."""
+        """Compare the members' hashes every `interval_s` while this member is the leader."""
         log.info("enabled corruption checking", interval=interval_s)
         while True:
             await asyncio.sleep(interval_s)
@@ -147,7 +147,7 @@ class Checker:
             log.info("finished peer corruption check", number_of_peers_checked=len(others))
 
     async def at_compactions(self, interval_s: float) -> None:
-        """As long as this member leads, compare what the last compaction left (the CompactHashCheck feature)."""
+        """Compare hashes at the last compacted revision while this member leads (the CompactHashCheck feature)."""
         while True:
             await asyncio.sleep(interval_s)
             revision = self._server.state.store.compacted

@@ -72,15 +72,15 @@ class Peer:
                 log.info("Peer became inactive", peer=f"{self.id:x}")
 
     def turn_from(self, at: int) -> None:
-        """The URL that was in use does not work.
+        """Switch to the peer's next URL, because the one at position `at` has failed.
 
-        Whoever finds out second changes nothing: the next one has not been tried yet.
+        A second report of the same failure changes nothing, because the next URL has not been tried yet.
         """
         if self.at == at:
             self.at += 1
 
     def close(self) -> None:
-        """Nothing goes there or comes from there any more. Whichever of the tasks calls this ends by itself."""
+        """Close the peer's connections and cancel its tasks, except the calling task, which ends by itself."""
         for task in self.tasks:
             if task is not asyncio.current_task():
                 task.cancel()
@@ -122,9 +122,9 @@ class Caller:
     async def ask(
         self, peer: Peer, method: str, path: str, body: bytes = b"", more: Mapping[str, str] | None = None
     ) -> Answer:
-        """One question, one answer.
+        """Send one request to the peer, and return its response.
 
-        Raises OSError, also for a member that ends while it is asked, or answers what cannot be read.
+        Raises OSError, also if the peer stops during the request or sends a malformed response.
         """
         try:
             async with asyncio.timeout(peer_http.QUESTION_TIMEOUT_S):

@@ -11,14 +11,14 @@ _AMONG_MEMBERS = {
 
 
 def told(error: RpcError) -> str:
-    """What another member is answered."""
+    """Return the text with which this error is reported to another member."""
     return _AMONG_MEMBERS.get(error.message, error.message)
 
 
 def heard(status: int, answer: bytes) -> bytes:
-    """What a member answered.
+    """Return the body of a member's successful response.
 
-    Raises RpcError if it is one of etcd's errors, ConnectionError if it is none and no response either.
+    Raises RpcError if the response is one of etcd's errors, and ConnectionError for any other failure.
     """
     if status == 200:
         return answer

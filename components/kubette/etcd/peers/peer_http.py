@@ -45,7 +45,7 @@ async def dial(url: str, context: ssl.SSLContext | None, timeout_s: float = DIAL
 
 
 def head(method: str, path: str, headers: Mapping[str, str]) -> bytes:
-    """The head of a request."""
+    """Encode the request line and the headers of an HTTP request."""
     return "\r\n".join(
         [f"{method} {path} HTTP/1.1", *(f"{name}: {value}" for name, value in headers.items()), "", ""]
     ).encode()
@@ -90,7 +90,7 @@ def _is_chunked(headers: Mapping[str, str]) -> bool:
 
 
 async def read_answer(reader: asyncio.StreamReader) -> Answer:
-    """A whole response. Raises ValueError, IncompleteReadError."""
+    """Read a complete HTTP response. Raises ValueError, IncompleteReadError."""
     status, headers = await read_head(reader)
     if _is_chunked(headers):
         try:
@@ -104,9 +104,9 @@ async def read_answer(reader: asyncio.StreamReader) -> Answer:
 
 
 async def pieces(reader: asyncio.StreamReader, headers: Mapping[str, str], timeout_s: float) -> AsyncIterator[bytes]:
-    """What comes after the head for as long as the connection lives.
+    """Yield the response body in pieces for as long as the connection is open.
 
-    Raises TimeoutError when nothing has come for `timeout_s`.
+    Raises TimeoutError if nothing arrives for `timeout_s`.
     """
     # Upstream's members send chunks, as Go does when no length is known; ours just bytes, which cost less to take
     # apart.

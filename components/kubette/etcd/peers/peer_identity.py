@@ -31,7 +31,7 @@ def _address(text: str) -> ipaddress.IPv4Address | ipaddress.IPv6Address | None:
 
 
 def names_host(certificate: Certificate, host: str) -> bool:
-    """Whether the certificate is good for this host name or address (Go's VerifyHostname)."""
+    """Return whether the certificate is valid for this host name or address (Go's VerifyHostname)."""
     address = _address(host)
     if address is not None:
         return any(_address(each) == address for each in _alternatives(certificate, "IP Address"))
@@ -50,9 +50,9 @@ def refusal(
     hostnames: Iterable[str],
     revoked: Collection[int],
 ) -> str:
-    """Why this certificate is not let in; empty when it is.
+    """Return why this certificate is rejected, or an empty string if it is accepted.
 
-    `sent` are the serial numbers of all that came with it, its own and those of its issuers.
+    `sent` holds the serial numbers of the presented chain: the certificate's own and those of its issuers.
     """
     for serial in sent:
         if serial in revoked:
@@ -66,8 +66,8 @@ def refusal(
 
 
 def is_among(names: Iterable[str], found: Iterable[str]) -> bool:
-    """Whether a name found for an address is one of a certificate's DNS names; `*.example` is all that ends in
-    `.example`, as upstream has it here.
+    """Return whether a name from a reverse lookup matches one of a certificate's DNS names. As in upstream's check,
+    `*.example` matches every name that ends in `.example`.
     """
     own = list(names)
     endings = tuple(name[1:] for name in own if name.startswith("*."))
@@ -75,9 +75,7 @@ def is_among(names: Iterable[str], found: Iterable[str]) -> bool:
 
 
 def address_verdict(certificate: Certificate, remote: str) -> bool | None:
-    """Whether a member calls from where its certificate says it lives; None when its DNS names must be looked up to
-    know.
-    """
+    """Return whether a peer's address matches its certificate, or None if that needs a DNS lookup."""
     addresses = _alternatives(certificate, "IP Address")
     names = dns_names(certificate)
     if not addresses and not names:

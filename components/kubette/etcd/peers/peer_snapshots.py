@@ -57,10 +57,9 @@ class PeerSnapshots:
     # Sending
 
     async def send(self, peer: Peer, message: Message) -> None:
-        """The state as of now, which is at least as new as what Raft asked for; or the rest of what an interruption has
-        left.
+        """Send the peer a snapshot of the current state, or resume an interrupted transfer.
 
-        One at a time.
+        The current state is at least as new as the one that Raft asked for. Each peer gets one snapshot at a time.
         """
         if peer.id in self._under_way:
             return
@@ -95,7 +94,7 @@ class PeerSnapshots:
             self._server.raft.nudge()
 
     async def _prepare(self, peer: Peer) -> tuple[Outgoing, int]:
-        """What to send, and from where on."""
+        """Return the snapshot to send, and the offset to start from."""
         left = self._outgoing.get(peer.id)
         if left is not None and left.snapshot.index >= self._server.node.compacted:
             # What follows it is still in the log: it serves as well as a newer one.
@@ -115,12 +114,12 @@ class PeerSnapshots:
         return outgoing, 0
 
     async def _arrived(self, peer: Peer, outgoing: Outgoing) -> int:
-        """How much the member says it has of it (upstream's members know of no such question)."""
+        """Ask the peer how many bytes of the snapshot it has. Upstream's members do not support this request."""
         status, _, answer = await self._caller.ask(peer, "GET", PATH, more={TRANSFER_HEADER: outgoing.transfer})
         return min(int(answer), outgoing.size) if status == 200 else 0
 
     async def _upload(self, peer: Peer, message: Message, outgoing: Outgoing, offset: int) -> int:
-        """The member's answer: 204, it has all of it; 409, it would go on elsewhere."""
+        """Upload the snapshot and return the status: 204 if it is complete, 409 if the peer wants another offset."""
         body = raft_codec.message_bytes(message)
         reader, writer = await self._caller.dial(peer)
         try:
@@ -142,7 +141,7 @@ class PeerSnapshots:
             outgoing.file.close()
 
     def tidy(self) -> None:
-        """What interrupted snapshots have left is not kept for ever."""
+        """Delete the stale files of interrupted snapshot transfers."""
         # After a crash the state may be ahead of the log, which then still asks for the snapshot.
         self._arrivals.tidy(self._server.node.applied)
         for node, outgoing in list(self._outgoing.items()):
@@ -154,11 +153,11 @@ class PeerSnapshots:
     # Receiving
 
     def arrived(self, sender: int, transfer: str) -> int:
-        """How much is there of what the sender was interrupted in."""
+        """Return how many bytes of the sender's interrupted transfer have arrived."""
         return self._arrivals.resume(Identity(sender, transfer))
 
     async def receive(self, request: Request, sender: int, known: Callable[[], Peer]) -> Response:
-        """`known` answers the sender, or refuses it: only after what it sends has turned out to be a snapshot."""
+        """Receive a snapshot. `known` returns or rejects the sender, once the message has proved to be a snapshot."""
         began = self._server.clock.monotonic()
         transfer = request.headers.get(TRANSFER_HEADER.lower(), "")
         offset = request.headers.get(OFFSET_HEADER.lower(), "")

@@ -35,7 +35,7 @@ class Reader(Protocol):
     """One connection's."""
 
     def feed(self, data: bytes) -> list[Message]:
-        """The messages that `data` completes. Raises ValueError."""
+        """Return the messages that `data` completes. Raises ValueError."""
 
 
 def writer(kind: str) -> Writer:
@@ -153,7 +153,7 @@ class AppendReader:
 
 
 def _end(buffer: bytes, at: int) -> int:
-    """Where what begins with its length at `at` ends; beyond the buffer if that is not all there. Raises ValueError."""
+    """Return the end of the length-prefixed item at `at`, past the buffer if it is incomplete. Raises ValueError."""
     if len(buffer) < at + 8:
         return len(buffer) + 1
     length: int = _LENGTH.unpack_from(buffer, at)[0]

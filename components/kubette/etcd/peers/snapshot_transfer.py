@@ -28,9 +28,7 @@ _WHOLE = "[0-9a-f]" * 16 + ".snap.db"  # somebody may have put a copy of his own
 
 @dataclass(slots=True)
 class Outgoing:
-    """A snapshot's database in a file of its own, without a name on the disk: gone with the process, or when it is
-    closed.
-    """
+    """A snapshot's database in an unnamed temporary file, which disappears when it is closed or the process ends."""
 
     snapshot: Snapshot
     transfer: str
@@ -45,7 +43,7 @@ class Outgoing:
 
 
 class Body(Protocol):
-    """What a snapshot is read from."""
+    """The request body that a snapshot is read from."""
 
     async def read(self, size: int, /) -> bytes: ...
 
@@ -85,9 +83,9 @@ class Arrivals:
             path.unlink()
 
     def resume(self, identity: Identity) -> int:
-        """How much of it is there.
+        """Return how many bytes of this transfer have arrived.
 
-        Whoever asks has given up the connection by which it came: nothing of that is taken any more.
+        A sender that asks has abandoned its earlier connection, so no more data is accepted from that connection.
         """
         newest = self._newest
         if newest is None or newest.identity != identity or not identity.transfer:
@@ -184,7 +182,7 @@ def _write_all(file: BinaryIO, data: bytes) -> None:
 
 
 def make_durable(path: Path) -> None:
-    """A file that has arrived; without the promise of the disk it is as if it had not."""
+    """Sync a received file to disk. If that fails, delete the file, because it cannot be relied on."""
     fd = os.open(path, os.O_RDONLY)
     try:
         os.fsync(fd)

@@ -51,7 +51,7 @@ _REDIAL = Backoff(base_s=0.1, cap_s=1.0)
 
 
 class Transport:
-    """All other members of this one."""
+    """Carries Raft messages between this member and all of its peers."""
 
     def __init__(
         self,
@@ -96,7 +96,7 @@ class Transport:
         peer.urls = member.peer_urls
 
     def _known(self, sender: int, request: Request) -> Peer:
-        """The peer that asks. One that is not known (yet) is refused and called back: it asks again."""
+        """Return the requesting peer. An unknown sender is rejected and called back, and will retry."""
         if not self._is_known(sender):
             if sender not in self._peers:
                 self._call_back(sender, request.headers.get("x-peerurls", ""))
@@ -104,7 +104,7 @@ class Transport:
         return self._peers[sender]
 
     def _is_known(self, node: int) -> bool:
-        """A member, or one that has answered as a member of this cluster when it was called back."""
+        """Return whether the node is a member, or responded as a member of this cluster when it was called back."""
         peer = self._peers.get(node)
         return peer is not None and (peer.active or node in self._server.state.membership.members)
 
@@ -115,7 +115,7 @@ class Transport:
             self.add(Member(sender, urls))
 
     def _forget_stranger(self, peer: Peer) -> bool:
-        """Whether a peer that cannot be reached is no member either, and let go."""
+        """Drop a peer that is unreachable and is not a member. Return whether it was dropped."""
         if peer.active or peer.id in self._server.state.membership.members or self._peers.get(peer.id) is not peer:
             return False
         self._peers.pop(peer.id).close()
@@ -130,17 +130,17 @@ class Transport:
             self._peers.pop(node).close()
 
     def active(self) -> dict[int, bool]:
-        """Which peers are heard of."""
+        """Return whether each peer is active, by member ID."""
         return {node: peer.active for node, peer in self._peers.items()}
 
     def active_s(self, node: int) -> float:
-        """For how long a member has been heard of; 0 when it is not."""
+        """Return for how many seconds a peer has been active, or 0 if it is inactive."""
         peer = self._peers.get(node)
         return self._server.clock.monotonic() - peer.active_since if peer is not None and peer.active else 0.0
 
     def counts(self, what: str) -> dict[tuple[str, ...], float]:
-        """By peer: `sent`, `received` (bytes), `send_failures`, `receive_failures`, `disconnects`, `snapshots_sent`, …;
-        those that happened.
+        """Return one counter for each peer where it is not zero. `what` is `sent` or `received` (bytes),
+        `send_failures`, `receive_failures`, `disconnects`, `snapshots_sent`, and so on.
         """
         return {(f"{node:x}",): float(peer.counts[what]) for node, peer in self._peers.items() if peer.counts[what]}
 
@@ -178,10 +178,10 @@ class Transport:
         return dropped
 
     def _may_post(self, peer: Peer, message: Message) -> bool:
-        """Whether a message for which there is no stream goes alone.
+        """Return whether a message may be sent in its own POST when there is no stream.
 
-        A proposal does not: sent again after a failure it could be made twice. Nor does anything to a newcomer, who may
-        have to wait until the log is fit for his release (see `VersionMonitor.admits`).
+        A proposal may not, because a retry could make it twice. Nor may any message to a new member, which may have to
+        wait until the log suits its release (see `VersionMonitor.admits`).
         """
         member = self._server.state.membership.members.get(peer.id)
         return message.type is not MessageType.PROP and member is not None and member.started and not peer.posts.full()
@@ -220,7 +220,7 @@ class Transport:
         asyncio.get_running_loop().call_soon(self._server.node.report_unreachable, peer.id)
 
     async def keep_links_alive(self) -> None:
-        """A quiet link says so, or its reader would take it for broken."""
+        """Send heartbeats on idle streams, so that their readers do not consider them broken."""
         while True:
             await asyncio.sleep(LINK_HEARTBEAT_S)
             self.snapshots.tidy()
@@ -233,9 +233,7 @@ class Transport:
                         outlet.idle = True
 
     async def probe(self) -> None:
-        """Ask every member how it is, from time to time: that is the round-trip time of /metrics
-        (upstream's prober).
-        """
+        """Probe every peer periodically, to measure the round-trip time for /metrics (upstream's prober)."""
         while True:
             await asyncio.sleep(PROBE_S)
             for peer in list(self._peers.values()):
@@ -281,7 +279,7 @@ class Transport:
 
     @contextlib.asynccontextmanager
     async def _open(self, peer: Peer, kind: str) -> AsyncIterator[AsyncIterator[bytes]]:
-        """What a new stream brings."""
+        """Open a stream from the peer, and yield an iterator over its data."""
         reader, writer = await self._caller.dial(peer)
         try:
             writer.write(self._caller.head("GET", f"{STREAM_PATH}{kind}/{self._server.member_id:x}", peer, {}))
@@ -309,7 +307,7 @@ class Transport:
     # Serving
 
     async def handle(self, request: Request) -> Response:
-        """The peer port's HTTP handler for Raft's paths."""
+        """Handle an HTTP request for one of Raft's paths on the peer port."""
         try:
             response = await self._handle(request)
         except BadRequest as error:
@@ -346,7 +344,7 @@ class Transport:
         return Response(404, b"404 page not found\n")
 
     def _check(self, request: Request) -> int:
-        """Who asks; refused unless it is a member of this cluster, and means this member if it says so."""
+        """Return the sender's ID. Reject a removed sender, and a wrong version, cluster ID or recipient."""
         said = request.headers.get("x-server-version", "2.0.0")
         min_cluster = request.headers.get("x-min-cluster-version", "2.0.0")
         if not version.is_compatible(said, min_cluster, self._versions.own):
@@ -398,7 +396,7 @@ class Transport:
         return Response(200, headers={"Content-Type": "application/octet-stream"}, takeover=run)
 
     def _receive_one(self, request: Request) -> Response:
-        """A single message (upstream's pipeline, for what its streams cannot take)."""
+        """Receive a single Raft message (upstream's pipeline, for messages that its streams cannot carry)."""
         if request.method != "POST":
             return Response(405, b"Method Not Allowed\n", {"Allow": "POST"})
         sender = self._check(request)

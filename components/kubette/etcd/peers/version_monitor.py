@@ -37,7 +37,7 @@ class VersionMonitor:
         self._ask = ask
 
     async def run(self) -> None:
-        """As long as this member leads."""
+        """Check the members' versions periodically while this member is the leader."""
         wake = self._server.version_wake
         while True:
             wake.clear()
@@ -85,8 +85,8 @@ class VersionMonitor:
             log.warning("failed to cancel downgrade", err=error)
 
     def joining(self) -> str:
-        """What somebody who is to join must be able to live with: the version now, or the one that the cluster would
-        step down to for a newcomer.
+        """Return the cluster version that a joining member must support. This is the current version, or the one that
+        the cluster would step down to for a new member.
         """
         members = self._server.state.membership
         expects = any(not member.started for member in members.members.values())
@@ -97,9 +97,9 @@ class VersionMonitor:
         )
 
     def admits(self, node: int, theirs: str) -> bool:
-        """Whether a member that runs `theirs` may be told what is in our log.
+        """Return whether a member that runs version `theirs` may receive our log.
 
-        If not yet, something is being done about it: it will ask again.
+        If it may not yet, start lowering the cluster version or compacting the log. The member will retry.
         """
         members = self._server.state.membership
         member = members.members.get(node)
@@ -114,7 +114,7 @@ class VersionMonitor:
         return True
 
     def _was_newer(self, theirs: str) -> bool:
-        """Whether the log may hold entries of a time when the cluster worked as a later release than `theirs`."""
+        """Return whether the log may hold entries from when the cluster version was newer than `theirs`."""
         entries = self._server.node.entries()
         versions = [
             said
@@ -128,7 +128,7 @@ class VersionMonitor:
 
 
 async def ask(member: Member, context: ssl.SSLContext | None) -> str:
-    """The version that a member runs; empty when it does not say."""
+    """Fetch the version that a member runs. Return an empty string if it does not report one."""
     for url in member.peer_urls:
         try:
             _, _, body = await peer_http.get(url, "/version", context)

@@ -1,1 +1,1 @@
-"""What the RPCs mean: one module a service. They check requests as upstream does, and know nothing of HTTP."""
+"""Implements the RPCs, with one module per service. They check requests as upstream does, and know nothing of HTTP."""

@@ -1,5 +1,5 @@
-"""HTTP/1.1 on the client and metrics ports: `/health`, `/livez`, `/readyz`, `/version`, `/metrics`; and the questions
-of other members.
+"""Serves `/health`, `/livez`, `/readyz`, `/version` and `/metrics` over HTTP/1.1 on the client and metrics ports. It
+also serves the requests of other members that are not Raft messages.
 """
 
 import asyncio
@@ -85,7 +85,7 @@ class Health:
         )
 
     async def handle(self, request: Request) -> Response:
-        """What `--listen-metrics-urls` have too."""
+        """Serve the metrics and health paths, which `--listen-metrics-urls` also expose."""
         if request.path == "/metrics":  # by any method
             body = self._registry.render().encode()
             self._scrapes.inc("200")
@@ -103,7 +103,7 @@ class Health:
         return await self._checks(endpoint, names, "verbose" in query)
 
     async def handle_client(self, request: Request) -> Response:
-        """The same, and `/version`."""
+        """Serve `/version` as well as the metrics and health paths."""
         if request.path != "/version":
             return await self.handle(request)
         return (
@@ -128,7 +128,7 @@ class Health:
         return Response(503, body + b"\n", dict(_TEXT)) if reason else Response(body=body)
 
     async def _read_failure(self) -> str:
-        """Why a linearizable read does not work; empty when it does."""
+        """Try a linearizable read, and return its error message, or an empty string if it succeeds."""
         try:
             await self._server.linearizable()
         except RpcError as error:
@@ -159,9 +159,7 @@ class Health:
 
 
 class Questions:
-    """What members ask each other besides Raft: only a leader can renew leases and promote learners; hashes are
-    compared.
-    """
+    """Serves peer requests outside Raft: hashes, and lease renewals and learner promotions, which need the leader."""
 
     def __init__(self, server: Server, lease: Lease, cluster: Cluster, versions: VersionMonitor) -> None:
         self._server = server
@@ -170,7 +168,7 @@ class Questions:
         self._versions = versions
 
     async def handle(self, request: Request) -> Response | None:
-        """None when the path is somebody else's."""
+        """Handle a peer's request. Return None if the path belongs to another handler."""
         try:
             return await self._handle(request)
         except (DecodeError, ValueError):
@@ -217,7 +215,7 @@ class Questions:
         return _versions(self._server, self._versions.own, self._versions.joining())
 
     async def _hash_kv(self, request: Request) -> Response:
-        """As etcd's own members ask it: the revision in the body, errors as texts."""
+        """Serve a peer's HashKV request in upstream's format, with the revision in the body and errors as text."""
         store = self._server.state.store
         server = self._server
         known = f"{server.cluster_id:x}"

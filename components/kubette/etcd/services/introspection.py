@@ -27,7 +27,7 @@ class GrpcHealth:
         return HealthCheckResponse(status=HealthCheckResponse.SERVING).SerializeToString()
 
     async def watch(self, call: MessageStream) -> None:
-        """What there is to say does not change: one answer, and then silence."""
+        """Send the health status once and keep the stream open, because the status never changes."""
         service = HealthCheckRequest.FromString(await call.receive() or b"").service
         status = HealthCheckResponse.SERVICE_UNKNOWN if service else HealthCheckResponse.SERVING
         call.send(HealthCheckResponse(status=status).SerializeToString())
@@ -89,7 +89,7 @@ class Reflection:
 
 
 def _add_files(file: Any, answer: Any) -> None:
-    """The file and all it imports, those first."""
+    """Add the file's descriptor to the response, followed by those of all the files that it imports."""
     files: dict[str, Any] = {}
 
     def visit(each: Any) -> None:

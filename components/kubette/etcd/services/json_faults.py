@@ -23,7 +23,7 @@ _KINDS = {
 
 
 def fault(document: Any, descriptor: Any) -> str:
-    """Of the first value that is wrong; when each is right by itself, two exclude each other."""
+    """Return the error message for the first invalid value. If each is valid alone, report a oneof conflict."""
     if not isinstance(document, dict):
         return f"proto: syntax error: unexpected token {json.dumps(document)}"
     known = {name: field for field in descriptor.fields for name in (field.name, field.json_name)}

@@ -1,6 +1,6 @@
-"""The JSON gateway `/v3/*`: every method of the API as a POST, in grpc-gateway's JSON (names as in the .proto, bytes in
-base64, 64-bit integers as strings, enums by name, defaults left out), its errors and its streams of `{"result": …}`
-lines.
+"""Serves the JSON gateway `/v3/*`, where every API method is a POST. It follows grpc-gateway in its errors, its streams
+of `{"result": …}` lines, and its JSON: names as in the .proto, bytes in base64, 64-bit integers as strings, enums by
+name, and defaults omitted.
 """
 
 import asyncio
@@ -122,7 +122,7 @@ class JsonGateway:
         self._admit = admit  # called with a method's path and a token before the method is; raises RpcError
 
     async def handle(self, request: Request) -> Response | None:
-        """None when the path is none of the gateway's."""
+        """Handle a gateway request. Return None if the path belongs to another handler."""
         if not request.path.startswith(PREFIXES):
             return None
         if request.method == "OPTIONS":
@@ -211,7 +211,7 @@ class _Codec:
 
 
 def _syntax_error(error: ValueError, body: bytes) -> str:
-    """Why a body is no JSON, in the words of Go's protojson."""
+    """Describe why a body is not valid JSON, in the words of Go's protojson."""
     text = body.decode(errors="replace")
     if not isinstance(error, json.JSONDecodeError) or error.pos >= len(text) or "Unterminated" in error.msg:
         return "unexpected EOF"
@@ -286,7 +286,7 @@ class _HttpStream:
         reader: asyncio.StreamReader,
         writer: asyncio.StreamWriter,
     ) -> None:
-        """The whole exchange, until the method ends or the client leaves."""
+        """Run a streaming call until the method ends or the client disconnects."""
         async with Scope() as scope:
             scope.start(self._run_method(method), name="gateway stream")
             scope.start(self._read(request, reader), name="gateway stream's body")
@@ -325,7 +325,7 @@ class _HttpStream:
             self.finish()
 
     async def _read(self, request: Request, reader: asyncio.StreamReader) -> None:
-        """The documents of the body; afterwards only the client's leaving is of interest."""
+        """Queue the body's JSON documents for the method, and then wait for the client to disconnect."""
         try:
             # Of a method that takes one message the body has been read already.
             if request.body or not streams_body(request.path):
@@ -349,7 +349,7 @@ class _HttpStream:
 
 
 async def _documents(request: Request, reader: asyncio.StreamReader) -> AsyncIterator[object]:
-    """The JSON documents of a body, each as soon as it is complete. Raises ValueError."""
+    """Yield the JSON documents of a body, each as soon as it is complete. Raises ValueError."""
     decoder = json.JSONDecoder()
     buffer = b""
     async for part in _parts(request, reader):

@@ -53,7 +53,7 @@ class KV:
         return self._read(request, asked)
 
     def _read(self, request: pb.RangeRequest, asked: float) -> bytes:
-        """`asked`: when; a read also takes as long as the members need to agree on where."""
+        """Run a read, and log it if it is slow. Its time counts from `asked`, to include the read index wait."""
         server = self._server
         began = server.clock.monotonic()
         answer: bytes | None = None

@@ -77,7 +77,7 @@ class Lease:
         )
 
     async def renew(self, lease_id: int) -> int:
-        """The new TTL; 0 when the lease is gone."""
+        """Renew a lease through the leader. Return the new TTL, or 0 if the lease is gone."""
         body = pb.LeaseKeepAliveRequest(ID=lease_id).SerializeToString()
         deadline = self._server.clock.monotonic() + self._server.limits.request_timeout_s
         async for _ in polling.Attempts(pause=0.05):
@@ -139,7 +139,7 @@ class Lease:
         return bytes_field(1, self._server.header_now()) + (self.time_to_live_as_leader(request) or _gone(request.ID))
 
     def time_to_live_as_leader(self, request: pb.LeaseTimeToLiveRequest) -> bytes:
-        """The fields of the response after its header; empty when there is no such lease."""
+        """Encode the response fields after the header. Return empty bytes if the lease does not exist."""
         lease = self._server.state.lessor.leases.get(request.ID)
         if lease is None:
             return b""
@@ -167,5 +167,5 @@ class Lease:
 
 
 def _gone(lease_id: int) -> bytes:
-    """The fields that say that there is no such lease."""
+    """Encode the response fields which say that the lease does not exist."""
     return int_field(2, lease_id) + int_field(3, -1)

@@ -85,9 +85,7 @@ class Maintenance:
         return bytes_field(1, self._server.header_now())
 
     async def hash(self, body: bytes) -> bytes:
-        """Of the whole database, member-specific buckets left out
-        (upstream's definition leaves out `meta`'s position).
-        """
+        """Hash the database without member-specific buckets. Upstream leaves out the log position in `meta`."""
         self._server.callers.check_admin()
         header = bytes_field(1, self._server.header_now())
         with self._server.measures.timed("hash"):
@@ -109,7 +107,7 @@ class Maintenance:
         return header + int_field(2, crc) + revisions
 
     async def snapshot(self, call: MessageStream) -> None:
-        """The database as a bbolt file, then its SHA-256 as the last 32 bytes."""
+        """Stream the database as a bbolt file, followed by its SHA-256 as the last 32 bytes."""
         await call.receive()
         self._server.callers.check_admin()
         loop = asyncio.get_running_loop()
@@ -172,7 +170,7 @@ class Maintenance:
 
 
 def _downgrade_target(known: str, asked: str) -> str:
-    """As a cluster's version. Raises RpcError unless it is the release before `known`."""
+    """Return `asked` as a cluster version. Raises RpcError unless it is the release before `known`."""
     if not known:
         raise errors.error(errors.CLUSTER_VERSION_UNAVAILABLE)
     match = re.fullmatch(r"(\d+)\.(\d+)(\.\d+)?", asked)

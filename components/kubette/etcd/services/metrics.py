@@ -248,7 +248,7 @@ def _register_store(registry: Registry, server: Server, watches: Callable[[], Ma
 
 def _register_v2(registry: Registry, server: Server) -> None:
     def asked(name: str) -> float:
-        """Whether it was done or refused."""
+        """Return how often this v2 operation was requested, whether it succeeded or failed."""
         stats = server.state.v2.stats
         return float(stats[f"{name}Success"] + stats[f"{name}Fail"])
 

@@ -57,7 +57,7 @@ _BY_PEER = (
 
 
 def register_network(registry: Registry, server: Server, peers: Transport) -> None:
-    """What goes to and from other members."""
+    """Register the metrics for the traffic to and from peers."""
     for name, help_text, label, what in _BY_PEER:
         kind = "gauge" if "inflights" in name else "counter"
         registry.add(Table(name, help_text, (label,), kind, lambda what=what: peers.counts(what)))  # type: ignore[misc]

@@ -1,6 +1,4 @@
-"""Which HTTP requests may come from where: host names against DNS rebinding, origins for browsers (upstream's access
-controller).
-"""
+"""Checks HTTP host names against DNS rebinding, and origins for browsers (upstream's access controller)."""
 
 from collections.abc import Sequence
 
@@ -22,7 +20,7 @@ This requirement has been added to help prevent "DNS Rebinding" attacks (CVE-201
 
 
 def guarded(handler: Handler, *, secure: bool, hosts: Sequence[str], origins: Sequence[str]) -> Handler:
-    """The handler behind both rules. Over TLS every host name will do: the certificate has spoken for it."""
+    """Wrap the handler in the host and origin checks. Over TLS any host passes, as the certificate vouches for it."""
 
     async def handle(request: Request) -> Response:
         host = _host(request.headers.get("host", ""))
@@ -47,7 +45,7 @@ def guarded(handler: Handler, *, secure: bool, hosts: Sequence[str], origins: Se
 
 
 def _host(header: str) -> str:
-    """Without the port, and without an IPv6 address's brackets."""
+    """Return the Host header without its port, and without the brackets of an IPv6 address."""
     if header.startswith("["):
         return header[1:].partition("]")[0]
     return header.partition(":")[0] if header.count(":") == 1 else header

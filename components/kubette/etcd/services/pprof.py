@@ -21,7 +21,7 @@ MAX_SECONDS = 300
 
 
 async def handle(request: Request) -> Response | None:
-    """None when the path is somebody else's."""
+    """Serve a profiling request. Return None if the path belongs to another handler."""
     if request.path != _ROOT and not request.path.startswith(_ROOT + "/"):
         return None
     name = request.path.removeprefix(_ROOT).strip("/")
@@ -40,7 +40,7 @@ async def handle(request: Request) -> Response | None:
 
 
 def stacks() -> str:
-    """Where each task waits, and each thread is."""
+    """Return the stack traces of all tasks and threads."""
     out = io.StringIO()
     for task in sorted(asyncio.all_tasks(), key=lambda each: each.get_name()):
         task.print_stack(file=out)
@@ -50,7 +50,7 @@ def stacks() -> str:
 
 
 async def profile(seconds: int) -> str:
-    """The functions of the event loop's thread that took most of the time."""
+    """Profile the event loop's thread for `seconds`, and list the functions that took the most time."""
     import cProfile
     import pstats
 

@@ -1,6 +1,6 @@
-"""What locks and elections are made of: a key under a name, on a lease, and waiting for those that came before.
+"""Implements the basis of locks and elections: put a leased key under a name, and wait for older keys to go.
 
-Counterpart of clientv3/concurrency, on the server's side. The oldest key under a name owns it.
+This is the server-side counterpart of clientv3/concurrency. The oldest key under a name owns it.
 """
 
 import asyncio
@@ -28,7 +28,7 @@ class Sessions:
         self._lease = lease
 
     async def lease(self, wanted: int) -> int:
-        """The lease of a request, made if it names none."""
+        """Return the requested lease ID, or grant a new lease if the request names none."""
         if wanted:
             return wanted
         request = pb.LeaseGrantRequest(TTL=SESSION_TTL_S).SerializeToString()
@@ -38,7 +38,7 @@ class Sessions:
     async def txn(
         self, key: bytes, created_at: int, success: Sequence[pb.RequestOp], failure: Sequence[pb.RequestOp] = ()
     ) -> pb.TxnResponse:
-        """A transaction that asks whether `key` was created at that revision (0: is not there)."""
+        """Run a transaction that tests whether `key` was created at `created_at` (0: the key does not exist)."""
         with _as_a_client():
             return pb.TxnResponse.FromString(await self._kv.txn(_if_created(key, created_at, success, failure)))
 
@@ -53,9 +53,7 @@ class Sessions:
             return pb.DeleteRangeResponse.FromString(await self._kv.delete_range(request))
 
     async def claim(self, prefix: bytes, key: bytes, value: bytes, lease: int) -> pb.TxnResponse:
-        """Put a key under a prefix unless it is there;
-        the response holds it if it was, and the oldest one behind that.
-        """
+        """Put a key under a prefix unless it exists. The response has the key if it existed, then the oldest key."""
         first = pb.RequestOp(request_range=oldest(prefix, pb.RangeRequest.ASCEND))
         with _as_a_client():
             claiming = self._kv.txn(_if_created(key, 0, [put(key, value, lease), first], [get(key), first]))
@@ -67,7 +65,7 @@ class Sessions:
                 raise
 
     def _abandon(self, key: bytes, claimed: pb.TxnResponse) -> None:
-        """Whoever waited has left: so must the key that was put for this call, for the sake of those behind it."""
+        """Delete the key that was put for a call that has stopped waiting, so that later waiters can proceed."""
         if not claimed.succeeded:
             return  # it serves another call of this client
         delete = pb.RequestOp(request_delete_range=pb.DeleteRangeRequest(key=key))
@@ -79,14 +77,14 @@ class Sessions:
             pass  # then it goes with its lease
 
     def _abandon_claimed(self, key: bytes, claimed: "asyncio.Future[bytes]") -> None:
-        """The same for somebody who left while the claim was in the log already."""
+        """Delete the key of a client that disconnected while its claim was already in the log."""
         if claimed.exception() is None:
             self._abandon(key, pb.TxnResponse.FromString(claimed.result()))
 
     async def wait_turn(self, prefix: bytes, key: bytes, claimed: pb.TxnResponse) -> pb.ResponseHeader:
-        """Until nothing under the prefix is older than `key`, which is the client's to keep alive.
+        """Wait until `key` is the oldest key under the prefix. The client must keep its lease alive.
 
-        Raises RpcError when it is lost.
+        Raises RpcError if the key is lost.
         """
         created = created_by(claimed)
         if claimed.responses[1].response_range.kvs[0].create_revision == created:
@@ -120,9 +118,7 @@ class Sessions:
 
 
 def oldest(prefix: bytes, order: "pb.RangeRequest.SortOrder", until: int = 0) -> pb.RangeRequest:
-    """Of the keys under a prefix, the first in the order of creation (or the last, descending), none younger than
-    `until`.
-    """
+    """Build a request for the oldest key under a prefix (the newest if descending), created no later than `until`."""
     return pb.RangeRequest(
         key=prefix,
         range_end=prefix_end(prefix),
@@ -134,7 +130,7 @@ def oldest(prefix: bytes, order: "pb.RangeRequest.SortOrder", until: int = 0) ->
 
 
 def prefix_end(prefix: bytes) -> bytes:
-    """The first key after all that begin with a prefix (which ends with a slash here)."""
+    """Return the end of the range of all keys with this prefix, which always ends with a slash here."""
     return prefix[:-1] + bytes([prefix[-1] + 1])
 
 
@@ -163,7 +159,7 @@ def get(key: bytes) -> pb.RequestOp:
 
 
 def created_by(answer: pb.TxnResponse) -> int:
-    """The create revision of the key after a claim."""
+    """Return the create revision of the key after a claim."""
     if answer.succeeded:
         return int(answer.header.revision)
     pair: KeyValue = answer.responses[0].response_range.kvs[0]

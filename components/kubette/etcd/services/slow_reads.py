@@ -11,7 +11,7 @@ MESSAGE = "apply request took too long"
 
 
 def fields(request: pb.RangeRequest, answer: bytes | None, took_s: float, expected_s: float) -> dict[str, str]:
-    """Of the line; without a response the read has failed."""
+    """Return the fields of the log line for a slow read. `answer` is None if the read failed."""
     told = (
         ""
         if answer is None

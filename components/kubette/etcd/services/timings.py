@@ -29,7 +29,7 @@ class Timings:
         self._until = 0.0
 
     def handle(self, request: Request) -> Response | None:
-        """None when the path is somebody else's."""
+        """Serve the timings of log entries. Return None if the path belongs to another handler."""
         if request.path != PATH:
             return None
         server = self._server
@@ -65,7 +65,7 @@ class Timings:
 
 
 def _key(entry: Entry) -> str:
-    """The first key that the entry puts or deletes."""
+    """Return the first key that the entry puts or deletes."""
     if entry.type is not EntryType.NORMAL or not entry.data:
         return ""
     request = request_of(entry.data)

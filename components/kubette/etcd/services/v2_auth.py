@@ -29,7 +29,7 @@ class V2Auth:
         self._users = users
 
     async def handle(self, request: Request) -> Response | None:
-        """None when the path is somebody else's."""
+        """Handle a v2 auth request. Return None if the path belongs to another handler."""
         if not request.path.startswith(PREFIX + "/"):
             return None
         kind, *names = clean(unquote(request.path[len(PREFIX) :]))[1:].split("/")
@@ -80,7 +80,7 @@ class V2Auth:
         return answer(200, {"users": found or None})
 
     async def _show_user(self, name: str, is_strict: bool = True) -> dict[str, object]:
-        """The user with his roles in full. One that is gone is an error only when `is_strict`."""
+        """Return the user with each role in full. A missing role is an error only if `is_strict`."""
         user = await self._users.user(name)
         roles = []
         for role in user.roles or ():

@@ -1,4 +1,4 @@
-"""What the parts of the v2 API have in common: how they ask the replicated store, and how answers look."""
+"""Queries the replicated store and formats responses for all parts of the v2 API."""
 
 import json
 from typing import Any
@@ -31,7 +31,7 @@ _STATUS = {
 
 
 async def ask(server: Server, message: V2Request) -> dict[str, Any]:
-    """The event and the store's index. GET is answered by this member, everything else by the log. Raises V2Error."""
+    """Return a request's event and the store's index. Only GET and HEAD bypass the Raft log. Raises V2Error."""
     if message.Method in ("GET", "HEAD"):
         return json.loads(server.applier.read_v2(message.Path, message.Recursive, message.Sorted))  # type: ignore[no-any-return]
     try:
@@ -65,7 +65,7 @@ def status_of(error: V2Error) -> int:
 
 
 def store_error(error: V2Error) -> Response:
-    """An error of the store, as the store words it."""
+    """Convert an error of the v2 store to an HTTP response, in the store's own words."""
     return Response(status_of(error), line(error.document), {**JSON, "X-Etcd-Index": str(error.index)})
 
 

@@ -56,7 +56,7 @@ class V2Keys:
         )
 
     async def handle(self, request: Request) -> Response | None:
-        """None when the path is somebody else's."""
+        """Handle a v2 keys request. Return None if the path belongs to another handler."""
         if request.path != PREFIX and not request.path.startswith(PREFIX + "/"):
             return None
         if request.method not in _METHODS:
@@ -203,7 +203,7 @@ def _parse(request: Request, form: Mapping[str, str], now: float) -> V2Request:
 
 
 def _key(request: Request) -> str:
-    """As permissions name it: in its shortest form, but a slash at the end stays."""
+    """Return the request's key as permissions name it: normalized, but with any trailing slash kept."""
     named = unquote(request.path[len(PREFIX) :])
     shortest = clean(named)
     return shortest + "/" if named.endswith("/") and shortest != "/" else shortest if named else ""
@@ -228,7 +228,7 @@ def _below_keys(path: str) -> str:
 
 
 def _trimmed(event: dict[str, Any]) -> dict[str, Any]:
-    """The event with keys as users know them."""
+    """Return the event with the store's internal prefix removed from its keys."""
     return {name: _trimmed_node(value) if isinstance(value, dict) else value for name, value in event.items()}
 
 

@@ -36,7 +36,7 @@ class V2Members:
         self._started = server.clock.wall()
 
     async def handle(self, request: Request) -> Response | None:
-        """None when the path is somebody else's."""
+        """Handle a v2 members, machines or stats request. Return None if the path belongs to another handler."""
         path = request.path.rstrip("/")
         if path == _MEMBERS or path.startswith(_MEMBERS + "/"):
             response = await self._members(request, path[len(_MEMBERS) + 1 :])
@@ -153,7 +153,7 @@ def _document(member: Member) -> dict[str, object]:
 
 
 def _peer_urls(request: Request) -> tuple[list[str], Response | None]:
-    """The URLs of a request's body, or the refusal that answers it."""
+    """Return the peer URLs in a request's body, or an error response if they are invalid."""
     kind = request.headers.get("content-type", "").split(";")[0].strip().lower()
     if kind != "application/json":
         return [], refusal(415, f"Bad Content-Type {kind}, accept application/json")
@@ -179,7 +179,7 @@ def _failure(error: RpcError, not_found: str = "") -> Response:
 
 
 def _duration(seconds: float) -> str:
-    """As Go writes a duration."""
+    """Format a duration as Go does."""
     minutes, rest = divmod(seconds, 60)
     hours, minutes = divmod(int(minutes), 60)
     whole = f"{hours}h{minutes}m" if hours else f"{minutes}m" if minutes else ""

@@ -35,7 +35,7 @@ class V2Users:
     # Users
 
     async def user(self, name: str, agreed: bool = False) -> User:
-        """With `agreed` as the log has it, else as this member does."""
+        """Read a user, through the Raft log if `agreed` is set, and otherwise from this member's store."""
         missing = f"User {name} does not exist."
         if "/" in name or name in ("", ".", ".."):
             raise V2AuthError(404, missing)  # the path would lead elsewhere, where others may write
@@ -134,7 +134,7 @@ class V2Users:
     # Who asks
 
     async def may_use(self, request: Request, key: str, recursive: bool) -> bool:
-        """Whether the request may touch the key, and with `recursive` all below it."""
+        """Return whether the request may access the key and, if `recursive`, everything below it."""
         if not self.enabled:
             return True
         writes = not v2_http.is_read(request)
@@ -149,7 +149,7 @@ class V2Users:
         return False
 
     async def is_root(self, request: Request) -> bool:
-        """Whether the request may change users, roles and members."""
+        """Return whether the request may change users, roles and members."""
         if not self.enabled:
             return True
         user = await self._caller(request)
@@ -162,7 +162,7 @@ class V2Users:
             return False  # a role that is gone
 
     async def _caller(self, request: Request) -> User | None:
-        """None for one who does not say who he is, and for one who cannot prove it."""
+        """Return the authenticated user, or None if the credentials are missing or wrong."""
         name = request.common_name if self._cert_auth else ""
         password = None
         if _names_somebody(request):
@@ -217,7 +217,7 @@ class V2Users:
             raise _missing(error, missing) from None
 
     async def _prepare(self) -> None:
-        """The directories, before anything is first written."""
+        """Create the auth directories before the first write."""
         if self._is_prepared:
             return
         for path, value in (("", None), ("users", None), ("roles", None), (_ENABLED, False)):

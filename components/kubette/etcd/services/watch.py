@@ -46,7 +46,7 @@ class EventCache:
         self._last: _Batch | None = None
 
     def batch(self, at: int, changes: Sequence[Change], prev_kv: bool, header: Callable[[int], bytes]) -> _Batch:
-        """The hub gives the same list to many watchers in a row, and they share its encoding."""
+        """Encode the changes, or reuse the last encoding, as the hub gives one list to many watchers in a row."""
         last = self._last
         if last is None or last.changes is not changes or last.prev_kv != prev_kv:
             events = [self.event(change, prev_kv) for change in changes]
@@ -64,7 +64,7 @@ class EventCache:
         return found
 
     def clear(self) -> None:
-        """The store was replaced: revisions may mean something else."""
+        """Clear the cache after the store is replaced, because a revision may now mean a different change."""
         self._events.clear()
         self._last = None
         self._bytes = 0
@@ -162,7 +162,7 @@ class _Stream:
         return bytes_field(1, self._server.header(at))
 
     def _refusal(self, request: pb.WatchCreateRequest) -> str:
-        """Why there is no such watch; empty when there can be one."""
+        """Return why the watch cannot be created, or an empty string if it can."""
         if request.start_revision < 0:
             return errors.COMPACTED[1]
         try:
@@ -247,9 +247,9 @@ class _Stream:
         self._call.send(head + b"".join(part))
 
     def _is_in_step(self, watch: "_Watch") -> bool:
-        """Whether it has everything up to now.
+        """Return whether the watch has received every event up to the current revision.
 
-        One that begins later has not begun: a client resumes after the revision that it was told last.
+        A watch that starts in the future does not count, because a client resumes after the last revision it was sent.
         """
         state = self._server.state
         return state.hub.is_synced(watch.watcher) and watch.watcher.next_revision <= state.store.current + 1

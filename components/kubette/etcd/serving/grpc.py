@@ -26,7 +26,7 @@ Unary = Callable[[bytes], "bytes | asyncio.Future[bytes] | Coroutine[Any, Any, b
 
 
 class MessageStream(Protocol):
-    """What a streaming method gets: the server's end of the exchange, whatever carries it."""
+    """The server's end of a streaming call, as a method sees it on any transport."""
 
     over: bool
     when_drained: Callable[[], None] | None
@@ -110,18 +110,18 @@ class Call:
         self.observe: Callable[[Call, int, float], None] | None = None  # hears of the end: status, and seconds it took
 
     def header(self, name: bytes) -> bytes:
-        """A header of the request; empty when it is not there."""
+        """Return a request header, or empty bytes if it is missing."""
         return next((value for key, value in self.metadata if key == name), b"")
 
     @property
     def common_name(self) -> str:
-        """Of the client's certificate; empty when it showed none."""
+        """Return the common name of the client's certificate, or an empty string if it presented none."""
         return self.stream.connection.common_name
 
     # Streaming
 
     async def receive(self) -> bytes | None:
-        """The next message; None when the client has no more."""
+        """Return the next message, or None when the client has finished sending."""
         while not self._queue:
             self._waiter = asyncio.get_running_loop().create_future()
             await self._waiter
@@ -147,7 +147,7 @@ class Call:
         return self.stream.pending_bytes
 
     async def wait_drained(self) -> None:
-        """Until all that was sent has left."""
+        """Wait until the stream's send queue is empty."""
         while self.stream.pending_bytes and not self.over:
             if self._drained is None or self._drained.done():
                 self._drained = asyncio.get_running_loop().create_future()
@@ -170,7 +170,7 @@ class Call:
             self.observe(self, code, asyncio.get_running_loop().time() - self.began)
 
     def answer(self, message: bytes) -> None:
-        """The response of a unary method."""
+        """Send the response of a unary method, and end the call."""
         if self.over:
             return
         self._end(0)
@@ -196,7 +196,7 @@ class Call:
             self.task.cancel()
 
     def finish(self) -> None:
-        """The end of a stream that went well."""
+        """End the stream with the status OK."""
         if self.over:
             return
         self._end(0)
@@ -205,7 +205,7 @@ class Call:
         self.stream.end(_OK_TRAILERS)
 
     def abort(self) -> None:
-        """The client has left."""
+        """Cancel the call, because the client has gone."""
         if not self.over:
             self._end(int(Code.CANCELLED))
         self._stop_method()
@@ -311,8 +311,8 @@ class GrpcHandler:
         call.task = self._scope.start(self._run_streaming(call, method), name="grpc stream")
 
     def _go_on(self, call: Call, waited: "asyncio.Future[None]", start: Callable[[], None]) -> None:
-        """What a call has waited for is done; or it failed, and with it the call: it would wait again, for as long as
-        there is no leader.
+        """Start a call whose wait has ended. If the wait failed, fail the call, which would otherwise wait again for as
+        long as there is no leader.
         """
         error = None if waited.cancelled() else waited.exception()
         if isinstance(error, RpcError):

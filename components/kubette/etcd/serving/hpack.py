@@ -86,7 +86,7 @@ class HpackError(Exception):
 
 
 def encode(headers: list[Header]) -> bytes:
-    """A header block that changes no table: literals without indexing (§6.2.2)."""
+    """Encode headers as literals without indexing (§6.2.2), which change no table."""
     parts = bytearray()
     for name, value in headers:
         parts.append(0)
@@ -116,7 +116,7 @@ class Decoder:
         self._max_size = TABLE_BYTES
 
     def decode(self, block: bytes) -> list[Header]:
-        """The headers in order, for reading only. Raises HpackError."""
+        """Decode a block into its headers, in order. The caller must not modify them. Raises HpackError."""
         try:
             return self._known.get(block) or self._decode(block)
         except IndexError:

@@ -29,7 +29,7 @@ Result = TypeVar("Result")
 
 
 class ClientReader(asyncio.StreamReader):
-    """What a client sends. `when_ended` is called once when no more will come, whether or not anybody reads."""
+    """Reads a client's data. It calls `when_ended` once when the input ends, even if nobody is reading."""
 
     when_ended: Callable[[], object] | None = None
 
@@ -50,8 +50,8 @@ class ClientReader(asyncio.StreamReader):
 
 @dataclass(slots=True)
 class Request:
-    """`body` is read for small bodies; a handler of large ones reads from `reader`
-    (`content_length` bytes, or chunks).
+    """An HTTP request. A small body is in `body`. A handler reads a large one from `reader`, as `content_length` bytes
+    or as chunks.
     """
 
     method: str
@@ -69,10 +69,9 @@ class Request:
         return self.headers.get("transfer-encoding", "").lower() == "chunked"
 
     async def unless_client_leaves(self, work: Awaitable[Result]) -> Result:
-        """The result of `work`.
+        """Await `work` and return its result.
 
-        Whoever awaits it is cancelled, and the connection with it, once the client has ended its side (as in Go's
-        server).
+        If the client closes its side, the awaiting task is cancelled and the connection ends, as in Go's server.
         """
         task = asyncio.current_task()
         assert task is not None
@@ -115,9 +114,9 @@ async def serve(
     streams_body: Callable[[str], bool] = lambda _: False,
     max_body_bytes: int = MAX_BODY_BYTES,
 ) -> None:
-    """One connection, until either side closes it; raises nothing.
+    """Serve one connection until either side closes it. This raises nothing.
 
-    Paths for which `streams_body` holds get their body unread.
+    If `streams_body` is true for a path, its handler gets the body unread.
     """
     timeout = HEAD_TIMEOUT_S
     client = common_name(writer.transport)
@@ -216,7 +215,7 @@ async def _read_body(reader: asyncio.StreamReader, request: Request) -> bytes:
 
 
 async def read_chunks(reader: asyncio.StreamReader) -> AsyncIterator[bytes]:
-    """The chunks of a chunked body, each bounded by the reader's limit."""
+    """Yield the chunks of a chunked body, each bounded by the reader's limit."""
     while True:
         if not (line := await reader.readline()):
             raise asyncio.IncompleteReadError(b"", 1)

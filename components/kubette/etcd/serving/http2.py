@@ -56,9 +56,7 @@ def frame(kind: int, flags: int, stream: int, payload: bytes) -> bytes:
 
 @dataclass(frozen=True, slots=True)
 class Settings:
-    """What clients may do, and how a silent one is found out (upstream's --max-concurrent-streams and
-    --grpc-keepalive-*).
-    """
+    """The client limits and keepalive settings (upstream's --max-concurrent-streams and --grpc-keepalive-*)."""
 
     max_streams: int = MAX_STREAMS
     ping_min_s: float = 5.0  # more pings than this without need end the connection
@@ -67,7 +65,7 @@ class Settings:
 
 
 class Handler(Protocol):
-    """What a connection calls. All of it is synchronous."""
+    """The callbacks of an HTTP/2 connection. All of them are synchronous."""
 
     settings: Settings
     received_bytes: int
@@ -78,10 +76,10 @@ class Handler(Protocol):
     def received(self, stream: "Stream", data: bytes, ended: bool) -> None: ...
 
     def aborted(self, stream: "Stream") -> None:
-        """The client reset the stream, or the connection is gone."""
+        """Handle a stream that the client has reset, or whose connection is lost."""
 
     def drained(self, stream: "Stream") -> None:
-        """What was queued for the stream has left."""
+        """Handle a stream whose queued data has all been sent."""
 
 
 class Stream:
@@ -269,7 +267,7 @@ class Connection(asyncio.Protocol):
 
     @property
     def common_name(self) -> str:
-        """Of the peer's certificate, if it showed one."""
+        """Return the common name of the peer's certificate, if it presented one."""
         return common_name(self._transport)
 
     # Output
@@ -446,7 +444,7 @@ class Connection(asyncio.Protocol):
         self.handler.opened(stream, headers, ended)
 
     def is_clogged(self, limit: int) -> bool:
-        """Whether more than `limit` waits for the client, beside the largest answer."""
+        """Return whether more than `limit` bytes are queued for the client, not counting the largest response."""
         return (
             self.blocked_bytes > limit
             and self.blocked_bytes - max(stream.pending_bytes for stream in self.blocked.values()) > limit
@@ -509,7 +507,7 @@ class Connection(asyncio.Protocol):
         # PRIORITY, GOAWAY and unknown frames need no response.
 
     def _judge_ping(self) -> None:
-        """A client that pings all the time for nothing is sent away, as grpc-go does it."""
+        """Disconnect a client that keeps sending needless pings, as grpc-go does."""
         last = self._last_ping
         self._last_ping = self._last_read
         if self.ping_strikes < 0:  # it got something since its last one
@@ -560,7 +558,7 @@ class Connection(asyncio.Protocol):
 
 
 def common_name(transport: asyncio.BaseTransport) -> str:
-    """The common name in the peer's certificate; empty without one."""
+    """Return the common name in the peer's certificate, or an empty string if there is none."""
     certificate = transport.get_extra_info("peercert") or {}
     return next((value for name in certificate.get("subject", ()) for key, value in name if key == "commonName"), "")
 

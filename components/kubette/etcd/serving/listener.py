@@ -29,7 +29,7 @@ class Gatekeeper(Protocol):
     """Looks at who comes, once the handshake is done."""
 
     def refusal(self, transport: asyncio.BaseTransport) -> str | None:
-        """Why not; empty to let in, None when `looked_up` must be asked."""
+        """Return why the connection is rejected, an empty string to accept it, or None if `looked_up` must decide."""
 
     def looked_up(self, transport: asyncio.BaseTransport) -> Coroutine[object, object, str]: ...
 
@@ -216,7 +216,7 @@ async def listen(
 
 
 def _waiting(server: asyncio.Server) -> asyncio.Server:
-    """A server that does not accept yet: its sockets are open all the same, and the kernel keeps who comes."""
+    """Listen on the sockets of a server that does not accept yet, so that the kernel queues new connections."""
     for each in server.sockets:
         with each.dup() as opened:
             opened.listen(BACKLOG)
@@ -224,7 +224,7 @@ def _waiting(server: asyncio.Server) -> asyncio.Server:
 
 
 async def _resolved(host: str) -> str:
-    """The address that a name means, IPv4 before IPv6; what cannot be resolved stays as it is written."""
+    """Resolve a host name, preferring IPv4 to IPv6. Return the name unchanged if it cannot be resolved."""
     try:
         found = await asyncio.get_running_loop().getaddrinfo(host or "0.0.0.0", 0, type=socket.SOCK_STREAM)
     except OSError:

@@ -1,4 +1,4 @@
-"""What connections of both ports have in common."""
+"""Holds the TCP settings that client and peer connections share."""
 
 import socket
 

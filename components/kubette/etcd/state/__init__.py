@@ -1,3 +1,3 @@
-"""Pure: what is replicated beside the keys (`mvcc`): leases, users, members, the v2 store; and what an entry of the log
-does to it all.
+"""Pure: holds the replicated state other than the keys (`mvcc`): leases, users, members and the v2 store. It also
+applies log entries to the whole state.
 """

@@ -38,7 +38,7 @@ MIN_DB_BYTES = 20480  # an empty bbolt file
 
 @dataclass(slots=True)
 class State:
-    """All that is replicated, and the position in the log it stands at."""
+    """The whole replicated state, and the log position that it has reached."""
 
     store: Store
     hub: WatcherHub
@@ -54,22 +54,22 @@ class State:
 
     @property
     def size_in_use(self) -> int:
-        """What the database takes up."""
+        """Return the number of bytes that the database has in use."""
         return max(
             MIN_DB_BYTES, self.store.size + _RECORD_OVERHEAD * (self.store.record_count + len(self.lessor.leases))
         )
 
     @property
     def size(self) -> int:
-        """What the database has taken up since it was last defragmented: deleting frees room inside, not outside."""
+        """Return the database's peak size since the last defragmentation. Deleting keys does not shrink it."""
         self.high_water = max(self.high_water, self.size_in_use)
         return self.high_water
 
     def members_before(self, index: int) -> Membership:
-        """Those whom the change of the configuration at `index` is checked against.
+        """Return the membership that the configuration change at `index` is checked against.
 
-        After a start the database may be ahead of the log. What was refused must be refused again when it is replayed,
-        and only the v2 store, which is as old as the log, knows the members of that time.
+        After a start the database may be ahead of the log. A rejected change must be rejected again on replay, and only
+        the v2 store, which is as old as the log, knows the members of that time.
         """
         if index > self.applied_index:
             return self.membership
@@ -82,7 +82,7 @@ class State:
 
 
 def empty_state(min_ttl: int) -> State:
-    """The state before the first entry."""
+    """Return the state before the first entry."""
     store = Store()
     return State(store, WatcherHub(store), Lessor(min_ttl), Membership())
 
@@ -125,7 +125,7 @@ class Applier:
         }
 
     def apply(self, request: InternalRaftRequest, now: float) -> bytes | RpcError:
-        """The response's bytes, or the error that is the response. `now` is monotonic seconds, for leases."""
+        """Apply a request, and return its encoded response or its error. `now` is monotonic seconds, for leases."""
         for descriptor, value in request.ListFields():
             name = descriptor.name
             handler = self._handlers.get(name)
@@ -257,11 +257,11 @@ class Applier:
         return bytes_field(1, self._header(store.current)) + encode_range(store.range, request)
 
     def read(self, request: pb.RangeRequest) -> bytes:
-        """A range outside the log. Raises RpcError."""
+        """Read a range without going through the log. Raises RpcError."""
         return self._outside_the_log(self._range, request)
 
     def read_txn(self, request: pb.TxnRequest) -> bytes:
-        """A transaction that only reads, outside the log. Raises RpcError."""
+        """Run a read-only transaction without going through the log. Raises RpcError."""
         return self._outside_the_log(self._txn, request)
 
     def _outside_the_log(self, handler: Callable[[Any, float], bytes], request: Any) -> bytes:
@@ -297,7 +297,7 @@ class Applier:
         return self._end(transaction) + body
 
     def _plan(self, request: pb.TxnRequest, plan: list[bool]) -> None:
-        """Which branch each transaction takes, depth first, all against the state before."""
+        """Append each transaction's branch to `plan`, depth first. All comparisons see the state before any write."""
         succeeded = all(self._compare(compare) for compare in request.compare)
         plan.append(succeeded)
         for operation in request.success if succeeded else request.failure:
@@ -339,9 +339,7 @@ class Applier:
         return b"".join(parts)
 
     def _compare(self, compare: pb.Compare) -> bool:
-        """Whether a comparison holds; over a range, for every key of it
-        (an empty range compares like a missing key).
-        """
+        """Return whether a comparison holds for every key in its range. An empty range acts like a missing key."""
         store = self._state.store
         if compare.range_end:
             records: list[bytes] = store.range(compare.key, compare.range_end).records
@@ -459,7 +457,7 @@ class Applier:
     # The v2 store
 
     def _v2(self, request: V2Request, now: float) -> bytes:
-        """A request of the v2 API, or what etcd up to 3.5 says by it: a member's attributes, the cluster's version."""
+        """Apply a v2 request. etcd up to 3.5 also uses these to set member attributes and the cluster version."""
         if said := v2_apply.attributes_set(request):
             self._set_attributes(*said)
             return b""
@@ -471,7 +469,7 @@ class Applier:
         return b"" if event is None else encode_event(event)
 
     def read_v2(self, path: str, recursive: bool, ordered: bool) -> bytes:
-        """A read of this member's v2 store, outside the log. Raises V2Error."""
+        """Read this member's v2 store without going through the log. Raises V2Error."""
         self._state.v2.now = int(self._wall() * 1e9)
         return encode_event(self._state.v2.get(path, recursive, ordered))
 
@@ -482,5 +480,5 @@ def _caller(request: InternalRaftRequest) -> Caller | None:
 
 
 def encode_event(event: Event) -> bytes:
-    """What whoever waits for a v2 request gets."""
+    """Encode an event as the result for the caller that waits for a v2 request."""
     return json.dumps({"index": event.index, "created": event.created, "event": event.document}).encode()

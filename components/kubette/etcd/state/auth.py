@@ -43,7 +43,7 @@ ADMIN_REQUESTS = frozenset(
 
 @dataclass(frozen=True, slots=True)
 class Caller:
-    """Who makes a request, known as of an auth revision."""
+    """The user who makes a request, and the auth revision at which the user was identified."""
 
     name: str
     revision: int
@@ -53,14 +53,14 @@ Interval = tuple[bytes, bytes | None]  # from, up to (None: without end)
 
 
 def interval(key: bytes, range_end: bytes) -> Interval:
-    """What a key and a range end mean together."""
+    """Convert a key and a range end to a half-open interval. An end of None means that it is unbounded."""
     if not range_end:
         return key, key + b"\0"
     return key, None if range_end == FROM_KEY else range_end
 
 
 def merged(intervals: Iterable[Interval]) -> list[Interval]:
-    """The same keys in as few intervals as possible, ascending."""
+    """Merge the intervals into as few as possible, in ascending order."""
     result: list[Interval] = []
     for begin, end in sorted(intervals, key=lambda each: each[0]):
         if result and (last := result[-1])[1] is not None and begin > last[1]:
@@ -74,7 +74,7 @@ def merged(intervals: Iterable[Interval]) -> list[Interval]:
 
 
 def covers(granted: list[Interval], wanted: Interval) -> bool:
-    """Whether `granted` (merged) holds every key of `wanted`."""
+    """Return whether `granted` (merged) holds every key of `wanted`."""
     position = bisect_left(granted, wanted[0] + b"\0", key=lambda each: each[0]) - 1
     if position < 0:
         return False
@@ -148,7 +148,7 @@ class AuthStore:
         return name in self.users and role in self.users[name].roles
 
     def password(self, name: str) -> bytes:
-        """The hash to compare with. Raises RpcError for a user that has none."""
+        """Return the user's password hash. Raises RpcError for a user that has none."""
         if not self.enabled:
             raise errors.error(errors.AUTH_NOT_ENABLED)
         user = self.users.get(name)
@@ -161,7 +161,7 @@ class AuthStore:
     # Tokens
 
     def caller_of(self, token: str, now: float) -> Caller:
-        """Whose token it is; using it keeps it alive. Raises RpcError."""
+        """Return the token's user, and extend the token's lifetime. Raises RpcError."""
         prefix, _, index = token.partition(".")
         user, until = self._tokens.get(prefix, ("", 0.0))
         if until < now or not index.isdecimal():
@@ -170,7 +170,7 @@ class AuthStore:
         return Caller(user, self.revision)
 
     def made_at(self, token: str) -> int:
-        """The index of the entry that made a token which is not known here; 0 when it is known, or no token."""
+        """Return the index of the entry that created an unknown token, or 0 if the token is known or malformed."""
         prefix, _, index = token.partition(".")
         return int(index) if prefix not in self._tokens and index.isdecimal() and len(index) < 20 else 0
 
@@ -202,7 +202,7 @@ class AuthStore:
     # Changing: each answers the fields after the header
 
     def apply(self, name: str, request: Any) -> bytes:
-        """A request of the log by the name of its field. Raises RpcError."""
+        """Apply an auth request from the log, where `name` is the name of its field. Raises RpcError."""
         handlers: Mapping[str, Callable[[Any], bytes | None]] = {
             "auth_enable": self._enable,
             "auth_disable": self._disable,
@@ -350,7 +350,7 @@ class AuthStore:
     # Files
 
     def buckets(self) -> dict[bytes, list[tuple[bytes, bytes]]]:
-        """As etcd's database holds them."""
+        """Return the auth state as the buckets of etcd's database."""
         meta = [(b"authRevision", self.revision.to_bytes(8, "big"))]
         if self.enabled is not None:
             meta.insert(0, (b"authEnabled", b"\1" if self.enabled else b"\0"))
@@ -370,7 +370,7 @@ class AuthStore:
 
 
 def _is_range(permission: pb.Permission) -> bool:
-    """Whether there are keys that a permission is for. Members of 3.4 also keep others, which permit nothing."""
+    """Return whether a permission covers any keys. etcd 3.4 also stores empty ranges, which permit nothing."""
     key = permission.key
     range_end = permission.range_end
     return bool(key) and (not range_end or range_end == FROM_KEY or key < range_end)
@@ -461,8 +461,8 @@ def check_txn(
     keys_of_lease: Callable[[int], Iterable[bytes]],
     as_3_4: bool = False,
 ) -> None:
-    """Both branches must be allowed, whichever is taken, down to the innermost transaction (`as_3_4`: the outermost
-    alone, and of puts the key).
+    """Check the permissions for both branches of a transaction and of all nested ones. With `as_3_4`, check only the
+    outermost transaction, and only the key of a put.
     """
     for compare in request.compare:
         auth.check(caller, compare.key, compare.range_end, READ)

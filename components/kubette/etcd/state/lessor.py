@@ -38,7 +38,7 @@ class Lease:
 
 
 class Lessor:
-    """All leases. `min_ttl` keeps a lease longer than an election."""
+    """Holds all leases. `min_ttl` makes a lease outlast an election."""
 
     def __init__(self, min_ttl: int) -> None:
         self.min_ttl = min_ttl
@@ -108,9 +108,8 @@ class Lessor:
             self._begin(lease, now, extend_s)
 
     def skip(self, seconds: float, silence_s_min: float) -> None:
-        """Take time off every lease that its holder has not lived through. Each keeps what its holder needs to renew
-        it: `silence_s_min` since it was last heard of, or half its TTL when it is kept alive, which clients do after a
-        third.
+        """Shorten every lease by `seconds` of skipped time, but leave its holder enough time to renew it. A lease keeps
+        `silence_s_min` from its last renewal, or half its TTL if it is kept alive, since clients renew after a third.
         """
         if not self.primary:
             return

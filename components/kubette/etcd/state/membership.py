@@ -28,19 +28,19 @@ class Member:
 
 
 def member_id(peer_urls: Iterable[str], token: str, now: int | None = None) -> int:
-    """The id of a member; `now` (Unix seconds) is part of it when it is added to a running cluster."""
+    """Compute a member's ID. It includes `now` (Unix seconds) if the member is added to a running cluster."""
     text = "".join(sorted(peer_urls)) + token + ("" if now is None else str(now))
     return int.from_bytes(hashlib.sha1(text.encode(), usedforsecurity=False).digest()[:8], "big")
 
 
 def cluster_id(member_ids: Iterable[int]) -> int:
-    """The id of a cluster that begins with these members."""
+    """Return the id of a cluster that begins with these members."""
     content = b"".join(each.to_bytes(8, "big") for each in sorted(member_ids))
     return int.from_bytes(hashlib.sha1(content, usedforsecurity=False).digest()[:8], "big")
 
 
 def parse_initial_cluster(text: str) -> dict[str, tuple[str, ...]]:
-    """`name=url,name=url`: a name may stand several times. Raises ValueError."""
+    """Parse `name=url,name=url`, where a name may appear several times. Raises ValueError."""
     urls: dict[str, list[str]] = {}
     for part in filter(None, (each.strip() for each in text.split(","))):
         name, _, url = part.partition("=")
@@ -49,9 +49,9 @@ def parse_initial_cluster(text: str) -> dict[str, tuple[str, ...]]:
 
 
 def check_initial(initial: Mapping[str, Sequence[str]], name: str, advertised: Sequence[str] | None) -> None:
-    """Whether member `name` can begin, or join, with this initial cluster. Raises ValueError in upstream's words.
+    """Check that member `name` can start or join with this initial cluster. Raises ValueError in upstream's words.
 
-    Whoever joins has told the cluster its URLs before: it `advertised` none.
+    `advertised` is None for a joining member, because the cluster already knows its URLs.
     """
     if name not in initial:
         raise ValueError(f'couldn\'t find local name "{name}" in the initial cluster configuration')
@@ -88,7 +88,7 @@ def _check_advertised(name: str, listed: list[str], advertised: list[str]) -> No
 
 
 def bootstrap(initial: Mapping[str, tuple[str, ...]], token: str) -> dict[str, Member]:
-    """The members of a new cluster by name."""
+    """Return the members of a new cluster by name."""
     return {name: Member(member_id(urls, token), urls, name) for name, urls in initial.items()}
 
 
@@ -105,7 +105,7 @@ def to_json(member: Member) -> bytes:
 
 
 def list_json(members: Iterable[Member]) -> bytes:
-    """What members answer each other."""
+    """Encode the member list as the JSON that peers send each other."""
     return b"[" + b",".join(map(to_json, members)) + b"]"
 
 
@@ -170,7 +170,7 @@ class Membership:
             raise MembershipError("PEER_URL_EXIST")
 
     def check_change(self, change: ConfChange, context: bytes) -> None:
-        """The checks again, when the entry is applied: the world may have changed since it was proposed."""
+        """Validate a change again when it is applied, because the members may have changed since its proposal."""
         for kind, node in change.changes:
             if kind in (ConfChangeType.ADD_NODE, ConfChangeType.ADD_LEARNER_NODE):
                 if _is_promotion(context):
@@ -183,7 +183,7 @@ class Membership:
                 self.check_update(node, from_json(context).peer_urls)
 
     def apply_change(self, change: ConfChange, context: bytes) -> None:
-        """A configuration change is in force."""
+        """Apply a committed configuration change to the membership."""
         for kind, node in change.changes:
             if kind is ConfChangeType.REMOVE_NODE:
                 self.members.pop(node, None)
@@ -207,7 +207,7 @@ class Membership:
 
 
 def promotion_context(member: Member) -> bytes:
-    """What the change that makes a voter of a learner carries."""
+    """Return the context of the configuration change that promotes a learner to a voter."""
     document = json.loads(to_json(replace(member, is_learner=False)))
     return json.dumps({**document, "isPromote": True}, separators=(",", ":")).encode()
 

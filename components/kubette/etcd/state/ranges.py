@@ -19,7 +19,7 @@ _SORT_KEYS: dict[int, Callable[[KeyValue], int | bytes]] = {
 
 
 def encode_range(read: Callable[..., RangeResult], request: pb.RangeRequest) -> bytes:
-    """The fields of a RangeResponse after its header. `read` is a store's or a transaction's `range`."""
+    """Encode the fields of a RangeResponse after its header. `read` is a store's or a transaction's `range`."""
     filtered = bool(
         request.min_mod_revision
         or request.max_mod_revision
@@ -60,7 +60,7 @@ def encode_range(read: Callable[..., RangeResult], request: pb.RangeRequest) -> 
 
 @lru_cache(4096)
 def _kvs_prefix(size: int) -> bytes:
-    """What stands before a record in `kvs`; the records of a range have few different sizes."""
+    """Return the tag and length that precede a record in `kvs`. The records of a range have few different sizes."""
     return _KVS_TAG + varint(size)
 
 

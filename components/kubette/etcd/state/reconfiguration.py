@@ -40,7 +40,7 @@ def check_promote(voters: Sequence[Member]) -> None:
 
 
 def _check_started(voters: Sequence[Member], joining: int, started: int) -> None:
-    """A majority of those who will have a vote must have been started."""
+    """Raise MembershipError unless a majority of the future voters have started."""
     if started + sum(member.started for member in voters) < (len(voters) + joining) // 2 + 1:
         raise MembershipError("MEMBER_NOT_ENOUGH_STARTED")
 

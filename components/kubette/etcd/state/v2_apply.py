@@ -1,5 +1,5 @@
-"""Pure: what a v2 request of the log does to the v2 store; and the members and the version, which etcd up to 3.5 keeps
-there too.
+"""Pure: applies v2 requests from the log to the v2 store. It also maintains the members and the cluster version, which
+etcd up to 3.5 keeps in that store too.
 """
 
 import contextlib
@@ -60,7 +60,7 @@ def _put(store: V2Store, request: Request) -> Event:
 
 
 def attributes_set(request: Request) -> tuple[int, str, tuple[str, ...]] | None:
-    """The member whose name and client URLs the request says, and those; None when it is another request."""
+    """Return the member ID, name and client URLs that a v2 request sets, or None for any other request."""
     parts = request.Path.strip("/").split("/")
     if request.Method != "PUT" or len(parts) != 4 or parts[:2] != ["0", "members"] or parts[3] != "attributes":
         return None
@@ -69,7 +69,7 @@ def attributes_set(request: Request) -> tuple[int, str, tuple[str, ...]] | None:
 
 
 def attributes_said(request: InternalRaftRequest) -> tuple[int, str, tuple[str, ...]] | None:
-    """The same of any request of the log, also in the form of etcd 3.6."""
+    """Return the member attributes that a log request sets, in the v2 form or in that of etcd 3.6."""
     if not request.HasField("cluster_member_attr_set"):
         return attributes_set(request.v2)
     said = request.cluster_member_attr_set
@@ -81,9 +81,7 @@ def sets_version(request: Request) -> bool:
 
 
 def version_set(request: InternalRaftRequest) -> str:
-    """The cluster's version that the request sets, in the old form or in that of etcd 3.5; empty when it is another
-    request.
-    """
+    """Return the cluster version that the request sets, in the v2 form or that of etcd 3.5, or an empty string."""
     return request.v2.Val if sets_version(request.v2) else request.cluster_version_set.ver
 
 
@@ -92,9 +90,7 @@ def record_version(store: V2Store, version: str) -> None:
 
 
 def record_attributes(store: V2Store, member: int, name: str, client_urls: Iterable[str]) -> None:
-    """A member that was removed meanwhile is not brought back: etcd up to 3.5 cannot start with one that has no peer
-    URLs.
-    """
+    """Store a member's attributes unless it was removed. etcd up to 3.5 cannot start if a member has no peer URLs."""
     if f"{member:x}" not in _children(store, _MEMBERS):
         return
     attributes: dict[str, object] = {"name": name} if name else {}
@@ -104,9 +100,7 @@ def record_attributes(store: V2Store, member: int, name: str, client_urls: Itera
 
 
 def replay(store: V2Store, request: InternalRaftRequest) -> None:
-    """What a request did that the rest of the state has seen already:
-    the v2 store, which is saved less often, has not.
-    """
+    """Replay a request on the v2 store only. The rest of the state is saved more often, and already includes it."""
     if version := version_set(request):
         record_version(store, version)
     elif said := attributes_said(request):
@@ -117,7 +111,7 @@ def replay(store: V2Store, request: InternalRaftRequest) -> None:
 
 
 def record_change(store: V2Store, change: ConfChange, member_of: Callable[[int], Member | None]) -> None:
-    """A configuration change is in force; `member_of` answers how a member is now."""
+    """Record an applied configuration change in the v2 store. `member_of` returns a member's current state."""
     for kind, node in change.changes:
         path = f"{_MEMBERS}/{node:x}"
         member = member_of(node)
@@ -144,7 +138,7 @@ def seed(store: V2Store, members: list[Member], removed: list[int], version: str
 
 
 def membership(store: V2Store) -> Membership:
-    """Who is a member, and who was one, as of the entries that the store has seen."""
+    """Return the current and the removed members, as the v2 store records them."""
     found = {}
     for name, node in _children(store, _MEMBERS).items():
         values = {each: json.loads(child.value or "{}") for each, child in node.children.items()}
@@ -161,11 +155,10 @@ def membership(store: V2Store) -> Membership:
 
 
 def corrected(stored: Membership, store: V2Store) -> Membership:
-    """The membership that a database lists, as of the entries that the store has seen: etcd up to 3.5 goes by the store
-    as well.
+    """Return the database's membership as corrected by the v2 store, which etcd up to 3.5 also relies on.
 
-    One restored by etcdctl 3.4 also lists the old cluster's members, one of etcd 3.5.1 to 3.5.19 has them as they were
-    added. But it alone knows what those are called who have yet to say it.
+    A database restored by etcdctl 3.4 also lists the old cluster's members, and one from etcd 3.5.1 to 3.5.19 lists
+    members as they were added. But only the database has the names of members that have not published them yet.
     """
     found = membership(store)
     found.max_learners = stored.max_learners

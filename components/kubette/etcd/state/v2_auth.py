@@ -24,7 +24,7 @@ class V2AuthError(Exception):
 
 @dataclass(frozen=True, slots=True)
 class Paths:
-    """What may be read, and what written: a key, or with `*` at the end all that begins so."""
+    """The patterns that may be read and written. Each is a key, or a prefix followed by `*`."""
 
     read: Names = None
     write: Names = None
@@ -61,7 +61,7 @@ EVERYTHING = Paths(["/*"], ["/*"])
 
 @dataclass(frozen=True, slots=True)
 class Role:
-    """By name."""
+    """A named role and the paths that it may access."""
 
     name: str
     paths: Paths = Paths()
@@ -113,14 +113,14 @@ class User:
 
 @dataclass(frozen=True, slots=True)
 class Changes:
-    """What a request asks for beside the user or role itself."""
+    """The grants and revocations that a request asks for on a user or a role."""
 
     grant: Any = None
     revoke: Any = None
 
 
 def with_root_role(user: User) -> User:
-    """The user root has the role of this name, whatever is written."""
+    """Add the root role to the root user, who has it regardless of what is stored."""
     if user.name != ROOT or ROOT in (user.roles or ()):
         return user
     return replace(user, roles=[*(user.roles or ()), ROOT])

@@ -97,7 +97,7 @@ class Node:
 
 @dataclass(slots=True)
 class Event:
-    """What happened. `node` and `previous` are documents of the API; `index` is the store's when it was answered."""
+    """The result of an operation. `node` and `previous` are API documents. `index` is the store's at the response."""
 
     action: str
     node: dict[str, Any]
@@ -141,7 +141,7 @@ class Watcher:
 
 
 def clean(path: str) -> str:
-    """The path in its shortest form, from the root."""
+    """Normalize a path to its shortest absolute form."""
     parts: list[str] = []
     for part in path.split("/"):
         if part == "..":
@@ -152,7 +152,7 @@ def clean(path: str) -> str:
 
 
 def time_text(nanoseconds: int) -> str:
-    """As Go writes a UTC time in JSON."""
+    """Format a UTC time as Go does in JSON."""
     seconds, rest = divmod(nanoseconds, 1_000_000_000)
     fraction = f".{rest:09d}".rstrip("0") if rest else ""
     return datetime.fromtimestamp(seconds, UTC).strftime("%Y-%m-%dT%H:%M:%S") + fraction + "Z"
@@ -205,7 +205,7 @@ class V2Store:
     def _show(
         self, node: Node, recursive: bool = False, children: bool = False, ordered: bool = False
     ) -> dict[str, object]:
-        """The node as the API shows it; children below the first level only when `recursive`, hidden ones never."""
+        """Return the node's API document, without hidden children. Only `recursive` goes below the first level."""
         document: dict[str, object] = {"key": node.path}
         if node.is_dir:
             document["dir"] = True
@@ -347,7 +347,7 @@ class V2Store:
         return event
 
     def _parent(self, path: str, following: int) -> Node:
-        """The directory of a path, made as far as it is not there."""
+        """Return the parent directory of a path, and create any missing directories on the way."""
         node = self.root
         for name in path.split("/")[1:-1]:
             child = node.children.get(name)
@@ -421,7 +421,7 @@ class V2Store:
         return sum(map(len, self._watchers.values()))
 
     def _scan(self, key: str, recursive: bool, since: int) -> Iterator[Event]:
-        """What the history holds for such a watcher."""
+        """Yield the events in the history that match a watch on `key`, from index `since` on."""
         first = self._history[0].modified if self._history else 0
         if since < first:
             raise V2Error(
@@ -440,7 +440,7 @@ class V2Store:
                 yield event
 
     def _publish(self, event: Event, refresh: bool) -> None:
-        """A refresh only lengthens a life: nobody is told, but it has its place in the history."""
+        """Add the event to the history, and notify watchers unless it is a refresh, which only extends a TTL."""
         event.refresh = refresh
         if refresh:
             self._history.append(event)
@@ -553,7 +553,7 @@ class _Counting:
 
 
 def _below(node: Node) -> Iterator[Node]:
-    """The node and all below it, the deepest first."""
+    """Yield the node and all its descendants, with children before their parents."""
     for child in node.children.values():
         yield from _below(child)
     yield node
@@ -565,7 +565,7 @@ def _indexed(document: dict[str, object], modified: int, created: int) -> dict[s
 
 
 def _is_hidden(watched: str, key: str) -> bool:
-    """Whether the key is, seen from the watched path, hidden or inside something hidden."""
+    """Return whether the key, or a directory between it and the watched path, is hidden."""
     return len(watched) <= len(key) and "/_" in clean("/" + key[len(watched) :])
 
 

@@ -84,7 +84,7 @@ class _Writer:
                 self._crc, self._run_left = 0, _RUN_PAGES * PAGE_BYTES
 
     def freelist(self) -> int:
-        """The empty free list, with the CRCs of all that was written; returns its page."""
+        """Write the empty free list with the CRCs of everything written so far, and return its page."""
         if self._run_left != _RUN_PAGES * PAGE_BYTES:
             self._crcs.append(self._crc)
         crcs = struct.pack(f"<{len(self._crcs)}I", *self._crcs)
@@ -111,7 +111,7 @@ class _Writer:
         return self.page(BRANCH, len(children), b"".join(heads + data))
 
     def tree(self, items: Iterable[tuple[int, bytes, bytes]]) -> int:
-        """A B+ tree of ascending items; returns its root page."""
+        """Write the ascending items as a B+ tree, and return its root page."""
         level: list[tuple[bytes, int]] = []
         pending: list[tuple[int, bytes, bytes]] = []
         size = _PAGE.size
@@ -219,11 +219,11 @@ class Database:
                 raise BboltError(f"bbolt: crc mismatch in the pages from offset {first} on")
 
     def buckets(self) -> list[bytes]:
-        """The names of the top-level buckets, ascending."""
+        """Return the names of the top-level buckets in ascending order."""
         return [name for flags, name, _ in self._elements(self._root) if flags & BUCKET_LEAF]
 
     def items(self, bucket: bytes) -> Iterator[tuple[bytes, bytes]]:
-        """The items of a top-level bucket, ascending; nothing when there is no such bucket."""
+        """Yield the items of a top-level bucket in ascending order, or nothing if the bucket does not exist."""
         for flags, name, header in self._elements(self._root):
             if name == bucket and flags & BUCKET_LEAF:
                 if len(header) < _BUCKET.size:
@@ -235,7 +235,7 @@ class Database:
                     yield key, value
 
     def _elements(self, root: int) -> Iterator[tuple[int, bytes, bytes]]:
-        """Of a tree: flags, key, value."""
+        """Yield the flags, key and value of each element in the tree at `root`."""
         left = self.size // self._page_bytes + 1
         levels = [iter((root,))]  # the pages still to visit, from the root down
         while levels:
@@ -270,7 +270,7 @@ def _page(content: bytes, start: int) -> tuple[int, int]:
 
 
 def _leaf(content: bytes, start: int, flags: int, count: int) -> list[tuple[int, bytes, bytes]]:
-    """The elements of a leaf page."""
+    """Return the elements of a leaf page."""
     if not flags & LEAF:
         raise BboltError(f"bbolt: page at {start} has type {flags:#x}")
     elements: list[tuple[int, bytes, bytes]] = []

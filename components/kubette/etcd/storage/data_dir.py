@@ -1,6 +1,4 @@
-"""The data directory: made, or looked at before anything is opened in it; what is wrong with it is said in upstream's
-words.
-"""
+"""Creates or checks the data directory before anything in it is opened, and reports errors in upstream's words."""
 
 import os
 import stat
@@ -60,5 +58,5 @@ def _look_at(path: Path) -> None:
 
 
 def told(error: OSError, path: str) -> str:
-    """A failure to read or write below the directory."""
+    """Return the error message for a failure to read or write in the data directory."""
     return f"cannot access data directory: open {error.filename or path}: {(error.strerror or str(error)).lower()}"

@@ -89,7 +89,7 @@ class SystemDisk:
         return sorted(os.listdir(directory))
 
     def make_directory(self, path: Path) -> None:
-        """With its parents, durably; it may be there."""
+        """Create a directory and its parents durably. The directory may already exist."""
         missing = [each for each in (path, *path.parents) if not each.exists()]
         path.mkdir(parents=True, exist_ok=True, mode=0o700)
         for each in reversed(missing):
@@ -100,7 +100,7 @@ class SystemDisk:
 
     @contextlib.contextmanager
     def mapped(self, path: Path) -> Iterator[bytes | mmap.mmap]:
-        """The whole file, without having to be in memory."""
+        """Map the whole file read-only, so that it need not be loaded into memory."""
         with path.open("rb") as file:
             if os.fstat(file.fileno()).st_size == 0:
                 yield b""
@@ -110,12 +110,12 @@ class SystemDisk:
 
     @contextlib.contextmanager
     def create(self, path: Path) -> Iterator[BinaryIO]:
-        """An empty file, to be written and read."""
+        """Create an empty file, and open it for reading and writing."""
         with path.open("w+b") as file:
             yield file
 
     def open_locked(self, path: Path) -> int:
-        """For writing, made if it is not there. Raises BlockingIOError while another process holds it."""
+        """Open or create a file for writing, and lock it. Raises BlockingIOError if another process has the lock."""
         fd = os.open(path, os.O_RDWR | os.O_CREAT, 0o600)
         try:
             lock(fd)
@@ -158,11 +158,11 @@ class SystemDisk:
         shutil.copyfile(source, target)
 
     def rename(self, source: Path, target: Path) -> None:
-        """`target` is replaced if it is there."""
+        """Rename `source` to `target`, replacing `target` if it exists."""
         os.rename(source, target)
 
     def remove(self, path: Path) -> None:
-        """It may be gone already."""
+        """Remove the file if it exists."""
         path.unlink(missing_ok=True)
 
     def remove_tree(self, path: Path) -> None:

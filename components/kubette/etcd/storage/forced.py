@@ -50,7 +50,7 @@ def begin_at(
 def alone(
     own: int, members: Membership, snapshot: Snapshot, entries: list[Entry], hard_state: HardState, log_file: wal.Wal
 ) -> tuple[RaftLog, HardState]:
-    """The log and state of the only member left, written to disk."""
+    """Rewrite the log on disk so that only this member remains. Return the new log and hard state."""
     kept = [entry for entry in entries if entry.index <= hard_state.commit]
     voters, learners = _configuration(snapshot, kept)
     others = sorted(node for node in (*voters, *learners) if node != own)

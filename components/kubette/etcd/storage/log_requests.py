@@ -9,9 +9,9 @@ from kubette.etcd_api.raft_internal_pb2 import InternalRaftRequest
 
 
 def request_of(data: bytes) -> InternalRaftRequest:
-    """What a normal entry asks for.
+    """Decode the request in a normal entry.
 
-    Raises StartupError when it cannot be read: whoever went on without it would differ from the others for good.
+    Raises StartupError if it cannot be decoded, because a member that skipped it would diverge permanently.
     """
     try:
         request = InternalRaftRequest.FromString(data)
@@ -23,7 +23,7 @@ def request_of(data: bytes) -> InternalRaftRequest:
 
 
 def _unusual_request(data: bytes) -> InternalRaftRequest:
-    """One that only members of other makes put into the log."""
+    """Decode a request that only upstream's members write: a bare v2 request, or a deeply nested transaction."""
     try:
         # etcd up to 3.4 writes some v2 requests without the envelope.
         bare = V2Request.FromString(data)

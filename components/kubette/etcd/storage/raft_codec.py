@@ -130,7 +130,7 @@ def message_from(data: bytes) -> Message:
 
 
 def conf_change_of(entry: Entry) -> tuple[ConfChange, bytes, int]:
-    """The change of a configuration entry, with its context (etcd's membership data) and id (0 for the second form)."""
+    """Decode a configuration entry into its change, context (etcd's membership data) and ID (0 for ConfChangeV2)."""
     if entry.type is EntryType.CONF_CHANGE:
         single = pb.ConfChange.FromString(entry.data)
         return ConfChange(((ConfChangeType(single.type), single.node_id),)), single.context, single.id

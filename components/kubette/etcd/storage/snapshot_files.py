@@ -40,7 +40,7 @@ class SnapshotFileError(Exception):
 
 @dataclass(frozen=True, slots=True)
 class Status:
-    """What `snapshot status` tells."""
+    """The result of `snapshot status`."""
 
     hash: int
     revision: int
@@ -51,7 +51,7 @@ class Status:
 
 @dataclass(frozen=True, slots=True)
 class KeyHash:
-    """What `etcdutl hashkv` tells."""
+    """The result of `etcdutl hashkv`."""
 
     hash: int
     revision: int
@@ -89,7 +89,7 @@ def _database(content: bytes) -> bbolt.Database:
 
 @contextlib.contextmanager
 def _checked() -> Iterator[None]:
-    """What is found broken while a database is read is told as upstream's check does."""
+    """Report any corruption found while reading a database in the words of upstream's integrity check."""
     try:
         yield
     except (bbolt.BboltError, ValueError, struct.error, DecodeError) as error:
@@ -121,7 +121,7 @@ def status(path: Path, *, only_live: bool = False) -> Status:
 
 
 def hash_kv(path: Path, at: int) -> KeyHash:
-    """The hash of the keys up to revision `at` (0: all), to be compared with a server's. Raises SnapshotFileError."""
+    """Hash the keys up to revision `at` (0: all), for comparison with a server's hash. Raises SnapshotFileError."""
     database = _database(_read(path))
     store = Store()
     with _checked():
@@ -223,7 +223,7 @@ def restore(
 
 
 def first_entry(index: int, member: membership.Member) -> Entry:
-    """The entry with which a new cluster's log says that this member belongs to it."""
+    """Return the entry that adds this member at the start of a new cluster's log."""
     change = raft_pb2.ConfChange(
         id=0, type=raft_pb2.ConfChangeAddNode, node_id=member.id, context=membership.to_json(member)
     )
@@ -242,7 +242,7 @@ def _members(target: Target) -> dict[str, membership.Member]:
 def _buckets(
     database: bbolt.Database, members: Sequence[membership.Member], conf_state: ConfState, bump: int
 ) -> bbolt.Buckets:
-    """The old database with new owners: what belonged to the old cluster's log and members is replaced."""
+    """Return the database's buckets, with the old cluster's log position and members replaced by the new ones."""
     buckets: dict[bytes, object] = {name: database.items(name) for name in database.buckets()}
     meta = dict(database.items(b"meta"))
     meta[b"consistent_index"] = _U64.pack(len(members))

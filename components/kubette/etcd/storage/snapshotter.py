@@ -56,7 +56,7 @@ class Image:
 
 
 def capture(state: State, conf_state: ConfState) -> Image:
-    """The image of the state now."""
+    """Capture an image of the current state."""
     order, records, tombstones = state.store.capture()
     meta = [
         *(
@@ -108,13 +108,13 @@ def _cluster(state: State) -> Iterator[tuple[bytes, bytes]]:
 
 
 def _minor(state: State) -> storage_version.Version:
-    """The release that the members agree on."""
+    """Return the major and minor numbers of the cluster version."""
     major, minor = map(int, (state.membership.version or "0.0").split(".")[:2])
     return major, minor
 
 
 def _conf_state_json(state: ConfState) -> dict[str, object]:
-    """As Go's encoding/json writes a raftpb.ConfState."""
+    """Return the document that Go's encoding/json writes for a raftpb.ConfState."""
     document: dict[str, object] = {"voters": list(state.voters)}
     for name, nodes in (
         ("learners", state.learners),
@@ -176,7 +176,7 @@ def load_snap(path: Path, disk: Disk = SYSTEM_DISK) -> Snapshot:
 
 
 def load_newest(directory: Path, known: list[tuple[int, int]], disk: Disk = SYSTEM_DISK) -> Snapshot | None:
-    """The newest snapshot that the log knows of. A broken file is set aside (as .broken), an older one is used."""
+    """Load the newest snapshot that the log knows of. A corrupt file is renamed to .broken, and an older one used."""
     for path in _snaps(directory, disk)[::-1]:
         try:
             snapshot = load_snap(path, disk)

@@ -22,12 +22,12 @@ def text(version: Version) -> str:
 
 
 def mark(version: Version) -> bytes:
-    """As the database holds it."""
+    """Encode a storage version as the database stores it."""
     return f"{text(version)}.0".encode()
 
 
 def of(meta: Mapping[bytes, bytes]) -> Version:
-    """By the `meta` bucket of a database. Raises StorageVersionError for one of 3.4 or before."""
+    """Read the storage version from a `meta` bucket. Raises StorageVersionError for a database of 3.4 or older."""
     if KEY in meta:
         major, minor = meta[KEY].decode().split(".")[:2]
         return int(major), int(minor)
@@ -49,6 +49,6 @@ def check(current: Version, target: Version, newest: Version) -> None:
 
 
 def marked(meta: Mapping[bytes, bytes], version: Version) -> dict[bytes, bytes]:
-    """The `meta` bucket in that layout."""
+    """Return the `meta` bucket in the layout of this storage version."""
     rest = {key: value for key, value in meta.items() if key != KEY}
     return {**rest, KEY: mark(version)} if version >= FIRST_MARKED else rest

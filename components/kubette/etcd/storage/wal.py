@@ -65,7 +65,7 @@ class TornTailError(WalError):
 
 @dataclass(slots=True)
 class Contents:
-    """What the log holds after a snapshot."""
+    """The contents of the WAL after a snapshot."""
 
     metadata: bytes = b""
     hard_state: HardState = field(default_factory=HardState)
@@ -85,7 +85,7 @@ def _parse_name(path: Path) -> tuple[int, int]:
 
 
 def segments(directory: Path, disk: Disk = SYSTEM_DISK) -> list[Path]:
-    """The segments in order. Raises WalError when one is missing in between."""
+    """Return the segments in order. Raises WalError when one is missing in between."""
     paths = [directory / name for name in fnmatch.filter(disk.names(directory), SEGMENT_NAMES)]
     for before, after in itertools.pairwise(paths):
         if _parse_name(after)[0] != _parse_name(before)[0] + 1:
@@ -101,7 +101,7 @@ class _Position:
 
 
 def _records(disk: Disk, path: Path, position: _Position, last: bool) -> Iterator[Record]:
-    """The records of one segment; `position` follows. A CRC record starts the chain anew."""
+    """Yield the records of one segment, and advance `position`. A CRC record restarts the CRC chain."""
     position.offset = 0
     with disk.mapped(path) as content:
         size = len(content)
@@ -153,9 +153,7 @@ def _next_record(path: Path, content: bytes | mmap.mmap, size: int, position: _P
 
 
 def _says_length(content: bytes | mmap.mmap, start: int, size: int, length: int) -> bool:
-    """Whether a record that is not whole says the same length inside (as far as it is there): else the length word is
-    corrupt.
-    """
+    """Return whether what is left of an incomplete record agrees with `length`. If not, the length word is corrupt."""
     head = content[start : min(size, start + 24)]
     at = 0
     for tag in (0x08, 0x10, 0x1A):
@@ -174,8 +172,8 @@ def _says_length(content: bytes | mmap.mmap, start: int, size: int, length: int)
 
 
 def _torn(content: bytes | mmap.mmap, offset: int, end: int, size: int) -> bool:
-    """Whether a broken record was torn: a disk writes sectors, in any order, so a torn write leaves a whole sector (or
-    its rest) zero.
+    """Return whether a broken record comes from a torn write. A disk writes sectors in any order, so a torn write
+    leaves a whole sector, or the rest of one, zeroed.
     """
     if _was_synced(content, end):
         return False
@@ -189,7 +187,7 @@ def _torn(content: bytes | mmap.mmap, offset: int, end: int, size: int) -> bool:
 
 
 def _was_synced(content: bytes | mmap.mmap, end: int) -> bool:
-    """Whether what stands before `end` had reached the disk when more was written."""
+    """Return whether the data before `end` had been synced when a later record was written."""
     for found in _RECORD.finditer(content, end + 8):
         if found.start() % 8 == 0:
             (word,) = _WORD.unpack_from(content, found.start() - 8)
@@ -273,7 +271,7 @@ def _has_unknown_fields(message: HardStateMessage) -> bool:
 
 
 def snapshot_positions(directory: Path, disk: Disk = SYSTEM_DISK) -> list[tuple[int, int]]:
-    """(index, term) of every snapshot the log knows of and that is committed: only these may be loaded."""
+    """Return the (index, term) of each committed snapshot in the WAL. Only these snapshots may be loaded."""
     position = _Position()
     found: list[tuple[int, int]] = []
     state = HardState()
@@ -325,7 +323,7 @@ class Wal:
         entries: Sequence[Entry] = (),
         disk: Disk = SYSTEM_DISK,
     ) -> "Wal":
-        """A new log that begins with these entries: the directory appears whole or not at all."""
+        """Create a WAL that begins with these entries. Its directory appears atomically."""
         temporary = directory.with_name(directory.name + ".tmp")
         disk.remove_tree(temporary)
         disk.make_directory(temporary)
@@ -344,7 +342,7 @@ class Wal:
 
     @classmethod
     def open(cls, directory: Path, after_index: int, disk: Disk = SYSTEM_DISK) -> tuple["Wal", Contents]:
-        """`lock` and `recover` in one. Raises WalError."""
+        """Open the WAL by calling `lock` and then `recover`. Raises WalError."""
         wal = cls.lock(directory, disk)
         try:
             return wal, wal.recover(after_index)
@@ -354,9 +352,9 @@ class Wal:
 
     @classmethod
     def lock(cls, directory: Path, disk: Disk = SYSTEM_DISK) -> "Wal":
-        """The log, which no other etcd can have until it is closed; `recover` comes next.
+        """Lock the WAL against other etcd processes until it is closed. Call `recover` next.
 
-        Raises WalError when one has it.
+        Raises WalError if another process holds the lock.
         """
         path = segments(directory, disk)[-1]
         wal = cls(directory, _open_locked(disk, path), path, 0, 0, b"", disk)
@@ -490,9 +488,7 @@ class Wal:
         disk.close(old)
 
     def release_to(self, index: int) -> None:
-        """Remove segments that hold nothing after `index`
-        (a snapshot covers them), the oldest ones beyond `max_files`.
-        """
+        """Remove the oldest segments beyond `max_files`, provided that the snapshot at `index` covers them."""
         paths = segments(self._directory, self._disk)
         excess = len(paths) - self.max_files if self.max_files else 0
         for path, following in list(itertools.pairwise(paths))[: max(excess, 0)]:

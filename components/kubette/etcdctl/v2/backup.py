@@ -35,7 +35,7 @@ def _backup(run: Run) -> None:
 
 
 def _line(text: str) -> str:
-    """As upstream's logger of that time writes it."""
+    """Format a log line as upstream's logger did in the v2 releases."""
     return f"{datetime.fromtimestamp(SYSTEM_CLOCK.wall(), UTC):%Y-%m-%d %H:%M:%S.%f} I | {text}"
 
 

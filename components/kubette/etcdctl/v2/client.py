@@ -1,6 +1,4 @@
-"""The endpoints of a cluster over HTTP: asked one after the other until one answers, after they were asked once who the
-members are.
-"""
+"""Implements the v2 HTTP client. It fetches the member list once, then tries the endpoints until one responds."""
 
 import http.client
 import json
@@ -55,13 +53,13 @@ class ClusterError(ApiError):
 
 
 def fail(error: ApiError | str, code: int = SERVER_ERROR) -> NoReturn:
-    """As upstream's handleError."""
+    """Raise a FailureError with the message that upstream's handleError prints."""
     more = f"\n{error.detail}" if isinstance(error, ClusterError) else ""
     raise FailureError(f"Error:  {error}{more}", code)
 
 
 def golang_json(document: Any) -> str:
-    """As encoding/json writes it, which is careful with HTML."""
+    """Encode a document as Go's encoding/json does, with HTML characters escaped."""
     text = json.dumps(document, separators=(",", ":"), ensure_ascii=False)
     for char in "<>&":
         text = text.replace(char, f"\\u{ord(char):04x}")
@@ -70,7 +68,7 @@ def golang_json(document: Any) -> str:
 
 @dataclass(slots=True)
 class Answer:
-    """Of an HTTP request; `document` is what the body says, None when that is no JSON."""
+    """An HTTP response. `document` is the parsed body, or None if the body is not JSON."""
 
     status: int
     document: Any
@@ -79,7 +77,7 @@ class Answer:
 
 
 def endpoints_of(options: Parsed) -> list[str]:
-    """Where to begin, by flags and environment. Raises FailureError."""
+    """Return the initial endpoints from the flags and the environment. Raises FailureError."""
     domain = options["discovery-srv"] or os.environ.get("ETCDCTL_DISCOVERY_SRV", "")
     if domain:
         from kubette.etcdctl import discovery
@@ -100,7 +98,7 @@ def endpoints_of(options: Parsed) -> list[str]:
 
 
 class Client:
-    """With `sync`, the members are asked first where they serve; every request goes there then."""
+    """A v2 API client. With `sync`, it first fetches the members' client URLs, and sends every request to those."""
 
     def __init__(self, options: Parsed, sync: bool = True) -> None:
         self.endpoints = endpoints_of(options)
@@ -137,7 +135,7 @@ class Client:
             print(f"got endpoints({','.join(self.endpoints)}) after sync", file=sys.stderr)
 
     def health(self, url: str) -> Answer:
-        """What a member says of itself. Raises OSError."""
+        """Fetch a member's `/health`. Raises OSError."""
         return self._ask("GET", f"{url}/health", {}, None, self._timeout_s)
 
     def send(
@@ -149,7 +147,7 @@ class Client:
         forever: bool = False,
         once: bool = False,
     ) -> Answer:
-        """What the first endpoint answers that does; with `once` nobody else is asked. Raises ApiError."""
+        """Try the endpoints in turn, and return the first response. With `once`, try only one. Raises ApiError."""
         problems: list[str] = []
         are_connections = True
         end = time.monotonic() + self._total_timeout_s
@@ -199,7 +197,7 @@ class Client:
         forever: bool = False,
         once: bool = False,
     ) -> dict[str, Any]:
-        """One request of the keys API; the response's `index` is the store's. Raises ApiError."""
+        """Send a request to the keys API. The result's `index` is the store's index. Raises ApiError."""
         path = urllib.parse.quote(canonical(f"/v2/keys/{key}" if key else "/v2/keys"), safe="/$&+,:;=@")
         if query:
             path += "?" + urllib.parse.urlencode(sorted(query.items()))
@@ -231,9 +229,9 @@ class Client:
     def change_members(
         self, method: str, path: str, document: dict[str, Any] | None, *good: int, told: Sequence[int] = ()
     ) -> Any:
-        """One request of the members API that is answered with one of `good`; of those `told` the message is the error.
+        """Send a request to the members API, and expect a status in `good`.
 
-        Raises ApiError.
+        Raises ApiError, which carries the server's message if the status is in `told`.
         """
         data = json.dumps(document).encode() if document is not None else None
         answer = self.send(method, f"/v2/members{path}", data, "application/json" if data is not None else "")
@@ -243,7 +241,7 @@ class Client:
         return answer.document
 
     def auth(self, method: str, path: str, document: dict[str, Any] | None = None, told: bool = True) -> Any:
-        """One request of the auth API; without `told` a refusal is a number. Raises ApiError."""
+        """Send a request to the auth API. Raises ApiError, with the server's message if `told`, else the status."""
         data = json.dumps(document).encode() if document is not None else None
         answer = self.send(
             method, f"/v2/auth/{urllib.parse.quote(path)}", data, "application/json" if data is not None else ""
@@ -258,7 +256,7 @@ class Client:
 
 
 def _json_complaint(text: str) -> str:
-    """What Go says of a text that is no JSON, for instance of its own "404 page not found"."""
+    """Return Go's error message for text that is not JSON, such as Go's own "404 page not found"."""
     if not text.strip():
         return "unexpected end of JSON input"
     number = re.match(r"\d+\s*", text)
@@ -270,7 +268,7 @@ def _json_complaint(text: str) -> str:
 
 
 def canonical(path: str) -> str:
-    """As upstream's CanonicalURLPath: absolute, in its shortest form, a trailing slash kept."""
+    """Return the shortest absolute form of a path, but keep a trailing slash (upstream's CanonicalURLPath)."""
     parts: list[str] = []
     for part in path.split("/"):
         if part == "..":
@@ -295,7 +293,7 @@ def _expect(answer: Answer, *good: int) -> None:
 
 
 def problem_with(endpoint: str, error: Exception) -> str:
-    """Why an endpoint did not answer, in Go's words."""
+    """Describe why an endpoint did not respond, in Go's words."""
     if isinstance(error, TimeoutError):
         return "client: endpoint " + endpoint + " exceeded header timeout"
     if isinstance(error, OSError) and error.errno and not isinstance(error, ssl.SSLError):

@@ -38,7 +38,7 @@ class Flag:
             raise UsageError(f"invalid {what}-%s: parse error") from None
 
     def explained(self) -> tuple[str, str]:
-        """As help shows it, in two columns."""
+        """Return the two columns that the help shows for this flag."""
         usage = self.usage
         placeholder = "" if self.kind == "bool" else "value"
         if "`" in usage and self.kind != "bool":
@@ -126,10 +126,9 @@ def parse(words: Sequence[str], flags: Sequence[Flag]) -> Parsed:
 
 
 def parse_moved(words: Sequence[str], flags: Sequence[Flag]) -> Parsed:
-    """The words behind a command: its flags are moved to the front, each with the word behind it. Raises UsageError.
+    """Parse a command's words after moving each flag, with the word after it, to the front. Raises UsageError.
 
-    That word may be no value at all, when the flag takes none: `rm a -r b` removes b. The library is like that, and so
-    are we.
+    That word moves even if the flag takes no value, so `rm a -r b` removes b. Upstream's CLI library does the same.
     """
     known = {name for flag in flags for name in flag.spellings}
 

@@ -52,7 +52,7 @@ def show(run: Run, response: dict[str, Any]) -> None:
 
 
 def _node(node: dict[str, Any]) -> dict[str, Any]:
-    """In the order and with the zeros of Go's client."""
+    """Return the node with the field order and the zero values of Go's client."""
     shown: dict[str, Any] = {
         "key": node.get("key", ""),
         **({"dir": True} if node.get("dir") else {}),
@@ -174,7 +174,7 @@ def _rmdir(run: Run) -> None:
 
 
 def _changes(run: Run, key: str) -> Iterator[dict[str, Any]]:
-    """The changes of a key, one long request each, until interrupted: that is no failure, as with upstream's."""
+    """Yield a key's changes, with one long poll for each, until SIGINT. That is not a failure, here or upstream."""
     signal.signal(signal.SIGINT, lambda *_: sys.exit())
     after = run.flags["after-index"]
     index = after + 1 if after > 0 else 0

@@ -34,7 +34,7 @@ FLAGS = (
 
 
 def main(words: Sequence[str]) -> int:
-    """The exit code."""
+    """Run a v2 command, and return the exit code."""
     try:
         _run(words)
     except FailureError as failure:
@@ -80,7 +80,7 @@ def _dispatch(name: str, commands: Sequence[Command], text: str, options: Parsed
 
 
 def _as_program(name: str, commands: Sequence[Command], text: str) -> str:
-    """What `GROUP help` shows: upstream takes the group for a program."""
+    """Return the output of `GROUP help`. Upstream formats the group as if it were a program."""
     if name == _NAME:
         return text
     usage = next(each.usage for each in COMMANDS if each.commands is commands)
@@ -90,7 +90,7 @@ def _as_program(name: str, commands: Sequence[Command], text: str) -> str:
 
 
 def _explain(name: str, commands: Sequence[Command], text: str, words: Sequence[str]) -> None:
-    """`help [COMMAND]`."""
+    """Run `help [COMMAND]`."""
     if not words:
         print(text)
         return
