@@ -32,9 +32,9 @@ _CURRENT_METRICS = "autoscaling.alpha.kubernetes.io/current-metrics"
 
 
 def convert(obj: Object, to: GroupVersion) -> Object:
-    """The object in another version of its kind; the same object when it is already that version.
+    """Convert an object to another version of its kind, without modifying the argument.
 
-    The argument is left alone.
+    An object that already has that version is returned itself.
     """
     if obj.get("apiVersion") == str(to):
         return obj
@@ -75,7 +75,7 @@ def _is_cpu_utilization(metric: dict[str, Any], value_field: str) -> bool:
 
 
 def _hpa_to_v1(obj: Object) -> Object:
-    """What v1 cannot say travels in annotations, as upstream's conversion does."""
+    """Convert a HorizontalPodAutoscaler to v1. As upstream, fields that v1 lacks are kept in annotations."""
     spec = dict(obj.get("spec") or {})
     status = dict(obj.get("status") or {})
     metrics = spec.pop("metrics", None) or []
@@ -115,8 +115,8 @@ def _hpa_to_v2(obj: Object) -> Object:
     annotations = get_in(obj, "metadata", "annotations") or {}
 
     def carried(name: str, part: str, field: str) -> Any:
-        """What is not of its field's type is dropped, as upstream drops it: no schema has seen it, and no list could be
-        answered with it.
+        """Read a field from its annotation. As upstream, drop a value of the wrong type: no schema has checked it, and
+        it would break every list response.
         """
         try:
             value = json.loads(annotations[name])

@@ -54,7 +54,7 @@ def is_for_extended_resources(claim: k8s.ResourceClaim) -> bool:
 
 
 def check_owner(pod: k8s.Pod, entry: k8s.PodResourceClaim, claim: k8s.ResourceClaim) -> None:
-    """A claim that was made from a template must belong to the pod. Raises ClaimError."""
+    """Raise ClaimError if a claim that was made from a template does not belong to the pod."""
     if not entry.get("resourceClaimName") and not meta.is_controlled_by(claim, pod):
         raise ClaimError(f"ResourceClaim {meta.key(claim)} was not created for Pod {meta.key(pod)} (Pod is not owner)")
 

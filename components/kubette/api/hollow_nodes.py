@@ -127,7 +127,7 @@ class Plan:
 
 
 def plan(document: Any, count: int) -> Plan:
-    """`count` nodes: pools that say how many they have get these, the others share the rest. Raises ShapeError."""
+    """Plan `count` nodes. Pools with their own count get that many, and others share the rest. Raises ShapeError."""
     given = decode({} if document is None else document, _FILE)
     pools = given.get("pools", [])
     rest = count - sum(pool.get("count", 0) for pool in pools)
@@ -197,5 +197,5 @@ def _behaviour(subject: k8s.KubeObject, stages: Sequence[Object], known: Object,
 
 
 def lot(seed: str) -> float:
-    """From 0 to 1, and always the same for a seed: a restart draws nothing anew."""
+    """Return a number from 0 to 1 that depends only on the seed, so that it stays the same after a restart."""
     return int.from_bytes(hashlib.sha256(seed.encode()).digest()[:4]) / 2**32

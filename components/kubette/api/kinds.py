@@ -76,12 +76,12 @@ class Kind:
 
     @property
     def group_resource(self) -> str:
-        """`deployments.apps`, as error messages name it."""
+        """Return the resource's name for error messages, such as `deployments.apps`."""
         return f"{self.resource}.{self.group}" if self.group else self.resource
 
     @property
     def group_kind(self) -> str:
-        """`Deployment.apps`, as validation messages name it."""
+        """Return the kind's name for validation messages, such as `Deployment.apps`."""
         return f"{self.kind}.{self.group}" if self.group else self.kind
 
     @property
@@ -468,7 +468,7 @@ VERSION_PRIORITY: dict[tuple[str, str], int] = {
 
 
 def version_priority(group: str, version: str) -> int:
-    """`spec.versionPriority` of the group-version's APIService."""
+    """Return `spec.versionPriority` of the group-version's APIService."""
     return VERSION_PRIORITY.get((group, version), 15)
 
 
@@ -512,7 +512,7 @@ class KindTable:
         )
 
     def find(self, name: str) -> Kind | None:
-        """By plural, singular, short name, kind or `resource.group`, as a user types it."""
+        """Find a kind by the name that a user types: its plural, singular, short name, kind or `resource.group`."""
         lowered = name.lower()
         resource, _, group = lowered.partition(".")
         for kind in self.kinds:

@@ -27,7 +27,7 @@ def broken_down(rules: Iterable[Rule]) -> Iterator[Rule]:
 
 
 def uncovered(owned: Sequence[Rule], wanted: Iterable[Rule]) -> list[Rule]:
-    """The parts of `wanted` that `owned` does not grant: what makes a grant an escalation."""
+    """Return the parts of `wanted` that `owned` does not cover. Granting them would be an escalation."""
     return [single for single in broken_down(wanted) if not any(_covers(rule, single) for rule in owned)]
 
 
@@ -56,7 +56,7 @@ def _covers(owner: Rule, single: Rule) -> bool:
 
 
 def describe(rule: Rule) -> str:
-    """As upstream's message shows a rule: `{APIGroups:[""], Resources:["pods"], Verbs:["get"]}`."""
+    """Format a rule as upstream's messages do: `{APIGroups:[""], Resources:["pods"], Verbs:["get"]}`."""
     fields = (
         ("APIGroups", "apiGroups"),
         ("Resources", "resources"),

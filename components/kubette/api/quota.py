@@ -96,9 +96,7 @@ def _service(spec: k8s.ServiceSpec) -> Amounts:
 
 
 def _claim(claim: k8s.PersistentVolumeClaim) -> Amounts:
-    """Return what was asked for, or, while a volume grows, what was allocated for it. Fractions of a byte are rounded
-    up.
-    """
+    """Return a claim's requested storage, or its allocated storage if that is larger, rounded up to whole bytes."""
     status = claim.get("status") or {}
     allocated = pod_resources.amounts(status.get("allocatedResources")).get("storage", quantity.zero())
     largest = max(volumes.requested(claim), allocated)

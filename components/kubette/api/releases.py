@@ -29,12 +29,12 @@ class Release(NamedTuple):
 
     @property
     def line(self) -> str:
-        """`v1.37`."""
+        """Return the minor line, such as `v1.37`."""
         return f"v{self.major}.{self.minor}"
 
 
 class Companions(NamedTuple):
-    """What is released with a minor line but has a version of its own: that of the line's first release."""
+    """The versions of the separately versioned programs that came with the first release of a minor line."""
 
     etcd: str
     coredns: str
@@ -44,8 +44,8 @@ class Companions(NamedTuple):
 
 
 class Line(NamedTuple):
-    """A minor line: how many patch releases it has, and the day after which there are no more (upstream:
-    releases/schedule.yaml and eol.yaml).
+    """A minor line, with its number of patch releases and its end-of-life date (upstream: releases/schedule.yaml and
+    eol.yaml).
     """
 
     patches: int
@@ -83,7 +83,7 @@ KUBELET_LINES_BEHIND = 3  # a kubelet may be this much older than its API server
 
 
 def parse(text: str) -> Release:
-    """`v1.37`, `1.37.1`, `v1.37.0-beta.0`; build metadata and vendors' suffixes are left out. Raises ValueError."""
+    """Parse `v1.37`, `1.37.1` or `v1.37.0-beta.0`, ignoring build metadata and vendor suffixes. Raises ValueError."""
     matched = re.fullmatch(r"v?(\d{1,9})\.(\d{1,9})(?:\.(\d{1,9}))?(?:-(alpha|beta|rc)\.(\d{1,9}))?(?:[-+].*)?", text)
     if matched is None:
         raise ValueError(f"cannot parse version {text!r}: expected the form v1.37.0")
@@ -92,18 +92,18 @@ def parse(text: str) -> Release:
 
 
 def is_known(release: Release) -> bool:
-    """Whether this process can run as that release (any patch of a known line)."""
+    """Return whether this process can run as that release (any patch of a known line)."""
     return release.major == 1 and OLDEST_MINOR <= release.minor <= NEWEST_MINOR
 
 
 def latest(line: str | None = None) -> Release:
-    """The newest stable release, or the newest of a line such as `v1.36`."""
+    """Return the newest stable release, or the newest of a line such as `v1.36`."""
     wanted = parse(line)[:2] if line else None
     return max(release for release in RELEASES if wanted is None or release[:2] == wanted)
 
 
 def companions(minor: int) -> Companions:
-    """What a minor line is released with. Raises KeyError for a line we do not have."""
+    """Return the versions of the programs released with a minor line. Raises KeyError for an unknown line."""
     return _LINES[minor].companions
 
 
@@ -113,7 +113,7 @@ def end_of_life(minor: int) -> str:
 
 
 def is_supported(release: Release, newest: Release | None = None) -> bool:
-    """Whether a line still gets patches when `newest` is the newest release: v1.10 does not when v1.13 is out."""
+    """Return whether a line still gets patches once `newest` is out. For example, v1.10 gets none after v1.13."""
     newest = newest or latest()
     return release.major == newest.major and newest.minor - SUPPORTED_LINES < release.minor <= newest.minor
 
@@ -124,14 +124,12 @@ def is_newer_line(release: Release, than: Release) -> bool:
 
 
 def oldest_kubelet(control_plane: Release) -> Release:
-    """The oldest kubelet that a control plane takes."""
+    """Return the oldest kubelet release that a control plane supports."""
     return Release(control_plane.major, control_plane.minor - KUBELET_LINES_BEHIND, 0)
 
 
 def component_skew(component: Release, apiserver: Release) -> str:
-    """What the version-skew-policy has against a controller manager or scheduler beside this API server; empty when
-    nothing.
-    """
+    """Return how a controller manager or scheduler violates the version-skew-policy, or "" if it does not."""
     if is_newer_line(component, apiserver):
         return "must not be newer than kube-apiserver"
     if component.minor < apiserver.minor - COMPONENT_LINES_BEHIND:

@@ -1,1 +1,1 @@
-"""What every process knows about Kubernetes objects: pure, wire form in, wire form out (upstream's apimachinery)."""
+"""Holds the pure functions on Kubernetes objects in wire form that every process shares (upstream's apimachinery)."""

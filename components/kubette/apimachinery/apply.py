@@ -46,7 +46,7 @@ _ALWAYS_WRITTEN = frozenset(
 
 
 class Manager(NamedTuple):
-    """Who, how, by which version and subresource: one entry of managedFields."""
+    """Identifies an entry of managedFields by manager name, operation, API version and subresource."""
 
     name: str
     operation: str
@@ -54,11 +54,11 @@ class Manager(NamedTuple):
     subresource: str = ""
 
     def is_same_applier(self, other: "Manager") -> bool:
-        """One who applies stays the same in every version."""
+        """Return whether two managers are equal apart from the API version, which does not distinguish appliers."""
         return other._replace(api_version=self.api_version) == self
 
     def __str__(self) -> str:
-        """As conflicts name it."""
+        """Format the manager as conflict messages name it."""
         text = json.dumps(self.name)
         if self.subresource:
             text += f' with subresource "{self.subresource}"'
@@ -100,7 +100,7 @@ def decode(entries: list[dict[str, Any]] | None) -> Managed:
 
 
 def encode(managed: Managed) -> list[dict[str, Any]]:
-    """In upstream's order: applies before updates, then by time and name."""
+    """Encode managedFields in upstream's order: applies before updates, then by time and name."""
     entries = []
     for manager, entry in sorted(managed.items(), key=lambda item: (item[0].operation, item[1].time, item[0])):
         out: dict[str, Any] = {
@@ -135,7 +135,7 @@ def _set_managed(obj: Object, managed: Managed) -> None:
 
 
 def _empty_object(obj: Object, schema: Schema) -> Object:
-    """What a Go struct of this type encodes to before anything is set, as far as `obj` has the same structs."""
+    """Return the encoding of an empty Go struct of this type, limited to the structs that `obj` also has."""
     out: Object = {}
     if schema.conform is not None:
         return out
@@ -229,9 +229,9 @@ def _take(managed: Managed, taker: Manager | None, changed: Trie, removed: Trie)
 def take_in_version(
     obj: Object, api_version: str, change: typed.Comparison, force: bool, reset_fields: tuple[tuple[str, ...], ...]
 ) -> None:
-    """The managers of one version lose the fields of a change that is told in that version.
+    """Take the changed fields away from the managers of the version in which `change` is expressed.
 
-    Without `force` it raises the 409 instead.
+    Without `force`, a conflict raises a 409 instead.
     """
     managed = decode(obj["metadata"].get("managedFields"))
     ignored = field_set.of_paths(*reset_fields)
@@ -269,9 +269,9 @@ def _cap(managed: Managed) -> Managed:
 
 
 def check(config: Object, schema: Schema) -> None:
-    """Whether a configuration can be applied at all.
+    """Check that a configuration can be applied.
 
-    Raises BadRequest (upstream: an error 500 of the same words) that names object and field.
+    Raises a BadRequest that names the object and the field. Upstream responds with a 500 in the same words.
     """
     errors = typed.errors(config, schema)
     if errors:
@@ -282,9 +282,7 @@ def check(config: Object, schema: Schema) -> None:
 
 
 def not_converted(config: Object, why: str) -> status.ApiError:
-    """The configuration's types are right by the schema, but a value is none of its type: a quantity or time that
-    cannot be read.
-    """
+    """Return the error for a configuration that fits the schema but has an unparsable quantity or time."""
     kind = f"{_group_version(config)}, Kind={config.get('kind')}"
     text = (
         f"failed to convert new object ({_describe(config)}) to proper version: unable to convert unstructured object "
@@ -305,11 +303,11 @@ def apply(
     reset_fields: tuple[tuple[str, ...], ...] = (),
     renamed: dict[Manager, Trie] | None = None,
 ) -> Object:
-    """The live object (None: it does not exist) with the configuration, which `check` has let pass, applied. Raises
-    ApiError: 409 on conflicts.
+    """Apply a configuration that has passed `check` to `live`, which is None for a new object, and return the result.
 
-    `reset_fields` are paths this endpoint ignores (`("status",)`). The result shares unchanged parts with `live`.
-    `renamed` are the fields of managers of other versions as this version calls them, where that differs.
+    Raises ApiError: 409 on conflicts. `reset_fields` are paths this endpoint ignores (`("status",)`). The result shares
+    unchanged parts with `live`. `renamed` are the fields of managers of other versions as this version calls them,
+    where that differs.
     """
     identity = Manager(manager, APPLY, api_version, subresource)
     live_seen = _without_managed_fields(live) if live is not None else {}
@@ -431,14 +429,14 @@ def _describe(config: Object) -> str:
 
 
 def _group_version(config: Object) -> str:
-    """As Go prints the core group's: `/v1`."""
+    """Return the group and version as Go prints them, which is `/v1` for the core group."""
     version = str(config.get("apiVersion"))
     return version if "/" in version else f"/{version}"
 
 
 def _was_last_applied(live: Object, conflicts: dict[Manager, Trie], schema: Schema) -> bool:
-    """Whether client-side apply set all of these: kubectl's own annotation says so, and kubectl may take over from
-    itself.
+    """Return whether kubectl's annotation shows that client-side apply set all the conflicting fields. If so, kubectl
+    may take them over from itself.
     """
     text = get_in(live, "metadata", "annotations", LAST_APPLIED)
     if not text:
@@ -454,8 +452,8 @@ def _was_last_applied(live: Object, conflicts: dict[Manager, Trie], schema: Sche
 
 
 def _keep_last_applied(live: Object, merged: Object, config: Object, manager: str) -> None:
-    """While the annotation of client-side apply is there, `kubectl apply --server-side` keeps it up to date for those
-    who go back.
+    """Update an existing last-applied annotation on `kubectl apply --server-side`, so that users can go back to
+    client-side apply.
     """
     if manager != "kubectl" or LAST_APPLIED not in (get_in(live, "metadata", "annotations") or {}):
         return

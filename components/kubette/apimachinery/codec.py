@@ -37,7 +37,7 @@ class Decoded:
 
 
 def encode(obj: object) -> bytes:
-    """The bytes every list and watcher shares."""
+    """Encode an object as the JSON bytes that all lists and watchers share."""
     return orjson.dumps(obj)
 
 
@@ -47,7 +47,7 @@ def to_yaml(obj: object) -> str:
 
 
 def decode(body: bytes, media_type: str = JSON) -> Any:
-    """A body of any shape (patches may be lists)."""
+    """Decode a body of any shape, since a patch may be a list."""
     if media_type in (YAML, "application/apply-patch+yaml", "application/x-yaml", "text/yaml"):
         return decode_yaml(body)
     return decode_json(body)
@@ -110,7 +110,7 @@ _TYPE_META = r"""struct { APIVersion string "json:\"apiVersion,omitempty\""; Kin
 
 
 def decode_object(body: bytes, media_type: str = JSON, *, find_duplicates: bool = False) -> Decoded:
-    """A body that must be one object; with `find_duplicates`, also which keys it repeats."""
+    """Decode a body that must be one object. With `find_duplicates`, also report its duplicate keys."""
     if len(body) > BODY_BYTES_MAX:
         raise CodecError(f"request body is too large: limit is {BODY_BYTES_MAX}")
     repeated: list[str] = []
@@ -128,7 +128,7 @@ def decode_object(body: bytes, media_type: str = JSON, *, find_duplicates: bool 
 
 
 def clone(obj: Kind) -> Kind:
-    """A deep copy of what is fit to be stored: writing and reading it takes a third of the time of a walk."""
+    """Return a deep copy of a storable object. Encoding and decoding it takes a third of the time of a walk."""
     cloned: Kind = orjson.loads(orjson.dumps(obj))
     return cloned
 

@@ -203,7 +203,7 @@ _POINTERS = frozenset(
 
 
 def keeps_zero(struct: str, field: str) -> bool:
-    """Whether false or 0 is written."""
+    """Return whether the field is encoded when it is false or 0."""
     return field not in _ZERO_OMITTED or f"{struct}.{field}" in _POINTERS
 
 
@@ -212,5 +212,5 @@ def keeps_empty_string(struct: str, field: str) -> bool:
 
 
 def keeps_empty_list(struct: str, field: str) -> bool:
-    """Where an absent list is fine and an empty one is a mistake."""
+    """Return whether an empty list must be kept, because it is invalid in this field while an absent one is valid."""
     return (struct, field) in (("HPAScalingRules", "policies"), ("JSONSchemaProps", "dependencies"))

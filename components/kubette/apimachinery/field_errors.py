@@ -44,7 +44,7 @@ class Struct(dict[str, Any]):
 
 
 def show(value: object) -> str:
-    """A value as upstream prints it inside an error: strings quoted, the rest as JSON."""
+    """Format a value as upstream does in an error: a string in quotes, and anything else as JSON."""
     if isinstance(value, str):
         return quoted(value)
     if isinstance(value, Struct):
@@ -55,7 +55,7 @@ def show(value: object) -> str:
 
 
 def _ordered(value: object) -> object:
-    """By name, but for selectors, whose labels come first in upstream's struct."""
+    """Sort keys by name, except that a selector's `matchLabels` comes first, as in upstream's struct."""
     if isinstance(value, dict) and not isinstance(value, Struct):
         return {
             name: _ordered(value[name])
@@ -75,11 +75,11 @@ class FieldError:
 
     @property
     def reason(self) -> str:
-        """The machine-readable cause."""
+        """Return the machine-readable cause."""
         return _REASONS[self.type]
 
     def body(self) -> str:
-        """The message without the field, as in `Status.details.causes[].message`."""
+        """Return the message without the field, as in `Status.details.causes[].message`."""
         text = self.type if self.type in _VALUE_OMITTED or self.value is OMITTED else f"{self.type}: {show(self.value)}"
         return f"{text}: {self.detail}" if self.detail else text
 
@@ -87,7 +87,7 @@ class FieldError:
         return f"{self.field}: {self.body()}"
 
     def cause(self) -> dict[str, str]:
-        """The entry of `Status.details.causes`."""
+        """Return the entry of `Status.details.causes`."""
         return {"reason": self.reason, "message": self.body(), "field": self.field}
 
 
@@ -142,12 +142,12 @@ def joined(errors: Iterable[object]) -> str:
 
 
 def child(path: str, name: str | int) -> str:
-    """The path of a field or list item below `path` (`spec`, `containers`, 0 → `spec.containers[0]`)."""
+    """Return the path of a field or list item below `path` (`spec`, `containers`, 0 → `spec.containers[0]`)."""
     if isinstance(name, int):
         return f"{path}[{name}]"
     return f"{path}.{name}" if path else name
 
 
 def key(path: str, name: str) -> str:
-    """The path of a map entry: `metadata.labels[app]`."""
+    """Return the path of a map entry: `metadata.labels[app]`."""
     return f"{path}[{name}]"

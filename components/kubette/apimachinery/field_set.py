@@ -109,7 +109,7 @@ def insert(trie: Trie, path: tuple[str, ...]) -> None:
 
 
 def of_paths(*paths: tuple[str, ...]) -> Trie:
-    """From plain field names: `("metadata", "name")`."""
+    """Build a field set from paths of plain field names, such as `("metadata", "name")`."""
     out: Trie = {}
     for path in paths:
         insert(out, tuple("f:" + name for name in path))
@@ -117,8 +117,8 @@ def of_paths(*paths: tuple[str, ...]) -> Trie:
 
 
 def paths(trie: Trie) -> list[str]:
-    """Every member, printed and sorted as upstream does: `.spec.containers[name="web"].image`, at each level the
-    members before what lies below.
+    """Return the members' paths in upstream's format, such as `.spec.containers[name="web"].image`. As upstream, the
+    members of each level are sorted before their descendants.
     """
     out: list[str] = []
     _collect(trie, "", out)
@@ -147,7 +147,7 @@ def _compact(value: object) -> str:
 
 
 def key_element(keys: Mapping[str, object]) -> str:
-    """The element of a list item with these key fields."""
+    """Return the path element of a list item with these key fields."""
     if all(type(value) is int or (type(value) is str and value.isascii()) for value in keys.values()):
         with contextlib.suppress(orjson.JSONEncodeError):  # beyond 64 bits
             # the same text, in a fifth of the time
@@ -156,5 +156,5 @@ def key_element(keys: Mapping[str, object]) -> str:
 
 
 def value_element(value: object) -> str:
-    """The element of an item of a set."""
+    """Return the path element of an item in a set."""
     return "v:" + _compact(value)

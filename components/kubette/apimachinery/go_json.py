@@ -18,7 +18,7 @@ class _Fault(Exception):
 
 
 def fault(text: str) -> str:
-    """The message for the first fault; empty if there is none."""
+    """Return Go's message for the first JSON syntax error, or an empty string if there is none."""
     try:
         at = _space(text, _value(text, _space(text, 0)))
         if at < len(text):
@@ -44,7 +44,7 @@ def _space(text: str, at: int) -> int:
 
 
 def _value(text: str, at: int) -> int:
-    """The position after the value that begins at `at`."""
+    """Return the position after the value that begins at `at`."""
     char = text[at : at + 1]
     if char == "{":
         return _object(text, at + 1)

@@ -46,7 +46,7 @@ def name_of(group: str, kind: str) -> str:
 
 
 def named_type(struct: str, source: str) -> str:
-    """Of a field whose type has a name of its own; else empty."""
+    """Return the name of a field's Go type, or an empty string if it is not a named type."""
     field = _by_source(struct).get(source)
     return field.named_type if field else ""
 
@@ -60,7 +60,7 @@ def printed(value: Mapping[str, Any], struct: str) -> Struct:
 
 
 def _as_the_servers_pod_spec(spec: Mapping[str, Any]) -> Object:
-    """It has the namespaces of the host in the security context, and one name for the account."""
+    """Convert to upstream's internal PodSpec, with host namespaces in the security context and no `serviceAccount`."""
     moved = {name: spec[name] for name in spec.keys() & _by_source("core.PodSecurityContext").keys()}
     kept = {name: item for name, item in spec.items() if name not in moved and name != "serviceAccount"}
     return kept | {"securityContext": spec.get("securityContext", {}) | moved}
@@ -104,9 +104,9 @@ def _parts(value: Any, field: Field) -> Iterator[tuple[Any, Field]]:
 
 
 def with_printed_values(errors: Sequence[FieldError], obj: Mapping[str, Any], struct: str) -> list[FieldError]:
-    """A value that is a part of the object is printed as the struct that it is there.
+    """Return the errors with each value that is part of the object printed as its Go struct.
 
-    Parts are found by identity: paths of errors are often not theirs.
+    Parts are found by identity, because an error's path is often not the path of its value.
     """
     if not any(isinstance(error.value, dict | list) for error in errors):
         return list(errors)
@@ -118,21 +118,21 @@ def with_printed_values(errors: Sequence[FieldError], obj: Mapping[str, Any], st
 
 
 def same(one: Any, other: Any, struct: str) -> bool:
-    """Whether Go finds no difference: `metadata: {}` says nothing, `emptyDir: {}` does."""
+    """Return whether two values are equal as Go structs. `metadata: {}` equals absence; `emptyDir: {}` does not."""
     if one == other:
         return True
     return _said(one) == _said(other) and printed(one or {}, struct) == printed(other or {}, struct)
 
 
 def _said(value: Any) -> Any:
-    """Without all that is empty: what differs even so needs no table."""
+    """Strip empty fields. Values that still differ can be told apart without the table of structs."""
     if isinstance(value, dict):
         return {name: said for name, item in value.items() if (said := _said(item))} or None
     return [_said(item) for item in value] if isinstance(value, list) else value
 
 
 def difference(old: Mapping[str, Any], new: Mapping[str, Any], struct: str) -> str:
-    """What changed, to follow the text of an error."""
+    """Return a diff of two values, to append to an error message."""
     import difflib
 
     before = printed(old, struct).text(indent=1).split("\n")

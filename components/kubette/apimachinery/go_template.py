@@ -22,7 +22,7 @@ class GoTemplateError(ValueError):
 
 @dataclass(frozen=True, slots=True)
 class Here:
-    """Where a part is filled: `.` and the variables, `$` among them."""
+    """The scope in which part of a template is rendered: `.` and the variables, including `$`."""
 
     dot: Any
     names: dict[str, Any]
@@ -45,7 +45,7 @@ _DECLARED = re.compile(r"(?:(\$\w+)\s*,\s*)?(\$\w+)\s*:=\s*(.*)", re.S)
 
 
 def render(template: str, document: object) -> str:
-    """The filled template. Raises GoTemplateError."""
+    """Render a template with the document. Raises GoTemplateError."""
     return parse(template, FUNCTIONS)(document)
 
 
@@ -83,7 +83,7 @@ class _Body:
         return body
 
     def _until_end(self) -> tuple[Text, str]:
-        """A body, and the `end` or `else …` that closes it; empty at the end of the template."""
+        """Parse a body. Return it with its closing `end` or `else …`, which is empty at the end of the template."""
         found: list[Text] = []
         for inside, is_text in self._parts:
             keyword = "" if is_text else inside.partition(" ")[0]
@@ -108,7 +108,7 @@ class _Body:
         return _declaration(declared[2], value) if declared else _output(value)
 
     def _branches(self) -> tuple[Text, Text]:
-        """What is between here and `end`, and what follows `else`."""
+        """Parse up to `end`, and return the main branch and the `else` branch."""
         body, closed_by = self._until_end()
         if not closed_by:
             raise GoTemplateError("unexpected EOF")
@@ -222,7 +222,7 @@ Tokens = list[tuple[str, str]]
 
 
 def _commands(tokens: Tokens, functions: Functions) -> tuple[Value, Tokens]:
-    """A pipeline up to its `)`."""
+    """Parse a pipeline up to its closing parenthesis."""
     value: Value | None = None
     while True:
         operands: list[Value] = [] if value is None else [value]
@@ -307,7 +307,7 @@ def _member(value: Value, path: str) -> Value:
 
 
 def _shown(value: object) -> str:
-    """As fmt prints it with %v."""
+    """Format a value as Go's fmt does with %v."""
     match value:
         case None:
             return "<no value>"
@@ -335,7 +335,7 @@ def _printf(form: str, *values: Any) -> str:
 
 
 def _print(*values: object) -> str:
-    """A space stands between two operands of which neither is a string."""
+    """Join the operands, with a space between any two of which neither is a string."""
     spaces = (
         " " if not isinstance(one, str) and not isinstance(other, str) else ""
         for one, other in itertools.pairwise(values)

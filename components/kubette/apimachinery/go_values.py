@@ -52,7 +52,7 @@ def mismatch(value: Any, field: str, go_type: str) -> str:
 
 
 def text(value: Any) -> str:
-    """`%v`: `map[name:web ports:[80]]`."""
+    """Format a value like Go's `%v`, as in `map[name:web ports:[80]]`."""
     match value:
         case None:
             return "<nil>"
@@ -70,7 +70,7 @@ def text(value: Any) -> str:
 
 
 def syntax(value: Any) -> str:
-    """`%#v`: `map[string]interface {}{"name":"web"}`."""
+    """Format a value like Go's `%#v`, as in `map[string]interface {}{"name":"web"}`."""
     match value:
         case None:
             return "interface {}(nil)"

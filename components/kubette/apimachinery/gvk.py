@@ -43,12 +43,12 @@ class GroupVersionResource(NamedTuple):
 
     @property
     def group_resource(self) -> str:
-        """`deployments.apps`, `pods`."""
+        """Return the resource qualified by its group, such as `deployments.apps` or `pods`."""
         return f"{self.resource}.{self.group}" if self.group else self.resource
 
 
 def parse_api_version(api_version: str) -> GroupVersion:
-    """`apps/v1` or `v1`; raises ValueError with upstream's text for anything else."""
+    """Parse an apiVersion such as `apps/v1` or `v1`. Raises ValueError with upstream's text for any other form."""
     if api_version.count("/") > 1:
         raise ValueError(f"unexpected GroupVersion string: {api_version}")
     group, slash, version = api_version.rpartition("/")
@@ -56,7 +56,7 @@ def parse_api_version(api_version: str) -> GroupVersion:
 
 
 def of(obj: Mapping[str, Any]) -> GroupVersionKind:
-    """The kind an object says it is; missing parts are empty."""
+    """Return the group, version and kind that an object declares. Missing parts are empty."""
     group, version = parse_api_version(str(obj.get("apiVersion") or ""))
     return GroupVersionKind(group, version, str(obj.get("kind") or ""))
 

@@ -36,13 +36,13 @@ _OPERATORS = {
 
 
 def render(template: str, document: object) -> str:
-    """The filled template. Raises JsonPathError."""
+    """Render a template with the document. Raises JsonPathError."""
     with _own_errors():
         return _fill(_parts(template), 0, document, document)[0]
 
 
 def find(template: str, document: object) -> Values:
-    """What the expressions of a template find, one after the other."""
+    """Return the values that the expressions of a template find, in order."""
     with _own_errors():
         return [
             value for part, is_text in _parts(template) if not is_text for value in look_up(part, document, document)
@@ -73,7 +73,7 @@ def _parts(template: str) -> list[tuple[str, bool]]:
 
 
 def _fill(parts: Sequence[tuple[str, bool]], at: int, here: object, root: object) -> tuple[str, int]:
-    """What the parts from `at` on give, to the end or the `end` that closes them; and where that is."""
+    """Render the parts from `at` until they run out or reach their `end`. Return the text and the next position."""
     shown = ""
     while at < len(parts):
         part, is_text = parts[at]
@@ -107,7 +107,7 @@ def _literal(text: str) -> Any:
 
 
 def look_up(path: str, here: object, root: object) -> Values:
-    """The values at a path: `$` begins at the document, all others where one is."""
+    """Return the values at a path. A path that begins with `$` starts at `root`, and any other at `here`."""
     values = [root if path.startswith("$") else here]
     path = path.lstrip("$@").strip()
     deep = False
@@ -146,7 +146,7 @@ def _member(value: object, name: str) -> Iterator[object]:
 
 
 def _selected(inside: str, value: Any, root: object) -> Iterator[object]:
-    """`[…]`: a filter, names, numbers, a slice, or all."""
+    """Yield the values that `[…]` selects by a filter, names, indexes, a slice or a wildcard."""
     if inside.startswith("?(") and inside.endswith(")"):
         yield from (child for child in _children(value) if _holds(inside[2:-1], child, root))
     elif inside == "*":

@@ -31,13 +31,13 @@ def uid(obj: Mapping[str, Any]) -> str:
 
 
 def key(obj: Mapping[str, Any]) -> str:
-    """`namespace/name`, or `name` for cluster-scoped objects (client-go's MetaNamespaceKeyFunc)."""
+    """Return `namespace/name`, or `name` for cluster-scoped objects (client-go's MetaNamespaceKeyFunc)."""
     space = namespace(obj)
     return f"{space}/{name(obj)}" if space else name(obj)
 
 
 def split_key(key: str) -> tuple[str, str]:
-    """The namespace (empty if none) and the name."""
+    """Split a key into its namespace, which may be empty, and its name."""
     space, slash, rest = key.partition("/")
     return (space, rest) if slash else ("", key)
 
@@ -80,7 +80,7 @@ def owner_references(obj: Mapping[str, Any]) -> list[k8s.OwnerReference]:
 
 
 def controller_of(obj: Mapping[str, Any]) -> k8s.OwnerReference | None:
-    """The owner reference whose `controller` is true."""
+    """Return the owner reference whose `controller` is true."""
     return next((ref for ref in owner_references(obj) if ref.get("controller")), None)
 
 
@@ -90,7 +90,7 @@ def is_controlled_by(obj: Mapping[str, Any], owner: Mapping[str, Any]) -> bool:
 
 
 def controller_reference(owner: Mapping[str, Any], api_version: str, kind: str) -> k8s.OwnerReference:
-    """The reference a controller puts on what it makes (metav1.NewControllerRef)."""
+    """Return the owner reference that a controller puts on the objects it creates (metav1.NewControllerRef)."""
     return {
         "apiVersion": api_version,
         "kind": kind,
@@ -102,7 +102,7 @@ def controller_reference(owner: Mapping[str, Any], api_version: str, kind: str) 
 
 
 def condition(obj: Mapping[str, Any], type: str) -> k8s.AnyCondition | None:
-    """The entry of `status.conditions` of that type."""
+    """Return the entry of `status.conditions` of that type."""
     conditions = (obj.get("status") or {}).get("conditions") or []
     return next((one for one in conditions if one.get("type") == type), None)
 

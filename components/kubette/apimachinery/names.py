@@ -108,7 +108,7 @@ def wildcard_subdomain(value: str) -> list[str]:
 
 
 def qualified_name(value: str) -> list[str]:
-    """`name` or `prefix.example.com/name`: keys of labels and annotations, finalizers, resource names."""
+    """Validate `name` or `prefix.example.com/name`, as in label and annotation keys, finalizers and resource names."""
     parts = value.split("/")
     problems: list[str] = []
     if len(parts) > 2:
@@ -196,7 +196,7 @@ def http_header_name(value: str) -> list[str]:
 
 
 def mask_trailing_dash(prefix: str) -> str:
-    """A generateName is judged as if its trailing dash were followed by something."""
+    """Mask the trailing dash of a generateName for validation, since a suffix will follow it."""
     return prefix[:-2] + "a" if len(prefix) > 1 and prefix.endswith("-") else prefix
 
 
@@ -206,5 +206,5 @@ def safe_suffix(number_or_text: str) -> str:
 
 
 def generate(prefix: str, rng: random.Random) -> str:
-    """`metadata.generateName` plus five random characters, the base cut so that the whole stays a DNS label."""
+    """Append five random characters to `metadata.generateName`, truncated so that the result fits a DNS label."""
     return prefix[:_GENERATED_BASE_MAX] + "".join(rng.choice(_SUFFIX_ALPHABET) for _ in range(SUFFIX_LENGTH))

@@ -27,7 +27,7 @@ def generated_name(
 def validate(
     obj: Mapping[str, Any], namespaced: bool, name_check: Callable[[str], list[str]], path: str = "metadata"
 ) -> list[FieldError]:
-    """A new object's metadata."""
+    """Validate the metadata of a new object."""
     metadata = obj.get("metadata") or {}
     errors = generated_name(obj, name_check, path)
     name = metadata.get("name")
@@ -51,7 +51,7 @@ def validate(
 
 
 def validate_update(obj: Mapping[str, Any], old: Mapping[str, Any], path: str = "metadata") -> list[FieldError]:
-    """A changed object's metadata."""
+    """Validate the metadata of an updated object."""
     metadata = obj.get("metadata") or {}
     old_metadata = old.get("metadata") or {}
     errors: list[FieldError] = []
@@ -192,7 +192,7 @@ def label_selector(
 
 
 def of_template(metadata: Mapping[str, Any], path: str) -> list[FieldError]:
-    """Of a claim that is made for a pod: only labels and annotations can be wished for."""
+    """Validate the metadata of a template for a pod's claim, which may set only labels and annotations."""
     errors = annotations(metadata.get("annotations"), child(path, "annotations")) + labels(
         metadata.get("labels"), child(path, "labels")
     )

@@ -23,7 +23,7 @@ class PatchError(ValueError):
 
 
 class PatchTooLarge(PatchError):
-    """It has too many operations."""
+    """The patch has too many operations."""
 
 
 # --- JSON patch -------------------------------------------------------------------------------------------------------
@@ -110,9 +110,9 @@ def _operate(doc: Any, operation: dict[str, Any]) -> Any:
 
 
 def _whole(value: Any, doc: Any) -> Any:
-    """The document that replaces the whole one.
+    """Return the result of replacing the whole document with `value`.
 
-    What is no object changes nothing: upstream's library passes over it.
+    A value that is not an object changes nothing, because upstream's library ignores it.
     """
     return copy(value) if isinstance(value, dict) else doc
 
@@ -147,7 +147,7 @@ def _get(doc: Any, path: str, op: str) -> Any:
 
 
 def _find(doc: Any, path: str, op: str) -> tuple[Any, str]:
-    """The container and key a path ends at."""
+    """Return the container and the key at which a path ends."""
     parent, _, _ = path.rpartition("/")
     try:
         holder = _get(doc, parent, op)
@@ -274,7 +274,7 @@ def _check_retain_keys(patch: dict[str, Any], retained: Any) -> None:
 
 
 def _check_order(patch: list[Any], order: list[Any], merge_key: str) -> None:
-    """What the patch sets must stand in its $setElementOrder, in the same order."""
+    """Check that the patch's items appear in its $setElementOrder, in the same order."""
 
     def identity(item: Any) -> Any:
         return item.get(merge_key) if merge_key and isinstance(item, dict) else item
@@ -299,9 +299,9 @@ def _merge_value(original: Any, patch: Any, schema: Schema | None, order: list[A
 
 
 def _plain(value: Any, keeps_nulls: bool = False) -> Any:
-    """A patch's value where there was none: without nulls and directives.
+    """Strip nulls and directives from a patch's value for a field that did not exist.
 
-    In new items of an old list upstream leaves the nulls.
+    Upstream keeps the nulls in new items of an existing list.
     """
     if isinstance(value, dict):
         return {
@@ -363,7 +363,7 @@ def _merge_list(original: list[Any], patch: list[Any], schema: Schema, order: li
 
 
 def _ordered(merged: list[Any], order: list[Any], original: list[Any], merge_key: str) -> list[Any]:
-    """The patch's items in the patch's order, woven into the server's own items in the server's order."""
+    """Interleave the patch's items, in the patch's order, with the server's own items, in the server's order."""
 
     def identity(item: Any) -> Any:
         return item.get(merge_key) if merge_key and isinstance(item, dict) else item

@@ -46,7 +46,7 @@ def varint(data: bytes, at: int) -> tuple[int, int]:
 
 
 def fields_of(data: bytes) -> Iterator[tuple[int, int | bytes]]:
-    """(field number, value): integers for varints, bytes for everything else."""
+    """Yield each field's number and value. A varint is an integer, and any other value is bytes."""
     at = 0
     end = len(data)
     while at < end:
@@ -83,8 +83,8 @@ def _text(value: int | bytes) -> str:
 
 
 def message_of(api_version: str, kind: str) -> str:
-    """`apps/v1`, `Deployment` → `apps/v1.Deployment`; the domains of Kubernetes' own groups are not in package names,
-    the core group is `core`.
+    """Return a kind's message name, such as `apps/v1.Deployment`. Package names omit the domain of Kubernetes' own
+    groups, and the core group is `core`.
     """
     group, _, version = api_version.rpartition("/")
     if (group, kind) == ("meta.k8s.io", "PartialObjectMetadataList"):
@@ -97,7 +97,7 @@ def message_of(api_version: str, kind: str) -> str:
 
 @functools.cache
 def messages() -> dict[str, Fields]:
-    """The table, read when the first message needs it."""
+    """Return the table of message fields, which is read on first use."""
     table = orjson.loads(resources.files("kubette.apimachinery").joinpath("protobuf_fields.json").read_bytes())
     return {
         name: {number: (json_name, code, reference, flags) for number, json_name, code, reference, flags in fields}
@@ -106,7 +106,7 @@ def messages() -> dict[str, Fields]:
 
 
 def wraps_list(name: str) -> bool:
-    """Whether the message only stands where Protobuf allows no list: in JSON it is the list itself."""
+    """Return whether the message only wraps a list where Protobuf allows none. In JSON it is the list itself."""
     fields = messages().get(name, {})
     return len(fields) == 1 and "w" in next(iter(fields.values()))[3]
 
@@ -122,7 +122,7 @@ class Decoder:
         return cls(messages())
 
     def decode(self, body: bytes, api_version: str = "", kind: str = "") -> Object:
-        """The object of a body; what it does not say of itself is taken from the arguments. Raises ProtobufError."""
+        """Decode a body. The arguments supply a missing apiVersion or kind. Raises ProtobufError."""
         if not body.startswith(MAGIC):
             raise ProtobufError(
                 "provided data does not appear to be a protobuf message, expected prefix [107 56 115 0]"
@@ -214,7 +214,7 @@ class Decoder:
         return value.get("", []) if wraps_list(reference) else value
 
     def _schema_or(self, other: str, raw: bytes, depth: int) -> Any:
-        """A place in a JSON schema that holds a schema, or else a boolean, schemas or names."""
+        """Decode a JSON schema field that holds either a schema or else a boolean, a list of schemas or names."""
         parts = list(fields_of(raw))
         first = [value for number, value in parts if number == 1]
         second = [value for number, value in parts if number == 2]

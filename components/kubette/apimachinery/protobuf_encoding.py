@@ -28,12 +28,12 @@ _GO_ESCAPES = tuple((char.encode(), b"\\u%04x" % ord(char)) for char in "<>&\u20
 
 
 def encode(obj: Object) -> bytes:
-    """A whole body. The kind must be a built-in one."""
+    """Encode an object as a complete body. Its kind must be built in."""
     return envelope(obj["apiVersion"], obj["kind"], message(obj))
 
 
 def message(obj: Object) -> bytes:
-    """The object without the name of its kind: what `envelope` and `list_of` take."""
+    """Encode an object without its apiVersion and kind, as input for `envelope` or `list_of`."""
     return _message(protobuf.message_of(obj["apiVersion"], obj["kind"]), obj)
 
 
@@ -42,7 +42,7 @@ def envelope(api_version: str, kind: str, raw: bytes) -> bytes:
 
 
 def list_of(api_version: str, kind: str, metadata: Object, items: Iterable[bytes]) -> bytes:
-    """The body of a list, out of messages that were made before."""
+    """Build the body of a list from messages that are already encoded."""
     numbers = {
         field[0]: number for number, field in protobuf.messages()[protobuf.message_of(api_version, kind)].items()
     }
@@ -54,13 +54,13 @@ def list_of(api_version: str, kind: str, metadata: Object, items: Iterable[bytes
 
 
 def frame(type: str, body: bytes) -> bytes:
-    """An event of a watch, behind its length."""
+    """Encode a watch event, prefixed with its length."""
     event = _sized(1, type.encode()) + _sized(2, _sized(1, body))
     return struct.pack(">I", len(event)) + event
 
 
 def unframed(framed: bytes) -> bytes:
-    """The event alone, for a transport that has frames of its own."""
+    """Strip an event's length prefix, for a transport that has its own framing."""
     return framed[4:]
 
 
@@ -86,9 +86,7 @@ def _message(name: str, obj: Object) -> bytes:
 
 @functools.cache
 def _writers(name: str) -> tuple[dict[str, Writer], list[Writer]]:
-    """Those of the fields by their JSON names, and those of inlined messages, which take their part of the whole
-    object.
-    """
+    """Return the writers of the fields by JSON name, and those of inlined messages, which get the whole object."""
     named: dict[str, Writer] = {}
     inlined: list[Writer] = []
     for number, (json_name, code, reference, flags) in protobuf.messages().get(name, {}).items():

@@ -34,8 +34,8 @@ Field = tuple[int, str, str, str, str]
 
 
 def package_of(path: str) -> str:
-    """`k8s.io/api/core/v1` → `core/v1`, `k8s.io/apimachinery/pkg/apis/meta/v1` → `meta/v1`, `…/pkg/util/intstr` →
-    `intstr`.
+    """Shorten a Go import path: `k8s.io/api/core/v1` to `core/v1`, `k8s.io/apimachinery/pkg/apis/meta/v1` to `meta/v1`,
+    and `…/pkg/util/intstr` to `intstr`.
     """
     parts = path.split("/")
     return "/".join(parts[-2:]) if re.fullmatch(r"v\d\w*", parts[-1]) else parts[-1]
@@ -104,7 +104,7 @@ class Table:
         return self._sources.get(package), f"{package}.{name}"
 
     def _type(self, source: Source, go_type: str, wire: str) -> tuple[str, str, bool]:
-        """(code, reference, repeated)."""
+        """Return a Go type's code, its reference, and whether it is repeated."""
         if go_type == "[]byte":
             return "y", "", False
         if go_type.startswith("[]"):
@@ -143,7 +143,7 @@ class Table:
 
 
 def read_release(root: Path) -> dict[str, Source]:
-    """Its packages of kinds, and those of apimachinery that they use."""
+    """Read a release's API packages, and the apimachinery packages that they use."""
     folders = [
         *root.glob("api/*/v[0-9]"),
         *(root / "api" / package for package in _UNSTABLE),
@@ -164,7 +164,7 @@ def read_release(root: Path) -> dict[str, Source]:
 
 
 def merged(tables: list[dict[str, list[Field]]]) -> dict[str, list[Field]]:
-    """The first table, with the messages and fields that only the others still have."""
+    """Return the first table, extended by the messages and fields that only the others have."""
     messages: dict[str, list[Field]] = {}
     for table in tables:
         for name, fields in table.items():

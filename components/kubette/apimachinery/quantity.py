@@ -64,7 +64,7 @@ class Quantity:
         return _round_up(self.nanos, _NANO // 1000)
 
     def round_up_milli(self) -> "Quantity":
-        """What resource lists keep: nothing finer than thousandths."""
+        """Round up to thousandths, the finest precision that resource lists keep."""
         step = _NANO // 1000
         return self if self.nanos % step == 0 else Quantity(self.milli_value * step, self.format)
 
@@ -122,7 +122,7 @@ def _parse(text: str) -> Quantity:
 
 
 def _canonical(quantity: Quantity) -> str:
-    """The one spelling: largest suffix without a fraction; fractional binary amounts fall back to decimal ones."""
+    """Format a quantity with the largest suffix that needs no fraction. Fractional binary amounts become decimal."""
     nanos = quantity.nanos
     if nanos == 0:
         return "0"

@@ -75,7 +75,7 @@ class Schema:
     conform: Callable[[dict[str, Any]], list[str]] | None = None
 
     def property(self, name: str) -> "Schema | None":
-        """The schema of a field of a struct or an entry of a map; None if there is none."""
+        """Return the schema of a struct's field or a map's entry, or None if there is none."""
         if self.type == "object":
             return self.properties.get(name, self.items)
         if self.type == "map":
@@ -102,7 +102,7 @@ class Schemas:
 
     @classmethod
     def load(cls, release: str = "v1.37") -> "Schemas":
-        """The schemas of `v1.37` (any patch); raises LookupError for an unknown release."""
+        """Load the schemas of a release such as `v1.37`, ignoring its patch. Raises LookupError if it is unknown."""
         return cls(load_definitions(release))
 
     def for_gvk(self, group: str, version: str, kind: str) -> Schema | None:
@@ -110,7 +110,7 @@ class Schemas:
         return self._compiled[name] if name is not None else None
 
     def by_name(self, name: str) -> Schema | None:
-        """By the definition's full name (`io.k8s.api.core.v1.PodSpec`)."""
+        """Return the schema with a full definition name such as `io.k8s.api.core.v1.PodSpec`, or None."""
         return self._compiled.get(name)
 
     def _compile_definition(self, name: str, definitions: dict[str, Any]) -> Schema:
@@ -183,12 +183,12 @@ def _read_marks(schema: Schema, raw: dict[str, Any]) -> None:
 
 
 def release_line(release: str) -> str:
-    """`v1.37` out of `v1.37.4`."""
+    """Return the minor line of a release, such as `v1.37` for `v1.37.4`."""
     return ".".join(release.split("+")[0].split("-")[0].split(".")[:2])
 
 
 def load_definitions(release: str = "v1.37") -> dict[str, Any]:
-    """The definitions as shipped, descriptions and all: about 20 MB of Python objects, so do not keep them."""
+    """Load the shipped definitions with their descriptions. They take about 20 MB of memory, so do not keep them."""
     # Found without importing it: its validator, which is not used here, costs a tenth of a second in every process.
     package = importlib.util.find_spec("kubernetes_validate")
     assert package is not None

@@ -67,7 +67,7 @@ def _compare(operator: str, left: int, right: int) -> bool:
 
 @dataclass(frozen=True, slots=True)
 class Selector:
-    """All requirements must hold; none at all matches everything."""
+    """A label selector, which matches if all its requirements hold. Without requirements it matches everything."""
 
     requirements: tuple[Requirement, ...] = ()
     matches_nothing: bool = False
@@ -134,7 +134,7 @@ def _is_word(token: str) -> bool:
 
 
 def parse_label_selector(text: str) -> Selector:
-    """`a=b,c!=d,e in (f,g),h notin (i),j,!k,l>1`; raises SelectorError."""
+    """Parse a selector such as `a=b,c!=d,e in (f,g),h notin (i),j,!k,l>1`. Raises SelectorError."""
     tokens = _tokenize(text)
     requirements: list[Requirement] = []
     if tokens.peek():
@@ -242,7 +242,7 @@ def from_label_selector(selector: Mapping[str, Any] | None) -> Selector:
 
 
 def requirement_of(expression: Mapping[str, Any]) -> Requirement:
-    """One `{key, operator, values}`, as label selectors and node selectors have them."""
+    """Convert one `{key, operator, values}` of a label selector or node selector to a Requirement."""
     operator = str(expression.get("operator") or "")
     spelled = _METAV1_OPERATORS.get(operator)
     if spelled is None:
@@ -256,7 +256,7 @@ def requirement_of(expression: Mapping[str, Any]) -> Requirement:
 
 
 def format_label_selector(selector: Mapping[str, Any] | None) -> str:
-    """As printer columns show it: `app=web`, `<none>`."""
+    """Format a selector for a printer column, as in `app=web` or `<none>`."""
     try:
         return str(from_label_selector(selector)) or "<none>"
     except SelectorError:
@@ -274,7 +274,7 @@ class FieldTerm:
 
 @dataclass(frozen=True, slots=True)
 class FieldSelector:
-    """All terms must hold. Which fields exist is the resource's business (see the strategies' `selectable_fields`)."""
+    """A field selector, whose terms must all hold. Each strategy's `selectable_fields` says which fields exist."""
 
     terms: tuple[FieldTerm, ...] = field(default_factory=tuple)
 
@@ -287,7 +287,7 @@ class FieldSelector:
         return not self.terms
 
     def required_value(self, field: str) -> str | None:
-        """The value the field must have, if some term says so (`metadata.name=web`)."""
+        """Return the value the field must have, if some term says so (`metadata.name=web`)."""
         return next((term.value for term in self.terms if term.field == field and term.operator == EQUALS), None)
 
     def renamed(self, rename: Callable[[str], str]) -> "FieldSelector":
@@ -332,7 +332,7 @@ def _split_terms(text: str) -> list[str]:
 
 
 def parse_field_selector(text: str) -> FieldSelector:
-    """`metadata.name=web,status.phase!=Running`; raises SelectorError."""
+    """Parse a selector such as `metadata.name=web,status.phase!=Running`. Raises SelectorError."""
     terms: list[FieldTerm] = []
     for part in sorted(_split_terms(text)):
         if not part:

@@ -38,7 +38,7 @@ class ApiError(Exception):
         return seconds if isinstance(seconds, int) else None
 
     def to_status(self) -> dict[str, Any]:
-        """The `Status` object, keys in upstream's order."""
+        """Return the `Status` object, with its keys in upstream's order."""
         status: dict[str, Any] = {
             "kind": "Status",
             "apiVersion": "v1",
@@ -60,7 +60,7 @@ class _Undetailed(ApiError):
 
 
 def from_status(status: dict[str, Any], http_code: int = 0) -> ApiError:
-    """The exception a `Status` object stands for."""
+    """Return the exception a `Status` object stands for."""
     code = int(status.get("code") or http_code or 500)
     reason = str(status.get("reason") or "")
     return ApiError(
@@ -73,7 +73,7 @@ def from_status(status: dict[str, Any], http_code: int = 0) -> ApiError:
 
 
 def success(details: dict[str, Any] | None = None) -> dict[str, Any]:
-    """The `Status` that answers a successful delete."""
+    """Return the `Status` for a successful delete."""
     status: dict[str, Any] = {"kind": "Status", "apiVersion": "v1", "metadata": {}, "status": "Success"}
     if details:
         status["details"] = details
@@ -106,7 +106,7 @@ def unauthorized(message: str = "Unauthorized") -> ApiError:
 
 
 def forbidden(group_resource: str, name: str, why: str) -> ApiError:
-    """`pods "web" is forbidden: why`; without a name `pods is forbidden: why`."""
+    """Return a 403 that reads `pods "web" is forbidden: why`, or `pods is forbidden: why` without a name."""
     if not group_resource:
         message = f"forbidden: {why}"
     elif name:
@@ -134,7 +134,7 @@ def already_exists(resource_dot_group: str, name: str) -> ApiError:
 
 
 def generate_name_conflict(resource_dot_group: str, name: str) -> ApiError:
-    """The server could not find a free generated name in its few attempts."""
+    """Return the 409 for a server that found no free generated name in its few attempts."""
     message = (
         f"{resource_dot_group} {quoted(name)} already exists, the server was not able to generate a unique "
         "name for the object"
@@ -153,7 +153,7 @@ def apply_conflict(message: str, causes: Sequence[dict[str, str]]) -> ApiError:
 
 
 def invalid(kind_dot_group: str, name: str, errors: Sequence[FieldError]) -> ApiError:
-    """`Pod "web" is invalid: spec.containers: Required value`; several errors are listed in brackets, each once."""
+    """Return a 422 like `Pod "web" is invalid: <error>`. Several errors are listed in brackets, each once."""
     texts = list(dict.fromkeys(str(error) for error in errors))
     shown = texts[0] if len(texts) == 1 else "[" + ", ".join(texts) + "]"
     message = f"{kind_dot_group} {quoted(name)} is invalid" + (f": {shown}" if texts else "")
@@ -164,7 +164,7 @@ def invalid(kind_dot_group: str, name: str, errors: Sequence[FieldError]) -> Api
 
 
 def method_not_allowed() -> ApiError:
-    """The path is known, the method is not one of its methods."""
+    """Return the 405 for a known path that does not support the method."""
     return ApiError(405, "MethodNotAllowed", "the server does not allow this method on the requested resource")
 
 
@@ -178,7 +178,7 @@ def unsupported_media_type(accepted: Sequence[str]) -> ApiError:
 
 
 def request_entity_too_large(why: str) -> ApiError:
-    """For instance `limit is 3145728`."""
+    """Return a 413 with a reason such as `limit is 3145728`."""
     return ApiError(413, "RequestEntityTooLarge", f"Request entity is too large: {why}")
 
 
@@ -191,12 +191,12 @@ def expired(message: str = "The resourceVersion for the provided watch is too ol
 
 
 def too_old_resource_version(requested: int, oldest: int) -> ApiError:
-    """A watch or an exact list from before what is still remembered."""
+    """Return the 410 for a watch or an exact list from before the retained history."""
     return expired(f"too old resource version: {requested} ({oldest})")
 
 
 def too_large_resource_version(requested: int, current: int, retry_after_s: int = 1) -> ApiError:
-    """A resource version this server has not seen yet; clients know it by the cause."""
+    """Return the 504 for a resource version that this server has not seen yet. Clients recognize it by its cause."""
     details = {
         "causes": [{"reason": "ResourceVersionTooLarge", "message": "Too large resource version"}],
         "retryAfterSeconds": retry_after_s,
@@ -209,7 +209,7 @@ def too_many_requests(message: str, retry_after_s: int = 1) -> ApiError:
 
 
 def eviction_blocked(pod_disruption_budget: str, message: str) -> ApiError:
-    """An eviction that a PodDisruptionBudget does not allow now."""
+    """Return the 429 for an eviction that a PodDisruptionBudget does not allow now."""
     details = {
         "causes": [
             {"reason": "DisruptionBudget", "message": f"The disruption budget {pod_disruption_budget} {message}"}
@@ -221,7 +221,7 @@ def eviction_blocked(pod_disruption_budget: str, message: str) -> ApiError:
 
 
 def untyped(message: str) -> ApiError:
-    """What upstream makes of an error that nobody gave a status: a 500, also where it is the client's mistake."""
+    """Return the 500 that upstream sends for an error without a status, even if it is the client's mistake."""
     return ApiError(500, "", message)
 
 

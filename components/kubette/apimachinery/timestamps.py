@@ -54,7 +54,7 @@ def _parse(text: str) -> float:
 
 
 def human_duration(seconds: float) -> str:
-    """A duration with two or three significant figures (kubectl's AGE, duration.HumanDuration)."""
+    """Format a duration with two or three significant figures (kubectl's AGE, duration.HumanDuration)."""
     whole = int(seconds)
     if whole < -1:
         return "<invalid>"
@@ -83,7 +83,7 @@ def human_duration(seconds: float) -> str:
 
 
 def age(timestamp: str | None, now: float) -> str:
-    """The AGE column of an object made at `timestamp`."""
+    """Return the AGE column of an object made at `timestamp`."""
     if not timestamp:
         return "<unknown>"
     try:

@@ -44,7 +44,7 @@ def _field(schema: Schema, name: str) -> Schema:
 
 
 def _element(item: Any, schema: Schema) -> str:
-    """The path element of a list's item."""
+    """Return the path element of a list's item."""
     if schema.list_type == "set":
         if item is None or isinstance(item, dict | list):
             kind = "an explicit null" if item is None else "a map type" if isinstance(item, dict) else "a list type"
@@ -80,9 +80,9 @@ def _elements(items: list[Any], schema: Schema) -> list[str]:
 
 
 def _grouped(items: list[Any], schema: Schema) -> dict[str, list[Any]]:
-    """A list's items by path element, in order.
+    """Group a list's items by path element, in order.
 
-    Several behind one element are a list that was written without apply: they are seen as one leaf.
+    Items can share an element if the list was written without apply. They then count as one leaf.
     """
     out: dict[str, list[Any]] = {}
     for element, item in zip(_elements(items, schema), items, strict=True):
@@ -94,10 +94,7 @@ def _grouped(items: list[Any], schema: Schema) -> dict[str, list[Any]]:
 
 
 def errors(value: Any, schema: Schema, path: str = "") -> list[str]:
-    """What keeps a configuration from being applied: wrong types, fields that nobody knows, one item twice.
-
-    Empty if it fits.
-    """
+    """Return the errors that prevent applying a configuration: wrong types, unknown fields and duplicate items."""
     if value is None:
         return []
     where = f"{path}: " if path else ""
@@ -166,7 +163,7 @@ def _list_errors(items: list[Any], schema: Schema, path: str) -> list[str]:
 
 
 def compare(old: object, new: object, schema: Schema) -> Comparison:
-    """The fields by which `new` differs from `old`."""
+    """Return the fields by which `new` differs from `old`."""
     return Comparison(*_compare(old, new, schema))
 
 
@@ -215,7 +212,7 @@ def _compare(old: Any, new: Any, schema: Schema) -> tuple[Trie, Trie, Trie]:
 
 
 def _whole(value: Any, schema: Schema) -> Trie:
-    """A value that comes or goes as a whole: it and all that is in it."""
+    """Return the field set of a value that is added or removed whole, including everything inside it."""
     below: Trie = {}
     if isinstance(value, dict) and _is_map(schema):
         for name, item in value.items():
@@ -233,7 +230,7 @@ def _whole(value: Any, schema: Schema) -> Trie:
 
 
 def _compare_items(old: Any, new: Any, schema: Schema) -> tuple[Trie, Trie, Trie]:
-    """The items behind one path element, before and after."""
+    """Compare the old and new items that share one path element."""
     were = len(old) if old is not _ABSENT else 0
     are = len(new) if new is not _ABSENT else 0
     if were <= 1 and are <= 1:
@@ -257,7 +254,7 @@ def _fits(value: object, type: type) -> bool:
 
 
 def field_set_of(obj: Any, schema: Schema) -> Trie:
-    """All fields an applied configuration names."""
+    """Return the set of all fields that an applied configuration names."""
     if _is_map(schema) and isinstance(obj, dict):
         out: Trie = {}
         for name, value in obj.items():
@@ -281,9 +278,9 @@ def field_set_of(obj: Any, schema: Schema) -> Trie:
 
 
 def merge(live: Any, config: Any, schema: Schema) -> Any:
-    """`live` with everything `config` says; nothing is removed.
+    """Return `live` with `config` merged into it. Nothing is removed.
 
-    Items keep the order of `config` where it names them.
+    The items that `config` names keep their order in `config`.
     """
     if config is None and live and isinstance(live, dict if _is_map(schema) else list if _is_list(schema) else ()):
         return live  # null names none of its items
@@ -329,7 +326,7 @@ def _merge_lists(live: list[Any], config: list[Any], schema: Schema) -> list[Any
 
 
 def remove(obj: Any, removed: Trie, schema: Schema) -> Any:
-    """The object without the members of `removed`."""
+    """Return the object without the members of `removed`."""
     if not removed:
         return obj
     if _is_map(schema) and isinstance(obj, dict):

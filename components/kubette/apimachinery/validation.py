@@ -49,12 +49,12 @@ def conform(obj: dict[str, Any], schema: Schema, sound: Collection[str] = ()) ->
 
 
 def unknown_fields(obj: dict[str, Any], schema: Schema) -> list[str]:
-    """`conform`, on a copy, for its report alone."""
+    """Return the unknown fields that `conform` finds, without modifying the object."""
     return conform(copy(obj), schema)
 
 
 def copy(value: Any) -> Any:
-    """A deep copy of JSON data, several times faster than `copy.deepcopy`."""
+    """Return a deep copy of JSON data, several times faster than `copy.deepcopy`."""
     if type(value) is dict:
         return {key: copy(item) if type(item) is dict or type(item) is list else item for key, item in value.items()}
     if type(value) is list:
@@ -63,14 +63,14 @@ def copy(value: Any) -> Any:
 
 
 def strict_errors(unknown: list[str]) -> list[str]:
-    """One text a field, as `fieldValidation=Warn` puts them in Warning headers."""
+    """Return a message for each unknown field, as `fieldValidation=Warn` puts them in Warning headers."""
     return [f'unknown field "{path}"' for path in unknown]
 
 
 def strict_decoding_error(errors: list[str]) -> str:
-    """The text of `fieldValidation=Strict`.
+    """Return the error message for `fieldValidation=Strict`.
 
-    Repeated keys of a YAML text, told by their lines, are listed by its reader.
+    Duplicate YAML keys, which are identified by line, are grouped as errors of the YAML parser.
     """
     lines = [error for error in errors if error.startswith("line ")]
     listed = ["yaml: unmarshal errors:" + "".join(f"\n  {line}" for line in lines)] if lines else []
@@ -78,7 +78,7 @@ def strict_decoding_error(errors: list[str]) -> str:
 
 
 def cannot_be_handled(kind: str, version: str, why: str, given_kind: str = "") -> str:
-    """The 400 around a decode error: `Deployment in version "v1" cannot be handled as a Deployment: …`."""
+    """Return the 400's text for a decode error: `Deployment in version "v1" cannot be handled as a Deployment: …`."""
     return f"{given_kind or kind} in version {go_values.quoted(version)} cannot be handled as a {kind}: {why}"
 
 
@@ -106,7 +106,7 @@ def _go_type(schema: Schema) -> str:
 
 
 def _mismatch(value: object, schema: Schema, struct: Schema, path: str) -> DecodeError:
-    """`struct` is the innermost one, which encoding/json names; its path has neither indexes nor keys."""
+    """Build a type error like encoding/json, which names the innermost `struct` and a path without indexes or keys."""
     kind = go_values.kind(value)
     if kind == "number" and schema.type in ("integer", "int-or-string"):
         kind = f"number {value}"
@@ -129,8 +129,8 @@ _UNSTRUCTURED_KINDS = {str: "string", bool: "bool", int: "int64", float: "float6
 
 
 def unstructured_words(error: DecodeError) -> str:
-    """The same fault as the other decoder finds it, which makes structs out of maps
-    (runtime.DefaultUnstructuredConverter): patches that are no JSON text.
+    """Reword an error as runtime.DefaultUnstructuredConverter reports it. Upstream uses that converter to build structs
+    from maps, for patches that are not JSON text.
     """
     if error.schema is None:
         return f"error decoding from json: {error}" if str(error).startswith("illegal base64") else str(error)
@@ -155,7 +155,7 @@ def unstructured_words(error: DecodeError) -> str:
 
 
 def overflowed(value: Any, schema: Schema | None) -> Any:
-    """That other decoder cuts a number that is too large for its field down to 32 bits, without a word."""
+    """Silently truncate numbers that overflow an int32 field, as runtime.DefaultUnstructuredConverter does."""
     if schema is None or schema.conform is not None:
         return value
     if type(value) is dict:
@@ -191,7 +191,7 @@ def _struct(obj: dict[str, Any], schema: Schema, path: str, unknown: list[str], 
 
 
 def _is_omitted(name: str, value: object, field: Schema, owner: Schema) -> bool:
-    """Whether an empty value of this field is left out when it is encoded again."""
+    """Return whether an empty value of this field is left out when it is encoded again."""
     if field.type in ("time", "micro-time"):
         return True
     if name in owner.required:
@@ -282,9 +282,7 @@ def _items_or(value: Any, schema: Schema, struct: Schema, path: str) -> Any:
 
 
 def _zero(schema: Schema) -> object:
-    """What Go's decoder leaves in a list or map whose item is null:
-    the zero value of its type, as it is encoded again.
-    """
+    """Return the JSON form of the zero value that Go's decoder leaves for a null item of a list or map."""
     match schema.type:
         case "object" | "map" | "any-object":
             return {}

@@ -12,12 +12,12 @@ _HEADS = {name: b'{"type":"' + name.encode() + b'","object":' for name in (ADDED
 
 
 def frame(type: str, encoded_object: bytes) -> bytes:
-    """A line made from the object's shared bytes: an object is encoded once however many watch it."""
+    """Build an event's line from the object's shared bytes, so that the object is encoded once for all watchers."""
     return _HEADS[type] + encoded_object + b"}\n"
 
 
 def bookmark(api_version: str, kind: str, resource_version: str, *, initial_events_end: bool = False) -> dict[str, Any]:
-    """An object that carries nothing but how far the watch has come."""
+    """Return the object of a bookmark, which carries only the progress of the watch."""
     metadata: dict[str, Any] = {"resourceVersion": resource_version, "creationTimestamp": None}
     if initial_events_end:
         metadata["annotations"] = {"k8s.io/initial-events-end": "true"}

@@ -34,7 +34,7 @@ _ZERO_BY_TYPE: dict[str, Any] = {
 
 @dataclass(slots=True, eq=False)
 class Layout:
-    """What one struct always writes, and which of its fields hold further structs."""
+    """Lists the fields that a struct always encodes, and those that hold further structs."""
 
     zeros: Object = field(default_factory=dict)
     # A nil slice and an empty one are stored alike, so both come back as null.
@@ -110,7 +110,7 @@ def layout_of(schema: Schema, minor: int) -> Layout:
 
 
 def _compile(schema: Schema, minor: int, known: dict[str, Layout]) -> Layout:
-    """`known` ends the recursion in structs that contain themselves."""
+    """Build the layout of a struct. `known` ends the recursion in structs that contain themselves."""
     struct = f"{schema.group}.{schema.package}.{schema.name}"
     if struct in known:
         return known[struct]

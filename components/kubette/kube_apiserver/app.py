@@ -207,7 +207,7 @@ class App:
         return AtRest(options.encryption_provider_config, options.encryption_provider_config_automatic_reload, found)
 
     def _encryption_checks(self) -> dict[str, Check]:
-        """The plugins that have keys; with a configuration that is reloaded there may be some at any time."""
+        """Return the health check of the KMS plugins. A configuration that is reloaded may add plugins at any time."""
         if self.at_rest is None or not (self.at_rest.is_reloaded or self.at_rest.has_plugins):
             return {}
         return {"kms-providers": self.at_rest.check}
@@ -285,7 +285,7 @@ class App:
 
     @contextlib.asynccontextmanager
     async def _auditing(self) -> AsyncIterator[None]:
-        """The last events come when the connections close, so the audit ends after everything else."""
+        """Shut down auditing after everything else, because the last events come when the connections close."""
         try:
             yield
         finally:

@@ -30,14 +30,14 @@ class Compactor:
             await self.tick()
 
     async def begin(self) -> None:
-        """Upstream spends its first round on this,
-        so that the history grows without end while no server lives for two.
+        """Read the current revision at startup. Upstream spends its first round on this, so its history grows without
+        limit if no server lives for two rounds.
         """
         answer = await self._client.range(KEY)
         self._version, self._revision = int(answer.kvs[0].version) if answer.kvs else 0, int(answer.header.revision)
 
     async def tick(self) -> None:
-        """One round: if no other server was here since, compact up to the revision seen last time."""
+        """Compact up to the revision seen in the last round, unless another server has run a round since."""
         compare = pb.Compare(result=pb.Compare.EQUAL, target=pb.Compare.VERSION, key=KEY, version=self._version)
         put = pb.RequestOp(request_put=pb.PutRequest(key=KEY, value=str(self._revision).encode()))
         get = pb.RequestOp(request_range=pb.RangeRequest(key=KEY))

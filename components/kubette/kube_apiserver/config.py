@@ -1,4 +1,4 @@
-"""What the flags of kube-apiserver mean, checked once. They are declared in options.py.
+"""Interprets the flags of kube-apiserver and checks them once. They are declared in options.py.
 
 Every flag that is declared does what upstream's does. The others are in `component_base/upstream/flag_table.py`.
 """
@@ -46,7 +46,7 @@ def flag_set() -> flags.FlagSet:
 
 
 def _removed(known: flags.FlagSet) -> None:
-    """What the units of older clusters have. Neither switch had an effect any more when upstream took it away."""
+    """Declare obsolete flags found in older clusters' units. Neither switch had an effect when upstream removed it."""
     known.rename(
         "experimental-encryption-provider-config", "encryption-provider-config", "use --encryption-provider-config."
     )
@@ -58,7 +58,7 @@ def _removed(known: flags.FlagSet) -> None:
 
 @dataclass(slots=True)
 class Config:
-    """What the server runs with. `options` has the flags as given, for the parts that own them."""
+    """The server's configuration. `options` has the flags as given, for the parts that own them."""
 
     options: Options
     advertise_address: str
@@ -173,8 +173,8 @@ def _runtime_config(given: dict[str, str], faults: list[str]) -> frozenset[str]:
 
 
 def _default_address(bind_address: str) -> str:
-    """The address others reach this machine at: the bind address unless it is a loopback one, or the one the default
-    route leaves from.
+    """Return the address to advertise. It is the bind address, or the source address of the default route if the bind
+    address is a wildcard or loopback.
     """
     if bind_address not in ("", "0.0.0.0", "::", "::1") and not bind_address.startswith("127."):
         return bind_address

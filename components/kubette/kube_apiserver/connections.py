@@ -58,9 +58,9 @@ class Reply(NamedTuple):
 
 
 def authorities(ca_bundle: str | None) -> str:
-    """The PEM text of a `caBundle`.
+    """Return the PEM text of a `caBundle`.
 
-    OpenSSL takes only ASCII; what else there may be stands between the certificates.
+    OpenSSL accepts only ASCII. Other characters can occur only between the certificates, and are replaced.
     """
     return base64.b64decode(ca_bundle or "").decode("latin-1").encode("ascii", "replace").decode()
 
@@ -84,7 +84,7 @@ class Connections:
         return pool
 
     def context(self, server: ClientConfig) -> ssl.SSLContext:
-        """It verifies as Go does: any certificate of the bundle is a CA, and a common name is no name.
+        """Return a TLS context that verifies like Go: any certificate in the bundle is a CA; common names are ignored.
 
         Raises BadCredentials.
         """
@@ -101,7 +101,7 @@ class Connections:
     async def ask(
         self, server: ClientConfig, target: str, headers: Mapping[str, str], timeout_s: float, body: bytes | None = None
     ) -> Reply:
-        """A POST of `body`, without one a GET. Raises BadCredentials, Unreachable."""
+        """Send a POST with `body`, or a GET if there is no body. Raises BadCredentials or Unreachable."""
         pool = self._pool(server)
         pool.users += 1
         try:

@@ -1,6 +1,6 @@
-"""What the handlers share: the catalogue, the admission chain, the authorizer, the clock.
+"""Holds the objects that the handlers share: the catalogue, the admission chain, the authorizer and the clock.
 
-Built in `app.py`, read everywhere.
+They are built in `app.py` and read everywhere.
 """
 
 import asyncio
@@ -68,7 +68,7 @@ class Core:
 
     @property
     def resources(self) -> Snapshot:
-        """What is served now; it may be another after any await."""
+        """Return the current snapshot of served resources. It may be replaced during any await."""
         return self.catalogue.current
 
     def now(self) -> str:
@@ -108,7 +108,7 @@ class Call:
     reservation: Reservation | None = None  # of the write of a Service (`verbs/allocating.py`)
 
     def context(self) -> Context:
-        """What strategies may know of the request."""
+        """Return the facts about the request that strategies may use."""
         user = self.user
         return Context(
             now=self.core.now(),

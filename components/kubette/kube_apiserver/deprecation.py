@@ -1,6 +1,4 @@
-"""Pure: versions that are still served and on their way out: what clients are warned of (upstream's
-APILifecycleDeprecated).
-"""
+"""Pure: warns clients about deprecated versions that are still served (upstream's APILifecycleDeprecated)."""
 
 from kubette.api.kinds import Kind
 from kubette.apimachinery.gvk import GroupVersionKind
@@ -13,7 +11,7 @@ _DEPRECATED = {
 
 
 def warning(kind: Kind, minor: int) -> str:
-    """`v1 Endpoints is deprecated in v1.33+; use …`; empty for what is here to stay."""
+    """Return a warning like `v1 Endpoints is deprecated in v1.33+; use …`, or "" if the kind is not deprecated."""
     since, instead = _DEPRECATED.get(kind.gvk, (99, ""))
     if minor < since:
         return ""

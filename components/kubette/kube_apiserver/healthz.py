@@ -25,7 +25,7 @@ class Health:
         self._of_life = {name: check for name, check in checks.items() if name not in not_of_life}
 
     async def answer(self, path: str, query: Mapping[str, str], excluded: frozenset[str]) -> Answer:
-        """`/readyz` or `/readyz/etcd`."""
+        """Run the health checks for a path such as `/readyz` or `/readyz/etcd`."""
         endpoint, _, name = path.strip("/").partition("/")
         checks = {"readyz": {**self._checks, **self._readiness}, "livez": self._of_life}.get(endpoint, self._checks)
         if name:

@@ -61,7 +61,7 @@ class Identity:
     async def authenticate_token(
         self, request: Credentials, audiences: Sequence[str]
     ) -> tuple[UserInfo | None, list[str]]:
-        """Who a token belongs to, and which of the audiences it is meant for (TokenReview). Raises Unauthorized."""
+        """Return a token's user and the audiences for which it is valid (TokenReview). Raises Unauthorized."""
         refusals: list[str] = []
         try:
             user, shared = await self._authenticate_locally(request, audiences)
@@ -116,7 +116,7 @@ class Identity:
 def build(
     options: Options, lister: Lister, lifetimes: Histogram | None = None, registry: Registry | None = None
 ) -> Identity:
-    """`lifetimes` is told how long each client's certificate still holds. Raises StartupError."""
+    """Build the Identity. `lifetimes` records each client certificate's remaining lifetime. Raises StartupError."""
     try:
         return _build(options, lister, lifetimes, registry or Registry())
     except ConfigError as error:
@@ -202,7 +202,7 @@ def _build(options: Options, lister: Lister, lifetimes: Histogram | None, regist
 def _with_anonymous(
     known: Sequence[Authenticator], options: Options, configured: dict[str, Any] | None
 ) -> authenticators.Union:
-    """`configured` is the field `anonymous` of --authentication-config."""
+    """Add anonymous access where it is enabled. `configured` is the field `anonymous` of --authentication-config."""
     if configured is not None:
         paths = {condition.get("path", "") for condition in configured.get("conditions", ())}
         return authenticators.Union(known, anonymous=configured.get("enabled", False), anonymous_paths=paths)

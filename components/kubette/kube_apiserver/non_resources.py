@@ -22,7 +22,7 @@ JSON_INDENTED = orjson.OPT_INDENT_2
 
 
 class Delegate(Protocol):
-    """Who answers for group-versions that are not ours (the aggregator)."""
+    """Handles requests for the group-versions of other servers. The aggregator implements it."""
 
     async def forward(
         self, request: web.BaseRequest, group: str, version: str, user: UserInfo
@@ -39,7 +39,7 @@ class NonResources:
         self._delegate = delegate
 
     async def answer(self, request: web.BaseRequest, info: RequestInfo, user: UserInfo) -> Answer | web.StreamResponse:
-        """The response to a path, 404 for one that nobody knows."""
+        """Return the response for a non-resource path, or 404 if the path is unknown."""
         path = info.path
         first, *rest = path.strip("/").split("/")
         if first in ("healthz", "livez", "readyz"):
@@ -66,7 +66,7 @@ class NonResources:
     async def unknown_resource(
         self, request: web.BaseRequest, info: RequestInfo, user: UserInfo
     ) -> Answer | web.StreamResponse:
-        """A resource that is not ours: another server's, or nobody's."""
+        """Forward a request for an unknown resource to its aggregated server, or respond with 404."""
         if self._core.resources.remote(info.group, info.version) is not None:
             return await self._delegate.forward(request, info.group, info.version, user)
         if not self._core.resources.is_built_in(info.group, info.version):
@@ -74,7 +74,7 @@ class NonResources:
         raise status.path_not_found()
 
     def paths(self) -> list[str]:
-        """What `/` lists."""
+        """Return the paths that `/` lists."""
         out = ["/.well-known/openid-configuration", "/api", "/api/v1", "/apis", "/apis/"]
         for group, versions in self._core.resources.discovery.groups.items():
             if group:

@@ -42,9 +42,7 @@ class RequestInfo:
 
 
 def is_true(text: str | None) -> bool:
-    """A boolean query parameter as upstream's conversion reads it:
-    absent, "false" and "0" are false, all else is true.
-    """
+    """Parse a boolean query parameter as upstream does: absent, "false" and "0" are false, and all else is true."""
     return text is not None and text.lower() not in ("false", "0")
 
 
@@ -109,7 +107,7 @@ def _collection_verb(verb: str, name: str, query: Mapping[str, str]) -> str:
 
 
 def has_selectors(info: RequestInfo) -> bool:
-    """Whether authorizers may rely on the selectors of the query. They may not under the old `/watch/` prefix."""
+    """Return whether authorizers may rely on the query's selectors. They may not under the old `/watch/` prefix."""
     if info.verb not in ("list", "watch", "deletecollection") or not info.is_resource:
         return False
     first_step = info.path.strip("/").split("/")[3 if info.prefix == "apis" else 2]
@@ -117,9 +115,9 @@ def has_selectors(info: RequestInfo) -> bool:
 
 
 def authorized_name(info: RequestInfo, query: Mapping[str, str]) -> str:
-    """The name that authorization is asked about: a list or watch of one object by its name is about that object.
+    """Return the object name to authorize. A list or watch that selects one name counts as a request for that object.
 
-    So a kubelet may follow the one ConfigMap that its pod refers to, and no other.
+    This lets a kubelet watch the one ConfigMap that its pod refers to, and no other.
     """
     if info.name or info.verb not in ("list", "watch", "deletecollection"):
         return info.name

@@ -1,5 +1,5 @@
-"""What `/metrics` tells of requests and objects, under the names, labels and buckets that upstream's dashboards and
-alerts ask for.
+"""Records metrics of requests and objects, with the names, labels and buckets that upstream's dashboards and alerts
+expect.
 """
 
 from collections.abc import Iterator, Mapping
@@ -38,7 +38,7 @@ _TERMINATED = frozenset({429, 504})
 
 
 def certificate_lifetimes(registry: Registry) -> Histogram:
-    """Where authentication tells how long each client's certificate still holds."""
+    """Return the histogram in which authentication records the remaining lifetime of client certificates."""
     return registry.histogram(
         "apiserver_client_certificate_expiration_seconds",
         "[ALPHA] Distribution of the remaining lifetime on the certificate used to authenticate a request.",

@@ -75,7 +75,7 @@ def _resource_key(kind: Kind) -> str:
 
 
 def _normalized(key: str) -> str:
-    """The core group may be written as `v1`, `/v1` or `api/v1`."""
+    """Normalize a key, in which the core group may be written as `v1`, `/v1` or `api/v1`."""
     if key == "api/v1" or key.startswith("api/v1/"):
         return key.removeprefix("api/")
     return key.removeprefix("/")

@@ -64,7 +64,7 @@ QUEUE_S_MAX = 60.0
 
 @dataclass(slots=True)
 class _Progress:
-    """What the stages of a request have found out, for its response and its metrics."""
+    """The state that the stages of a request collect for its response and its metrics."""
 
     audit_id: str
     trail: Trail = UNRECORDED
@@ -289,10 +289,10 @@ class Server:
         return await handler(call)
 
     def _may_be_behind(self, info: RequestInfo, custom: Serving) -> bool:
-        """Whether the response might deny a custom resource that exists: one established through another server a
+        """Return whether this server might not yet know a custom resource that was established through another server a
         moment ago, or before this one started.
 
-        The garbage collector would take that for the absence of its objects.
+        The garbage collector would conclude from the response that the resource's objects do not exist.
         """
         if not info.is_resource:
             return not custom.has_synced and info.path.startswith(("/apis", "/openapi"))
@@ -341,9 +341,9 @@ class Server:
 
 
 def _as_text(request: web.BaseRequest) -> web.BaseRequest:
-    """With U+FFFD for bytes of its head that are no UTF-8.
+    """Return the request with invalid UTF-8 in its URL and headers replaced by U+FFFD.
 
-    They could not be written to the audit log, and a request would go unrecorded.
+    Such bytes could not be written to the audit log, and the request would go unrecorded.
     """
     if "".join((request.path_qs, *request.headers.keys(), *request.headers.values())).isascii():
         return request
@@ -356,7 +356,7 @@ def _as_text(request: web.BaseRequest) -> web.BaseRequest:
 
 
 def attributes(request: web.BaseRequest, info: RequestInfo, user: UserInfo) -> AuthzAttributes:
-    """What the request asks for, as authorizers and the audit policy see it."""
+    """Return the attributes of a request for the authorizers and the audit policy."""
     name = request_info.authorized_name(info, request.query)
     has_selectors = request_info.has_selectors(info)
     return AuthzAttributes(

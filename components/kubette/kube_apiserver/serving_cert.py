@@ -1,4 +1,4 @@
-"""The certificate of a server that was given none: self-signed, kept in --cert-dir (upstream's
+"""Keeps a self-signed certificate in --cert-dir for a server that was given none (upstream's
 MaybeDefaultWithSelfSignedCerts).
 """
 
@@ -10,7 +10,7 @@ from kubette.stdx import files
 
 
 def ensure(cert_dir: str, hosts: Sequence[str]) -> tuple[str, str]:
-    """(certificate file, key file) of `apiserver` in the directory, made if they are not there."""
+    """Return the paths of the `apiserver` certificate and key in the directory, creating the files if necessary."""
     directory = Path(cert_dir)
     cert = directory / "apiserver.crt"
     key = directory / "apiserver.key"

@@ -68,7 +68,7 @@ class Expression(NamedTuple):
 
 
 def _of_variable(found: Type) -> Type:
-    """A variable keeps what JSON could say of its type."""
+    """Return the type of a variable, in which a type that JSON cannot express becomes `dyn`."""
     if found.name in ("list", "map"):
         return Type(found.name, tuple(map(_of_variable, found.params)))
     return DYN if found.find_field or "." in found.name or found.name in (OPTIONAL, "type") else found
@@ -76,7 +76,7 @@ def _of_variable(found: Type) -> Type:
 
 @dataclass(slots=True)
 class Compiler:
-    """For the expressions of one webhook or policy."""
+    """Compiles the expressions of one webhook or policy."""
 
     params: Type | None = None
     has_variables: bool = False
@@ -86,7 +86,7 @@ class Compiler:
     variables: dict[str, Expression] = field(default_factory=dict)
 
     def compile(self, text: str, *results: Type, has_authorizer: bool = True, has_patches: bool = False) -> Expression:
-        """`results` are the types that it may have; none means any."""
+        """Compile an expression. `results` are its allowed types; if there are none, any type is allowed."""
         names = {"object": self.object, "oldObject": self.object, "request": _REQUEST, "namespaceObject": _NAMESPACE}
         if self.params:
             names["params"] = self.params
@@ -126,6 +126,6 @@ class Compiler:
         )
 
     def define(self, name: str, text: str) -> Expression:
-        """A variable, for all that is compiled after it."""
+        """Compile a variable, and make it available to the expressions that are compiled after it."""
         self.variables[name] = self.compile(text)
         return self.variables[name]

@@ -1,6 +1,4 @@
-"""Pure: the type of each part of an expression, the overloads that a call may mean, and what cannot be right, in
-cel-go's words.
-"""
+"""Pure: infers the types in an expression and the possible overloads of its calls, and reports errors like cel-go."""
 
 from collections.abc import Mapping
 from dataclasses import dataclass, field
@@ -28,7 +26,7 @@ _NAMED_TYPES = {
 
 @dataclass(frozen=True, slots=True)
 class Environment:
-    """What an expression may name."""
+    """The variables and features that an expression may use."""
 
     variables: Scope
     minor: int = NEWEST_MINOR  # the release whose libraries it may use
@@ -38,7 +36,7 @@ class Environment:
 
 
 def usable_minor(minor: int, is_stored: bool) -> int:
-    """A new expression may use only what the release before has too, so that a cluster can be rolled back."""
+    """Return the release whose features are usable. A new expression gets the previous one, to allow a rollback."""
     return NEWEST_MINOR if is_stored else minor - 1
 
 

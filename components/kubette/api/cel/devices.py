@@ -52,7 +52,7 @@ def _compile(expression: str) -> Program:
 
 
 def matches(expression: str, driver: str, device: k8s.Device) -> bool:
-    """`device` is an entry of a ResourceSlice. Raises SelectorError."""
+    """Return whether a CEL selector matches `device`, an entry of a ResourceSlice. Raises SelectorError."""
     try:
         outcome = _compile(expression).run({"device": _variable(driver, device)})
     except Unusable as error:

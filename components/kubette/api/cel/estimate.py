@@ -40,9 +40,7 @@ _Scope = Mapping[str, _Worst]
 
 
 def worst_cost(checked: Checked, root: Type, root_name: str = "") -> int:
-    """Without a name every path is taken to begin at `root`, whatever it begins with: so it is in the rules of a
-    schema.
-    """
+    """Estimate the worst-case cost. Without `root_name`, every path starts at `root`, as in the rules of a schema."""
     return _Estimate(checked, root, root_name).node(checked.tree, {}).cost
 
 

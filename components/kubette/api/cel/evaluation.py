@@ -33,9 +33,7 @@ _CONVERSIONS = frozenset({"bool", "bytes", "double", "duration", "dyn", "int", "
 
 
 class Frame:
-    """One run. Each variable of a loop has a key of its own among the variables, so that nothing has to be restored
-    after it.
-    """
+    """The state of one evaluation. Each loop variable has its own key, so nothing needs restoring after a loop."""
 
     __slots__ = ("cost", "variables")
 
@@ -125,7 +123,7 @@ def _bind(slot: object, value: Step, body: Step) -> Step:
 
 
 def _refunded(frame: Frame, found: Any) -> Any:
-    """An optional step to what is not there is free."""
+    """Refund the cost of an optional access that found nothing."""
     frame.cost -= found is NONE
     return found
 
@@ -252,7 +250,7 @@ def _equality(wanted: bool, left: Run, right: Run) -> Run:
 
 
 def _dispatch(overloads: list[Overload], args: list[Run]) -> Run:
-    """By the values, whatever the checker has found: where a schema allows null, a `string` may be none."""
+    """Choose overloads by runtime values instead of checked types, because a nullable `string` may be null."""
     chosen: dict[tuple[type, ...], Overload] = {}
 
     def run(frame: Frame) -> object:

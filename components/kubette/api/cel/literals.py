@@ -1,5 +1,5 @@
-"""Pure: what is refused in an expression whose types are right: lists of mixed types, and patterns, times and templates
-that cannot be read.
+"""Pure: finds invalid literals in a well-typed expression: lists of mixed types, and patterns, times and templates that
+cannot be parsed.
 """
 
 from collections.abc import Iterator

@@ -15,9 +15,8 @@ _SYNONYMS = {"existsOne": "exists_one", "transformList": "map", "filter": "map"}
 
 
 def expand(text: str, tree: Node, minor: int, has_bind: bool) -> Node:
-    """A new tree, whose loops are all, exists, exists_one, map, transformMap and transformMapEntry.
-
-    Raises CompileError.
+    """Expand the macros into a new tree, whose loops are all, exists, exists_one, map, transformMap and
+    transformMapEntry. Raises CompileError.
     """
     expansion = _Expansion(minor, has_bind)
     expanded = expansion.node(tree)

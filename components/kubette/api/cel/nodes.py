@@ -55,7 +55,7 @@ class Call(Node):
 
 @dataclass(eq=False, slots=True)
 class Entry:
-    """Of a list (no key), a map, or an object (the field's name as a literal)."""
+    """An entry of a list (without a key), of a map, or of an object (whose key is the field's name as a literal)."""
 
     key: Node | None
     value: Node
@@ -90,7 +90,7 @@ class Bind(Node):
 
 
 class CompileError(Exception):
-    """What is wrong with an expression, each issue with its line and a mark under the place."""
+    """Lists the issues in an expression, each with its source line and a mark under its position."""
 
     def __init__(self, text: str, issues: Iterable[tuple[int, str]]) -> None:
         self.issues = found = sorted(issues, key=lambda issue: issue[0])
@@ -117,7 +117,7 @@ def _pointing(text: str, at: int, message: str) -> str:
 
 
 def qualified_name(node: Node) -> str:
-    """`a.b.c`, or nothing if it is more than names and dots."""
+    """Return a dotted name such as `a.b.c`, or an empty string if the node is anything else."""
     if isinstance(node, Name):
         return node.name
     if (

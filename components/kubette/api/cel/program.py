@@ -52,7 +52,7 @@ class Program:
 
 
 def field_error(path: str, text: str, problem: str) -> FieldError:
-    """For what `Unusable` has said. A constant that cannot be computed is, to upstream, its own fault."""
+    """Turn an `Unusable` message into a field error. As upstream, an uncomputable constant is an internal error."""
     return (
         FieldError("Internal error", path, None, problem)
         if problem.startswith("program instantiation")
@@ -61,6 +61,6 @@ def field_error(path: str, text: str, problem: str) -> FieldError:
 
 
 def as_message(value: object) -> str:
-    """What a messageExpression has given, if it is one line of bearable length."""
+    """Return the result of a messageExpression if it is one line within the size limit, or else an empty string."""
     text = value.strip() if isinstance(value, str) else ""
     return "" if "\n" in text or len(text.encode()) > _MESSAGE_BYTES_MAX else text

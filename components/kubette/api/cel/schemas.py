@@ -1,6 +1,4 @@
-"""Pure: what an OpenAPI schema means to an expression: the type of a value, how large it can be, and the value as the
-expression sees it.
-"""
+"""Pure: derives from an OpenAPI schema a value's CEL type, its maximum size and its conversion to CEL."""
 
 import base64
 import re
@@ -27,7 +25,7 @@ _TEXT = {"type": "string"}
 
 
 def values_schema(schema: Schema) -> Schema | None:
-    """Of a map."""
+    """Return the schema of a map's values, or None if there is none."""
     found = schema.get("additionalProperties")
     return found if isinstance(found, Mapping) else None
 
@@ -42,7 +40,7 @@ def list_keys(schema: Schema) -> list[str]:
 
 
 def properties(schema: Schema, is_resource: bool = False) -> Mapping[str, Schema]:
-    """Of a resource an expression always knows what it is and what it is called."""
+    """Return a schema's properties. A resource always has apiVersion, kind, and metadata's name and generateName."""
     declared: Mapping[str, Schema] = schema.get("properties") or {}
     if not is_resource and not schema.get("x-kubernetes-embedded-resource"):
         return declared
@@ -66,7 +64,7 @@ def unescaped(name: str) -> str:
 
 
 def bytes_min(schema: Schema) -> int:
-    """Of the shortest value in JSON: it says how many fit into a request."""
+    """Return the size of the shortest valid JSON value, which bounds how many values fit into a request."""
     match schema.get("type"):
         case "boolean":
             return 4
@@ -88,9 +86,9 @@ def _limit(schema: Schema, keyword: str, otherwise: int, factor: int = 1) -> int
 
 
 def type_of(schema: Schema, name: str, is_resource: bool = False) -> Type | None:
-    """None for a value that may be anything: expressions do not see it.
+    """Return a schema's CEL type, or None for an untyped value, which expressions cannot see.
 
-    The fields of an object are looked at when they are named.
+    The fields of an object are resolved only when they are named.
     """
     if schema.get("x-kubernetes-int-or-string"):
         return Type("dyn", size_max=_limit(schema, "maxLength", _CONTENT_BYTES_MAX, 4))
@@ -162,8 +160,8 @@ _FORMATS: dict[str, Reader] = {
 
 
 def _only(kind: type, read: Reader) -> Reader:
-    """What does not keep to the schema, as an old object may not, stays as it is: it fails the rule that computes with
-    it, and no other.
+    """Wrap a reader to leave a value that violates the schema unchanged. An old object may have such a value, which
+    then fails only the rules that use it.
     """
 
     def run(value: Any) -> Any:
@@ -176,7 +174,7 @@ def _only(kind: type, read: Reader) -> Reader:
 
 
 def reader(schema: Schema) -> Reader | None:
-    """From JSON to what the expression sees; None where that is the same, as it is for most."""
+    """Return a function that converts JSON to the CEL value, or None in the usual case that they are the same."""
     match schema.get("type"):
         case "number":
             return _only(int, float)

@@ -28,7 +28,7 @@ class Type:
 
     @property
     def full_name(self) -> str:
-        """As everything but the checker writes it."""
+        """Return the type's name as it is written everywhere except in the checker."""
         name = _FULL_NAMES.get(self.name, self.name)
         return f"{name}({', '.join(one.full_name for one in self.params)})" if self.params else name
 
@@ -99,7 +99,7 @@ def _covers(one: Type, other: Type) -> bool:
 
 
 class Bindings:
-    """What the type variables of one expression have turned out to be."""
+    """The types inferred for the type variables of one expression."""
 
     def __init__(self) -> None:
         self._bound: dict[str, Type] = {}
@@ -111,7 +111,7 @@ class Bindings:
         return Type(f"_var{self._count - 1}")
 
     def renamed(self, generic: Type, names: dict[str, Type]) -> Type:
-        """With variables that nothing else has; `names` remembers them for the other types of the same signature."""
+        """Return the type with fresh type variables. `names` keeps them for the other types of the same signature."""
         if generic.is_variable:
             return names.get(generic.name) or names.setdefault(generic.name, self.fresh())
         return (

@@ -54,9 +54,7 @@ NONE = Optional(None, has_value=False)
 
 
 class UnorderedList(list[Any]):
-    """Of x-kubernetes-list-type `map`, or without keys `set`:
-    order does not count when it is compared, and `+` merges.
-    """
+    """A list of x-kubernetes-list-type `map`, or `set` if it has no keys. Comparison ignores order, and `+` merges."""
 
     cel_type = "list"
 
@@ -69,7 +67,7 @@ class UnorderedList(list[Any]):
 
 
 def identity(item: Any, keys: list[str]) -> str:
-    """What tells an item from the others of its list."""
+    """Return a string that identifies an item within its list."""
     if keys and isinstance(item, dict):
         return repr([item.get(key) for key in keys])
     return (
@@ -138,7 +136,7 @@ def is_key(value: object) -> bool:
 
 
 def size_of(value: Any) -> int:
-    """As costs count it."""
+    """Return the size of a value for the calculation of costs."""
     if isinstance(value, (str, list, dict, bytes)):
         return len(value)
     return size_of(value.value) if isinstance(value, Optional) else 1

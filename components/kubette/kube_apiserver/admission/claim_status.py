@@ -69,7 +69,7 @@ def _binding(claim: k8s.ResourceClaim) -> list[object]:
 
 
 def _changed_drivers(new: k8s.ResourceClaim, old: k8s.ResourceClaim) -> list[str]:
-    """A claim that is deallocated loses the status of its devices without asking."""
+    """Return the drivers whose device status changed. Deallocating a claim drops that status without a check."""
     if device_claims.allocation(new) is None:
         return []
     before = get_in(old, "status", "devices") or []

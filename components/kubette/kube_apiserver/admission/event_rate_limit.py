@@ -1,4 +1,4 @@
-"""EventRateLimit: how many events a server, a namespace, a user or a source may write (upstream:
+"""EventRateLimit limits the rate of events per server, namespace, user or source (upstream:
 plugin/pkg/admission/eventratelimit).
 """
 

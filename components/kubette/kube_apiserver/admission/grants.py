@@ -77,8 +77,8 @@ class EscalationCheck(Plugin):
 
 
 class OwnerReferencesPermissionEnforcement(Plugin):
-    """Who makes an object go with another, or keep another, needs the right to delete the one and to finalize the
-    other.
+    """Changing an object's owners needs permission to delete it. Blocking an owner's deletion needs permission to
+    update that owner's finalizers.
     """
 
     name = "OwnerReferencesPermissionEnforcement"
@@ -150,7 +150,7 @@ async def _may(authorizer: Authorizer, attrs: AdmissionAttributes, verb: str, si
 
 
 class _OfSigner(Plugin):
-    """Who writes a subresource of a signing request needs a verb on its signer."""
+    """Requires a verb on the signer from a user who writes a subresource of a signing request."""
 
     subresource = ""
     verb = ""
@@ -207,7 +207,7 @@ class ClusterTrustBundleAttest(_OfSigner):
         return attrs.resource == "clustertrustbundles" and attrs.group == _CERTIFICATES and attrs.object is not None
 
     async def validate(self, attrs: AdmissionAttributes[k8s.ClusterTrustBundle]) -> None:
-        """The garbage collector, which changes owners and finalizers, attests nothing."""
+        """Require permission to attest. Changes to owners and finalizers, as by the garbage collector, need none."""
         new = _spec_labels_and_annotations(attrs.object or {})
         old = _spec_labels_and_annotations(attrs.old_object or {})
         signer = get_in(attrs.object, "spec", "signerName")

@@ -155,7 +155,7 @@ class Chain:
         self._validating = tuple(p for p in self.plugins if type(p).validate is not Plugin.validate)
 
     async def admit(self, attrs: AdmissionAttributes) -> None:
-        """What a webhook or a policy has added, a container for instance, is shown to every plugin once more."""
+        """Run the mutating plugins. Run them again if a webhook or policy made a change, such as adding a container."""
         await self._round(attrs)
         if attrs.reinvocations and any(one.has_changed for one in attrs.reinvocations.values()):
             await self._round(attrs)
@@ -172,6 +172,6 @@ class Chain:
 
 
 def forbidden(attrs: AdmissionAttributes, reason: str) -> ApiError:
-    """`pods "web" is forbidden: <reason>`, 403."""
+    """Return a 403 error in the form `pods "web" is forbidden: <reason>`."""
     name = attrs.name or get_in(attrs.object or {}, "metadata", "generateName", default="")
     return status.forbidden(f"{attrs.resource}.{attrs.group}" if attrs.group else attrs.resource, name, reason)

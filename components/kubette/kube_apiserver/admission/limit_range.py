@@ -1,4 +1,4 @@
-"""Pure: what a LimitRange gives to the containers of a pod, and what it has against a pod or a claim (upstream:
+"""Pure: applies a LimitRange's defaults to a pod's containers, and checks pods and claims against its limits (upstream:
 plugin/pkg/admission/limitranger).
 """
 
@@ -64,7 +64,7 @@ def of_pod(pod: k8s.Pod, items: Iterable[k8s.LimitRangeItem]) -> list[str]:
 
 
 def of_claim(claim: k8s.PersistentVolumeClaim, items: Iterable[k8s.LimitRangeItem]) -> list[str]:
-    """A claim has requests only: its size."""
+    """Return the limits that a claim violates. A claim has only requests, which give its size."""
     requests = pod_resources.amounts(get_in(claim, "spec", "resources", "requests"))
     found: list[str] = []
     for item in items:

@@ -13,7 +13,7 @@ GROUP = "admissionregistration.k8s.io"
 
 
 def is_exempt(attrs: AdmissionAttributes) -> bool:
-    """What configures admission is not subject to it, so that a mistake can always be undone."""
+    """Return whether the request configures admission. It is then exempt, so that a mistake can always be undone."""
     return attrs.group == GROUP
 
 
@@ -38,7 +38,7 @@ def by_rules(
 
 
 def by_object(attrs: AdmissionAttributes, selector: k8s.LabelSelector | None) -> bool:
-    """An `objectSelector` selects the object as it is or as it was. The options of a CONNECT cannot have labels."""
+    """Return whether an `objectSelector` matches the new or old object. The options of a CONNECT cannot have labels."""
     if not selector:
         return True
     wanted = selectors.from_label_selector(selector)

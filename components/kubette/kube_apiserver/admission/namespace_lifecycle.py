@@ -11,7 +11,7 @@ class NamespaceLifecycle(ListerPlugin):
     name = "NamespaceLifecycle"
 
     async def admit(self, attrs: AdmissionAttributes) -> None:
-        """It changes nothing, but comes before all that would do something for a request that is in vain."""
+        """Check the namespace. This changes nothing, but runs first so that no plugin acts on a doomed request."""
         if attrs.resource == "namespaces" and not attrs.group:
             if attrs.operation is Operation.delete and attrs.name in _IMMORTAL:
                 raise forbidden(attrs, "this namespace may not be deleted")

@@ -1,4 +1,4 @@
-"""NodeRestriction and TaintNodesByCondition: what a kubelet may write (upstream:
+"""NodeRestriction limits what a kubelet may write, and TaintNodesByCondition taints new nodes (upstream:
 plugin/pkg/admission/noderestriction).
 """
 

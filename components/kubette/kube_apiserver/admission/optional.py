@@ -25,7 +25,7 @@ class AlwaysAdmit(Plugin):
 
 
 class AlwaysDeny(Plugin):
-    """For tests of what happens then."""
+    """Denies every request. It is meant for tests."""
 
     name = "AlwaysDeny"
 
@@ -34,7 +34,7 @@ class AlwaysDeny(Plugin):
 
 
 class AlwaysPullImages(Plugin):
-    """Who may not pull an image may not run it either, though it is on the node."""
+    """Forces image pulls, so that a user who may not pull an image cannot run the node's cached copy."""
 
     name = "AlwaysPullImages"
 
@@ -138,7 +138,7 @@ class NamespaceAutoProvision(Plugin):
 
 
 class NamespaceExists(ListerPlugin):
-    """Nothing is written in a namespace that is not there; NamespaceLifecycle asks only for what is new."""
+    """Refuses every write in a namespace that does not exist. NamespaceLifecycle checks only new objects."""
 
     name = "NamespaceExists"
 

@@ -1,4 +1,4 @@
-"""PodTolerationRestriction: which taints the pods of a namespace may tolerate, by its annotations (upstream:
+"""PodTolerationRestriction limits the tolerations of pods according to their namespace's annotations (upstream:
 plugin/pkg/admission/podtolerationrestriction).
 """
 

@@ -1,4 +1,4 @@
-"""What admission adds to Pods: service account and its token volume, priority, tolerations of an unreachable node."""
+"""Adds to Pods a service account and its token volume, a priority, and tolerations for an unreachable node."""
 
 import random
 from collections.abc import Iterator
@@ -25,7 +25,7 @@ def is_mirror(pod: k8s.Pod) -> bool:
 
 
 class OnPodCreate(Plugin):
-    """What is decided once, when a pod is made."""
+    """The base of plugins that act only when a pod is created."""
 
     def handles(self, attrs: AdmissionAttributes) -> bool:
         return attrs.creates("", "pods")
@@ -194,8 +194,8 @@ class Priority(ListerPlugin):
 
 
 class DefaultTolerationSeconds(Plugin):
-    """A Pod stays for a while on a node that is not ready or unreachable, unless it says otherwise; also one whose
-    tolerations are changed.
+    """Lets a Pod stay for a while on a node that is not ready or unreachable, unless the Pod says otherwise. This also
+    applies when its tolerations are updated.
     """
 
     name = "DefaultTolerationSeconds"

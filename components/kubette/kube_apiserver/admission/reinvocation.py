@@ -8,7 +8,7 @@ from kubette.apimachinery.validation import copy
 
 @dataclass(slots=True)
 class Reinvocation:
-    """Of one plugin, about its webhooks or policies, during one admission."""
+    """Tracks which of one plugin's webhooks or policies must be invoked again during one admission."""
 
     has_changed: bool = False  # then the whole chain has a second round
     round: int = -1
@@ -17,7 +17,7 @@ class Reinvocation:
     _left: object = None
 
     def begin(self, obj: object) -> None:
-        """The plugin's turn has come; others may have changed what it left."""
+        """Start the plugin's next round, noting whether other plugins have changed the object since its last one."""
         self.round += 1
         if self.round and obj != self._left:
             self._due |= self._willing

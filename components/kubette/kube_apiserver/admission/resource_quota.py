@@ -207,7 +207,7 @@ class ResourceQuota(Plugin):
 
 @dataclass(slots=True, eq=False)
 class Charge:
-    """What one write takes, by the names of the quotas it falls under."""
+    """The amounts that one write consumes, by the name of each quota that covers it."""
 
     attrs: AdmissionAttributes
     amounts: dict[str, Amounts]
@@ -239,7 +239,7 @@ def _has_deadline(pod: k8s.Pod | None) -> bool:
 
 
 def _growth(before: Amounts, after: Amounts) -> Amounts:
-    """What shrinks is left out. The quota controller gives it back when the change is stored."""
+    """Return the amounts that grew. The quota controller releases those that shrank when the change is stored."""
     changes = {name: amount - before.get(name, quantity.zero()) for name, amount in after.items()}
     return {name: change for name, change in changes.items() if change.nanos > 0}
 

@@ -1,6 +1,4 @@
-"""Pure: a RuleWithOperations, by which webhooks and policies say which requests concern them: defaults, validation,
-meaning.
-"""
+"""Pure: defaults, validates and matches a RuleWithOperations, by which webhooks and policies select requests."""
 
 from collections.abc import Mapping, Sequence
 from typing import Any, Literal

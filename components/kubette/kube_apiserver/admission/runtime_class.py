@@ -1,4 +1,4 @@
-"""RuntimeClass: what running a pod in a certain way costs, and where it can be done (upstream:
+"""The RuntimeClass plugin applies a class's overhead and scheduling constraints to a pod (upstream:
 plugin/pkg/admission/runtimeclass).
 """
 

@@ -1,5 +1,5 @@
-"""DefaultStorageClass, PersistentVolumeClaimResize and StorageObjectInUseProtection:
-claims, volumes and their classes.
+"""The plugins DefaultStorageClass, PersistentVolumeClaimResize and StorageObjectInUseProtection admit claims, volumes
+and their classes.
 """
 
 from kubette.apimachinery import k8s, quantity

@@ -1,4 +1,4 @@
-"""PodTopologyLabels: a pod knows the zone and region of its node by its own labels (upstream:
+"""PodTopologyLabels labels a pod with the zone and region of its node (upstream:
 plugin/pkg/admission/podtopologylabels).
 """
 
@@ -9,7 +9,7 @@ LABELS = ("topology.kubernetes.io/region", "topology.kubernetes.io/zone")
 
 
 class PodTopologyLabels(ListerPlugin):
-    """Of a pod that is made for a node, and of a Binding, whose labels become the pod's."""
+    """Labels a pod that is created with a node name, or a Binding, whose labels are copied to the pod."""
 
     name = "PodTopologyLabels"
 

@@ -1,1 +1,1 @@
-"""What exists once in the cluster and is handed out: Service addresses and node ports."""
+"""Allocates values that must be unique in the cluster: Service addresses and node ports."""

@@ -1,4 +1,4 @@
-"""Pure: what a Service needs to be given, keeps, and gives back (upstream:
+"""Pure: decides which addresses and node ports a Service needs, keeps and releases (upstream:
 pkg/registry/core/service/storage/alloc.go).
 """
 
@@ -27,7 +27,7 @@ def addresses(service: k8s.Service | None) -> list[str]:
 
 
 def node_ports(service: k8s.Service | None) -> list[int]:
-    """The node ports a Service holds; TCP and UDP may share one."""
+    """Return the node ports a Service holds; TCP and UDP may share one."""
     if service is None or service.get("spec", {}).get("type") not in ("NodePort", "LoadBalancer"):
         return []
     ports = [p["nodePort"] for p in service["spec"].get("ports") or () if p.get("nodePort")]
@@ -43,7 +43,7 @@ def wants_address(service: k8s.Service) -> bool:
 
 
 def keep_allocated(service: k8s.Service, old: k8s.Service) -> None:
-    """An update that leaves an allocated field out keeps its value, as `kubectl replace` of an old manifest expects."""
+    """Keep the allocated fields that an update omits, as `kubectl replace` with an old manifest expects."""
     spec = service["spec"]
     old_spec = old["spec"]
     if "ExternalName" not in (spec.get("type"), old_spec.get("type")):
@@ -65,7 +65,7 @@ def keep_allocated(service: k8s.Service, old: k8s.Service) -> None:
 
 
 def drop_unneeded(service: k8s.Service) -> None:
-    """A type that has no node ports or address must not show any."""
+    """Remove the cluster IPs from a Service of type ExternalName."""
     spec = service["spec"]
     if spec.get("type") == "ExternalName":
         spec.pop("clusterIP", None)
@@ -84,7 +84,7 @@ def missing_node_ports(service: k8s.Service) -> list[k8s.ServicePort]:
 
 
 def share_node_ports(service: k8s.Service) -> None:
-    """One port for TCP and UDP has one node port for both."""
+    """Give the TCP and UDP entries of one port the same node port."""
     ports = service["spec"].get("ports") or ()
     if service["spec"].get("type") in ("NodePort", "LoadBalancer"):
         held = {(p["port"], p.get("protocol", "TCP")): p["nodePort"] for p in ports if p.get("nodePort")}

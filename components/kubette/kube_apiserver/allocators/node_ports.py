@@ -1,5 +1,5 @@
-"""Node ports, shared by all API servers through etcd: bits of the RangeAllocation `/registry/ranges/servicenodeports`,
-changed by compare-and-swap, as upstream keeps them.
+"""Allocates node ports, which all API servers share through etcd. As upstream, they are bits of the RangeAllocation
+`/registry/ranges/servicenodeports`, changed by compare-and-swap.
 """
 
 import base64

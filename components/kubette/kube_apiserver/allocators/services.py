@@ -1,7 +1,6 @@
-"""What the write of a Service takes and gives back. It takes before the Service is validated and stored, and gives back
-afterwards.
+"""Allocates addresses and ports before a Service is validated and stored, and releases unused ones afterwards.
 
-What the death of a server or of etcd leaves half done is for `bootstrap/service_repair.py`.
+`bootstrap/service_repair.py` repairs what a crash of a server or of etcd leaves half done.
 """
 
 import asyncio
@@ -23,7 +22,7 @@ T = TypeVar("T")
 
 
 class Reservation:
-    """Of one write, which begins anew when another has changed the Service meanwhile."""
+    """The allocations of one write, which starts again if another write has changed the Service meanwhile."""
 
     def __init__(self, addresses: Addresses, ports: NodePorts) -> None:
         self._addresses = addresses
@@ -76,7 +75,7 @@ class Reservation:
         await self._release(self._given_up)
 
     async def _release(self, holdings: Holdings) -> None:
-        """The response to the client is that of the write, however this goes."""
+        """Release addresses and ports. A failure is only logged, since the client gets the result of the write."""
         try:
             for address in holdings.addresses:
                 await self._addresses.release(address)
@@ -98,7 +97,7 @@ class ServiceAllocators:
         self._writes = Scope(report=lambda _: None)  # a failure is for the client that asked, if that still waits
 
     async def write(self, work: Callable[[Reservation], Awaitable[T]], dry_run: bool) -> T:
-        """It goes on when its client hangs up: what became of a call to etcd that was broken off, nobody knows."""
+        """Run the write even if its client disconnects, because a cancelled etcd call has an unknown outcome."""
         done: T = await asyncio.shield(self._writes.start(self._write(work, dry_run), "service-write"))
         return done
 

@@ -192,7 +192,7 @@ class Auditor:
         is_long_running: bool,
         is_known: bool = True,
     ) -> Trail:
-        """The trail of a request, its first stage written.
+        """Start the trail of a request and write its first stage.
 
         Raises InternalError when that fails and the mode is strict.
         """
@@ -248,7 +248,7 @@ class Auditor:
 
 
 class RecordedTrail(Trail):
-    """What is known so far of one request."""
+    """Collects the audit record of one request."""
 
     def __init__(self, auditor: Auditor, record: Object, outcome: audit_policy.Outcome, is_long_running: bool) -> None:
         self._auditor = auditor
@@ -277,7 +277,7 @@ class RecordedTrail(Trail):
         self._record["impersonatedUser"] = event.user_of(user)
 
     def decided(self, decision: Decision) -> None:
-        """What the authorizers said."""
+        """Record the authorization decision."""
         if decision.error and not decision.allowed:
             self.annotate(REASON, "internal error")
             return
@@ -288,9 +288,9 @@ class RecordedTrail(Trail):
         self._record.setdefault("annotations", {})[key] = value
 
     def took(self, what: str, seconds: float) -> None:
-        """How long a part of the work took.
+        """Record how long a part of the request took.
 
-        Upstream says it of slow requests; here it is said of each, since `kubette trace` tells the story of fast ones.
+        Upstream records this only for slow requests. We always do, since `kubette trace` also explains fast ones.
         """
         self.annotate(LATENCY + what, flags.format_duration(seconds))
 
@@ -300,7 +300,7 @@ class RecordedTrail(Trail):
         self.took("admission", self.preparing_s)
 
     def sent(self, obj: Object) -> None:
-        """The object of the request, before anything was done to it."""
+        """Record the request's object as the client sent it."""
         reference = self._record.get("objectRef")
         if reference is not None:
             event.complete_reference(reference, obj)
@@ -309,11 +309,11 @@ class RecordedTrail(Trail):
             self._record["requestObject"] = orjson.Fragment(orjson.dumps(shown))
 
     def named(self, name: str) -> None:
-        """The name of a new object, where it was left to the server."""
+        """Record the name that the server generated for a new object."""
         self._record.get("objectRef", {}).setdefault("name", name)
 
     def patched(self, body: bytes, media_type: str) -> None:
-        """The patch as it came; YAML is shown as what it means."""
+        """Record the patch as the client sent it. A YAML patch is recorded decoded."""
         if self._outcome.level >= Level.REQUEST:
             try:
                 self._record["requestObject"] = (
@@ -323,7 +323,7 @@ class RecordedTrail(Trail):
                 return  # the verb refuses it in a moment
 
     def started(self, code: int) -> None:
-        """The head of a response is out; of one that goes on, that is a stage."""
+        """Record that the response headers were sent. For a long-running request, emit that stage."""
         if self._is_started:
             return
         self._is_started = True
@@ -332,7 +332,7 @@ class RecordedTrail(Trail):
             self.emit(audit_policy.RESPONSE_STARTED)
 
     def answered(self, answer: Answer) -> None:
-        """A whole response."""
+        """Record a complete response."""
         if self._is_over:
             return
         record = self._record
@@ -348,7 +348,7 @@ class RecordedTrail(Trail):
             self.started(answer.status)
 
     def completed(self) -> None:
-        """The last stage, unless there was another; of a response that nobody waited for too."""
+        """Emit the last stage unless the trail has already ended, even if the client has disconnected."""
         if self._is_over:
             return
         self._is_over = True
@@ -392,7 +392,7 @@ def of(request: web.BaseRequest) -> Trail:
 
 
 def started(request: web.BaseRequest, code: int) -> None:
-    """For what streams its response."""
+    """Record that a streaming response has started."""
     of(request).started(code)
 
 
@@ -402,7 +402,7 @@ def _has_certificate(request: web.BaseRequest) -> bool:
 
 
 def attempted(headers: Mapping[str, str], query: Mapping[str, str], has_certificate: bool) -> str:
-    """Which credentials a request brought that did not count."""
+    """Return a message that lists the kinds of credentials with which a request failed to authenticate."""
     scheme, _, rest = headers.get("Authorization", "").strip().partition(" ")
     methods: list[str] = [name for name in ("basic", "bearer") if scheme.lower() == name and rest]
     if query.get("access_token", "").strip():

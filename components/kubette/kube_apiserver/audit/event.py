@@ -1,5 +1,5 @@
-"""Pure: the record of one request at one stage, as audit.k8s.io/v1 Event and as the legacy line (upstream:
-audit/request.go, audit/format.go).
+"""Pure: formats one stage of a request as an audit.k8s.io/v1 Event or as a legacy line (upstream: audit/request.go,
+audit/format.go).
 """
 
 import json
@@ -20,9 +20,9 @@ _STATUS_FIELDS = ("status", "message", "reason", "details", "code")
 
 
 def source_ips(headers: Mapping[str, str], remote: str) -> list[str]:
-    """Where a request came from, by its proxies' own account, the connection's last.
+    """Return the source addresses that the proxy headers report, followed by that of the connection.
 
-    All but the last can be made up by the client.
+    The client can forge all but the last.
     """
     forwarded = headers.get("X-Forwarded-For")
     found = [part.strip() for part in forwarded.split(",") if part.strip()] if forwarded else []
@@ -65,7 +65,7 @@ def object_reference(attrs: AuthzAttributes) -> Object:
 
 
 def complete_reference(reference: Object, sent: Object) -> None:
-    """What the path did not say the object that was sent does: its name, mostly."""
+    """Fill in the fields that the path did not give, usually the name, from the request's object."""
     metadata = sent.get("metadata")
     if not isinstance(metadata, dict):
         return
@@ -75,7 +75,7 @@ def complete_reference(reference: Object, sent: Object) -> None:
 
 
 def response_status(code: int, body: bytes) -> Object:
-    """The code, and of a Status its fields that have a limit."""
+    """Return the `responseStatus`: the code and, if the body is a Status, its fields of bounded size."""
     found: Object = {"metadata": {}}
     if body.startswith(protobuf.MAGIC) and b"Status" in body[:20]:
         body = _from_protobuf(body)
@@ -91,7 +91,7 @@ def response_status(code: int, body: bytes) -> Object:
 
 
 def without_managed_fields(obj: Any) -> Any:
-    """An object, the items of a list and the rows of a Table, less who owns which field."""
+    """Return an object, a list or a Table without any `managedFields`."""
     if not isinstance(obj, dict):
         return obj
     found = dict(obj)
@@ -106,7 +106,7 @@ def without_managed_fields(obj: Any) -> Any:
 
 
 def as_json(body: bytes, omit_managed_fields: bool) -> Any:
-    """A body for `requestObject` or `responseObject`: as it is, where it is JSON. None for what cannot be shown."""
+    """Return a body as JSON for `requestObject` or `responseObject`, or None if it cannot be shown."""
     if body.startswith(protobuf.MAGIC):
         body = _from_protobuf(body)
     if not omit_managed_fields:
@@ -129,7 +129,7 @@ def _from_protobuf(body: bytes) -> bytes:
 
 
 def head(level: Level, audit_id: str, uri: str, attrs: AuthzAttributes, received: float) -> Object:
-    """What every stage of a request has; the stage and its time are filled in when it is written."""
+    """Return the fields that all stages of a request share. The stage and its time are filled in on writing."""
     found: Object = {
         "kind": "Event",
         "apiVersion": API_VERSION,
@@ -167,12 +167,12 @@ _ORDER = (
 
 
 def json_line(event: Mapping[str, Any]) -> bytes:
-    """One line, its fields in upstream's order."""
+    """Encode an event as one line of JSON, with its fields in upstream's order."""
     return orjson.dumps({key: event[key] for key in _ORDER if key in event}, option=orjson.OPT_APPEND_NEWLINE)
 
 
 def list_item(event: Mapping[str, Any]) -> bytes:
-    """An event as an EventList holds it, without kind and apiVersion."""
+    """Return an event as an EventList holds it, without kind and apiVersion."""
     return orjson.dumps({key: event[key] for key in _ORDER if key in event and key not in ("kind", "apiVersion")})
 
 
@@ -186,7 +186,7 @@ def within(event: Mapping[str, Any], bytes_max: int) -> Mapping[str, Any] | None
 
 
 def legacy_line(event: Mapping[str, Any]) -> bytes:
-    """The line of --audit-log-format=legacy."""
+    """Format an event for --audit-log-format=legacy."""
     user = event["user"]
     impersonated = event.get("impersonatedUser")
     groups = user.get("groups") if user.get("username") else None

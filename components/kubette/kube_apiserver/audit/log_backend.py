@@ -1,5 +1,4 @@
-"""Where audit events go: standard output, or a file that is rotated by size and whose old ones are limited in number
-and age.
+"""Writes audit events to standard output or to a file, rotated by size, with backups limited in number and age.
 
 Counterparts upstream: plugin/audit/log, plugin/audit/buffered, and the lumberjack library, whose names of old files are
 kept: `audit-2026-01-02T03-04-05.006.log`.

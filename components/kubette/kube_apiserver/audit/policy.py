@@ -56,7 +56,7 @@ class PolicyError(ValueError):
 
 @dataclass(frozen=True, slots=True)
 class Outcome:
-    """What the policy decides about one request."""
+    """The audit policy's decision about one request."""
 
     level: Level
     omit_stages: frozenset[str]
@@ -97,9 +97,9 @@ class Rule:
     urls: tuple[str, ...]
 
     def matches(self, attrs: AuthzAttributes, is_known: bool) -> bool:
-        """Whether the request is this rule's.
+        """Return whether this rule matches the request.
 
-        Who is not known (`is_known`: it was authenticated) is none of the rule's users.
+        `is_known` says whether the user was authenticated. If not, none of the rule's users or groups match.
         """
         if self.verbs and attrs.verb not in self.verbs:
             return False
@@ -122,7 +122,7 @@ class Policy:
     otherwise: Outcome
 
     def evaluate(self, attrs: AuthzAttributes, is_known: bool = True) -> Outcome:
-        """The first rule that matches; without one: not recorded."""
+        """Return the outcome of the first matching rule. A request that matches no rule is not recorded."""
         for rule in self.rules:
             if rule.matches(attrs, is_known):
                 return rule.outcome
@@ -134,7 +134,7 @@ def _path_matches(path: str, pattern: str) -> bool:
 
 
 def load(document: object) -> tuple[Policy, list[str]]:
-    """The policy that a file's document is, and the fields in it that nobody knows. Raises PolicyError."""
+    """Return the policy that a document describes, and the document's unknown fields. Raises PolicyError."""
     if not isinstance(document, dict):
         raise PolicyError("loaded illegal policy with 0 rules")
     api_version = document.get("apiVersion")
@@ -244,6 +244,6 @@ def _validate_resources(resources: Sequence[dict[str, Any]], path: str) -> list[
 
 
 def lenient_warning(unknown: Sequence[str]) -> str:
-    """What is said of fields that nobody knows; the policy is used without them."""
+    """Return the warning about unknown fields. The policy is used without them."""
     text = versioned_config.strict_decoding_error(unknown)
     return f"Audit policy contains errors, falling back to lenient decoding: {text}"

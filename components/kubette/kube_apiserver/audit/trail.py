@@ -1,6 +1,6 @@
-"""What the server tells the audit of a request.
+"""Defines the interface through which the server reports a request to the audit.
 
-This trail forgets it, as that of most requests does; `auditor.RecordedTrail` writes it down.
+This trail discards everything, which suits most requests. `auditor.RecordedTrail` records it.
 """
 
 from typing import Any

@@ -1,1 +1,1 @@
-"""Who asks (authenticators) and whether they may (authorizers)."""
+"""Authenticators identify the user of a request, and authorizers decide whether the request is allowed."""

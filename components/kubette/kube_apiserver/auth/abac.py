@@ -115,7 +115,7 @@ def _versioned_policy(document: dict[str, Any]) -> Policy:
 
 
 def _unversioned_policy(document: dict[str, Any]) -> Policy:
-    """In the old format, a field that is missing matches everything."""
+    """Read a policy in the old format, in which a missing field matches everything."""
     if "spec" in document:
         # Upstream would ignore the spec, and so allow everything to everyone.
         raise ValueError(f'a policy with a spec needs the apiVersion "{_API_VERSION}"')

@@ -1,6 +1,4 @@
-"""The kinds of credential that are not service-account tokens:
-certificates, token file, bootstrap tokens, front proxy.
-"""
+"""Authenticates by certificate, token file, bootstrap token or front proxy. Service account tokens are elsewhere."""
 
 import base64
 import csv
@@ -36,9 +34,7 @@ _BOOTSTRAP_GROUP = re.compile(r"system:bootstrappers:[a-z0-9:-]{0,255}[a-z0-9]")
 
 
 class CertificateAuthority:
-    """Says which of the verified client certificates were issued by this bundle (the TLS layer accepts those of two
-    bundles).
-    """
+    """Tells which verified client certificates this bundle issued. The TLS layer accepts those of two bundles."""
 
     def __init__(self, ca_file: str, lifetimes: Histogram | None = None) -> None:
         from cryptography import x509
@@ -154,7 +150,7 @@ TOKEN_PROTOCOL = "base64url.bearer.authorization.k8s.io."
 
 
 def bearer_token(request: Credentials) -> str:
-    """The token of `Authorization: Bearer …`, or of a WebSocket subprotocol as browsers send it."""
+    """Return the token of `Authorization: Bearer …`, or of a WebSocket subprotocol as browsers send it."""
     scheme, _, token = request.headers.get("Authorization", "").partition(" ")
     if scheme.lower() == "bearer":
         return token.strip()
@@ -173,7 +169,7 @@ def _protocols(header: str) -> list[str]:
 
 
 def without_token(header: str) -> list[str]:
-    """The subprotocols of a WebSocket that are none of its credentials."""
+    """Return the subprotocols of a WebSocket, except those that carry a token."""
     return [name for name in _protocols(header) if not name.startswith(TOKEN_PROTOCOL)]
 
 

@@ -29,7 +29,7 @@ class UserInfo:
     extra: Mapping[str, tuple[str, ...]] = field(default_factory=dict)
 
     def as_dict(self) -> k8s.UserInfo:
-        """The JSON form, empty fields left out."""
+        """Return the user in JSON form, omitting an empty `uid` or `extra`."""
         value: k8s.UserInfo = {"username": self.name, "groups": list(self.groups)}
         if self.uid:
             value["uid"] = self.uid
@@ -51,7 +51,7 @@ class Unauthorized(Exception):
 
 @dataclass(slots=True)
 class Credentials:
-    """What an authenticator may look at. It may remove from `headers` what it has consumed."""
+    """The parts of a request that an authenticator sees. It may remove from `headers` what it has consumed."""
 
     headers: Mapping[str, str]  # case-insensitive
     # DER of a certificate already verified against --client-ca-file by the TLS layer
@@ -78,7 +78,7 @@ class SelectorRequirement:
 
 @dataclass(slots=True)  # Not frozen, which would make every request pay for twelve slow assignments.
 class AuthzAttributes:
-    """What is asked for (authorizer.Attributes). For a non-resource request only user, verb and path count."""
+    """The action to authorize (authorizer.Attributes). For a non-resource request only user, verb and path count."""
 
     user: UserInfo
     verb: str

@@ -26,7 +26,7 @@ _EVERYTHING: list[Rule] = [
 
 @dataclass(frozen=True, slots=True)
 class RuleList:
-    """What a user may do. It is incomplete if `error` is set."""
+    """The rules that apply to a user. The list is incomplete if `error` is set."""
 
     rules: list[Rule]
     error: str = ""

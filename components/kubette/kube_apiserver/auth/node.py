@@ -32,7 +32,7 @@ _UPDATES = ("update", "patch")
 
 
 def node_name(user: UserInfo) -> str:
-    """The node whose kubelet this user is, or ""."""
+    """Return the node whose kubelet this user is, or ""."""
     if NODES_GROUP in user.groups and user.name.startswith(NODE_PREFIX):
         return user.name.removeprefix(NODE_PREFIX)
     return ""

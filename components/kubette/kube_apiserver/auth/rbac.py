@@ -1,4 +1,4 @@
-"""The RBAC authorizer: roles and bindings from the watch cache, a response per request (upstream:
+"""The RBAC authorizer decides each request from the roles and bindings in the watch cache (upstream:
 plugin/pkg/auth/authorizer/rbac).
 """
 

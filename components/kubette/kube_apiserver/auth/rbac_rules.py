@@ -47,7 +47,7 @@ def subject_matches(subject: k8s.Subject, user: UserInfo, binding_namespace: str
 
 
 def describe_grant(binding: k8s.RoleBinding, subject: k8s.Subject) -> str:
-    """A binding as the reason of an allowed request names it (namespaced names are name/namespace there)."""
+    """Describe a binding for the reason of an allowed request. Namespaced names are written as name/namespace."""
     metadata = binding["metadata"]
     reference = binding["roleRef"]
     namespace = metadata.get("namespace", "")

@@ -29,7 +29,7 @@ Authenticate = Callable[[Credentials, Sequence[str]], Awaitable[tuple[UserInfo |
 
 
 async def token_review(obj: Object, authenticate: Authenticate, api_audiences: Sequence[str]) -> Object:
-    """`authenticate(credentials, audiences)` answers the user and those of the audiences that the token is for."""
+    """Handle a TokenReview. `authenticate(credentials, audiences)` returns the user and the matching audiences."""
     token = get_in(obj, "spec", "token") or ""
     audiences = get_in(obj, "spec", "audiences") or []
     if not token:
@@ -80,7 +80,7 @@ def _status(decision: Decision, spec: k8s.SelfSubjectAccessReviewSpec) -> k8s.Su
 
 
 def _ignored_selectors(spec: k8s.SelfSubjectAccessReviewSpec) -> list[str]:
-    """A selector can only narrow a question, so one that cannot be read is left out."""
+    """Return a message for each unparsable selector. It can be ignored, since a selector only narrows a review."""
     return [
         f"spec.resourceAttributes.{name} ignored due to parse error"
         for name in ("fieldSelector", "labelSelector")
@@ -168,7 +168,7 @@ def _selector_errors(
 
 
 def _field_errors(requirements: Sequence[k8s.FieldSelectorRequirement], path: str) -> list[FieldError]:
-    """An operator that nobody knows yet is no error."""
+    """Validate the requirements of a field selector. An unknown operator is not an error."""
     errors = []
     for index, requirement in enumerate(requirements):
         where = f"{path}[{index}]"
@@ -204,7 +204,7 @@ async def subject_access_review(obj: Object, authorizer: Authorizer, namespace: 
 
 
 async def self_subject_rules_review(obj: Object, user: UserInfo, rbac: Chain | Rbac | None) -> Object:
-    """What `kubectl auth can-i --list` shows: the rules that the authorizers give the asker in a namespace."""
+    """List the rules that the authorizers give the user in a namespace, for `kubectl auth can-i --list`."""
     namespace = get_in(obj, "spec", "namespace") or ""
     if not namespace:
         raise status.bad_request("no namespace on request")

@@ -29,7 +29,7 @@ _CACHED_TOKENS = 1024  # verifying a signature costs more than most requests
 
 
 def _load_keys(paths: Sequence[str]) -> list[Any]:
-    """The public keys in PEM files of certificates, of public or of private keys."""
+    """Load the public keys from PEM files of certificates, public keys or private keys."""
     from cryptography import x509
     from cryptography.hazmat.primitives import serialization
 
@@ -54,7 +54,7 @@ def _load_keys(paths: Sequence[str]) -> list[Any]:
 
 
 def key_id(key: Any) -> str:
-    """The `kid` upstream gives a key: base64url of the SHA-256 of its DER form."""
+    """Return the `kid` upstream gives a key: base64url of the SHA-256 of its DER form."""
     from cryptography.hazmat.primitives import serialization
 
     der = key.public_bytes(serialization.Encoding.DER, serialization.PublicFormat.SubjectPublicKeyInfo)
@@ -97,7 +97,7 @@ class TokenIssuer:
         lifetime_s: int,
         bound: dict[str, dict[str, str]],
     ) -> tuple[str, float]:
-        """(token, expiry as Unix time). `bound` is e.g. {"pod": {"name": …, "uid": …}, "node": {…}}."""
+        """Return a new token and its Unix expiry time. `bound` is like {"pod": {"name": …, "uid": …}, "node": {…}}."""
         import jwt
 
         now = int(SYSTEM_CLOCK.wall())
@@ -140,7 +140,7 @@ class ServiceAccountToken:
         self.legacy = LegacyTokens(lister, looks_up)
 
     def jwks(self) -> dict[str, Any]:
-        """The body of `/openid/v1/jwks` (RFC 7517)."""
+        """Return the body of `/openid/v1/jwks` (RFC 7517)."""
         import json
 
         from jwt.algorithms import ECAlgorithm, RSAAlgorithm
@@ -159,7 +159,7 @@ class ServiceAccountToken:
         return await self.authenticate_token(token, self._audiences) if token.count(".") == 2 else None
 
     async def authenticate_token(self, token: str, audiences: Sequence[str]) -> UserInfo | None:
-        """The account of a token for one of these audiences; None if it is not one of ours. Raises Unauthorized."""
+        """Return the account of a token for one of the audiences, or None for a foreign token. Raises Unauthorized."""
         claims = self._claims(token)
         if claims is None:
             return None
@@ -190,7 +190,7 @@ class ServiceAccountToken:
         )
 
     def audiences_of(self, token: str, wanted: Sequence[str]) -> list[str]:
-        """Which of the wanted audiences the token is for (TokenReview's status.audiences)."""
+        """Return the wanted audiences for which the token is valid (TokenReview's status.audiences)."""
         claims = self._claims(token) or {}
         good_for = self._audiences if is_legacy(claims) else claims.get("aud") or ()
         # RFC 7519 allows one as a text
@@ -234,7 +234,7 @@ class ServiceAccountToken:
         return None
 
     async def _check_bound(self, namespace: str, private: dict[str, Any]) -> None:
-        """The account and whatever the token is bound to must still be there, with the same uid."""
+        """Check that the account and the objects to which the token is bound still exist with the same uid."""
         for kind, resource in (("serviceaccount", "serviceaccounts"), ("pod", "pods"), ("secret", "secrets")):
             reference = private.get(kind)
             if not reference:

@@ -1,1 +1,1 @@
-"""What a server puts into the cluster when it starts, and keeps there (upstream's post-start hooks)."""
+"""Creates the objects that a cluster needs when a server starts, and maintains them (upstream's post-start hooks)."""

@@ -1,6 +1,4 @@
-"""Pure: the flow schemas and priority levels that every cluster has from its first second (upstream's
-`flowcontrol/bootstrap`).
-"""
+"""Pure: defines every cluster's initial flow schemas and priority levels (upstream's `flowcontrol/bootstrap`)."""
 
 from kubette.apimachinery import k8s
 

@@ -1,5 +1,5 @@
-"""Post-start hooks: each has upstream's name, runs once the server listens, is tried again until it succeeds, and is a
-health check till then.
+"""Runs the post-start hooks, under upstream's names, once the server listens. Each hook is retried until it succeeds,
+and its health check fails until then.
 """
 
 import asyncio
@@ -242,7 +242,7 @@ class PostStart:
         await self._loopback.ensure("", "configmaps", objects.legacy_token_tracking(self._core.now()))
 
     async def _write_secret(self, secret: k8s.Secret) -> None:
-        """A label that could not be written is written at the token's next use."""
+        """Store a token's last-used label. If that fails, the label is written at the token's next use."""
         try:
             await self._loopback.update("", "secrets", secret)
         except (ApiError, EtcdError) as error:

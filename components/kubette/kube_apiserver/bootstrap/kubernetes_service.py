@@ -1,6 +1,4 @@
-"""The service `default/kubernetes` and the addresses behind it, kept right by every server (upstream's
-kubernetesservice controller).
-"""
+"""Every server reconciles `default/kubernetes` and its endpoints (upstream's kubernetesservice controller)."""
 
 from kubette.apimachinery import meta
 from kubette.etcd_client import Client

@@ -1,6 +1,4 @@
-"""Writes of the server itself: through admission and validation like everybody's, without a socket (upstream's loopback
-client).
-"""
+"""Sends the server's own writes through admission and validation, without a socket (upstream's loopback client)."""
 
 from collections.abc import Mapping, Sequence
 from typing import Any, cast

@@ -28,6 +28,6 @@ class MasterLeases:
         await self._client.delete(self._prefix + address.encode())
 
     async def living(self) -> list[str]:
-        """The addresses in order."""
+        """Return the sorted addresses of the API servers that hold a lease."""
         answer = await self._client.range(self._prefix, keys.prefix_end(self._prefix), keys_only=True)
         return sorted(kv.key[len(self._prefix) :].decode() for kv in answer.kvs)

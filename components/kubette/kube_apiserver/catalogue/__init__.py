@@ -1,3 +1,3 @@
-"""What is served: a definition for each resource, an immutable snapshot of all, the documents derived from it, and the
-swap to the next one.
+"""Holds a definition for each served resource, in an immutable snapshot with the documents derived from it. A change
+swaps in a new snapshot.
 """

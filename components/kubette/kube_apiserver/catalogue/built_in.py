@@ -1,6 +1,4 @@
-"""The definitions of the kinds that a release brings:
-a row of `api.kinds` with its schema, its strategy and its store.
-"""
+"""Defines each built-in kind of a release from its row of `api.kinds`, its schema, its strategy and its store."""
 
 from collections.abc import Callable, Iterator
 
@@ -15,7 +13,7 @@ from kubette.kube_apiserver.storage.store import Store
 def definitions(
     table: KindTable, schemas: Schemas, store_of: Callable[[Kind], Store], disabled: frozenset[str]
 ) -> Iterator[Definition]:
-    """`disabled` are the group-versions and resources that --runtime-config switches off."""
+    """Yield the built-in definitions. `disabled` has the group-versions and resources that --runtime-config omits."""
     stores: dict[str, Store] = {}
     for kind in table.kinds:
         stored = table.by_resource(kind.stored_gv.group, kind.stored_gv.version, kind.resource) or kind

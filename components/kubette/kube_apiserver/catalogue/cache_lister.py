@@ -1,4 +1,4 @@
-"""What is stored, read straight from the watch caches of the catalogue's stores."""
+"""Reads stored objects directly from the watch caches of the catalogue's stores."""
 
 from collections.abc import Awaitable, Callable
 from typing import Any
@@ -11,8 +11,9 @@ from kubette.kube_apiserver.storage.store import Store
 
 
 class CacheLister:
-    """A `Lister`. What is not found is looked for once more behind a consistent read: a write through another server,
-    or one whose event is still on its way, must not look like an absence."""
+    """A `Lister` that retries a miss after a consistent read. An object must not look absent because it was written
+    through another server, or because its event has not arrived yet.
+    """
 
     def __init__(self, catalogue: Catalogue) -> None:
         self._catalogue = catalogue
@@ -56,7 +57,7 @@ class CacheLister:
     async def change(
         self, group: str, resource: str, namespace: str, name: str, change: Callable[[Any], Awaitable[Any]]
     ) -> None:
-        """`admission.interfaces.Writer`. Raises NotFound."""
+        """Update a stored object, as `admission.interfaces.Writer` requires. Raises NotFound."""
         store = await self._store(group, resource)
         if store is not None:
             await store.update(namespace, name, change)

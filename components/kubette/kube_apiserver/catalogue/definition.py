@@ -1,4 +1,4 @@
-"""All that one served resource is, as one value, whether it is built in or comes from a CustomResourceDefinition."""
+"""Describes a served resource in one value, whether it is built in or comes from a CustomResourceDefinition."""
 
 from collections.abc import Sequence
 from dataclasses import dataclass
@@ -66,7 +66,7 @@ class Definition:
         return found if self.codec is None else (await self.codec.read([found]))[0]
 
     async def convert(self, obj: Object, to: Kind) -> Object:
-        """An object of this resource in another of its versions. The argument is left alone."""
+        """Convert an object to another version of this resource, without modifying the argument."""
         return conversions.convert(obj, to.gv) if self.codec is None else await self.codec.convert(obj, to.api_version)
 
     @property

@@ -75,8 +75,8 @@ class Discovery:
         }
 
     def document(self, path: str, accept: str = "") -> Document | None:
-        """The response to a GET of `/api`, `/apis`, `/api/v1`, `/apis/<group>`, `/apis/<group>/<version>`; None if
-        there is no such group or version.
+        """Return the response to a GET of `/api`, `/apis`, `/api/v1`, `/apis/<group>`, `/apis/<group>/<version>`; None
+        if there is no such group or version.
         """
         path = path.rstrip("/")
         aggregated = path in ("/api", "/apis") and wants_aggregated(accept)
@@ -152,7 +152,7 @@ def _by_priority(versions: dict[str, int]) -> list[str]:
 
 
 def wants_aggregated(accept: str) -> bool:
-    """Whether the first acceptable media type is the aggregated one.
+    """Return whether the first acceptable media type is the aggregated one.
 
     Types are taken in the client's order, as upstream does.
     """
@@ -177,7 +177,7 @@ def storage_version_hash(kind: Kind) -> str:
 
 
 def api_group(group: str, names: Iterable[str]) -> Object:
-    """One entry of /apis."""
+    """Return one entry of /apis."""
     versions = [{"groupVersion": f"{group}/{version}", "version": version} for version in names]
     return {"name": group, "versions": versions, "preferredVersion": versions[0]}
 
@@ -187,7 +187,7 @@ def _verbs(kind: Kind) -> list[str]:
 
 
 def api_resources(kind: Kind, subresources: Iterable[Subresource]) -> list[Object]:
-    """`pods` and its subresources, as an APIResourceList has them."""
+    """Return the APIResourceList entries for a resource and its subresources."""
     main: Object = {
         "name": kind.resource,
         "singularName": kind.singular,

@@ -118,7 +118,7 @@ _TABLE = (
 
 
 def of_definition(name: str) -> Iterator[tuple[str, list[str]]]:
-    """(field, its values) of a definition by its full name, `io.k8s.api.core.v1.Container`."""
+    """Yield each enum field of a definition, such as `io.k8s.api.core.v1.Container`, with its values."""
     package, _, named = name.removeprefix("io.k8s.api.").rpartition(".")
     for of_package, types, field, values in _TABLE:
         if of_package == package and named in types.split():

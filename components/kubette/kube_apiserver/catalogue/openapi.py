@@ -145,7 +145,7 @@ class Operation:
 
 @dataclass(frozen=True, slots=True)
 class Published:
-    """What a custom kind adds to the documents.
+    """The schemas that a custom kind adds to the OpenAPI documents.
 
     `schemas` gets the release's definitions and V2_SCHEMAS or V3_SCHEMAS; `stamp` changes when they do.
     """
@@ -172,8 +172,8 @@ class OpenAPI:
 
     @cached_property
     def _hashes(self) -> dict[str, str]:
-        """By `api/v1`, `apis/apps/v1`, …; of documents that need not have been built: what they are made from decides
-        what is in them.
+        """Return the hash of each document by its path, such as `api/v1` or `apis/apps/v1`. The hash covers a
+        document's inputs, so the document need not be built.
         """
         sources = {path: [one.openapi_v3] for path, one in self._remote.items() if one.openapi_v3}
         for kind in self._kinds.kinds:
@@ -206,8 +206,8 @@ class OpenAPI:
         )
 
     def v2(self, accept: str = "") -> Document:
-        """/openapi/v2: everything in one document; as protocol buffers for a client that asks for them (kubectl does,
-        and reads nothing else).
+        """Return /openapi/v2, which describes everything. It is in protobuf if the client asks for that, as kubectl
+        does, which reads nothing else.
         """
         if openapi_protobuf.MEDIA_TYPE in accept:
             return self._document(
@@ -260,7 +260,7 @@ class OpenAPI:
         return document
 
     def _described(self, kinds: Sequence[Kind], prefix: str) -> tuple[Object, Object]:
-        """The paths of some kinds, and every schema that these refer to."""
+        """Return the paths of some kinds, and every schema that these refer to."""
         definitions = schema.load_definitions(self._release)
         custom: Object = {}
         for kind in kinds:
@@ -553,7 +553,7 @@ def _v2_operation(operation: Operation, names: Names, used: set[str]) -> Object:
 
 
 def _closure(used: set[str], definitions: Object) -> set[str]:
-    """The definitions named, and what they name in turn."""
+    """Return the names of the used definitions and of all that they refer to, transitively."""
     seen: set[str] = set()
     pending = [*used]
     while pending:
@@ -591,8 +591,8 @@ _SPECIAL: dict[str, dict[str, Object]] = {
 
 
 def _rewrite(raw: Any, prefix: str, name: str = "") -> Any:
-    """A definition of the package in upstream's form: plain types instead of `[type, null]`, references of this
-    document.
+    """Rewrite a packaged definition in upstream's form, with plain types instead of `[type, null]` and with references
+    into this document.
     """
     special = _SPECIAL[prefix].get(name)
     if special is not None:

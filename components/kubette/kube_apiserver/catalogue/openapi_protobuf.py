@@ -25,7 +25,7 @@ METHODS = ("get", "put", "post", "delete", "options", "head", "patch")
 
 
 def document(spec: Object) -> bytes:
-    """The whole document."""
+    """Encode an OpenAPI v2 document as protobuf."""
     return _message(spec, _DOCUMENT, 16)
 
 
@@ -70,7 +70,7 @@ def _many(encode: Encoder) -> Callable[[int, Any], bytes]:
 
 
 def _named(values: Object, number: int, encode: Encoder) -> bytes:
-    """A map: repeated pairs of name and value."""
+    """Encode a map as repeated pairs of name and value."""
     return b"".join(_bytes(number, _string(1, name) + _bytes(2, encode(value))) for name, value in values.items())
 
 

@@ -7,7 +7,7 @@ from typing import Any
 
 @dataclass(frozen=True, slots=True)
 class RemoteAPI:
-    """What an APIService says, and what its server said when it was last asked."""
+    """An aggregated API, as its APIService and the last response of its server describe it."""
 
     group: str
     version: str

@@ -40,12 +40,12 @@ class Snapshot:
                 self._by_group[kind.group, kind.resource] = one
 
     def find(self, group: str, version: str, resource: str) -> Definition | None:
-        """The resource as clients see it."""
+        """Return the definition of a resource, or None if it is not served to clients."""
         found = self._definitions.get((group, version, resource))
         return found if found is not None and found.is_served else None
 
     def by_group(self, group: str, resource: str) -> Definition | None:
-        """The resource in the version it is stored in, for the server's own use."""
+        """Return the definition of a resource in its storage version, for the server's own use."""
         return self._by_group.get((group, resource))
 
     def remote(self, group: str, version: str) -> RemoteAPI | None:
@@ -58,7 +58,7 @@ class Snapshot:
         return iter(self._definitions.values())
 
     def __contains__(self, definition: Definition) -> bool:
-        """Whether its objects are still read as it reads them."""
+        """Return whether this snapshot still has the definition's resource, with the same codec."""
         found = self._definitions.get(definition.kind.gvr)
         return found is not None and found.codec is definition.codec
 

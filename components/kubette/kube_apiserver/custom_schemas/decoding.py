@@ -1,5 +1,5 @@
-"""Pure: what a schema makes of an object that comes in, from a client or from etcd: unknown fields go, metadata is
-typed, defaults are filled in.
+"""Pure: applies a schema to an object from a client or from etcd. It prunes unknown fields, types the metadata and
+fills in defaults.
 """
 
 from typing import Any
@@ -24,9 +24,9 @@ class Pruning:
         self.resources: list[tuple[Object, str]] = []
 
     def value(self, value: Any, node: Node, path: str, keeps: bool = False) -> Any:
-        """The value, changed in place if it is a list or a map.
+        """Prune the value and return it. A list or a map is changed in place.
 
-        `keeps`: a list that preserves unknown fields does so for its items.
+        `keeps` is set for the items of a list that preserves unknown fields.
         """
         form = type(value)
         if form is dict:
@@ -65,9 +65,9 @@ class Pruning:
 
 
 def fill_defaults(value: Any, node: Node) -> Any:
-    """The value with its defaults, changed in place if it is a list or a map.
+    """Fill in the defaults and return the value. A list or a map is changed in place.
 
-    A null that may not be one counts as absent.
+    A null counts as absent unless the schema is nullable.
     """
     if value is None and "nullable" not in node:
         value = validation.copy(node.get("default"))
@@ -99,7 +99,7 @@ def type_metadata(resource: Object, object_meta: Schema, path: str) -> list[str]
 def type_embedded(
     resource: Object, object_meta: Schema, path: str, unknown: list[str]
 ) -> field_errors.FieldError | None:
-    """The first of its three fields that is of another type than in every resource."""
+    """Return the first type error in the `apiVersion`, `kind` or `metadata` of an embedded resource, or None."""
     for name in ("apiVersion", "kind"):
         if not isinstance(resource.get(name, ""), str):
             return field_errors.invalid(child(path, name), resource[name], "must be a string")
@@ -111,7 +111,7 @@ def type_embedded(
 
 
 class Decoder:
-    """Of one version.
+    """Decodes the objects of one version of a custom resource.
 
     `prunes` is false for a definition with `spec.preserveUnknownFields`, which only an old cluster's etcd can hold.
     """
@@ -123,9 +123,9 @@ class Decoder:
         self._has_defaults = any("default" in node for node in keywords.every(schema))
 
     def conform(self, obj: Object, keeps_nulls: bool = False) -> list[str]:
-        """An object of a client.
+        """Prune and default an object from a client, and return the paths of its unknown fields.
 
-        Returns the paths of unknown fields; raises DecodeError. A null that was applied is kept, to be refused.
+        Raises DecodeError. An applied null is kept, so that validation can refuse it.
         """
         unknown = type_metadata(obj, self._object_meta, "")
         pruning = self._pruned(obj, keeps_nulls)
@@ -137,9 +137,9 @@ class Decoder:
         return unknown[: validation.UNKNOWN_FIELDS_MAX]
 
     def prune(self, obj: Object) -> None:
-        """An object of etcd or of a conversion.
+        """Prune an object that comes from etcd or from a conversion.
 
-        It may be older than the schema, and must stay readable: what cannot be typed goes.
+        It may be older than the schema and must stay readable, so fields that cannot be typed are dropped.
         """
         for resource, _ in self._pruned(obj).resources:
             while error := type_embedded(resource, self._object_meta, "", []):

@@ -1,6 +1,4 @@
-"""Pure: whether the defaults of a structural schema would pass as values: nothing in them to prune, nothing that the
-schema or its rules refuse.
-"""
+"""Pure: checks that the defaults of a structural schema need no pruning, and satisfy the schema and its rules."""
 
 from collections.abc import Iterator
 from functools import cache
@@ -59,7 +57,7 @@ def _resource(obj: dict[str, Any], path: str) -> list[FieldError]:
 
 @cache
 def _object_meta() -> schema.Schema:
-    """The same in every release; few definitions need it."""
+    """Load the schema of ObjectMeta. It is the same in every release, and few definitions need it."""
     return schema.Schemas.load().by_name(OBJECT_META) or schema.ANY
 
 

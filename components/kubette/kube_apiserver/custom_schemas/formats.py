@@ -92,7 +92,7 @@ def _email(text: str) -> bool:
 
 
 def _uri(text: str) -> bool:
-    """What may stand in the first line of a request: with a scheme, or an absolute path."""
+    """Return whether the text is valid in an HTTP request line: a URI with a scheme, or an absolute path."""
     before_query = text.partition("?")[0]
     if re.search(r"[\x00-\x1f\x7f]", text) or re.search(r"%(?![0-9a-fA-F]{2})", before_query):
         return False
@@ -155,5 +155,5 @@ _CHECKS: dict[str, Check] = {
 
 
 def check_of(name: str, minor: int) -> Check | None:
-    """None for a format that the release does not know. Hyphens in a name mean nothing."""
+    """Return the check for a format, or None if the release does not know it. Hyphens in the name are ignored."""
     return None if name.startswith("k8s") and minor < _NAMES_SINCE else _CHECKS.get(name.replace("-", ""))

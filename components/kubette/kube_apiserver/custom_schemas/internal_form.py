@@ -1,5 +1,5 @@
-"""Pure: parts of a definition as error messages show them: upstream prints its internal structs, with every field,
-under Go's names.
+"""Pure: formats parts of a definition for error messages. Upstream prints its internal structs there, with every field
+under its Go name.
 """
 
 from typing import Any

@@ -28,25 +28,25 @@ NO_PATH = "<nil>"  # how Go prints the path of the whole object
 
 
 def of_version(version: Mapping[str, Any]) -> Node | None:
-    """The schema of an entry of `spec.versions`."""
+    """Return the schema of an entry of `spec.versions`."""
     schema: Node | None = get_in(version, "schema", "openAPIV3Schema")
     return schema
 
 
 def single(node: Node, keyword: str) -> Node | None:
-    """`items` may also be a list, `additionalProperties` a boolean."""
+    """Return a keyword's value if it is one schema. `items` may also be a list, `additionalProperties` a boolean."""
     found = node.get(keyword)
     return found if isinstance(found, dict) else None
 
 
 def member(node: Node, name: str) -> Node | None:
-    """The schema of a field or of a map's entry."""
+    """Return the schema of a field or of a map's entry."""
     found: Node | None = node["properties"].get(name) if "properties" in node else None
     return found if found is not None else single(node, "additionalProperties")
 
 
 def parts(node: Node, path: str) -> Iterator[tuple[Node, str]]:
-    """The schemas of what a value consists of, with their paths."""
+    """Yield the schemas of a value's fields, map entries and list items, with their paths."""
     for name, below in node.get("properties", {}).items():
         yield below, f"{path}.properties[{name}]"
     for keyword in ("additionalProperties", "items"):
@@ -55,7 +55,7 @@ def parts(node: Node, path: str) -> Iterator[tuple[Node, str]]:
 
 
 def alternatives(node: Node, path: str) -> Iterator[tuple[Node, str]]:
-    """The further schemas that the same value is measured by."""
+    """Yield the schemas under `not`, `allOf`, `anyOf` and `oneOf`, with their paths."""
     if "not" in node:
         yield node["not"], f"{path}.not"
     for keyword in JUNCTORS:
@@ -64,7 +64,7 @@ def alternatives(node: Node, path: str) -> Iterator[tuple[Node, str]]:
 
 
 def every(root: Node) -> list[Node]:
-    """All nodes of a schema."""
+    """Return all nodes of a schema."""
     found = [root]
     for node in found:
         for keyword, value in node.items():
@@ -78,12 +78,12 @@ def every(root: Node) -> list[Node]:
 
 
 def canonical(value: object) -> bytes:
-    """As Go encodes maps. It also is a value's identity: to Python, `True` equals 1."""
+    """Encode a value with sorted keys, as Go does. The result also identifies it, since in Python `True` equals 1."""
     return orjson.dumps(value, option=orjson.OPT_SORT_KEYS)
 
 
 def item_key(item: Any, node: Node) -> Node:
-    """What tells apart the items of a list of type map."""
+    """Return the key fields that identify an item in a list of type map."""
     return {name: item[name] for name in node[LIST_KEYS] if name in item} if isinstance(item, dict) else {}
 
 

@@ -1,5 +1,5 @@
-"""Pure: what Kubernetes' own marks in a schema ask of a value: items of sets and keyed lists are unique, embedded
-resources have a kind and sound metadata.
+"""Pure: checks a value against a schema's Kubernetes extensions. Items of sets and keyed lists must be unique, and
+embedded resources need a kind and valid metadata.
 """
 
 from collections import Counter
@@ -47,7 +47,7 @@ def duplicates(obj: dict[str, Any], schema: Node) -> Iterator[FieldError]:
 
 
 def embedded(value: object, schema: Node, root: str = "") -> Iterator[FieldError]:
-    """Of a value that `decoding` has typed."""
+    """Validate the embedded resources in a value that `decoding` has typed."""
     for found, _, path in _marked(value, schema, root, EMBEDDED):
         if isinstance(found, dict):
             yield from resource(found, path)

@@ -9,7 +9,7 @@ _SCALARS = {name: Schema(name) for name in ("string", "integer", "number", "bool
 
 
 def resource_schema(root: Node, object_meta: Schema) -> Schema:
-    """A new value at each call."""
+    """Build the schema by which a custom resource is merged. Each call returns a new value."""
     return _schema({**root, "type": "object", EMBEDDED: True}, object_meta, keeps=False)
 
 

@@ -15,7 +15,7 @@ class AccessError(ValueError):
 
 
 def read(obj: Object, path: str, wanted: type) -> Any:
-    """The value at `.spec.replicas`, None if there is none. Raises AccessError."""
+    """Return the value at a path such as `.spec.replicas`, or None if there is none. Raises AccessError."""
     value: Any = obj
     names = path.split(".")
     for depth, name in enumerate(names[1:], 2):

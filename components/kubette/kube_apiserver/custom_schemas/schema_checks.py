@@ -1,5 +1,5 @@
-"""Pure: all that is asked of a schema when its definition is written: keywords that may be used, and used together,
-structure, defaults, rules.
+"""Pure: validates a schema when its definition is written: its keywords and their combinations, its structure, its
+defaults and its rules.
 """
 
 from collections.abc import Iterator, Sequence
@@ -35,7 +35,7 @@ class _Place(NamedTuple):
 
 
 def errors(schema: Node, path: str, has_status: bool, minor: int, former: Sequence[Node] = ()) -> list[FieldError]:
-    """`former` are the schemas that the definition had before."""
+    """Validate a schema. `former` are the schemas that the definition had before."""
     found = _root_with_status(schema, path) if has_status else []
     if "nullable" in schema:
         found.append(forbidden(f"{path}.nullable", "nullable cannot be true at the root"))

@@ -1,5 +1,5 @@
-"""Pure: whether a schema is structural (KEP-2335): every value has one type, found without looking into `anyOf` and its
-like, which only restrict values.
+"""Pure: checks that a schema is structural (KEP-2335). Every value must have one type, found without looking into
+keywords such as `anyOf`, which only restrict values.
 """
 
 from collections.abc import Iterator
@@ -21,7 +21,7 @@ _OF_STRUCTURE = {
 
 
 def obstacle(schema: Node) -> str:
-    """Why the question cannot even be asked: JSON Schema that Kubernetes has no use for. Empty if it can."""
+    """Describe the unsupported JSON Schema feature that prevents the structural check, or return an empty string."""
     for node in keywords.every(schema):
         for keyword in _FOREIGN:
             if keyword in node and (node[keyword] or keyword == "additionalItems"):
@@ -69,7 +69,7 @@ def _node(node: Node, path: str, place: str) -> Iterator[FieldError]:
 
 
 def _without_either(node: Node) -> Node:
-    """The one use of types in alternatives that is allowed, in its two places: an integer or a string."""
+    """Remove the integer-or-string `anyOf` from its two allowed places. No other alternative may name a type."""
 
     def without(one: Node) -> Node:
         return {**one, "anyOf": []} if one.get("anyOf") == INTEGER_OR_STRING else one
@@ -121,7 +121,7 @@ def _alternative(node: Node, path: str) -> Iterator[FieldError]:
 
 
 def _undeclared(alternative: Node, where: str, node: Node | None, path: str) -> Iterator[FieldError]:
-    """What an alternative restricts, the structure must have."""
+    """Yield an error for each field that an alternative restricts but the structure does not declare."""
     if node is None:
         yield required(path, f"because it is defined in {where}")
         return

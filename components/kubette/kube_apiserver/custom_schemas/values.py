@@ -35,7 +35,7 @@ class WrongType(FieldError):
 
 
 def errors(value: object, node: Node, minor: int, old: object = ABSENT, root: str = "") -> list[FieldError]:
-    """`root` is where the value stands: fields are named from the top, the sentences about them from the value."""
+    """Validate the value at the path `root`. An error's field is a full path, but its message uses a relative one."""
     walk = _Walk(root, minor)
     walk.check(value, node, "", old)
     return list({str(error): error for error in walk.errors}.values())
@@ -121,14 +121,14 @@ class _Walk:
             self._wrong_type(path, wanted, form)
 
     def _tried(self, value: object, nodes: list[Node], path: str) -> tuple[int, list["_Walk"]]:
-        """How many of the schemas the value fits, and the walk through each."""
+        """Return how many of the schemas the value matches, and the walk through each."""
         walks = [_Walk(self._root, self._minor) for _ in nodes]
         for walk, node in zip(walks, nodes, strict=True):
             walk.check(value, node, path)
         return sum(not walk.errors for walk in walks), walks
 
     def _closest(self, walks: list["_Walk"]) -> None:
-        """Of alternatives that all failed, the one that got furthest was probably meant."""
+        """Report the errors of the failed alternative that got furthest, since it was probably the intended one."""
         closest = max(walks, key=lambda walk: walk.visited)
         self.errors += closest.errors
         self.visited += closest.visited

@@ -48,7 +48,7 @@ PLUGINS_WAIT_S_MIN = 10.0
 
 @dataclass(frozen=True, slots=True)
 class Reading:
-    """What one content of the file means."""
+    """The transformers and plugins built from one version of the configuration file."""
 
     digest: str
     transformers: Mapping[GroupResource, Transformer]
@@ -61,14 +61,14 @@ class Reading:
         )
 
     async def check(self) -> str | None:
-        """Why a plugin cannot be used; None when all can."""
+        """Return why a KMS plugin is unhealthy, or None if all are healthy."""
         reasons = [(number, await plugin.check()) for number, plugin in enumerate(self.plugins)]
         failed = [f"kms-provider-{number}: {reason}" for number, reason in reasons if reason is not None]
         return None if not failed else field_errors.joined(failed)
 
     @property
     def grace_s(self) -> float:
-        """How long requests that began with its plugins may go on."""
+        """Return how long requests that began with these plugins may keep using them."""
         return 2 * sum(plugin.timeout_s for plugin in self.plugins)
 
 
@@ -89,7 +89,7 @@ def _content(path: str) -> tuple[bytes, str]:
 
 
 def read(path: str, is_reloaded: bool, metrics: Metrics) -> Reading:
-    """The file as it is now. Raises ShapeError."""
+    """Read the configuration file and build its transformers. Raises ShapeError."""
     try:
         content, digest = _content(path)
         try:
@@ -122,7 +122,7 @@ def _build(rules: Sequence[configuration.Rule], digest: str, metrics: Metrics) -
 
 
 def _link(provider: Provider, plugins: list[Plugin], metrics: Metrics) -> tuple[bytes, Transformer]:
-    """A provider's transformer, by the prefix of its values."""
+    """Return the prefix of a provider's values, and its transformer."""
     if provider.kms is not None:
         plugins.append(Plugin(provider.kms, metrics))
         return KMS_PREFIX + provider.kms.name.encode() + b":", plugins[-1]
@@ -136,7 +136,7 @@ def _link(provider: Provider, plugins: list[Plugin], metrics: Metrics) -> tuple[
 
 
 class AtRest:
-    """Who encrypts a resource now. Raises StartupError when the file cannot be used."""
+    """Holds the current transformer of each resource. Raises StartupError when the file cannot be used."""
 
     def __init__(self, path: str, is_reloaded: bool, metrics: Metrics) -> None:
         self._path = path
@@ -156,7 +156,7 @@ class AtRest:
         return self._reading.transformer(resource)
 
     def concerns(self, resource: GroupResource) -> bool:
-        """Whether the resource is, or may later be, anything but plain in etcd."""
+        """Return whether the resource is encrypted in etcd, or may be after a reload."""
         return self.is_reloaded or self.transformer(resource) is not _IDENTITY
 
     async def check(self) -> str | None:

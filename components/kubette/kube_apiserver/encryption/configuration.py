@@ -95,7 +95,7 @@ class Rule:
 
 
 def load(document: object, is_reloaded: bool = False) -> list[Rule]:
-    """The rules of a file's document. Raises ShapeError."""
+    """Validate a configuration document and return its rules. Raises ShapeError."""
     _check_type(document)
     document, unknown = versioned_config.unmarshal(document, _DOCUMENT, "v1")
     if unknown:
@@ -106,7 +106,7 @@ def load(document: object, is_reloaded: bool = False) -> list[Rule]:
 
 
 def check_together(rules: Sequence[Rule]) -> None:
-    """What makes single rules useless. Raises ShapeError."""
+    """Raise ShapeError if a rule is masked by an earlier one, or uses KMSv1."""
     seen: set[GroupResource] = set()
     for rule in rules:
         for resource in rule.resources:
@@ -188,7 +188,7 @@ def _validate_overlap(names: Sequence[str], path: str) -> list[FieldError]:
 
 
 def _complaint(name: str) -> str:
-    """What is wrong with the name of a resource, if anything."""
+    """Return why the name of a resource is invalid, or an empty string if it is valid."""
     parsed = GroupResource.parse(name)
     if name.lower() != name:
         return "resource name should not contain capital letters"

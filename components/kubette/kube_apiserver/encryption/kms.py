@@ -69,7 +69,7 @@ class Seeded:
 
 @dataclass(frozen=True, slots=True)
 class Writing:
-    """What values are encrypted with at present. `envelope` is what is stored of it with each."""
+    """The transformer that currently encrypts values, and the `envelope` that is stored with each value."""
 
     transformer: Transformer = field(repr=False)
     envelope: pb.EncryptedObject
@@ -127,7 +127,7 @@ class Plugin:
             await asyncio.sleep(STATUS_PERIOD_S if reason is None else STATUS_RETRY_S)
 
     async def check(self) -> str | None:
-        """Why values cannot be encrypted with it now; None when they can."""
+        """Return why the plugin cannot encrypt values now, or None if it can."""
         async with self._checking:
             if SYSTEM_CLOCK.monotonic() >= self._health_until:
                 self._health = await self._ask()
@@ -224,7 +224,7 @@ class Plugin:
         return self._writing
 
     async def _unlock(self, sealed: pb.EncryptedObject) -> Transformer:
-        """The transformer of a seed, or of a single key, that only the plugin can decrypt."""
+        """Ask the plugin to decrypt a seed or a single key, and return the transformer for it."""
         self._metrics.cache_missed()
         request = pb.DecryptRequest(
             ciphertext=sealed.encryptedDEKSource,

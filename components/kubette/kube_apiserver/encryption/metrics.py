@@ -10,7 +10,7 @@ CALL_BUCKETS = tuple(1e-4 * 2**power for power in range(20))
 
 
 class Metrics:
-    """Of one server."""
+    """The encryption metrics of one API server."""
 
     def __init__(self, registry: Registry, clock: Clock, hostname: str) -> None:
         self._clock = clock
@@ -75,18 +75,18 @@ class Metrics:
         )
 
     def transformed(self, resource: str, direction: str, prefix: str, seconds: float, status: str) -> None:
-        """A value was encrypted or decrypted, or should have been."""
+        """Record an attempt to encrypt or decrypt a value."""
         self._operations.inc(resource, direction, prefix, status)
         if status == "OK":
             self._seconds.observe(seconds, direction, prefix)
 
     def in_force(self, digest: str) -> None:
-        """The configuration with this digest is used from now on, and no other."""
+        """Record that only the configuration with this digest is in use from now on."""
         self._in_force.clear()
         self._in_force.set(1, self._server, digest)
 
     def reloaded(self, outcome: str) -> None:
-        """`success` or `failure`."""
+        """Count a reload, whose `outcome` is `success` or `failure`."""
         self._reloads.inc(outcome, self._server)
         self._reloaded_at.set(self._clock.wall(), outcome, self._server)
 

@@ -64,7 +64,7 @@ class SealedValues:
                 ) from error
 
     async def is_stale(self, key: bytes) -> bool:
-        """Whether the object was written by another provider, or with another key, than it would be now."""
+        """Return whether the object was written with a provider or key other than the current one."""
         answer = await self._client.range(key)
         try:
             return bool(answer.kvs) and (await self._transformer.from_storage(answer.kvs[0].value, self._place(key)))[1]
@@ -72,9 +72,9 @@ class SealedValues:
             raise Unreadable(str(error)) from error
 
     async def opened(self, event: kv_pb2.Event) -> kv_pb2.Event:
-        """The event with its value readable.
+        """Return the event with its value decrypted.
 
-        One that cannot be decrypted is left as it is: whoever reads it finds that out.
+        A value that cannot be decrypted is left unchanged, so its reader gets the error.
         """
         if event.type == kv_pb2.Event.DELETE:
             return event

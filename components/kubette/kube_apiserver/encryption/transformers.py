@@ -36,8 +36,8 @@ class TransformError(Exception):
 
 @dataclass(frozen=True, slots=True)
 class Place:
-    """Where a value lies: its key in etcd, which goes into the authentication tag (a value copied to another key is
-    refused), and its resource.
+    """A value's resource and its key in etcd. The key goes into the authentication tag, so a value that is copied to
+    another key is refused.
     """
 
     key: bytes
@@ -50,12 +50,12 @@ class Transformer(Protocol):
     async def to_storage(self, data: bytes, place: Place) -> bytes: ...
 
     async def from_storage(self, data: bytes, place: Place) -> tuple[bytes, bool]:
-        """The value, and whether it is stale: to be written again although it has not changed."""
+        """Return the decrypted value and whether it is stale, in which case it must be rewritten even if unchanged."""
         ...
 
 
 class Identity:
-    """Nothing is done to the value."""
+    """Stores values without encryption."""
 
     async def to_storage(self, data: bytes, place: Place) -> bytes:
         return data

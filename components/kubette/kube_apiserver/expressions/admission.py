@@ -90,7 +90,7 @@ def _names(inputs: Inputs) -> dict[str, Any]:
 async def evaluate(
     expressions: Iterable[Expression], inputs: Inputs, variables: Mapping[str, Expression], budget: int
 ) -> tuple[list[Result], int]:
-    """The results, and what is left of the budget. Raises OutOfBudget."""
+    """Evaluate the expressions, and return their results and the remaining budget. Raises OutOfBudget."""
     names = _names(inputs)
     lazy = _Variables(variables, names)
     results = []

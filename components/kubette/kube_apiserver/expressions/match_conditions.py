@@ -23,7 +23,7 @@ def check_match_conditions(
     stored: Collection[str] = (),
     minor: int = NEWEST_MINOR,
 ) -> list[FieldError]:
-    """`stored` are the expressions of the object that is updated."""
+    """Validate match conditions. In an update, `stored` are the expressions of the stored object."""
     compiler = Compiler(DYN if has_params else None, minor=minor, stored=stored)
     errors = [too_many(path, len(conditions), _COUNT_MAX)] if len(conditions) > _COUNT_MAX else []
     seen = set()

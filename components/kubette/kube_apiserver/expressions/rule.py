@@ -69,7 +69,7 @@ def subject_of(schema: Schema, is_resource: bool) -> Subject:
 
 
 def field_path(text: str, schema: Schema) -> str | None:
-    """`.labels['a.b']` as errors write it, `labels[a.b]`; None if the schema has no such field."""
+    """Convert `.labels['a.b']` to the form in errors, `labels[a.b]`. Return None if the schema has no such field."""
     path = ""
     at = 0
     while at < len(text):

@@ -30,9 +30,9 @@ class _Place(NamedTuple):
 def check_rules(
     schema: Schema, path: str, old_schemas: Iterable[Schema] = (), compile: bool = True, minor: int = NEWEST_MINOR
 ) -> list[FieldError]:
-    """`old_schemas` are those of the stored definition.
+    """Validate the CEL rules of a schema. `old_schemas` are those of the stored definition.
 
-    Where the schema has errors of its own, nothing should be compiled against it.
+    If the schema has errors of its own, nothing should be compiled against it.
     """
     places = list(_places(_Place(schema, path)))
     errors = [
@@ -57,7 +57,7 @@ def check_rules(
 
 
 def _places(place: _Place) -> Iterator[_Place]:
-    """Those with rules, the innermost first."""
+    """Yield the places in a schema that have rules, innermost first."""
     schema, path, count, uncorrelatable = place
     if schema.get("type") == "array" or schema.get("additionalProperties") is not None:
         limit = schema.get("maxItems" if schema.get("type") == "array" else "maxProperties")

@@ -67,7 +67,7 @@ class Rules:
     def validate(
         self, obj: object, old: object = None, path: str = "", ratchet: bool = True, warnings: list[str] | None = None
     ) -> list[FieldError]:
-        """What has been let pass by ratcheting is added to `warnings`."""
+        """Check an object against the rules. Errors that ratcheting lets pass are added to `warnings`."""
         walk = _Walk(self._minor, ratchet, [] if warnings is None else warnings)
         try:
             if self._root:
@@ -100,7 +100,7 @@ def _with_old_items(schema: Schema, items: list[Any], old: Any) -> Iterator[tupl
 
 
 def _same(schema: Schema | None, new: Any, old: Any) -> bool:
-    """What no schema describes counts as changed: so does every whole resource, by its metadata."""
+    """Return whether a value is unchanged. One without a schema, like any resource's metadata, counts as changed."""
     if schema is None:
         return False
     if isinstance(new, dict) and isinstance(old, dict):
@@ -124,8 +124,8 @@ class _Walk:
     budget: int = BUDGET
 
     def value(self, node: _Node, new: Any, old: Any, path: str, nearest: _Correlated | None) -> None:
-        """`nearest` is the innermost value above that has an old one: it decides on ratcheting for those that have
-        none.
+        """Check a value and its children. `nearest` is the closest ancestor with an old value, and decides on
+        ratcheting for values that have none.
         """
         if new is None:
             return
@@ -172,7 +172,7 @@ class _Walk:
                     self.warnings.append(str(failure))
 
     def _is_broken(self, node: _Node, rule: Rule, program: Program, variables: dict[str, Any], path: str) -> bool:
-        """A rule that cannot say is an error of its own."""
+        """Return whether the value violates the rule. A failure to evaluate it is recorded as a separate error."""
         holds, error, cost = program.run(variables)
         self.budget -= cost
         if self.budget < 0:

@@ -1,1 +1,1 @@
-"""What users add to the API: custom resources, webhooks, policies, aggregated servers."""
+"""Implements the API's extension points: custom resources, webhooks, policies and aggregated servers."""

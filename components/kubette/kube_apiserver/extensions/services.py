@@ -1,7 +1,7 @@
-"""Where the Service of a webhook or of an aggregated API is to be dialled (upstream's ServiceResolver).
+"""Resolves the Service of a webhook or of an aggregated API to an address (upstream's ServiceResolver).
 
-Always at one of its endpoints, so that this machine needs neither kube-proxy nor the cluster's DNS; upstream does so
-with --enable-aggregator-routing. Without that flag a Service that nothing stands behind fails as its cluster IP would.
+The address is always an endpoint, so that this machine needs neither kube-proxy nor the cluster's DNS. Upstream does so
+with --enable-aggregator-routing. Without that flag, a Service without endpoints fails as its cluster IP would.
 """
 
 import random
@@ -25,7 +25,7 @@ class Address(NamedTuple):
 
 
 def name_of(reference: k8s.ApiregistrationServiceReference) -> Address:
-    """As the cluster's DNS calls what a ServiceReference names; its certificate must say so."""
+    """Return the cluster DNS name and port of a ServiceReference. The server's certificate must have that name."""
     return Address(f"{reference['name']}.{reference['namespace']}.svc", reference.get("port") or 443)
 
 

@@ -1,1 +1,1 @@
-"""What happens to every request before and after its verb: limits, deadlines, negotiation, answers."""
+"""Handles the steps before and after every request's verb: limits, deadlines, negotiation and responses."""

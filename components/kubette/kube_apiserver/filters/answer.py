@@ -43,7 +43,7 @@ def text(body: str, status: int = 200) -> Answer:
 
 
 def error(failure: ApiError) -> Answer:
-    """The `Status` of a failure."""
+    """Return a response with the `Status` of a failure."""
     answer = Answer(orjson.dumps(failure.to_status()) + b"\n", failure.code)
     if failure.retry_after_s is not None:
         answer.headers["Retry-After"] = str(failure.retry_after_s)
@@ -51,15 +51,13 @@ def error(failure: ApiError) -> Answer:
 
 
 def refusal(retry_after_s: int) -> Answer:
-    """The response to a request that gets no seat. As upstream, it is plain text and not a Status."""
+    """Return the response to a request that gets no seat. As upstream, it is plain text and not a Status."""
     headers = {"Retry-After": str(retry_after_s), "X-Content-Type-Options": "nosniff"}
     return Answer(_TOO_MANY, 429, TEXT, headers)
 
 
 def is_read_by_people(request: web.BaseRequest) -> bool:
-    """Browsers, curl and wget get indented JSON, and who asks for it with `?pretty=true`
-    (apiserver's isPrettyPrint).
-    """
+    """Return whether to indent JSON: for browsers, curl, wget or `?pretty=true` (apiserver's isPrettyPrint)."""
     wish = request.query.get("pretty", "")
     return is_true(wish) if wish else request.headers.get("User-Agent", "").startswith(_HAND_TOOLS)
 
@@ -90,7 +88,7 @@ def warning_header(message: str) -> str:
 def response(
     answer: Answer, request: web.BaseRequest, audit_id: str, warnings: list[str], *, is_compressed: bool
 ) -> web.Response:
-    """The aiohttp response of a response, compressed if it is long and the client can read that."""
+    """Build the aiohttp response, compressed if it is long and the client accepts gzip."""
     answer = _as_preferred(answer, request)
     body = answer.body
     out = web.Response(body=body, status=answer.status)

@@ -1,4 +1,4 @@
-"""Who is asking: the credentials of a request, and whom it asks for (impersonation)."""
+"""Authenticates a request by its credentials, and handles impersonation."""
 
 import html
 import json
@@ -55,7 +55,7 @@ def is_impersonating(request: web.BaseRequest) -> bool:
 
 
 async def impersonate(authorizer: Authorizer, request: web.BaseRequest, user: UserInfo) -> UserInfo:
-    """The user the request is made for; who asks must be allowed to impersonate each part of that identity."""
+    """Return the impersonated user. The requester must be allowed to impersonate each part of that identity."""
     headers = request.headers
     name = headers.get(USER, "")
     groups = tuple(headers.getall(GROUP, []))
@@ -111,7 +111,7 @@ async def _check(
 
 
 def authorizer_failure(request: web.BaseRequest, error: str) -> answer.Answer:
-    """The response to a request that was not allowed while an authorizer was failing. Upstream's is plain text."""
+    """Return the response to a request that was not allowed while an authorizer failed. Upstream's is plain text."""
     log.error("Unable to authorize the request", err=error, uri=request.path_qs)
     uri = html.escape(request.path_qs, quote=False)
     return answer.text(f"Internal Server Error: {json.dumps(uri)}: {error}\n", 500)

@@ -11,7 +11,7 @@ _YAML_NAMES = frozenset({"application/yaml", "application/x-yaml", "text/yaml"})
 
 
 async def read(request: web.BaseRequest) -> bytes:
-    """The whole body. Raises RequestEntityTooLarge."""
+    """Read the whole request body. Raises RequestEntityTooLarge."""
     length = request.content_length
     if length is not None and length > BODY_BYTES_MAX:
         raise status.request_entity_too_large(f"limit is {BODY_BYTES_MAX}")

@@ -34,7 +34,7 @@ PLAIN = Form()
 
 
 def negotiate(accept: str, transforms: bool = True, is_custom: bool = False, has_table: bool = True) -> Form:
-    """The first form, in the client's order of preference, that the objects have. Raises NotAcceptable."""
+    """Return the supported format that the client prefers. Raises NotAcceptable."""
     if not accept or accept in ("*/*", JSON):
         return PLAIN
     clauses = []
@@ -62,7 +62,7 @@ def negotiate(accept: str, transforms: bool = True, is_custom: bool = False, has
 
 
 def prefers_protobuf(accept: str) -> bool:
-    """For a response that is given whatever the client accepts: a failure, discovery."""
+    """Return whether to use protobuf for an error or for discovery, which are sent whatever the client accepts."""
     try:
         return PROTOBUF in accept and negotiate(accept, transforms=False).is_protobuf
     except status.ApiError:

@@ -58,7 +58,7 @@ class Gate:
         self.configure(defaults.flow_schemas(), defaults.priority_levels())
 
     def configure(self, schemas: Sequence[k8s.FlowSchema], levels: Sequence[k8s.PriorityLevelConfiguration]) -> None:
-        """A schema whose level does not exist is passed over."""
+        """Install the flow schemas and priority levels. A schema whose level does not exist is skipped."""
         named = _with_mandatory(levels, defaults.priority_levels())
         self._seats.configure(named.values())
         self._retry_after = {name: self._retry_after.get(name) or RetryAfter() for name in named}

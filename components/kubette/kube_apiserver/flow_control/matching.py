@@ -56,7 +56,7 @@ def _covers_resource(rule: k8s.ResourcePolicyRule, asked: AuthzAttributes) -> bo
 
 
 def _covers_path(rule: k8s.NonResourcePolicyRule, asked: AuthzAttributes) -> bool:
-    """A path stands for all below it too."""
+    """Return whether a non-resource rule matches the request. A path also covers everything below it."""
     below = (
         url in ("*", asked.path) or asked.path.startswith(url.removesuffix("*").rstrip("/") + "/")
         for url in rule["nonResourceURLs"]

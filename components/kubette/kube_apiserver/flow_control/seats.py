@@ -87,7 +87,7 @@ class Level:
 
 
 class Seats:
-    """All levels of one server. Who got a seat, by `maybe_take` or from `next_turn`, gives it back by `release`."""
+    """Tracks the seats of all priority levels. Call `release` for each seat taken by `maybe_take` or `next_turn`."""
 
     def __init__(self, total: int) -> None:
         self._total = total

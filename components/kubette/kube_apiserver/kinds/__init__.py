@@ -1,3 +1,3 @@
-"""Pure: one file for each built-in kind, `<group>/<kind>.py`: its defaults, preparation, validation, warnings, field
+"""Pure: each built-in kind has a file `<group>/<kind>.py` with its defaults, preparation, validation, warnings, field
 selectors and columns.
 """

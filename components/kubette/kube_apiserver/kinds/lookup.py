@@ -14,7 +14,7 @@ _BETWEEN_WORDS = re.compile(r"(?<=[a-z])(?=[A-Z])|(?<=[A-Z])(?=[A-Z][a-z])")
 
 
 def strategy_for(kind: Kind, served: Kind | None = None, minor: int = NEWEST_MINOR) -> Strategy:
-    """The strategy of a stored kind; kinds without a file (reviews, bindings) get the common one.
+    """Return the strategy of a stored kind; kinds without a file (reviews, bindings) get the common one.
 
     `served` is the kind of the request, where it is another: one group may ask more of the same objects.
     """

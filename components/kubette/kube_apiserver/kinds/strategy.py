@@ -26,7 +26,7 @@ NameCheck = Callable[[str], list[str]]
 
 @dataclass(frozen=True, slots=True)
 class Context:
-    """What a preparation may need to know about the request."""
+    """The facts about a request that a strategy may need to prepare an object."""
 
     features: FeatureGates
     now: str = ""  # RFC 3339
@@ -139,7 +139,7 @@ class Strategy(Generic[Stored]):
         return errors + (object_meta.unqualified_finalizers(obj) if self.qualified_finalizers else [])
 
     def validate_update(self, obj: Stored, old: Stored, subresource: str = "") -> list[FieldError]:
-        """A changed object; `subresource` is what was written (`status`, `scale`, …)."""
+        """Validate an update. `subresource` names the part that was written, such as `status` or `scale`."""
         errors = self.validate_metadata_update(obj, old)
         if subresource == "status":
             return errors + self.validate_status(obj, old)

@@ -1,6 +1,4 @@
-"""Pure: where a pod's or node's kubelet is, and which of its paths a subresource means (upstream's pod and node
-strategies).
-"""
+"""Pure: locates the kubelet of a pod or node, and its path for a subresource (upstream's pod and node strategies)."""
 
 import ipaddress
 from collections.abc import Mapping, Sequence
@@ -40,7 +38,7 @@ def is_proxyable(address: str) -> bool:
 
 
 def node_address(node: k8s.Node, preferred: Sequence[str]) -> str:
-    """The first address of the preferred types. Raises an ApiError when there is none."""
+    """Return the first address of the preferred types. Raises an ApiError when there is none."""
     addresses = get_in(node, "status", "addresses") or []
     for kind in preferred:
         for one in addresses:

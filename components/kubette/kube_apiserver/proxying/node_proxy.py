@@ -91,7 +91,7 @@ class Opener(Protocol):
 async def connect(
     location: Location, context: ssl.SSLContext | None, server_name: str, timeout_s: float = DIAL_TIMEOUT_S
 ) -> tuple[asyncio.StreamReader, asyncio.StreamWriter]:
-    """One connection. Raises an ApiError in Go's words."""
+    """Open a connection to the location. Raises an ApiError that is worded as in Go."""
     try:
         async with asyncio.timeout(timeout_s):
             reader, writer = await asyncio.open_connection(
@@ -111,9 +111,9 @@ async def connect(
 
 
 async def checked(location: Location) -> Location:
-    """With the address that is dialled, so that a name cannot mean another by then.
+    """Resolve the location and pin its address, so that the name cannot resolve differently when it is dialled.
 
-    Raises BadRequest where a proxy may not lead.
+    Raises BadRequest if proxying to the address is not allowed.
     """
     try:
         addresses = [str(ipaddress.ip_address(location.host))]
@@ -137,7 +137,7 @@ def _cannot_dial(location: Location, why: str) -> status.ApiError:
 
 
 def _passed_on(request: web.BaseRequest, upgrade: bool) -> Iterator[tuple[str, str]]:
-    """The client's headers that are for the backend."""
+    """Yield the client's headers that are forwarded to the backend."""
     for name, value in request.headers.items():
         lowered = name.lower()
         if lowered in PRIVATE or lowered.startswith(("impersonate-extra-", "x-remote-")):
@@ -284,7 +284,7 @@ async def upgrade(
 
 
 def _refusal(code: int, body: bytes) -> Answer:
-    """A kubelet says no in plain text; clients want a Status."""
+    """Convert a kubelet's plain-text error into the Status that clients expect."""
     try:
         if isinstance(orjson.loads(body), dict):
             return Answer(body, code)

@@ -43,9 +43,9 @@ _ATTRIBUTE = re.compile(r"""([^\s=/>"']+)(\s*=\s*)("[^"]*"|'[^']*'|[^\s>"']+)"""
 
 
 def moved(address: str, host: str, prefix: str) -> str:
-    """An address of the page as the client must ask for it.
+    """Rewrite a URL in a proxied page so that it leads through the proxy.
 
-    `host` is the server's own, `prefix` the path before the page's root.
+    `host` is the server's own host, and `prefix` is the path before the page's root.
     """
     try:
         scheme, netloc, path, query, fragment = urlsplit(address)
@@ -62,7 +62,7 @@ def moved(address: str, host: str, prefix: str) -> str:
 
 
 class _StartTags(HTMLParser):
-    """Where the start tags are that may hold addresses."""
+    """Finds the HTML start tags that may contain URLs."""
 
     def __init__(self, text: str) -> None:
         super().__init__(convert_charrefs=False)
@@ -77,7 +77,7 @@ class _StartTags(HTMLParser):
 
 
 def rewritten(page: bytes, host: str, prefix: str) -> bytes:
-    """The page with its addresses moved."""
+    """Return the page with its URLs rewritten to lead through the proxy."""
     text = page.decode("latin-1")  # one character a byte, whatever the encoding: marks and addresses are ASCII
     parts = []
     position = 0

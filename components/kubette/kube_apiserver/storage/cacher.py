@@ -151,9 +151,7 @@ class Cacher:
             start = answer.kvs[-1].key + b"\0"
 
     def reset(self) -> None:
-        """History has a gap, or is another one: everything is listed again,
-        and every watcher is told to do the same.
-        """
+        """Relist, and make every watcher relist, because the history has a gap or has been replaced."""
         self.ready = False
         self._pending = None
         self._feed.unsubscribe(self)
@@ -164,7 +162,7 @@ class Cacher:
     # --------------------------------------------------------------------------------------------------------------
 
     def apply(self, event: kv_pb2.Event) -> None:
-        """One event of the stream."""
+        """Apply one event from etcd's watch stream."""
         if self._pending is not None:
             self._pending.append(event)
             return
@@ -217,22 +215,22 @@ class Cacher:
 
     @property
     def revision(self) -> int:
-        """The revision `items` is at."""
+        """Return the revision that `items` reflects."""
         return max(self._feed.revision, self.floor)
 
     @property
     def end(self) -> int:
-        """The position after the newest event."""
+        """Return the position after the newest event."""
         return self._base + len(self._log)
 
     def position_after(self, revision: int) -> int | None:
-        """The position of the first event after `revision`; None when the log does not reach back that far."""
+        """Return the position of the first event after `revision`, or None if the log does not reach back that far."""
         if revision < self.floor:
             return None
         return self._base + bisect.bisect_right(self._log, revision, key=lambda event: event.revision)
 
     def since(self, position: int, incarnation: int) -> Sequence[Event]:
-        """The events from `position` on."""
+        """Return the events from `position` on."""
         if incarnation != self.incarnation:
             raise HistoryGone
         if position < self._base:
@@ -254,7 +252,7 @@ class Cacher:
             self._waiters.discard(future)
 
     def select(self, namespace: str) -> Sequence[str]:
-        """The relative keys of a namespace in order (all of them without one)."""
+        """Return the relative keys of a namespace in order (all of them without one)."""
         if not namespace:
             return self.ordered
         low, high = keys.namespace_range(namespace)

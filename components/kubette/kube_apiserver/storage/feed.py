@@ -94,7 +94,7 @@ class Feed:
         self._subscribers.pop(subscriber.prefix.encode(), None)
 
     def when_reset(self, act: Callable[[], None]) -> None:
-        """`act` is called when history has a gap: for what else is remembered of etcd."""
+        """Register `act` to be called when the history has a gap, so that other state cached from etcd is reset too."""
         self._when_reset.append(act)
 
     async def start(self) -> None:
@@ -133,9 +133,9 @@ class Feed:
                 await asyncio.sleep(1)
 
     async def _created(self, response: pb.WatchResponse) -> None:
-        """The watch was opened, for the first time or again.
+        """Check etcd's history whenever the watch is opened or reopened.
 
-        Raises Rewound when the server has another history than the one followed so far.
+        Raises Rewound if it differs from the history followed so far.
         """
         self._check_cluster(response.header.cluster_id)
         for question in self._fingerprint.questions():
@@ -203,7 +203,7 @@ class Feed:
         self._release()
 
     def _find(self, key: bytes) -> Subscriber | None:
-        """The subscriber of a key: its prefix is one or two path segments below the root."""
+        """Return the subscriber of a key. A subscriber's prefix is one or two path segments below the root."""
         first = key.find(b"/", len(self._root))
         if first < 0:
             return None
@@ -245,7 +245,7 @@ class Feed:
                 await self._catch_up(written)
 
     async def _catch_up(self, revision: int) -> None:
-        """As `wait_for`, for a revision that etcd has reached: it gives up only when the stream stands still."""
+        """Wait for a revision that etcd has reached. Unlike `wait_for`, give up only if the stream stalls."""
         while (before := self.revision) < revision:
             try:
                 await self.wait_for(revision)
@@ -254,9 +254,9 @@ class Feed:
                     raise
 
     async def wait_for_seen(self, revision: int) -> None:
-        """As `wait_for`, for a revision that a client says it has seen.
+        """Wait, like `wait_for`, for a revision that a client says it has seen.
 
-        When etcd itself has not come that far the client saw another history: TooLarge at once.
+        Raises TooLarge at once if etcd has not reached it, since the client then saw another history.
         """
         if revision <= self.revision:
             return
@@ -314,9 +314,7 @@ class Feed:
                 self._probe_sent = None
 
     async def consistent(self) -> int:
-        """Wait until everything acknowledged before this call has been delivered;
-        returns the revision that proves it.
-        """
+        """Wait until all writes acknowledged before this call are delivered. Return the revision that proves it."""
         revision = await self.probe()
         if self._watcher is None or not self._watcher.is_open:
             # etcd is back before the watch is: until its history has been recognised its revision says nothing about

@@ -44,7 +44,7 @@ class HistoryFingerprint:
         self._put = self._deletion = None
 
     def questions(self) -> list[Question]:
-        """All must be answered as here for a history to be the one that was seen."""
+        """Return the reads that must all give the expected results if etcd still has the same history."""
         asked = []
         if (put := self._put) is not None:
             asked.append(Question(put.key, put.mod_revision, lambda found: list(found) == [put]))

@@ -6,22 +6,22 @@ DEFAULT_PREFIX = "/registry"
 
 
 def resource_prefix(etcd_prefix: str, kind: Kind) -> str:
-    """`/registry/pods/`: what all keys of a resource begin with. The slash keeps `pods` apart from `podtemplates`."""
+    """Return a resource's key prefix, such as `/registry/pods/`. The slash keeps `pods` apart from `podtemplates`."""
     return etcd_prefix.rstrip("/") + kind.storage_prefix.removeprefix(DEFAULT_PREFIX) + "/"
 
 
 def relative_key(kind: Kind, namespace: str, name: str) -> str:
-    """An object's key below its resource's prefix: `default/web`, or `web` for cluster-scoped kinds."""
+    """Return an object's key below its resource's prefix: `default/web`, or `web` for cluster-scoped kinds."""
     return f"{namespace}/{name}" if kind.namespaced else name
 
 
 def namespace_range(namespace: str) -> tuple[str, str]:
-    """The half-open range of relative keys of one namespace; `("", "")` is everything."""
+    """Return the half-open range of a namespace's relative keys. `("", "")` means all keys."""
     return (f"{namespace}/", f"{namespace}0") if namespace else ("", "")
 
 
 def prefix_end(prefix: bytes) -> bytes:
-    """The first key after all keys with this prefix (etcd's range_end)."""
+    """Return the first key after all keys with this prefix (etcd's range_end)."""
     for at in reversed(range(len(prefix))):
         if prefix[at] < 0xFF:
             return prefix[:at] + bytes([prefix[at] + 1])

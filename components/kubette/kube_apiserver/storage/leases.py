@@ -30,7 +30,7 @@ class Leases:
         self._current.clear()
 
     async def lease_for(self, ttl_s: int) -> int:
-        """A lease that outlives `ttl_s`. Raises EtcdError."""
+        """Return a lease that outlives `ttl_s`. Raises EtcdError."""
         while not (lease := self._maybe_reuse(ttl_s)):
             if not self._no_grant.is_set():
                 await self._no_grant.wait()

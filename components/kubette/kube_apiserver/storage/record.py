@@ -20,7 +20,7 @@ from kubette.kube_apiserver.kinds.apiextensions import v1beta1
 
 
 class Unreadable(ApiError):
-    """What lies in etcd at a key is no object, or cannot be decrypted."""
+    """A value in etcd is not an object, or cannot be decrypted."""
 
     def __init__(self, why: str) -> None:
         shown = status.internal(why)
@@ -28,12 +28,12 @@ class Unreadable(ApiError):
 
 
 def head_of(api_version: str, kind: str) -> bytes:
-    """What every stored value of a kind begins with."""
+    """Return the bytes with which every stored value of a kind begins."""
     return b'{"kind":%b,"apiVersion":%b,"metadata":{' % (orjson.dumps(kind), orjson.dumps(api_version))
 
 
 def encode(obj: Object) -> bytes:
-    """The bytes for etcd: kind, apiVersion and metadata first, no resourceVersion."""
+    """Encode an object for etcd, with kind, apiVersion and metadata first, and without resourceVersion."""
     metadata = {key: value for key, value in obj["metadata"].items() if key != "resourceVersion"}
     ordered = {"kind": obj["kind"], "apiVersion": obj["apiVersion"], "metadata": metadata}
     for key, value in obj.items():
@@ -43,7 +43,7 @@ def encode(obj: Object) -> bytes:
 
 
 def with_revision(head: bytes, value: bytes, revision: int) -> bytes:
-    """A value as etcd has it → the bytes the API shows. Raises Unreadable."""
+    """Convert a value from etcd to the bytes that the API serves, with its resourceVersion. Raises Unreadable."""
     if value.startswith(head):
         rest = value[len(head) :]
         comma = b"" if rest.startswith(b"}") else b","
@@ -59,8 +59,8 @@ def with_revision(head: bytes, value: bytes, revision: int) -> bytes:
 
 
 def _as_upstream_reads(obj: Object, head: bytes) -> Object:
-    """It keeps some kinds in an older version than it serves them in, and fills in some defaults only when it reads
-    (the phase of a new claim).
+    """Convert and default an object that upstream stored. Upstream stores some kinds in an older version than it
+    serves, and fills in some defaults, such as a new claim's phase, only on reading.
     """
     kind = next((one for one in KINDS if one.kind == obj["kind"] and head_of(one.api_version, one.kind) == head), None)
     if kind is None:
@@ -71,7 +71,7 @@ def _as_upstream_reads(obj: Object, head: bytes) -> Object:
 
 
 def decode(value: bytes) -> Object:
-    """The object of a value in etcd, JSON or Protobuf. Raises Unreadable."""
+    """Decode a JSON or Protobuf value from etcd. Raises Unreadable."""
     if value.startswith(b"k8s:enc:"):
         raise Unreadable("identity transformer tried to read encrypted data")
     try:
@@ -112,24 +112,24 @@ class Record:
         return self.key.rpartition("/")[2]
 
     def object(self) -> Object:
-        """A fresh copy of the object."""
+        """Return a fresh copy of the object."""
         obj: Object = orjson.loads(self.data)
         return obj
 
     def shared(self) -> Object:
-        """The object, parsed once and kept: for readers inside the server, who do not change it."""
+        """Return the object, parsed once and cached. Readers inside the server share it and must not change it."""
         if self._shared is None:
             self._shared = self.object()
         return self._shared
 
     def labels(self) -> dict[str, str]:
-        """The labels; do not change them."""
+        """Return the labels, which the caller must not change."""
         if self._labels is None:
             self._labels = self.object()["metadata"].get("labels") or {}
         return self._labels
 
     def fields(self, read: Any) -> dict[str, str]:
-        """What field selectors see, by the resource's own reader; parsed once."""
+        """Return the fields that selectors match. The resource's own `read` extracts them once."""
         if self._fields is None:
             obj = self.object()
             self._labels = obj["metadata"].get("labels") or {}
@@ -146,7 +146,7 @@ class Record:
         return found
 
     def at_revision(self, revision: int) -> "Record":
-        """The same content under a later resourceVersion: what a DELETED event shows."""
+        """Return the same record with a later resourceVersion, as a DELETED event shows it."""
         old = b'"resourceVersion":"%d"' % self.revision
         new = b'"resourceVersion":"%d"' % revision
         # The first occurrence is the object's own: nothing but kind, apiVersion and metadata's brace stands before it.

@@ -29,7 +29,7 @@ BEHIND = "the watch cache did not catch up with etcd"
 
 
 class Remove:
-    """What an update function answers to remove the object instead of writing it."""
+    """An update function returns this to delete the object instead of writing it."""
 
     def __init__(self, obj: Object) -> None:
         self.object = obj
@@ -91,7 +91,7 @@ class Store:
         )
 
     async def find(self, namespace: str, name: str) -> Record | None:
-        """The object as of now, or None."""
+        """Return the object by a consistent read, or None if it does not exist."""
         cacher = self.cacher
         try:
             if cacher.ready:
@@ -197,9 +197,7 @@ class Store:
     async def _swap(
         self, namespace: str, name: str, current: Record | None, new: Object | Remove, ttl_s: int
     ) -> Record | tuple[Record] | None:
-        """Write if nobody else has: the record written; else the one that is there
-        (in a tuple), or None if it is gone.
-        """
+        """Compare and swap. Return the new record or, on a conflict, the current one in a tuple (None if deleted)."""
         key = self._key(namespace, name)
         revision = current.revision if current is not None else 0
         try:
@@ -248,9 +246,7 @@ class Store:
             raise translate(error) from error
 
     async def list_at(self, namespace: str, revision: int, start: str, limit: int) -> tuple[list[Record], bool, int]:
-        """A page of the objects as they were at a revision, from etcd: (records, whether there are more, how many there
-        are from `start` on).
-        """
+        """Read a page from etcd at a revision. Return its records, whether more follow, and the count from `start`."""
         low, high = keys.namespace_range(namespace)
         begin = (self._prefix + (start or low)).encode()
         end = (self._prefix + high).encode() if high else keys.prefix_end(self._prefix.encode())
@@ -262,5 +258,5 @@ class Store:
 
 
 def _same(left: bytes, right: bytes) -> bool:
-    """Whether two encodings are the same object, whatever the order of their keys (which cannot change the length)."""
+    """Return whether two encodings are the same object, ignoring key order, which cannot change the length."""
     return left == right or (len(left) == len(right) and orjson.loads(left) == orjson.loads(right))

@@ -1,7 +1,6 @@
-"""What stores ask of etcd.
+"""Defines the interface through which stores use etcd.
 
-`etcd_client.Client` answers it with values as they lie there, `encryption.sealed_values` with values that are encrypted
-there.
+`etcd_client.Client` implements it for plain values, and `encryption.sealed_values` for encrypted ones.
 """
 
 from typing import Protocol
@@ -23,12 +22,12 @@ class Values(Protocol):
 
 
 class Sealed(Values, Protocol):
-    """Also raises Unreadable."""
+    """Gives access to encrypted values. Its methods may also raise Unreadable."""
 
     async def is_stale(self, key: bytes) -> bool:
-        """Whether the object is to be written again even if it does not change."""
+        """Return whether the object must be rewritten even if it has not changed."""
         ...
 
     async def opened(self, event: kv_pb2.Event) -> kv_pb2.Event:
-        """An event of the watch with its value readable, if it can be."""
+        """Return a watch event with its value decrypted, if that is possible."""
         ...

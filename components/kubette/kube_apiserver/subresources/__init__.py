@@ -1,3 +1,1 @@
-"""Subresources and kinds that are only answered: one table, `(resource, subresource, verb) → handler`, built by
-`table`.
-"""
+"""Serves subresources and kinds that are not stored. `table` maps `(resource, subresource, verb)` to a handler."""

@@ -87,7 +87,7 @@ def _quoted(text: str) -> str:
 
 
 def _set_scheduled(pod: Object, now: str) -> None:
-    """The condition PodScheduled=True; its time changes only with its status."""
+    """Set the condition PodScheduled=True. Its time changes only with its status."""
     conditions = pod.setdefault("status", {}).setdefault("conditions", [])
     for one in conditions:
         if one.get("type") == "PodScheduled":

@@ -1,5 +1,5 @@
-"""`componentstatuses` (deprecated, still what `kubectl get cs` asks for): scheduler, controller manager and etcd, asked
-when asked.
+"""Serves the deprecated `componentstatuses`, which `kubectl get cs` still reads. Each request probes the scheduler, the
+controller manager and etcd.
 """
 
 import asyncio
@@ -24,7 +24,7 @@ DEPRECATED = "v1 ComponentStatus is deprecated in v1.19+"
 
 
 async def _process(port: int) -> tuple[bool, str]:
-    """(healthy, what it said)."""
+    """Probe a local component's /healthz, and return whether it is healthy and its message."""
     location = Location("https", "127.0.0.1", port, "/healthz")
     try:
         async with asyncio.timeout(TIMEOUT_S):

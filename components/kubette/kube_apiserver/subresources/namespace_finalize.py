@@ -1,5 +1,5 @@
-"""`namespaces/finalize`: the namespace controller takes its finalizer out of the spec; with the last one the namespace
-goes.
+"""Serves `namespaces/finalize`, by which the namespace controller removes its finalizer from the spec. Removing the
+last finalizer deletes the namespace.
 """
 
 from kubette.apimachinery import meta

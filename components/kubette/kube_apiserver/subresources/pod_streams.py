@@ -38,7 +38,7 @@ def _node_location(call: Call, node: k8s.Node, target: str) -> Location:
 
 
 async def _admit(call: Call) -> None:
-    """A CONNECT, whose object is the query as PodExecOptions and its like. Before anything is looked up."""
+    """Admit a CONNECT before anything is looked up. Its object is the query, as PodExecOptions or a similar kind."""
     subresource = call.info.subresource
     query = call.request.query
     row = call.resource.kind.subresource(subresource)
@@ -77,7 +77,7 @@ async def connect(call: Call) -> Streamed:
 
 
 def _target(call: Call) -> str:
-    """What follows `/proxy`, with the query."""
+    """Return the path after `/proxy`, with the query."""
     return (call.info.tail or "/") + _query(call)
 
 
@@ -99,7 +99,7 @@ async def _forward(call: Call, location: Location, kubelet: bool) -> Streamed:
 
 
 def split_name(text: str) -> tuple[str, str, str]:
-    """`https:web:443` → scheme, name, port (upstream's SplitSchemeNamePort). Raises BadRequest."""
+    """Split `https:web:443` into scheme, name and port (upstream's SplitSchemeNamePort). Raises BadRequest."""
     parts = text.split(":")
     if len(parts) == 1:
         return "http", text, ""
@@ -143,9 +143,7 @@ async def proxy_pod(call: Call) -> Streamed:
 
 
 async def proxy_service(call: Call) -> Streamed:
-    """A service is proxied to one of its ready endpoints, not through its address: the API server need not have
-    kube-proxy.
-    """
+    """Proxy to a Service's ready endpoint instead of its cluster IP, so that the API server needs no kube-proxy."""
     await _admit(call)
     scheme, name, wanted = split_name(call.info.name)
     store = call.resource.store

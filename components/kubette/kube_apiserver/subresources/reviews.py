@@ -46,7 +46,7 @@ async def create(call: Call) -> Answer:
 
 
 async def create_token(call: Call) -> Answer:
-    """`serviceaccounts/token`."""
+    """Handle a TokenRequest to `serviceaccounts/token`."""
     identity = call.core.identity
     schema = call.core.resources.schemas.for_gvk("authentication.k8s.io", "v1", "TokenRequest")
     obj = await body.read_object(call, "authentication.k8s.io/v1", "TokenRequest", schema, "Ignore")

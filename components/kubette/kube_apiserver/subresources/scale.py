@@ -43,7 +43,7 @@ def _selector(call: Call, obj: Object) -> str:
 
 
 def scale_of(call: Call, obj: Object) -> Object:
-    """The Scale of a workload."""
+    """Return the Scale of a workload."""
     metadata = obj["metadata"]
     paths = _paths(call)
     out: Object = {

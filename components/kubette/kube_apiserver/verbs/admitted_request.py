@@ -71,7 +71,7 @@ class AdmittedRequest:
 
     @property
     def _always_has_status(self) -> bool:
-        """A struct of Go's has it also when it is new; here it is added after admission."""
+        """Return whether Go's struct would already have a status on creation. We add the status after admission."""
         kind = self.call.resource.kind
         return self.operation is Operation.create and kind.has_status() and not kind.is_custom
 

@@ -1,4 +1,4 @@
-"""Where a write takes things that exist once in the cluster: Service addresses and node ports.
+"""Allocates addresses and node ports, which are unique in the cluster, when a Service is written.
 
 Other kinds pass through.
 """
@@ -16,7 +16,7 @@ from kubette.kube_apiserver.storage.store import Remove, Update
 
 
 def around(call: Call, write: Callable[[], Awaitable[Record]], dry_run: bool) -> Awaitable[Record]:
-    """`write` prepares an object and stores it."""
+    """Run `write`, which prepares and stores an object, with a reservation if the object is a Service."""
     stored = call.resource.stored
     allocators = call.core.allocators
     if allocators is None or (stored.group, stored.resource) != ("", "services"):
@@ -40,7 +40,7 @@ async def fill_in(call: Call, obj: Object, old: Object | None) -> None:
 
 
 def accounted(reservation: Reservation, change: Update) -> Update:
-    """Of a change that is asked for several times only the last counts."""
+    """Wrap an update function so that only the allocations of its last attempt are kept."""
 
     async def changed(old: Object) -> Object | Remove:
         await reservation.undo()

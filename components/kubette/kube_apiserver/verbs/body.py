@@ -1,5 +1,5 @@
-"""A request's body as an object of the kind its path names, typed and pruned, with what the client wants to be told
-about its fields.
+"""Decodes a request's body into a typed and pruned object of the path's kind, and reports problems with its fields as
+the client asks.
 """
 
 from collections.abc import Callable, Collection
@@ -22,7 +22,7 @@ SCHEME = "pkg/api/legacyscheme/scheme.go:30"  # how upstream's table of kinds ca
 
 
 async def read_object(call: Call, api_version: str, kind: str, schema: Schema | None, field_validation: str) -> Object:
-    """The decoded body. Raises BadRequest, UnsupportedMediaType, RequestEntityTooLarge."""
+    """Read and decode the body. Raises BadRequest, UnsupportedMediaType or RequestEntityTooLarge."""
     media_type = bodies.media_type(call.request)
     raw = await bodies.read(call.request)
     try:
@@ -52,7 +52,7 @@ async def read_object(call: Call, api_version: str, kind: str, schema: Schema | 
 def decode(
     call: Call, raw: bytes, media_type: str, api_version: str, kind: str, find_duplicates: bool = False
 ) -> codec.Decoded:
-    """One object in any of the formats. Raises CodecError or ProtobufError."""
+    """Decode one object in any supported format. Raises CodecError or ProtobufError."""
     if media_type == bodies.PROTOBUF:
         return codec.Decoded(call.core.protobuf.decode(raw, api_version, kind))
     return codec.decode_object(raw, media_type, find_duplicates=find_duplicates)
@@ -79,7 +79,7 @@ def unreadable(error: ValueError) -> str:
 
 
 def _summary(raw: bytes) -> str:
-    """The beginning of a body, as upstream shows one that it cannot read: as text if it might be JSON."""
+    """Return the start of an unreadable body as upstream shows it: as text if it might be JSON, or else in hex."""
     if not raw:
         return "<empty>"
     begin = raw[:SHOWN_BYTES_MAX]
@@ -88,7 +88,7 @@ def _summary(raw: bytes) -> str:
 
 
 def check_kind(call: Call, obj: Object, api_version: str, kind: str) -> None:
-    """The object must be what the path says; what it does not say is filled in. Raises BadRequest."""
+    """Check the object's apiVersion and kind against the path, and fill them in if missing. Raises BadRequest."""
     given_version = obj.get("apiVersion") or api_version
     given_kind = obj.get("kind") or kind
     if (given_version, given_kind) != (api_version, kind):
@@ -184,9 +184,9 @@ def check_depth(call: Call, document: Object | list[Any]) -> None:
 
 
 def check_containers(call: Call, document: Any) -> None:
-    """A body has room for 100 000, and the server would stand still for seconds before etcd refuses them.
+    """Raise RequestEntityTooLarge if the document has too many containers.
 
-    Raises RequestEntityTooLarge.
+    A body has room for 100 000, and the server would stall for seconds before etcd refuses them.
     """
     while isinstance(document, dict) and not call.resource.kind.is_custom:
         for field in ("containers", "initContainers", "ephemeralContainers"):
@@ -196,8 +196,8 @@ def check_containers(call: Call, document: Any) -> None:
 
 
 def _may_be_deep(document: Any) -> bool:
-    """Asks the encoder, which is many times faster than a walk: whether it ends in this document when it begins far
-    down.
+    """Return whether the document may be nested too deeply. This wraps it in lists to see whether it hits the encoder's
+    depth limit, which is many times faster than a walk.
     """
     try:
         text = codec.encode(document)

@@ -160,8 +160,8 @@ async def handle(call: Call) -> Answer:
 
 
 async def _erase(call: Call, opts: DeleteOptions) -> Answer:
-    """Remove an object that nobody can read, for instance because its key is lost: without preconditions, finalizers
-    and admission (KEP-3926).
+    """Delete an unreadable object, such as one whose encryption key is lost. This skips preconditions, finalizers and
+    admission (KEP-3926).
     """
     store = call.resource.store
     info = call.info
@@ -180,7 +180,7 @@ async def _erase(call: Call, opts: DeleteOptions) -> Answer:
 
 
 async def delete(call: Call, opts: DeleteOptions) -> tuple[Object, bool]:
-    """(the object as it is or was last, whether it is gone)."""
+    """Delete an object, and return its latest state and whether it is gone."""
     removed = False
 
     async def change(old: Object) -> Object | Remove:
@@ -240,7 +240,7 @@ def _mismatch(call: Call, old: Object, what: str, wanted: str, found: str, happe
 
 
 def plan_delete(call: Call, old: Object, opts: DeleteOptions) -> Object | Remove:
-    """What a delete makes of the object: the object marked, or its removal. `old` is changed."""
+    """Return the object marked for deletion, or its removal. This modifies `old`."""
     if (
         call.resource.stored.group_resource == "customresourcedefinitions.apiextensions.k8s.io"
         and not meta.is_being_deleted(old)
@@ -301,7 +301,7 @@ def graceful_period(call: Call, old: Object, opts: DeleteOptions) -> int:
 
 
 def planned_finalizers(call: Call, old: Object, opts: DeleteOptions) -> list[str]:
-    """The finalizers with the propagation policy put among them (upstream's deletionFinalizersForGarbageCollection)."""
+    """Return the finalizers adjusted to the propagation policy (upstream's deletionFinalizersForGarbageCollection)."""
     found = meta.finalizers(old)
     orphan = meta.ORPHAN_DEPENDENTS in found
     foreground = meta.DELETE_DEPENDENTS in found

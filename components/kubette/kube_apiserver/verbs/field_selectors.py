@@ -9,10 +9,9 @@ NAMESPACE = "metadata.namespace"
 
 
 def stored(fields: FieldSelector, kind: Kind, own: tuple[str, ...]) -> FieldSelector:
-    """The selector in the words of the stored version. `own` are the fields beside name and namespace. Raises
-    BadRequest for one that is not known.
+    """Translate a selector to the stored version's field names. Raises BadRequest for an unknown field.
 
-    A kind without fields of its own knows both, even if it has no namespaces.
+    `own` are the fields besides name and namespace. A kind without any accepts both, even if it is cluster-scoped.
     """
     known = {NAME, *own, *((NAMESPACE,) if kind.namespaced or not (own or kind.is_custom) else ())}
     is_event = kind.group == "events.k8s.io"
@@ -30,7 +29,7 @@ def stored(fields: FieldSelector, kind: Kind, own: tuple[str, ...]) -> FieldSele
 
 
 def _of_event(field: str) -> str:
-    """What events.k8s.io calls a field of the core group's Event."""
+    """Return the name in events.k8s.io for a field of the core group's Event."""
     return "reportingController" if field == "reportingComponent" else field.replace("involvedObject.", "regarding.")
 
 

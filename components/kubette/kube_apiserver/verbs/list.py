@@ -61,7 +61,7 @@ class ExpiredContinue(ApiError):
 
 
 class Page:
-    """What a list answers."""
+    """One page of a list response."""
 
     def __init__(
         self, records: list[Record], revision: int, next_start: str = "", remaining: int | None = None
@@ -81,7 +81,7 @@ class Page:
 
 
 async def select(call: Call, opts: options.ListOptions) -> Page:
-    """The page that the options describe."""
+    """Return the page that the options describe."""
     store = call.resource.store
     assert store is not None
     selection = selection_of(call, opts)
@@ -105,9 +105,9 @@ async def select(call: Call, opts: options.ListOptions) -> Page:
 
 
 async def _cached(call: Call, store: Store, selection: Selection, start: str, limit: int) -> Page:
-    """A page of the cache as it is now.
+    """Return a page from the current cache.
 
-    Records and revision are taken before the first await: the page is one moment's.
+    The records and the revision are taken before the first await, so the page is consistent.
     """
     items = store.cacher.items
     revision = store.cacher.revision
@@ -135,7 +135,7 @@ async def _cached(call: Call, store: Store, selection: Selection, start: str, li
 
 
 def _relative(selection: Selection, last: Record) -> str:
-    """The start of the next page, relative to the list's own prefix."""
+    """Return the start of the next page, relative to the list's own prefix."""
     return last.key.removeprefix(selection.prefix) + "\0"
 
 
@@ -154,7 +154,7 @@ async def _continued(call: Call, store: Store, selection: Selection, opts: optio
 
 
 async def _exact(call: Call, store: Store, selection: Selection, revision: int, start: str, limit: int) -> Page:
-    """The list as it was at `revision`."""
+    """Return the list as it was at `revision`."""
     cacher = store.cacher
     if revision > cacher.revision:
         try:

@@ -33,7 +33,7 @@ def resource_version(text: str, watching: bool = True) -> int:
 
 
 def integer(query: Mapping[str, str], name: str) -> int:
-    """A number, 0 when absent."""
+    """Parse an integer query parameter, which is 0 when absent."""
     text = query.get(name, "")
     if not text:
         return 0
@@ -46,7 +46,7 @@ def integer(query: Mapping[str, str], name: str) -> int:
 
 @dataclass(frozen=True, slots=True)
 class ListOptions:
-    """Of list, watch and deletecollection."""
+    """The options of a list, watch or deletecollection request."""
 
     labels: selectors.Selector
     fields: selectors.FieldSelector
@@ -148,13 +148,13 @@ def _check_watch(options: ListOptions, has_watch_list: bool) -> list[FieldError]
 
 
 def encode_continue(revision: int, start: str) -> str:
-    """Where the next page begins: `start` is the first key after this one's last."""
+    """Encode the continue token for the next page. `start` is the first key after this page's last."""
     body = orjson.dumps({"v": CONTINUE_VERSION, "rv": revision, "start": start})
     return base64.urlsafe_b64encode(body).rstrip(b"=").decode()
 
 
 def decode_continue(token: str) -> tuple[int, str]:
-    """(revision, start). A revision of -1 asks for the rest as it is now."""
+    """Return a continue token's revision and start key. A revision of -1 asks for the rest at the current revision."""
     prefix = "invalid continue token: continue key is not valid: "
     try:
         text = base64.urlsafe_b64decode(token + "=" * (-len(token) % 4))
@@ -179,7 +179,7 @@ def decode_continue(token: str) -> tuple[int, str]:
 
 @dataclass(frozen=True, slots=True)
 class WriteOptions:
-    """Of create, update, patch and apply."""
+    """The options of a create, update, patch or apply request."""
 
     dry_run: bool
     manager: str
@@ -188,7 +188,7 @@ class WriteOptions:
 
 
 def write_options(query: Mapping[str, str], user_agent: str, kind: str = "CreateOptions") -> WriteOptions:
-    """`kind` is how the options are called in errors. Raises Invalid."""
+    """Parse the options of a write. `kind` is their name in errors. Raises Invalid."""
     errors: list[FieldError] = []
     manager = query.get("fieldManager", "")
     if len(manager) > MANAGER_LENGTH_MAX:

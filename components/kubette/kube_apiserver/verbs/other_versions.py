@@ -17,7 +17,7 @@ from kubette.kube_apiserver.core import Call
 
 
 def _managed_in(call: Call, obj: Object) -> Iterator[Definition]:
-    """The other versions in which somebody manages fields."""
+    """Yield the other versions in which a manager owns fields of the object."""
     kind = call.resource.kind
     codec = call.resource.codec
     if codec is not None and not codec.has_webhook:
@@ -43,16 +43,16 @@ async def take_changed(call: Call, old: Object, new: Object, force: bool) -> Non
 
 
 async def track_update(call: Call, old: Object, new: Object) -> None:
-    """An update is not refused for the sake of bookkeeping."""
+    """Take changed fields from the managers of other versions. An error in this bookkeeping never fails the update."""
     with contextlib.suppress(ApiError):
         await take_changed(call, old, new, force=True)
 
 
 async def renamed_fields(call: Call, live: Object, applier: apply.Manager) -> dict[apply.Manager, Trie]:
-    """What managers of other versions own, as this version calls it: what is missing here when it is taken away there.
-    Raises ApiError.
+    """Return the fields that managers of other versions own, under this version's names. Raises ApiError.
 
-    It decides what goes when an applier ceases to name it, so it is not asked for one that never applied.
+    They are found by removing them there and seeing what is missing here. The result decides what is pruned when an
+    applier omits a field, so it is not computed for a manager that never applied.
     """
     found: dict[apply.Manager, Trie] = {}
     for other in _managed_in(call, live):

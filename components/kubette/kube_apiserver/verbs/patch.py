@@ -43,7 +43,7 @@ class Change:
     def applied_to(
         self, call: Call, current: Object, schema: Schema | None, api_version: str, kind: str, field_validation: str
     ) -> Object:
-        """A new object, typed by the schema. Raises BadRequest or Invalid."""
+        """Apply the patch and return a new object, typed by the schema. Raises BadRequest or Invalid."""
         try:
             if self.type == JSON_PATCH:
                 patched = patch.json_patch(current, self.document)
@@ -84,7 +84,7 @@ class Change:
         return patched
 
     def _untouched(self, call: Call) -> list[str]:
-        """The large parts of the object that are still as they were stored."""
+        """Return which of `spec` and `status` the patch is sure to leave as they were stored."""
         if (
             self.type == JSON_PATCH
             or not call.resource.is_stored_version
@@ -95,7 +95,7 @@ class Change:
 
 
 async def read(call: Call, field_validation: str) -> Change:
-    """The request's patch. Raises UnsupportedMediaType and BadRequest."""
+    """Read the request's patch. Raises UnsupportedMediaType or BadRequest."""
     patch_type = media_type(call)
     raw = await bodies.read(call.request)
     call.trail.patched(raw, patch_type)
@@ -132,7 +132,7 @@ def media_type(call: Call) -> str:
 
 
 async def handle(call: Call, subresource: str = "") -> Answer:
-    """Also PATCH of subresources that are the object itself."""
+    """Handle a PATCH of an object, or of a subresource whose body is the object itself."""
     kind = call.resource.kind
     patch_type = media_type(call)
     opts = options.write_options(call.query, call.request.headers.get("User-Agent", ""), "PatchOptions")
@@ -153,7 +153,7 @@ async def handle(call: Call, subresource: str = "") -> Answer:
 
 
 def check_options(call: Call, patch_type: str) -> None:
-    """What depends on the kind of patch. Raises Invalid."""
+    """Check the options that depend on the patch type. Raises Invalid."""
     errors = []
     if patch_type == APPLY:
         if not call.query.get("fieldManager"):
@@ -173,7 +173,7 @@ async def _finish(
 
 
 async def read_configuration(call: Call, api_version: str, kind: str, field_validation: str) -> Object:
-    """The object of an apply. Raises BadRequest."""
+    """Read the configuration of a server-side apply. Raises BadRequest."""
     raw = await bodies.read(call.request)
     call.trail.patched(raw, APPLY)
     repeated: list[str] = []

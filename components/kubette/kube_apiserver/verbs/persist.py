@@ -24,13 +24,13 @@ def ttl_of(call: Call) -> int:
 
 
 def dry_record(store: Store, obj: Object) -> Record:
-    """What would have been stored, for the response."""
+    """Return the record that a dry run would have stored, for its response."""
     revision = int(meta.resource_version(obj) or 0)
     return Record(keys.relative_key(store.kind, meta.namespace(obj), meta.name(obj)), revision, orjson.dumps(obj))
 
 
 async def _measured(call: Call, work: Awaitable[Record]) -> Record:
-    """For the audit: how long the storage took, less the time for which it asked what to write."""
+    """Await a write and record the storage latency for the audit, less the time spent preparing the object."""
     clock = call.core.clock
     before = call.trail.preparing_s
     began = clock.monotonic()
@@ -122,7 +122,7 @@ def _spelling(call: Call, change: Update) -> Update:
 
 
 def _converting(call: Call, codec: Codec, change: Update) -> Update:
-    """`change`, for objects as they lie in etcd."""
+    """Wrap `change` so that it takes and returns objects in their storage version."""
 
     async def converted(old: Object) -> Object | Remove:
         new = await change(await codec.from_storage(old) if old else old)

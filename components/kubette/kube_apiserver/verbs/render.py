@@ -1,6 +1,4 @@
-"""Objects in the form the client asked for: as they are, as rows of a Table, as metadata only; in JSON, YAML or
-Protobuf.
-"""
+"""Renders objects as the client asked: whole, as Table rows or as metadata only, and in JSON, YAML or Protobuf."""
 
 from collections.abc import Sequence
 
@@ -47,7 +45,7 @@ def table(call: Call, records: Sequence[Record], metadata: Object, with_columns:
 
 
 def bookmark_table(call: Call, metadata: Object) -> Object:
-    """A bookmark is one blank row. Clients find the end of the initial events in the annotations of its object."""
+    """Render a bookmark as one blank row. Its object's annotations tell clients where the initial events end."""
     version = f"meta.k8s.io/{call.form.version}"
     columns, _ = call.resource.strategy.table([], call.core.clock.wall())
     row = {"cells": [""] * len(columns), "object": partial_metadata({"metadata": metadata}, version)}
@@ -61,14 +59,14 @@ def bookmark_table(call: Call, metadata: Object) -> Object:
 
 
 def named(call: Call) -> tuple[str, str]:
-    """The apiVersion and kind of each object of the response, unless that is a Table."""
+    """Return the apiVersion and kind of each object of the response, unless that is a Table."""
     if call.form.transform:
         return f"meta.k8s.io/{call.form.version}", "PartialObjectMetadata"
     return call.resource.kind.api_version, call.resource.kind.kind
 
 
 def _items(call: Call, records: Sequence[Record]) -> list[bytes]:
-    """The objects as they stand in a list. Each form is made once and kept with the record."""
+    """Encode records as list items. Each format is encoded once and cached with the record."""
     resource = call.resource
     form = call.form
     names = named(call)
@@ -84,7 +82,7 @@ def _items(call: Call, records: Sequence[Record]) -> list[bytes]:
 
 
 def one_bytes(call: Call, found: Record) -> bytes:
-    """One object in the form asked for."""
+    """Encode one object in the requested format."""
     if call.form.transform == "Table":
         return orjson.dumps(table(call, [found], {"resourceVersion": str(found.revision)}))
     (item,) = _items(call, [found])
@@ -96,7 +94,7 @@ def one(call: Call, found: Record, status: int = 200) -> Answer:
 
 
 def many(call: Call, records: Sequence[Record], metadata: Object) -> Answer:
-    """A list in the form asked for."""
+    """Return a response with a list in the requested format."""
     if call.form.transform == "Table":
         return finish(call, orjson.dumps(table(call, records, metadata)))
     api_version, _ = named(call)
@@ -115,7 +113,7 @@ def many(call: Call, records: Sequence[Record], metadata: Object) -> Answer:
 
 
 def _without_type_meta(call: Call, items: list[bytes]) -> list[bytes]:
-    """In a list of a built-in kind, only the list names its kind and apiVersion."""
+    """Remove kind and apiVersion from the items. For a built-in kind, only the list itself has them."""
     head = record.head_of(*named(call))
     short_head = b'{"metadata":{'
     return [item.replace(head, short_head, 1) for item in items]
@@ -126,7 +124,7 @@ def plain_bytes(call: Call, obj: Object) -> bytes:
 
 
 def plain(call: Call, obj: Object, status: int = 200) -> Answer:
-    """An object that is not stored (a review, a Scale, a Status)."""
+    """Return a response with an object that is not stored, such as a review, a Scale or a Status."""
     schema = call.core.resources.schemas.for_gvk(*gvk.of(obj))
     if schema is not None and not call.form.is_protobuf:
         obj = validation.copy(obj)

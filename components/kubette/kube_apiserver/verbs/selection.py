@@ -49,7 +49,7 @@ class Selection:
         self._telltale = max(filter(_SPELT_AS_IT_IS.fullmatch, wanted), key=len, default="").encode()
 
     def candidates(self, records: Sequence[Record]) -> list[Record]:
-        """All that match, and perhaps others; none is parsed."""
+        """Return a superset of the matching records, without parsing any."""
         telltale = self._telltale
         return [record for record in records if telltale in record.data]
 

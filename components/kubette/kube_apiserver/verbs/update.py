@@ -10,7 +10,7 @@ from kubette.kube_apiserver.verbs import body, options, persist, render, write
 
 
 async def handle(call: Call, subresource: str = "") -> Answer:
-    """Also PUT of `status` and other subresources that are the object itself."""
+    """Handle a PUT of an object, or of a subresource such as `status` whose body is the object itself."""
     kind = call.resource.kind
     info = call.info
     opts = options.write_options(call.query, call.request.headers.get("User-Agent", ""), "UpdateOptions")
@@ -40,7 +40,7 @@ async def handle(call: Call, subresource: str = "") -> Answer:
 
 
 def check_name(call: Call, obj: Object) -> None:
-    """The name in the object is the name in the path. Raises BadRequest."""
+    """Raise BadRequest unless the object's name matches the name in the path."""
     given = meta.name(obj)
     if given and given != call.info.name:
         raise status.bad_request(

@@ -23,9 +23,9 @@ _ONE_LINE = str.maketrans("\t\r\n", "   ")  # a watch sends an object a line
 
 
 def with_blanks(document: bytes, name: str) -> str:
-    """A member of a JSON object as it is written there, if it has blanks outside its strings; else nothing.
+    """Return the source text of a JSON object's member if it has whitespace outside its strings.
 
-    Also nothing for what is no JSON.
+    Return an empty string otherwise, or if the document is not JSON.
     """
     found = ""
     at = 0
@@ -52,7 +52,7 @@ def _unmanaged(obj: Object) -> Object:
 
 
 async def note_applied(call: Call, merged: Object, live: Object) -> None:
-    """An apply that changes nothing encodes nothing, so the stored spelling stays.
+    """Keep the stored formatting if an apply changes nothing, because such an apply encodes nothing.
 
     Even an empty list counts as a change here.
     """
@@ -60,9 +60,9 @@ async def note_applied(call: Call, merged: Object, live: Object) -> None:
 
 
 async def errors(call: Call, obj: Object, old: Object) -> list[FieldError]:
-    """Of an update that leaves the meaning as it is: another is the strategy's to refuse.
+    """Refuse an update that changes only the field's formatting. The strategy refuses changes to its value.
 
-    Protobuf is answered without blanks, so it may come back so.
+    Protobuf responses have no whitespace, so a Protobuf client may send the field back without it.
     """
     name = call.resource.strategy.verbatim
     sent_as = call.request.headers.get("Content-Type", "")
@@ -72,7 +72,7 @@ async def errors(call: Call, obj: Object, old: Object) -> list[FieldError]:
 
 
 async def for_storage(call: Call, obj: Object, *, is_new: bool) -> Object:
-    """The object with that field as bytes. Admission may have changed what the client said."""
+    """Return the object with the verbatim field as its original bytes, unless admission has changed its value."""
     name = call.resource.strategy.verbatim
     text = call.spelling if is_new else await _stored(call)
     return obj | {name: orjson.Fragment(text)} if text and orjson.loads(text) == obj.get(name) else obj

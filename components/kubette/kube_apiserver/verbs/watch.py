@@ -41,16 +41,16 @@ BUSY_FROM_REQUESTS = 16
 
 
 class Sink(Protocol):
-    """Where frames go."""
+    """The destination of a watch's frames."""
 
     async def send(self, frames: Iterable[bytes]) -> None: ...
 
 
 @contextlib.asynccontextmanager
 async def _patience(connection: web.RequestHandler) -> AsyncIterator[None]:
-    """For a write that waits.
+    """Abort the connection and raise ConnectionResetError if a write blocks for too long.
 
-    Raises ConnectionResetError: a polite end would wait behind all that the peer has not taken.
+    A graceful close would wait behind all the data that the peer has not read.
     """
     try:
         async with asyncio.timeout(WRITE_TIMEOUT_S):
@@ -164,7 +164,7 @@ class Watcher:
         self._first_table = form.transform == "Table"
 
     async def run(self, sink: Sink) -> None:
-        """Until the timeout, the client's or the server's end, or an error (sent as an event)."""
+        """Stream events until the timeout, until either side stops, or until an error, which is sent as an event."""
         loop = asyncio.get_running_loop()
         deadline = loop.time() + self._timeout_s()
         try:
@@ -268,7 +268,7 @@ class Watcher:
         return position
 
     async def _converted(self, events: Sequence[Event]) -> list[Event]:
-        """The events of a custom resource in the version that is watched. What was before concerns selectors alone."""
+        """Convert a custom resource's events to the watched version. Only selectors need the previous objects."""
         read = self._call.resource.read
         current = await read([event.current for event in events])
         stored = (
@@ -281,9 +281,7 @@ class Watcher:
         ]
 
     def _frame(self, event: Event) -> bytes | None:
-        """The event as this watcher sees it: entering or leaving the selection turns a change into an addition or
-        deletion.
-        """
+        """Encode an event for this watcher. An object that enters or leaves the selection is ADDED or DELETED."""
         selection = self._selection
         if selection.everything:
             if selection.prefix and not event.current.key.startswith(selection.prefix):

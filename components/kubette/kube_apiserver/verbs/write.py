@@ -1,8 +1,8 @@
-"""What create, update, patch and the writing subresources share: admission, strategy, managed fields, metadata rules.
+"""Runs admission, strategy, managed fields and metadata rules for create, update, patch and subresource writes.
 
 The order is upstream's: defaults, managed fields of a new object, mutating admission, allocation, preparation, managed
-fields of an old one, validation, validating admission, storage. A function given to `Store.update` runs again when
-somebody else was faster, so everything here starts from the object it is given and keeps nothing.
+fields of an old one, validation, validating admission, storage. A function given to `Store.update` runs again after a
+conflict, so everything here starts from the object it is given and keeps nothing.
 """
 
 from collections.abc import Awaitable
@@ -32,7 +32,7 @@ def attributes(
     options: Object | None = None,
     name: str = "",
 ) -> AdmissionAttributes[Object]:
-    """What admission is told; the object is in the stored version."""
+    """Build the attributes for admission. The object is in the stored version."""
     stored = call.resource.stored
     info = call.info
     attrs = AdmissionAttributes(
@@ -64,10 +64,9 @@ def stored_schema(call: Call) -> Schema:
 
 
 def settle_metadata(call: Call, obj: Object) -> None:
-    """The namespace of the path is the object's; objects of the cluster have none, whatever they say. Raises BadRequest
-    when the object says another.
+    """Set the object's namespace from the path, and drop duplicate owner references.
 
-    Each owner is named once.
+    A cluster-scoped object loses its namespace. Raises BadRequest if a namespaced object names a different one.
     """
     metadata = meta.metadata(obj)
     _drop_repeated_owners(call, metadata)
@@ -105,7 +104,7 @@ def _drop_repeated_owners(call: Call, metadata: Object) -> None:
 
 
 async def _measured(call: Call, work: Awaitable[T]) -> T:
-    """For the audit: how long it took from the decoded object to the one that may be stored."""
+    """Await the preparation of a decoded object for storage, and record its duration for the audit."""
     began = call.core.clock.monotonic()
     prepared = await work
     call.trail.prepared(call.core.clock.monotonic() - began)
@@ -113,8 +112,8 @@ async def _measured(call: Call, work: Awaitable[T]) -> T:
 
 
 def track_create(call: Call, obj: Object, options: WriteOptions) -> None:
-    """Defaults and managed fields: its author owns what he said and the defaults; what allocators, admission and
-    strategies add is nobody's.
+    """Fill in a new object's defaults and managed fields. The manager owns what it sent and the defaults. Nobody owns
+    what allocators, admission and strategies add.
     """
     resource = call.resource
     resource.strategy.default(obj)
@@ -126,7 +125,7 @@ def track_create(call: Call, obj: Object, options: WriteOptions) -> None:
 def _track_as_served(
     call: Call, old: Object | None, new: Object, manager: str, time: str, subresource: str = ""
 ) -> None:
-    """A manager's fields are named as in the version that it wrote. Both objects are given in the stored version."""
+    """Record managed fields in the version that the manager wrote. Both objects are given in the stored version."""
     resource = call.resource
     old_served = None if old is None else resource.to_served(old)
     new_served = resource.to_served(new)
@@ -137,7 +136,7 @@ def _track_as_served(
 
 
 def admit_create(call: Call, obj: Object, options: WriteOptions) -> Awaitable[Object]:
-    """A new object as mutating admission leaves it: a generated name and allocated addresses are yet to come."""
+    """Run mutating admission on a new object. Its generated name and allocated addresses come later."""
     return _measured(call, _admit_create(call, obj, options))
 
 
@@ -157,8 +156,8 @@ async def _admit_create(call: Call, obj: Object, options: WriteOptions) -> Objec
 
 
 async def _mutated(call: Call, attrs: AdmissionAttributes[Object]) -> Object:
-    """Plugins change the object in place; after a webhook or a policy it is another, which is trusted no more than a
-    client's.
+    """Run mutating admission. Plugins change the object in place, but a webhook or a policy returns a new one, which is
+    trusted no more than a client's.
     """
     given = attrs.object
     await call.core.chain.admit(attrs)
@@ -171,9 +170,7 @@ async def _mutated(call: Call, attrs: AdmissionAttributes[Object]) -> Object:
 async def admit_body(
     call: Call, operation: Operation, obj: Object, old: Object | None = None, dry_run: bool = False
 ) -> Object:
-    """Both rounds of admission for what is not stored as it is: a Scale, an Eviction, a review, the options of a
-    connection.
-    """
+    """Run both admission phases on a body that is not stored: a Scale, an Eviction, a review or connection options."""
     attrs = attributes(call, operation, obj, old, dry_run)
     await call.core.chain.admit(attrs)
     await call.core.chain.validate(attrs)
@@ -182,7 +179,7 @@ async def admit_body(
 
 
 async def create_in_update(call: Call, obj: Object, options: WriteOptions) -> Object:
-    """A PUT or an apply of what is not there: the object has the name of the path, whatever admission says."""
+    """Prepare an object that a PUT or an apply creates. Admission may not change the name that the path gives."""
     obj = await admit_create(call, obj, options)
     if meta.name(obj) != call.info.name:
         raise status.bad_request(
@@ -193,7 +190,7 @@ async def create_in_update(call: Call, obj: Object, options: WriteOptions) -> Ob
 
 
 def prepare_create(call: Call, obj: Object, options: WriteOptions) -> Awaitable[Object]:
-    """An admitted object, ready for storage."""
+    """Prepare an admitted object for storage."""
     return _measured(call, _prepare_create(call, obj, options))
 
 
@@ -261,7 +258,7 @@ def check_update(call: Call, obj: Object, old: Object) -> None:
 
 
 def precondition_failed(call: Call, name: str, what: str, wanted: str, found: str) -> status.ApiError:
-    """As upstream's storage tells it, in whose key the prefix is left out."""
+    """Return the conflict for a failed precondition, worded as by upstream's storage, which omits the key's prefix."""
     kind = call.resource.stored
     key = kind.storage_key(call.info.namespace, name).removeprefix("/registry")
     failed = f"Precondition failed: {what} in precondition: {wanted}, {what} in object meta: {found}"
@@ -272,7 +269,7 @@ def precondition_failed(call: Call, name: str, what: str, wanted: str, found: st
 def prepare_update(
     call: Call, obj: Object, old: Object, options: WriteOptions, subresource: str = "", tracked: bool = False
 ) -> Awaitable[Object | Remove]:
-    """A changed object ready for storage, or its removal when the last finalizer of a deleted object goes."""
+    """Prepare an updated object for storage. Return its removal if a deleted object loses its last finalizer."""
     return _measured(call, _prepare_update(call, obj, old, options, subresource, tracked))
 
 
@@ -301,7 +298,7 @@ async def _prepare_update(
 
 
 def _track_update(call: Call, said: Object, mutated: Object, old: Object, manager: str, subresource: str) -> None:
-    """The author owns what he said; what a webhook or a policy has made of it is nobody's."""
+    """Update the managed fields. The manager owns what it sent, and nobody owns a webhook's or a policy's changes."""
     if said is not mutated:
         call.resource.strategy.prepare_for_update(said, old, subresource, call.context())
     time = "" if subresource == "scale" else call.core.now()  # upstream loses it on the way from the Scale
@@ -334,7 +331,7 @@ def _policy_errors(call: Call, obj: Object) -> list[FieldError]:
 
 
 def is_finished(call: Call, obj: Object, old: Object) -> bool:
-    """Whether an update takes away the last thing that kept a deleted object (upstream's ShouldDeleteDuringUpdate)."""
+    """Return whether an update removes the last hold on a deleted object (upstream's ShouldDeleteDuringUpdate)."""
     metadata = obj["metadata"]
     if not metadata.get("deletionTimestamp") or metadata.get("finalizers"):
         return False

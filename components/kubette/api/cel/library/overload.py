@@ -19,7 +19,7 @@ _RESULT_SIZE_MAX = 10_000_000
 
 
 class Operand(NamedTuple):
-    """What is known of an argument before the run."""
+    """The facts about an argument that are known before evaluation."""
 
     type: Type
     size: int
@@ -45,7 +45,7 @@ class Overload:
 
 
 def overload(signature: str, run: Callable[..., object], price: Price | None = None) -> Overload:
-    """`size(list(A)) int`; after a dot, `.size(list(A)) int`, the first argument is the receiver."""
+    """Parse a signature like `size(list(A)) int`. A leading dot makes the first argument the receiver."""
     parts = re.fullmatch(r"(\.?)([^(]+)\((.*)\) (.+)", signature)
     assert parts, signature
     return Overload(parts[2], bool(parts[1]), types.read(parts[3]), types.read(parts[4])[0], run, price)
@@ -57,7 +57,7 @@ def scan(size: int, times: int = 1) -> int:
 
 
 def by_size(cost: Callable[..., int], result_size: Callable[..., int] | None = None) -> Price:
-    """A price that depends on the sizes of the arguments alone."""
+    """Return a price that depends on the sizes of the arguments alone."""
     return Price(
         lambda *args: cost(*map(size_of, args)), lambda *operands: cost(*(one.size for one in operands)), result_size
     )
@@ -74,7 +74,7 @@ def reserve(size: int) -> None:
 
 
 def succeeds(parse: Callable[..., object]) -> Callable[..., bool]:
-    """`isIP` of `ip`."""
+    """Turn a parser such as `ip` into a predicate such as `isIP`."""
 
     def run(*args: object) -> bool:
         try:

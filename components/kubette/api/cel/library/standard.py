@@ -20,7 +20,7 @@ _SMALL_TYPES = ("net.", "kubernetes.Quantity", "kubernetes.Semver", "kubernetes.
 
 
 def find(container: Any, key: Any) -> Optional:
-    """`container[?key]`."""
+    """Evaluate `container[?key]`."""
     if isinstance(container, Optional):
         container = container.value
     if not values.is_key(key):
@@ -37,7 +37,7 @@ def find(container: Any, key: Any) -> Optional:
 
 
 def index(container: Any, key: Any) -> Any:
-    """`container[key]`."""
+    """Evaluate `container[key]`."""
     found = find(container, key)
     if isinstance(container, Optional):
         return found

@@ -15,7 +15,7 @@ from kubette.stdx.mappings import get_in
 
 
 class Violation(NamedTuple):
-    """What is forbidden, and where."""
+    """A failed check, with the reason and the parts of the pod that fail it."""
 
     reason: str
     detail: str

@@ -38,7 +38,7 @@ class Configuration:
 
 
 def faults(given: dict[str, Any]) -> tuple[list[str], list[FieldError]]:
-    """What is wrong with the defaults, and with the exemptions."""
+    """Return the errors in the defaults and the errors in the exemptions."""
     defaults = given.get("defaults") or {}
     exemptions = given.get("exemptions") or {}
     found = []
@@ -70,7 +70,7 @@ def _distinct(field: str, values: Iterable[str], complaints: Callable[[str], lis
 
 
 def load(given: dict[str, Any]) -> Configuration:
-    """Of a document without faults."""
+    """Build the configuration from a document that has been validated."""
     defaults = given.get("defaults") or {}
     exemptions = given.get("exemptions") or {}
     standards = [

@@ -1,5 +1,5 @@
-"""The PodSecurity plugin: refuses pods, warns of templates, and looks at the pods that are there when a namespace
-becomes stricter.
+"""The PodSecurity plugin refuses pods, warns about templates, and checks existing pods when a namespace becomes
+stricter.
 """
 
 import asyncio

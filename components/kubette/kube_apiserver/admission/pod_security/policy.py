@@ -29,12 +29,12 @@ class Standard(NamedTuple):
         return f"{self.level}:{LATEST if self.minor is None else f'v1.{self.minor}'}"
 
     def equals(self, other: "Standard") -> bool:
-        """The version of `privileged` has no meaning."""
+        """Return whether two standards are the same. The version of `privileged` is ignored."""
         return self == other or self.level == other.level == PRIVILEGED
 
 
 class Policy(NamedTuple):
-    """What each mode asks for."""
+    """The Pod Security Standard that each mode requires."""
 
     enforce: Standard = Standard()
     audit: Standard = Standard()
@@ -48,7 +48,7 @@ class Policy(NamedTuple):
 
 
 def level_fault(text: str) -> str:
-    """What is wrong with the name of a level; empty when nothing."""
+    """Return why the name of a level is invalid, or an empty string if it is valid."""
     return "" if text in LEVELS else f"must be one of {', '.join(LEVELS)}"
 
 
@@ -57,7 +57,7 @@ def version_fault(text: str) -> str:
 
 
 def minor_of(version: str) -> int | None:
-    """Of a version that has no fault."""
+    """Return the minor number of a valid version, or None for `latest`."""
     return None if version == LATEST else int(version.removeprefix("v1."))
 
 
@@ -66,7 +66,7 @@ def is_stricter(level: str, than: str) -> bool:
 
 
 def of_labels(labels: Mapping[str, str], defaults: Policy) -> tuple[Policy, list[FieldError]]:
-    """The policy of a namespace and the faults of its labels."""
+    """Return the policy of a namespace and the errors in its labels."""
     errors: list[FieldError] = []
     found: dict[str, Standard] = {}
     for mode, standard in zip(MODES, defaults, strict=True):

@@ -196,7 +196,7 @@ class OidcAuthenticator:
             await self._connections.close()
 
     async def _reload(self, source: Source) -> None:
-        """The new configuration replaces the old one only when all of its providers have been found."""
+        """Replace the configuration, but only after all of the new one's providers have been discovered."""
         document = configuration.decode(source, self._minor)
         issuers = self._build(document, source)
         if _anonymous_settings(document.get("anonymous")) != _anonymous_settings(self.anonymous):

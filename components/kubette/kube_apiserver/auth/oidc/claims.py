@@ -16,7 +16,7 @@ _JSON_TYPES = {str: "string", bool: "bool", float: "number", list: "array", dict
 
 @dataclass(frozen=True, slots=True)
 class Origin:
-    """Where one attribute of the user comes from: a claim with a prefix, an expression, or neither."""
+    """The source of one user attribute: a claim with a prefix, an expression, or neither."""
 
     claim: str = ""
     prefix: str = ""

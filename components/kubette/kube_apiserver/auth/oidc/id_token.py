@@ -22,7 +22,7 @@ _MALFORMED = "oidc: failed to unmarshal claims"
 
 @dataclass(frozen=True, slots=True)
 class IdToken:
-    """Nothing in it may be trusted before its signature has been verified."""
+    """A parsed ID token. Nothing in it may be trusted before its signature has been verified."""
 
     text: str
     claims: dict[str, Any]

@@ -26,7 +26,7 @@ _OURSELVES = {"X-Remote-User": "system:kube-aggregator", "X-Remote-Group": PRIVI
 
 
 class Route(NamedTuple):
-    """All that objects say of the way. There are addresses, or a fault."""
+    """The route to an aggregated server, as the API objects describe it. It has either addresses or a fault."""
 
     spec: k8s.APIServiceSpec
     addresses: tuple[Address, ...] = ()

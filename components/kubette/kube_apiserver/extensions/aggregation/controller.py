@@ -145,7 +145,7 @@ class Aggregator:
 
 
 def _rerouted(former: Remote | None, uid: str, route: Route) -> Remote:
-    """What was known holds until the next probe: a rolling update of the other server interrupts nothing."""
+    """Apply a new route but keep the known state until the next probe, so that a rolling update interrupts nothing."""
     spec = route.spec
     api = RemoteAPI(spec.get("group", ""), spec["version"], spec["groupPriorityMinimum"], spec["versionPriority"])
     if former is None:
@@ -155,9 +155,9 @@ def _rerouted(former: Remote | None, uid: str, route: Route) -> Remote:
 
 
 def _can_be_merged(openapi_v2: bytes) -> bool:
-    """It becomes a part of the one document by which kubectl validates.
+    """Return whether a document can be merged into the OpenAPI v2 document by which kubectl validates.
 
-    Its encoder, which trusts what it is given, is the judge.
+    The protobuf encoder trusts its input, so the check is to try encoding the document.
     """
     try:
         theirs = orjson.loads(openapi_v2)

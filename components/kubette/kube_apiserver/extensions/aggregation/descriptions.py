@@ -19,7 +19,7 @@ _LIST = Schema("object", "APIResourceList", "v1", properties={"resources": Schem
 
 
 def resources(body: bytes) -> tuple[Object, ...]:
-    """An APIResourceList as aggregated discovery says it. Raises ValueError."""
+    """Convert an APIResourceList to the format of aggregated discovery. Raises ValueError."""
     listed = codec.decode_object(body).obj
     validation.conform(listed, _LIST)
     found: dict[str, Object] = {}

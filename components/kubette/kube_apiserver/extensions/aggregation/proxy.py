@@ -60,7 +60,7 @@ class _Dialer:
 
 
 def remote_headers(user: UserInfo) -> list[tuple[str, str]]:
-    """The front-proxy headers (--requestheader-* of the other server)."""
+    """Return the front-proxy headers (--requestheader-* of the other server)."""
     headers = [("X-Remote-User", user.name), *(("X-Remote-Group", group) for group in user.groups)]
     if user.uid:
         headers.append(("X-Remote-Uid", user.uid))

@@ -1,6 +1,4 @@
-"""The APIServices of what this server answers itself: one for each group-version of custom resources, and all of them
-available.
-"""
+"""Registers a local APIService for each group-version of custom resources, and marks all local ones available."""
 
 from kubette.apimachinery import k8s, meta
 from kubette.kube_apiserver.bootstrap import objects

@@ -41,7 +41,7 @@ def definition(column: k8s.CustomResourceColumnDefinition) -> ColumnDefinition:
 
 
 def cell(column: k8s.CustomResourceColumnDefinition, obj: Mapping[str, object], now: float) -> object:
-    """The first value that the path finds; None if there is none of the column's type."""
+    """Return the first value at the column's path, or None if it is missing or not of the column's type."""
     try:
         found = jsonpath.look_up(column["jsonPath"], obj, obj)
     except ValueError:

@@ -150,7 +150,7 @@ class Controller:
         return sorted(set(refusals))[:DELETES_AT_ONCE]
 
     async def _report(self, decided_on: k8s.CustomResourceDefinition, outcome: Condition) -> bool:
-        """The finalizer goes with the condition that ends the deletion."""
+        """Write the condition of a deletion. The write that ends the deletion also removes the finalizer."""
         crd = self._to_finalize(meta.name(decided_on))
         if crd is None or meta.uid(crd) != meta.uid(decided_on):
             return True

@@ -23,7 +23,7 @@ BATCH_BYTES = 512 * 1024  # of the objects of one review: many servers take no b
 
 
 class Converter:
-    """Of one generation of a definition. `decoders` are by apiVersion."""
+    """Converts objects for one generation of a definition. `decoders` is keyed by apiVersion."""
 
     def __init__(
         self, crd: k8s.CustomResourceDefinition, decoders: Mapping[str, Decoder], webhooks: WebhookClient
@@ -46,7 +46,7 @@ class Converter:
         return await self.converted(objects, api_version)
 
     async def converted(self, objects: list[Object], api_version: str) -> list[Object]:
-        """The arguments are left alone. Raises ApiError."""
+        """Convert objects to `api_version`, without modifying the arguments. Raises ApiError."""
         others = [obj for obj in objects if obj["apiVersion"] != api_version]
         if not others:
             return objects

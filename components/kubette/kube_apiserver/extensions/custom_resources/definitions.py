@@ -1,4 +1,4 @@
-"""What a CustomResourceDefinition adds to the catalogue: a definition for each of its versions, all over one store."""
+"""Builds a catalogue definition for each version of a CustomResourceDefinition. All versions share one store."""
 
 from collections.abc import Callable
 from dataclasses import replace

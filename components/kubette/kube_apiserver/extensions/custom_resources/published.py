@@ -21,7 +21,7 @@ _EMBEDDED_FIELDS = {
 
 
 def schemas(kind: Kind, schema: Node, selectable: tuple[str, ...], definitions: Object, prefix: str) -> Object:
-    """Those of the kind and of its list, by their names."""
+    """Return the OpenAPI schemas of the kind and of its list, by name."""
     package = ".".join([*reversed(kind.group.split(".")), kind.version])
     of_any_kind = definitions["io.k8s.api.core.v1.Pod"]["properties"]
     type_meta = {

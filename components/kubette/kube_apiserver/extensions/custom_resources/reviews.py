@@ -1,5 +1,5 @@
-"""Pure: a ConversionReview, and what is believed of a webhook's answer to it:
-of metadata only labels and annotations.
+"""Pure: builds a ConversionReview and checks the webhook's response. In metadata, the webhook may change only labels
+and annotations.
 """
 
 from collections.abc import Sequence

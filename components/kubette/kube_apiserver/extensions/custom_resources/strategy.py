@@ -1,6 +1,4 @@
-"""Pure: the strategy of one version of a custom kind: what a built-in kind has in its file is read here from an entry
-of `spec.versions`.
-"""
+"""Pure: derives the strategy of one version of a custom kind from its entry in `spec.versions`."""
 
 from functools import cached_property
 from typing import TYPE_CHECKING

@@ -1,3 +1,1 @@
-"""Admission policies: rules and changes written in CEL, which the server runs itself (apiserver's
-admission/plugin/policy).
-"""
+"""Runs admission policies, which are validations and mutations written in CEL (apiserver's admission/plugin/policy)."""

@@ -1,6 +1,4 @@
-"""Which policies a request meets: one invocation for each policy, binding and parameter that match, in the order of
-their names.
-"""
+"""Finds one invocation for each policy, binding and parameter that match a request, ordered by name."""
 
 from typing import NamedTuple
 
@@ -49,7 +47,7 @@ class Invocations:
         self._bound: dict[str, tuple[Policy, list[Object]]] = {}
 
     def _bind(self, policies: list[Object], bindings: list[Object]) -> None:
-        """The lister gives the same lists until something changes.
+        """Group the bindings by policy. The lister returns the same lists until something changes.
 
         A policy whose spec has not changed stays compiled.
         """
@@ -69,7 +67,7 @@ class Invocations:
     async def of(
         self, attrs: AdmissionAttributes, policies: list[Object], bindings: list[Object]
     ) -> tuple[list[Invocation], list[Denial]]:
-        """The denials are of policies that cannot be asked, and do not ignore that."""
+        """Return the matching invocations, and denials for misconfigured policies that do not ignore failures."""
         self._bind(policies, bindings)
         namespace = attrs.name if matching.is_about_namespace(attrs) else attrs.namespace
         found: list[Invocation] = []

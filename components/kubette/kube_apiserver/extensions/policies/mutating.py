@@ -1,6 +1,4 @@
-"""MutatingAdmissionPolicy at work: one mutation after another, each on the object as the one before has left it, with
-its defaults.
-"""
+"""Runs MutatingAdmissionPolicies. Each mutation gets the result of the previous one, with defaults applied."""
 
 from kubette.api.cel.admission import Expression
 from kubette.api.cel.program import BUDGET
@@ -70,7 +68,7 @@ class Mutator:
     async def _timed(
         self, attrs: AdmissionAttributes, invocation: Invocation, patch_type: str, expression: Expression
     ) -> str:
-        """Why the mutation has failed, if it has."""
+        """Apply a mutation and record its duration. Return why it failed, or an empty string."""
         began = SYSTEM_CLOCK.monotonic()
         problem = ""
         try:
@@ -95,7 +93,7 @@ class Mutator:
             attrs.object = await attrs.request.taken(changed, invocation.version, attrs.object)
 
     def _schema(self, version: Version) -> Schema:
-        """The body of a subresource may be of another kind than its resource."""
+        """Return the schema of the request's body. A subresource's kind may differ from that of its resource."""
         current = self._catalogue.current
         definition = current.find(*version.resource)
         return (

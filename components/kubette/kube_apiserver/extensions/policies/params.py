@@ -86,7 +86,7 @@ class ParamAccess(Plugin):
     async def _may(
         self, user: UserInfo, verb: str, param_kind: k8s.ParamKind | None, namespace: str, name: str
     ) -> bool:
-        """What is not known yet may become anything."""
+        """Return whether the user may access the parameters. A kind that is not known yet is checked as a wildcard."""
         group, version, _ = gvk.of(param_kind) if param_kind else ("*", "*", "")
         source = definition_of(self._catalogue, param_kind) if param_kind else None
         asked = AuthzAttributes(

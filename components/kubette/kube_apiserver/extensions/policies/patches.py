@@ -18,7 +18,9 @@ class MutationError(Exception):
 
 
 def with_json_patch(obj: Object, operations: Any, schema: Schema) -> Object:
-    """A `test` that fails leaves it as it is. Raises MutationError; InternalError if the result is not of its kind."""
+    """Apply a JSON patch. A failed `test` leaves the object unchanged. Raises MutationError, or InternalError if the
+    result does not fit its kind.
+    """
     if not isinstance(operations, list) or not all(isinstance(one, Constructed) for one in operations):
         raise MutationError("type mismatch: JSONPatchType.expression should evaluate to array of JSONPatch")
     plain = [{"op": "", "path": "", **one} for one in _Json().of(operations)]
@@ -82,7 +84,7 @@ def _misnamed(value: Any, expected: str) -> Iterator[str]:
 
 
 def _atomic_paths(value: Any, schema: Schema, path: str) -> Iterator[str]:
-    """What can only be replaced whole: a policy would drop what the client has written there."""
+    """Yield the paths of atomic values. A policy would replace these whole, and drop what the client wrote there."""
     if isinstance(value, dict):
         if schema.map_type == "atomic":
             yield path
@@ -97,9 +99,7 @@ def _atomic_paths(value: Any, schema: Schema, path: str) -> Iterator[str]:
 
 
 class _Json:
-    """A value that names another many times is cheap to make and large to write out:
-    it may be as large as a request.
-    """
+    """Converts CEL values to JSON, up to the size of a request, since repeated references can make the output huge."""
 
     def __init__(self) -> None:
         self._room = REQUEST_BYTES_MAX

@@ -31,7 +31,7 @@ class Policy:
 
     @cached_property
     def messages(self) -> dict[int, Expression]:
-        """By the position of their validation."""
+        """Return the compiled message expressions, by the index of their validation."""
         return {
             at: self._compiler.message(text)
             for at, one in enumerate(self.spec.get("validations", ()))
@@ -47,7 +47,7 @@ class Policy:
 
     @cached_property
     def mutations(self) -> list[tuple[str, Expression]]:
-        """With their patchType."""
+        """Return the patchType and the compiled expression of each mutation."""
         texts = [
             (one["patchType"], one[PATCH_FIELDS[one["patchType"]]]["expression"]) for one in self.spec["mutations"]
         ]

@@ -1,6 +1,4 @@
-"""ValidatingAdmissionPolicy at work: every policy is asked, for its warnings and the audit; the first denial is the
-response.
-"""
+"""Runs ValidatingAdmissionPolicies. All run, for their warnings and the audit; the first denial is the response."""
 
 import orjson
 
@@ -69,7 +67,7 @@ class Validator:
 
 
 def _consequences(invocation: Invocation, verdict: Verdict) -> list[tuple[str, Failure]]:
-    """An annotation that cannot be computed denies, whatever the binding's actions are."""
+    """Pair each failure with its actions. An annotation that cannot be computed denies, whatever the binding says."""
     ignores = invocation.policy.ignores_failures
     actions = invocation.binding["spec"]["validationActions"]
     found = [

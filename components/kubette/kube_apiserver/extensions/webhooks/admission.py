@@ -40,7 +40,7 @@ _CONFIGURATIONS = {
 
 @dataclass(frozen=True, slots=True)
 class Means:
-    """What both plugins work with."""
+    """The dependencies that both webhook plugins share."""
 
     lister: Lister
     authorizer: Authorizer
@@ -103,7 +103,7 @@ class _Webhooks(Plugin):
             raise forbidden(attrs, str(error)) from error
 
     async def _call(self, attrs: AdmissionAttributes, invocation: Invocation, failed_open_key: str) -> list[Object]:
-        """The patch that the webhook wants, if any. Raises what the client is to be told."""
+        """Call the webhook and return its patch, if any. Raises the error that the client should get."""
         name = invocation.hook["name"]
         means = self._means
         # stored by a release that had v1beta1
@@ -172,7 +172,7 @@ class MutatingAdmissionWebhook(_Webhooks):
         again.end(attrs.object)
 
     async def _mutate(self, attrs: AdmissionAttributes, invocation: Invocation, owner: str, key: str) -> bool:
-        """Whether the object is another afterwards."""
+        """Call a mutating webhook, apply its patch, and return whether the object changed."""
         before = attrs.object
         who = {"configuration": owner, "webhook": invocation.hook["name"]}
         try:
@@ -209,7 +209,7 @@ class ValidatingAdmissionWebhook(_Webhooks):
 
 
 def _patched(invocation: Invocation, operations: list[Object]) -> Object:
-    """A patch that does not fit fails the request, whatever the failure policy."""
+    """Apply a webhook's patch. A patch that does not apply fails the request, whatever the failure policy."""
     if invocation.request["object"] is None:
         name = invocation.hook["name"]
         raise status.internal(

@@ -30,7 +30,7 @@ class WebhookError(Exception):
 
 
 class UnusableClientConfig(WebhookError):
-    """Nothing was dialled."""
+    """The `clientConfig` cannot be used, so no connection was attempted."""
 
 
 class WebhookClient:
@@ -45,7 +45,7 @@ class WebhookClient:
         timeout_s: float = 30.0,
         credentials: Credentials | None = None,
     ) -> Object:
-        """The decoded answer; what it holds is for the caller to check. Raises WebhookError."""
+        """Post a review and return the decoded response, which the caller must check. Raises WebhookError."""
         service = client_config.get("service")
         name, origin, path = _destination(client_config)
         target = f"{path}?timeout={math.ceil(timeout_s)}s"
@@ -67,7 +67,7 @@ class WebhookClient:
 
 
 def _destination(client_config: k8s.AdmissionregistrationWebhookClientConfig) -> tuple[Address, str, str]:
-    """The server, how its URL spells it, and the path."""
+    """Return the server's address, its host as written in the URL, and the path."""
     if service := client_config.get("service"):
         name = services.name_of(service)
         return name, str(name), _clean(service.get("path") or "")

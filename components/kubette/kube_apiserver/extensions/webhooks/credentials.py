@@ -1,4 +1,4 @@
-"""Who the API server is to a webhook: the users of a kubeconfig file, named after the servers that they are for."""
+"""Reads the API server's credentials for webhooks from a kubeconfig file, whose users are named after the servers."""
 
 import base64
 from pathlib import Path
@@ -22,7 +22,7 @@ ANONYMOUS = Identity(ClientConfig(""), {})
 
 class Credentials:
     def __init__(self, path: str = "") -> None:
-        """Without a file nobody is told anything. Raises ShapeError."""
+        """Load the kubeconfig file. Without a file, no credentials are sent. Raises ShapeError."""
         try:
             document = kubeconfig.read_document(path) if path else {}
             self._users = {
@@ -39,8 +39,8 @@ class Credentials:
             ) from error
 
     def towards(self, server: Address) -> Identity:
-        """The user whose name fits best: `a.b.svc:443`, `*.b.svc:443`, `*.svc:443`, the same without the default port,
-        `*`.
+        """Return the user whose name fits best: `a.b.svc:443`, `*.b.svc:443`, `*.svc:443`, the same without the default
+        port, `*`.
         """
         for name in (str(server), *((server.host,) if server.port == 443 else ())):
             steps = name.split(".")

@@ -1,6 +1,4 @@
-"""The plugin ImagePolicyWebhook: a backend says which images pods may have, and its responses are remembered for a
-while.
-"""
+"""The ImagePolicyWebhook plugin asks a backend which images pods may use, and caches the responses for a while."""
 
 import math
 import urllib.parse

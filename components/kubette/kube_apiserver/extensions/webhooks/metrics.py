@@ -1,4 +1,4 @@
-"""What /metrics says of admission webhooks. `step` is upstream's label `type`: admit or validating."""
+"""Records the metrics of admission webhooks. `step` is upstream's label `type`: admit or validating."""
 
 from kubette.component_base.monitoring.metrics import Registry
 
@@ -23,7 +23,7 @@ class Metrics:
         )
 
     def called(self, name: str, step: str, operation: str, seconds: float, code: int, rejection: str) -> None:
-        """`rejection` is the type of error for which the request was refused, if it was."""
+        """Record a webhook call. If the request was refused, `rejection` is the type of the error."""
         labels = (name, operation, "true" if rejection else "false", step)
         shown = str(min(code, CODE_MAX))
         self._seconds.observe(seconds, *labels)

@@ -73,7 +73,7 @@ def _index(inside: str) -> str:
 
 
 def _filter(template: str, at: int) -> tuple[int, str]:
-    """Where it ends, and its fault."""
+    """Scan a filter, and return its end position and its error, if any."""
     if (found := _FILTER.match(template, at)) is None:
         return at, "unterminated filter"
     if not template.startswith("]", found.end()):
@@ -83,7 +83,7 @@ def _filter(template: str, at: int) -> tuple[int, str]:
 
 
 def _text(template: str, at: int) -> tuple[int, str]:
-    """Where it ends, and its fault."""
+    """Scan a quoted string, and return its end position and its error, if any."""
     if (found := _TEXT.match(template, at)) is None:
         return at, "unterminated quoted string"
     quote = found[1]

@@ -30,7 +30,7 @@ def default(match: k8s.MatchResources | None) -> None:
 
 
 def only_mutable(match: Field) -> Errors:
-    """A DELETE has no object that could be changed."""
+    """Check that the rules name only mutable operations. A DELETE has no object that could be changed."""
     # Upstream tells neither which rule it is nor which of its operations.
     unnumbered = match["resourceRules"].showing(None)["operations"]
     operations = [one.named_as(unnumbered) for rule in match["resourceRules"] for one in rule["operations"]]

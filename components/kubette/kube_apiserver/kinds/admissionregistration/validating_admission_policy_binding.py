@@ -1,5 +1,5 @@
-"""Pure: ValidatingAdmissionPolicyBinding: where a policy holds, with which parameters, and what follows when it is
-broken.
+"""Pure: a ValidatingAdmissionPolicyBinding says where a policy applies, with which parameters, and what a violation
+causes.
 """
 
 from collections.abc import Iterator

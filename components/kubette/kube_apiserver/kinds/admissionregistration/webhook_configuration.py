@@ -1,4 +1,4 @@
-"""What the two kinds of webhook configuration share."""
+"""Holds the strategy that mutating and validating webhook configurations share."""
 
 from typing import cast
 

@@ -1,5 +1,5 @@
-"""Pure: the status of a definition: which of its names are its own, whether it is established, approved, structural,
-and how far its deletion is.
+"""Pure: computes a CRD's status: its accepted names, whether it is established, approved and structural, and the
+progress of its deletion.
 """
 
 import re
@@ -48,7 +48,7 @@ def deletion_failed(why: str) -> Condition:
 
 
 def put(status: k8s.CustomResourceDefinitionStatus, condition: Condition, now: str) -> None:
-    """Its time is that at which it last began or ceased to hold."""
+    """Set a condition. Its `lastTransitionTime` changes only when its status does."""
     status["conditions"] = entries = status.get("conditions") or []
     entry = next((one for one in entries if one.get("type") == condition.type), None)
     if entry is None:
@@ -60,7 +60,7 @@ def put(status: k8s.CustomResourceDefinitionStatus, condition: Condition, now: s
 
 
 def begin_deletion(crd: k8s.CustomResourceDefinition, now: str) -> None:
-    """A definition never goes at once: its objects go first."""
+    """Mark a definition as deleted and add the cleanup finalizer, because its objects must be deleted first."""
     meta.metadata(crd).update(
         deletionTimestamp=now, finalizers=list(dict.fromkeys([*meta.finalizers(crd), CLEANUP_FINALIZER]))
     )
@@ -70,7 +70,7 @@ def begin_deletion(crd: k8s.CustomResourceDefinition, now: str) -> None:
 def plan_status(
     crd: k8s.CustomResourceDefinition, group: Iterable[k8s.CustomResourceDefinition], now: str
 ) -> k8s.CustomResourceDefinitionStatus:
-    """`group` are the other definitions of its group."""
+    """Compute the status of a definition. `group` are the other definitions in its API group."""
     status: k8s.CustomResourceDefinitionStatus = copy(crd["status"])
     if approved := approval(crd):
         put(status, approved, now)
@@ -99,7 +99,7 @@ def _spelled(names: Mapping[str, Any], field: str) -> list[str]:
 def _claim_names(
     crd: k8s.CustomResourceDefinition, of_others: list[k8s.CustomResourceDefinitionNames]
 ) -> tuple[k8s.CustomResourceDefinitionNames, Condition]:
-    """A name that is taken stays as it was accepted before. Of several conflicts the last is told."""
+    """Return the accepted names and the last conflict. A field whose name is taken keeps its accepted value."""
     wanted = crd["spec"]["names"]
     before = accepted_names(crd)
     outcome = Condition("NamesAccepted", True, "NoConflicts", "no conflicts found")

@@ -289,7 +289,7 @@ def _selectable(fields: Field, schema: Node) -> Errors:
 
 
 def _follow(text: str, node: Node) -> Node | str:
-    """The schema at a path of dots, or why there is none."""
+    """Return the schema at a dotted path, or a message that says why there is none."""
     tokens = iter(re.findall(r"[.\[\]]|[^.\[\]]+", text))
     for token in tokens:
         if token != ".":

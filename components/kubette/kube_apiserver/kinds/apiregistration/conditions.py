@@ -17,7 +17,7 @@ PASSED = Availability("Passed", "all checks passed", True)
 
 
 def status_of(api_service: k8s.APIService, found: Availability, now: str) -> k8s.APIServiceStatus:
-    """The time is that of the last change between yes and no."""
+    """Return the status with a new Available condition. Its time changes only when the availability does."""
     before = meta.condition(api_service, "Available") or {}
     said = str(found.is_available)
     since = before.get("lastTransitionTime", now) if before.get("status") == said else now

@@ -27,7 +27,7 @@ class _ScheduleError(ValueError):
 
 
 def problems(schedule: str) -> list[str]:
-    """Of a new schedule: zones have a field of their own."""
+    """Validate a new schedule. It may not name a time zone, which has its own field."""
     found = []
     try:
         _parse(schedule)

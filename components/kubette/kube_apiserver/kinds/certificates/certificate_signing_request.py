@@ -145,7 +145,7 @@ class CertificateSigningRequestStrategy(Strategy[k8s.CertificateSigningRequest])
 
 
 def _request_problems(request: str) -> list[str]:
-    """The first PEM block is the request; text around it is fine."""
+    """Validate the certificate request in the first PEM block. Text around the block is allowed."""
     block = PEM.search(base64.b64decode(request))
     if block is None or block[1] != b"CERTIFICATE REQUEST":
         return ["PEM block type must be CERTIFICATE REQUEST"]

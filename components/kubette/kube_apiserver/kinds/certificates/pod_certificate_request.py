@@ -119,7 +119,7 @@ def _request(encoded: str, path: str) -> Errors:
 
 
 def _issued(spec: k8s.PodCertificateRequestSpec, status: Field) -> Errors:
-    """The certificate is for the key that asked, and the status tells its times."""
+    """Check that the certificate is for the requested key, and that the times in the status agree with it."""
     from cryptography import exceptions, x509
 
     chain = status["certificateChain"].otherwise("")

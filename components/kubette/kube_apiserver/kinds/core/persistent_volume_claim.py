@@ -84,9 +84,9 @@ _CLAIM_TEXT = (
 
 
 def _normalize_sources(spec: k8s.PersistentVolumeClaimSpec) -> None:
-    """`dataSource` and `dataSourceRef` are two spellings of one field.
+    """Keep `dataSource` and `dataSourceRef`, two forms of one field, in sync.
 
-    The older one only knows claims and snapshots, and forgets all else.
+    The older `dataSource` supports only claims and snapshots, and any other value is dropped.
     """
     source = spec.get("dataSource")
     reference = spec.get("dataSourceRef")

@@ -252,7 +252,7 @@ def _tokens_without_account(volumes: Field) -> list[FieldError]:
 
 
 def _images_without_reference(volumes: Field) -> list[FieldError]:
-    """A template may leave the reference out, for admission to fill it in."""
+    """Report image volumes without a reference. Only a template may omit it, for admission to fill in."""
     images = (volume["image"] for volume in volumes if volume["image"].is_set)
     return [error for image in images if not image["reference"] for error in image["reference"].required()]
 

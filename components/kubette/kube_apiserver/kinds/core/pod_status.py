@@ -33,7 +33,7 @@ _ALL_USERS = rules.struct(containerStatuses=_USERS, initContainerStatuses=_USERS
 
 
 def default(status: k8s.PodStatus) -> None:
-    """`podIP` is the first of `podIPs`; where they disagree, the older field wins."""
+    """Make `podIP` the first of `podIPs`. If they disagree, the older field `podIP` wins."""
     first = status["podIPs"][0].get("ip") if status.get("podIPs") else None
     if status.get("podIP") and status["podIP"] != first:
         status["podIPs"] = [{"ip": status["podIP"]}]
@@ -136,7 +136,7 @@ def _ended_for_good(
     before: Sequence[k8s.ContainerStatus],
     path: str,
 ) -> Errors:
-    """A container that will not be started again stays terminated."""
+    """Check that a container that will not be restarted stays terminated."""
     errors: Errors = []
     for index, one in enumerate(before):
         end = get_in(one, "state", "terminated")

@@ -11,7 +11,7 @@ from kubette.stdx.mappings import get_in
 
 
 class ReplicationControllerStrategy(ReplicasStrategy[k8s.ReplicationController]):
-    """Its selector is a map, and its template may be missing."""
+    """A ReplicationController's selector is a map, and its template may be missing."""
 
     rechecks_name = True
     status_keeps_labels = False

@@ -50,7 +50,7 @@ class ResourceQuotaStrategy(Strategy[k8s.ResourceQuota]):
         return errors + _scopes(spec["scopes"], hard)
 
     def validate_change(self, obj: k8s.ResourceQuota, old: k8s.ResourceQuota) -> Errors:
-        """An earlier kubette accepted scopes on ephemeral storage. Those quotas must stay updatable."""
+        """Ignore errors that the stored quota already has. An earlier kubette accepted scopes on ephemeral storage."""
         tolerated = {str(error) for error in self.validate_spec(old)}
         return [error for error in super().validate_change(obj, old) if str(error) not in tolerated]
 

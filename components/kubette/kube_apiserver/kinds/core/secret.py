@@ -78,7 +78,7 @@ class SecretStrategy(Strategy[k8s.Secret]):
         return errors
 
     def validate_transition(self, obj: k8s.Secret, old: k8s.Secret) -> Errors:
-        """The type stays in any case, the data once the secret is `immutable`."""
+        """Forbid changes to the type, and to the data once the secret is `immutable`."""
         return Field(obj)["type"].same_as(Field(old)["type"]) + immutable_data(obj, old, ("data",))
 
     def cells(self, obj: k8s.Secret, now: float) -> list[object]:

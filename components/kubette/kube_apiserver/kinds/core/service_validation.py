@@ -168,7 +168,7 @@ def _affinity(spec: Field) -> Errors:
 
 
 def _cluster_ips(spec: Field) -> Errors:
-    """The addresses and their families. Clusters have one stack here."""
+    """Validate the cluster IPs and their families. Our clusters are single-stack."""
     errors: Errors = []
     first = spec["clusterIP"]
     ips = spec["clusterIPs"].otherwise([])

@@ -21,7 +21,7 @@ _FIXED = {
 
 
 class EventStrategy(event.EventStrategy):
-    """Of requests to events.k8s.io, which knows the fields of old only to show them."""
+    """The strategy for requests to events.k8s.io, where the deprecated fields are read-only."""
 
     qualified_finalizers = True
     reporter = "reportingController"

@@ -30,7 +30,7 @@ class ServiceCIDRStrategy(Strategy[k8s.ServiceCIDR]):
         return errors
 
     def validate_change(self, obj: k8s.ServiceCIDR, old: k8s.ServiceCIDR) -> Errors:
-        """A range of the other family may be added."""
+        """Forbid changes to the ranges, except for adding a range of the other IP family."""
         cidrs = Field(obj)["spec"]["cidrs"]
         before = Field(old)["spec"]["cidrs"]
         if len(cidrs.value or ()) not in (len(before.value), 2):

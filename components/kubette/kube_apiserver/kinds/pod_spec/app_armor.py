@@ -1,5 +1,5 @@
-"""Pure: AppArmor profiles were written as annotations before they had fields (upstream's `applyAppArmorVersionSkew`,
-`ValidateAppArmorPodAnnotations`).
+"""Pure: handles the AppArmor annotations, which preceded the fields for profiles (upstream's
+`applyAppArmorVersionSkew`, `ValidateAppArmorPodAnnotations`).
 """
 
 from kubette.apimachinery import field_errors, k8s
@@ -14,7 +14,7 @@ _TYPES = {"unconfined": "Unconfined", "runtime/default": "RuntimeDefault"}
 
 
 def copy_to_fields(annotations: dict[str, str], spec: k8s.PodSpec) -> None:
-    """A new pod's annotations count for the containers that say nothing themselves."""
+    """Copy a new pod's AppArmor annotations to the containers that have no profile of their own."""
     if not any(name.startswith(_PREFIX) for name in annotations) or _is_for_windows(spec):
         return
     for _, container in _containers(spec, ""):

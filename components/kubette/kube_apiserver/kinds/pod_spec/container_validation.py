@@ -421,9 +421,9 @@ def _ports(ports: list[k8s.ContainerPort], path: str) -> Errors:
 
 
 def ports_on_the_host(spec: k8s.PodSpec, path: str) -> Errors:
-    """In the host's network a container's port is the host's.
+    """Check that `hostPort` equals `containerPort` in the host's network.
 
-    A template may leave it out, and its pods get it as a default.
+    A template may omit `hostPort`, and its pods get it as a default.
     """
     errors: Errors = []
     for index, container in enumerate(spec.get("containers") or [] if spec.get("hostNetwork") else []):

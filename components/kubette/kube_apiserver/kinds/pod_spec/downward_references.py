@@ -1,4 +1,4 @@
-"""Pure: references from a container to its own pod: fields and resources, in variables and in files (upstream's
+"""Pure: validates downward API references to a pod's fields and resources, in variables and in files (upstream's
 `validateObjectFieldSelector`).
 """
 
@@ -56,7 +56,7 @@ def field(reference: k8s.ObjectFieldSelector, supported: tuple[str, ...], path: 
 
 
 def resource(reference: k8s.ResourceFieldSelector, path: str, *, in_file: bool) -> Errors:
-    """A file belongs to no container, so it has to name one."""
+    """Validate a resource reference. A file belongs to no container, so its reference must name one."""
     wanted = reference.get("resource") or ""
     errors: Errors = []
     if in_file and not reference.get("containerName"):

@@ -83,7 +83,7 @@ def _terms_with_label_keys(spec: k8s.PodSpec) -> list[k8s.PodAffinityTerm]:
 
 
 def _tidy(spec: k8s.PodSpec) -> None:
-    """Without its only source a volume is nothing, and neither is a mount of it."""
+    """Remove volumes that have lost their only source, the mounts of those volumes, and empty lifecycles."""
     gone = {volume.get("name") for volume in spec.get("volumes") or [] if set(volume) <= {"name"}}
     if gone:
         spec["volumes"] = [volume for volume in spec["volumes"] if volume.get("name") not in gone]

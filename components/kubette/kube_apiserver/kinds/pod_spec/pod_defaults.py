@@ -50,7 +50,7 @@ def default_pod(pod: k8s.Pod) -> None:
 
 
 def default_pod_level_resources(spec: k8s.PodSpec) -> None:
-    """A pod with limits of its own requests what its containers request together, or else its limits."""
+    """Default the requests of a pod with its own limits to its containers' total requests, or else to its limits."""
     resources = spec.get("resources")
     if not resources:
         return
@@ -144,7 +144,7 @@ _VOLUME_SOURCE_DEFAULTS: dict[str, Object] = {
 
 
 def default_volume(volume: k8s.Volume) -> None:
-    """An unnamed source is an emptyDir; sources get their modes."""
+    """Fill in a volume's defaults, such as file modes. A volume without a source becomes an emptyDir."""
     if not any(value is not None for name, value in volume.items() if name != "name"):
         volume["emptyDir"] = {}
     default_volume_source(volume)

@@ -32,7 +32,7 @@ _TEMPLATE_OWNERS = {
 
 
 def is_made_from_template(obj: Mapping[str, object]) -> bool:
-    """Whether a built-in controller made the object.
+    """Return whether a built-in controller made the object.
 
     Its owner's template has either met the rules of the release or was stored without them. Such a workload must go on
     making pods.

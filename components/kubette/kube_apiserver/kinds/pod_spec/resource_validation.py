@@ -1,4 +1,4 @@
-"""Pure: requests, limits and claims of containers and of whole pods (upstream's
+"""Pure: validates the requests, limits and claims of containers and pods (upstream's
 `ValidateContainerResourceRequirements`, `validatePodResources`).
 """
 

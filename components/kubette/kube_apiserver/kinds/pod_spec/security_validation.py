@@ -1,4 +1,4 @@
-"""Pure: the security contexts of pods and containers (upstream's `validatePodSpecSecurityContext`,
+"""Pure: validates the security contexts of pods and containers (upstream's `validatePodSpecSecurityContext`,
 `ValidateSecurityContext`).
 """
 
@@ -166,7 +166,7 @@ def _app_armor(profile: k8s.AppArmorProfile | None, path: str) -> Errors:
 
 
 def _windows(options: k8s.WindowsSecurityContextOptions | None, path: str) -> Errors:
-    """A manifest for Windows is right or wrong here too, though no node can run it."""
+    """Validate the Windows options, even though no node here can run such a pod."""
     options = options or {}
     errors: Errors = []
     name = options.get("gmsaCredentialSpecName")

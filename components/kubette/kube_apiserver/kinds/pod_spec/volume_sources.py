@@ -99,7 +99,7 @@ def kind(holder: k8s.Volume | k8s.PersistentVolumeSpec) -> str:
 
 
 def source(holder: Mapping[str, Any], path: str, *, persistent: bool = False) -> Errors:
-    """`holder` is a volume of a pod, or the spec of a persistent volume."""
+    """Validate the volume source of `holder`, which is a pod's volume or the spec of a persistent volume."""
     kinds = [name for name in _ORDER if holder.get(name) is not None]
     if persistent and len(kinds) > 1 and "flexVolume" in kinds[1:]:
         # Upstream forgot to count it: it is judged beside the other.

@@ -10,7 +10,7 @@ _PROPAGATIONS = ("Bidirectional", "HostToContainer", "None")
 
 
 def volumes(found: list[k8s.Volume], path: str, pod_name: str = "") -> tuple[dict[str, k8s.Volume], Errors]:
-    """The valid volumes by name, and what is wrong with the others."""
+    """Return the valid volumes by name, and the errors of the others."""
     errors: Errors = []
     known: dict[str, k8s.Volume] = {}
     made = {f"{pod_name}-{volume.get('name')}" for volume in found if volume.get("ephemeral") is not None and pod_name}

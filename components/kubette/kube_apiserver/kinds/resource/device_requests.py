@@ -28,7 +28,7 @@ _ONE_WAY = "exactly one of `exactly` or `firstAvailable` is required"
 
 
 def gated(spec: str) -> dict[str, tuple[str, ...]]:
-    """`spec` is the path of the claim's spec.
+    """Return the field paths that each feature gate controls. `spec` is the path of the claim's spec.
 
     Upstream keeps tolerations and `distinctAttribute` whatever the gates say.
     """

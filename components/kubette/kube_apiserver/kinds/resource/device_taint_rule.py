@@ -34,7 +34,7 @@ class DeviceTaintRuleStrategy(Strategy[k8s.DeviceTaintRule]):
     def prepare_for_update(
         self, obj: k8s.DeviceTaintRule, old: k8s.DeviceTaintRule, subresource: str = "", context: Context | None = None
     ) -> None:
-        """With another effect it is a new taint."""
+        """Renew `timeAdded` when the effect changes, because that makes it a new taint."""
         taint = obj["spec"]["taint"]
         before = old["spec"]["taint"]
         if context is not None:

@@ -1,5 +1,5 @@
-"""Pure: what the kinds about devices share: names of drivers, pools and attributes, selectors, taints,
-configuration.
+"""Pure: holds the checks that the device kinds share, for selectors, taints, configuration, and the names of drivers,
+pools and attributes.
 """
 
 import re
@@ -60,7 +60,7 @@ def driver(name: str | None, path: str) -> Errors:
 
 
 def attribute_name(name: str, path: str) -> Errors:
-    """`model`, or `example.com/model`. What has more slashes upstream lets pass."""
+    """Validate a name such as `model` or `example.com/model`. As upstream, a name with more slashes passes."""
     match name.split("/"):
         case [""]:
             return [field_errors.required(path, "name required")]

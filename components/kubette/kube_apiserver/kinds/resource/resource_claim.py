@@ -61,7 +61,7 @@ class ResourceClaimStrategy(Strategy[k8s.ResourceClaim]):
         device_requests.default(obj.setdefault("spec", {}))
 
     def prepare_for_status_update(self, obj: k8s.ResourceClaim, old: k8s.ResourceClaim) -> None:
-        """What a driver said of a device goes when the device is given back."""
+        """Drop the status that a driver reported for a device when the device is deallocated."""
         super().prepare_for_status_update(obj, old)
         status = obj.setdefault("status", {})
         returned = _allocated(old.get("status") or {}) - _allocated(status)

@@ -77,7 +77,7 @@ class ResourceSliceStrategy(Strategy[k8s.ResourceSlice]):
     def prepare_for_update(
         self, obj: k8s.ResourceSlice, old: k8s.ResourceSlice, subresource: str = "", context: Context | None = None
     ) -> None:
-        """As upstream, the generation counts also a change that is dropped."""
+        """Stamp taints and drop disabled fields. As upstream, even a dropped change raises the generation."""
         assert context is not None
         _stamp_taints(obj, context.now)
         super().prepare_for_update(obj, old, subresource)

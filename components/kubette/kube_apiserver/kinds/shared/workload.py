@@ -39,7 +39,7 @@ def pod_of(obj: Mapping[str, Any]) -> k8s.PodSpec:
 
 
 def default_template(spec: _WithTemplate) -> None:
-    """A template is there even when nobody sent one."""
+    """Fill in the defaults of the pod template, creating the template if it is missing."""
     pod_defaults.default_pod_spec(spec.setdefault("template", {}).setdefault("spec", {}))
 
 
@@ -75,10 +75,10 @@ def is_zero(value: int | str | None) -> bool:
 def selected_template(
     spec: Field, kind: str, *, template: k8s.PodTemplateSpec | None = None, no_selector: str = "invalid label selector"
 ) -> Errors:
-    """What is wrong with the selector (required, not empty) and with the template of the pods that it has to match.
+    """Validate the selector, which is required and may not be empty, and the pod template that it must match.
 
-    `kind` is what upstream calls it in its texts (`deployment`, `ReplicaSet`); `template` where pods get more than the
-    object's own says.
+    `kind` is the name in upstream's messages (`deployment`, `ReplicaSet`). Pass `template` if pods get more than the
+    object's own template says.
     """
     selector = spec["selector"]
     if not selector.is_set:
@@ -95,7 +95,7 @@ def selected_template(
 
 
 def unmatched(template: Field, selector: k8s.LabelSelector | None) -> Errors:
-    """A valid selector has to match the labels of the template."""
+    """Check that a valid selector matches the labels of the template."""
     labels = template["metadata"]["labels"]
     return (
         []
