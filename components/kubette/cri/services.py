@@ -38,7 +38,7 @@ class Method:
 
 
 def methods(service: str) -> Iterator[Method]:
-    """Every method of `RUNTIME_SERVICE` or `IMAGE_SERVICE`, in the order of `api.proto`."""
+    """Yield every method of `RUNTIME_SERVICE` or `IMAGE_SERVICE`, in the order of `api.proto`."""
     descriptor = api_pb2.DESCRIPTOR.services_by_name[service.rsplit(".", 1)[1]]
     for method in descriptor.methods:
         yield Method(
@@ -51,7 +51,7 @@ def methods(service: str) -> Iterator[Method]:
 
 
 class Stub:
-    """A client of one service over `channel` (grpc or grpc.aio): each method is an attribute, called as
+    """Calls one service over `channel` (grpc or grpc.aio). Each method is an attribute, which is called as in
     `stub.Version(request, timeout=…)`.
     """
 

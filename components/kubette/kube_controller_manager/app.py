@@ -26,7 +26,7 @@ USER_AGENT = "kube-controller-manager"
 
 
 class Runnable(Protocol):
-    """What every controller class is."""
+    """Defines the interface that every controller class implements."""
 
     async def run(self) -> None: ...
 

@@ -14,7 +14,7 @@ PORT = 10257
 
 
 def flag_set() -> FlagSet:
-    """All flags that this program knows."""
+    """Return all flags that this program knows."""
     flags = option.flag_set(
         Options,
         "kube-controller-manager",
@@ -36,13 +36,13 @@ def _names(entries: Iterable[controllers.Entry]) -> str:
 
 
 def _removed(flags: FlagSet) -> None:
-    """What the units of older clusters have."""
+    """Declare the removed flags that the systemd units of older clusters still pass."""
     flags.remove("address", "This flag has no effect now and will be removed in v1.24.")
     flags.remove("pod-eviction-timeout", "this flag will be removed together with enable-taint-manager in v1.27.")
 
 
 def validate(options: Options) -> list[controllers.Entry]:
-    """The controllers to run. Raises StartupError in upstream's words."""
+    """Validate the options and return the controllers to run. Raises StartupError in upstream's words."""
     try:
         chosen = controllers.selected(options.controllers)
     except controllers.UnknownController as error:

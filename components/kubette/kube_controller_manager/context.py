@@ -1,4 +1,4 @@
-"""What a controller is given: informers, a client with its own identity, a recorder, the clock and the options."""
+"""Gives each controller its informers, a client with its own identity, a recorder, the clock and the options."""
 
 import random
 from collections.abc import Callable, Iterable

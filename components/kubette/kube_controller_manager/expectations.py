@@ -23,7 +23,7 @@ class Expectations:
         self._expected: dict[str, _Expected] = {}
 
     def satisfied(self, key: str, now: float) -> bool:
-        """Whether the cache can be trusted for this controller."""
+        """Return whether the cache can be trusted for this controller."""
         expected = self._expected.get(key)
         if expected is None:
             return True
@@ -41,7 +41,7 @@ class Expectations:
         self._expected[key] = _Expected(creations, set(deletions), now)
 
     def creation_observed(self, key: str) -> None:
-        """A child appeared, or will never: its creation failed."""
+        """Expect one creation less, because a child has appeared or its creation has failed."""
         expected = self._expected.get(key)
         if expected is not None and expected.creations > 0:
             expected.creations -= 1
@@ -52,7 +52,7 @@ class Expectations:
             expected.deletions.discard(child)
 
     def forget(self, key: str) -> None:
-        """The controller object is gone."""
+        """Drop the expectations of a deleted controller object."""
         self._expected.pop(key, None)
 
 

@@ -46,10 +46,9 @@ class ManagedSlices:
         return self.cache.store.by_index(self._manager, key)
 
     def are_behind(self, key: str) -> bool:
-        """Whether the cache lacks what we made.
+        """Return whether the cache lacks a slice that this controller has created.
 
-        The event of the slice brings the caller back; should it have been deleted unseen, a look after UNSEEN_RETRY_S
-        does.
+        The slice's event triggers the next sync. If the slice was deleted unseen, a retry after UNSEEN_RETRY_S does.
         """
         return bool(self._unseen.pop(key, None))
 

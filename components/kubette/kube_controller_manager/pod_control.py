@@ -70,11 +70,11 @@ async def claim(
     candidates: Iterable[Kind],
     finalizers: tuple[str, ...] = (),
 ) -> list[Kind]:
-    """The owner's children among the candidates, after adopting orphans and releasing what no longer matches.
+    """Adopt the matching orphans, release the children that no longer match, and return the owner's children.
 
-    Before the first adoption the owner is read from the server: a cached owner may have been deleted (and recreated)
-    meanwhile. Then NotYetError is raised, because a sync without the orphans would replace them. `finalizers` come and
-    go with the ownership.
+    Before the first adoption the owner is read from the server, because a cached owner may have been deleted (and
+    recreated) meanwhile. Then NotYetError is raised, because a sync without the orphans would replace them.
+    `finalizers` are added on adoption and removed on release.
     """
     claims = ownership.claim(owner, selector, candidates)
     owned = list(claims.owned)

@@ -15,7 +15,7 @@ def is_terminal(pod: k8s.Pod) -> bool:
 
 
 def is_active(pod: k8s.Pod) -> bool:
-    """Whether the pod is neither finished nor being deleted."""
+    """Return whether the pod is neither finished nor being deleted."""
     return not is_terminal(pod) and not meta.is_being_deleted(pod)
 
 
@@ -36,7 +36,7 @@ def ready_since(pod: k8s.Pod) -> float | None:
 
 
 def is_available(pod: k8s.Pod, min_ready_s: int, now: float) -> bool:
-    """Whether the pod has been ready for at least `min_ready_s`."""
+    """Return whether the pod has been ready for at least `min_ready_s`."""
     if not is_ready(pod):
         return False
     if min_ready_s == 0:

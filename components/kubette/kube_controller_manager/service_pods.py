@@ -11,7 +11,7 @@ TRIGGER_TIME = "endpoints.kubernetes.io/last-change-trigger-time"
 
 
 def has_endpoints(service: k8s.Service) -> bool:
-    """Whether the controllers write the Service's endpoints. That needs a selector, and rules out ExternalName."""
+    """Return whether the controllers write the Service's endpoints. It needs a selector, and no type ExternalName."""
     return bool(spec(service).get("selector")) and spec(service).get("type") != "ExternalName"
 
 
@@ -32,7 +32,7 @@ def pod_ips(pod: k8s.Pod) -> list[str]:
 
 
 def belongs(pod: k8s.Pod, include_terminating: bool) -> bool:
-    """Whether the pod has an address and has not ended."""
+    """Return whether the pod has an address and has not ended."""
     if pods.is_terminal(pod) or not pod_ips(pod):
         return False
     return include_terminating or not meta.is_being_deleted(pod)

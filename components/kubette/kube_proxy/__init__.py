@@ -1,3 +1,1 @@
-"""kube-proxy: makes Service addresses work on its machine, by iptables rules or, where that program is missing, in
-userspace.
-"""
+"""kube-proxy makes Service addresses work on its machine, with iptables, with nftables or in userspace."""

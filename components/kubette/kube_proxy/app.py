@@ -34,7 +34,7 @@ PORT_RETRY_S = 5.0
 
 
 async def serve(options: config.Options) -> None:
-    """The whole life of the process."""
+    """Load the configuration and run kube-proxy until it stops."""
     settings = config.load(options)
     registry = metrics.Registry()
     settings.features.show(registry)
@@ -86,7 +86,7 @@ async def _serve(app: web.Application, host: str, port: int, failure: str, hard_
 
 
 async def _backend(settings: Config, scope: Scope, registry: metrics.Registry) -> Backend:
-    """The mode that was asked for, or the first that works: that the programs of iptables are there is not enough."""
+    """Return the backend of the requested mode, or the first that works. An installed iptables may still not work."""
     with_iptables = Iptables(settings.cluster_cidr, settings.masquerade_all, registry, settings.localhost_node_ports)
     with_nftables = Nftables(settings.cluster_cidr, settings.masquerade_all)
     chosen: Backend = Userspace(scope)

@@ -49,17 +49,17 @@ class ServicePort:
 
     @property
     def full_name(self) -> str:
-        """`default/web:http`, as comments and chain hashes have it."""
+        """Return the name that comments and chain hashes use, such as `default/web:http`."""
         return f"{self.namespace}/{self.name}" + (f":{self.port_name}" if self.port_name else "")
 
     @property
     def endpoints(self) -> tuple[Endpoint, ...]:
-        """Where traffic to the cluster address goes."""
+        """Return the endpoints that receive the traffic to the cluster IP."""
         return self.local_endpoints if self.internal_local else self.cluster_endpoints
 
     @property
     def external_endpoints(self) -> tuple[Endpoint, ...]:
-        """Where traffic from outside goes."""
+        """Return the endpoints that receive external traffic."""
         return self.local_endpoints if self.external_local else self.cluster_endpoints
 
 

@@ -174,7 +174,7 @@ def load(options: Options) -> Config:
 
 
 def _with_port(address: str, port: int) -> str:
-    """An address without a port gets that of the deprecated flag. So does the default address."""
+    """Give the port of the deprecated flag to an address that has no port, and to the default address."""
     if address in (_HEALTHZ_ADDRESS, _METRICS_ADDRESS):
         address = address.partition(":")[0]
     return address if ":" in address or not address else f"{address}:{port}"

@@ -31,7 +31,7 @@ TIMEOUTS = (
 
 
 def apply(seconds_by_sysctl: Mapping[str, float]) -> None:
-    """Zero leaves a timeout as it is. Services work without these settings, so a failure is only logged."""
+    """Set the nonzero conntrack timeouts. Services work without these settings, so a failure is only logged."""
     for sysctl, seconds in seconds_by_sysctl.items():
         if seconds <= 0:
             continue

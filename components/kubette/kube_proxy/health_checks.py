@@ -1,5 +1,5 @@
-"""The health checks of Services with `externalTrafficPolicy: Local`: on their port load balancers learn whether this
-node has endpoints (upstream: pkg/proxy/healthcheck).
+"""Serves the health checks of Services with `externalTrafficPolicy: Local`. They tell load balancers whether this node
+has endpoints (upstream: pkg/proxy/healthcheck).
 """
 
 import json

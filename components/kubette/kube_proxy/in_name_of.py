@@ -63,7 +63,7 @@ def _route(verb: str) -> None:
 
 
 def open_socket(kind: int, client: str) -> socket.socket:
-    """Not connected yet; with `client` as its address."""
+    """Return an unconnected socket that has `client` as its source address."""
     made = socket.socket(socket.AF_INET, kind | socket.SOCK_NONBLOCK)
     try:
         made.setsockopt(socket.SOL_IP, _IP_TRANSPARENT, 1)

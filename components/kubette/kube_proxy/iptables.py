@@ -1,6 +1,4 @@
-"""The iptables back-end: writes rules with `iptables-restore`, keeps the jumps into them, forgets UDP flows whose
-endpoint is gone.
-"""
+"""Writes rules with `iptables-restore`, maintains the jumps into them, and drops UDP flows whose endpoint is gone."""
 
 import asyncio
 import errno
@@ -21,9 +19,9 @@ CANARY = "KUBE-PROXY-CANARY"
 
 
 async def refusal() -> str:
-    """Why rules cannot be written here, nothing if they can.
+    """Return why rules cannot be written on this machine, or an empty string if they can.
 
-    The programs may be there and the kernel refuse them, or parts of what we write: so a few rules are written.
+    This writes a few test rules, because the kernel may refuse some or all rules even if the programs exist.
     """
     missing = [program for program in ("iptables-restore", "iptables-save") if not shutil.which(program)]
     if missing:

@@ -1,6 +1,4 @@
-"""Node ports on 127.0.0.1: the kernel lets a packet from there leave the machine, to a pod,
-only where it is told to.
-"""
+"""Enables node ports on 127.0.0.1. The kernel routes a packet from that address to a pod only if it is told to."""
 
 from pathlib import Path
 

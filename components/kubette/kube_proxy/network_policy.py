@@ -38,7 +38,7 @@ Allowances = tuple[Allowance, ...]
 
 @dataclass(frozen=True, slots=True)
 class Rules:
-    """By address of a pod: what may come in, and what may go out. A pod that is missing is free in that direction."""
+    """Holds the allowed ingress and egress by pod address. A pod without an entry is unrestricted in that direction."""
 
     ingress: dict[str, Allowances] = field(default_factory=dict)
     egress: dict[str, Allowances] = field(default_factory=dict)
@@ -133,7 +133,7 @@ def compile_readable(
 
 
 def is_isolated(pod: k8s.Pod, policies: Iterable[k8s.NetworkPolicy]) -> bool:
-    """Whether any policy selects it."""
+    """Return whether any NetworkPolicy selects the pod."""
     labels = pod["metadata"].get("labels") or {}
     namespace = pod["metadata"]["namespace"]
     selectors = [
@@ -148,7 +148,7 @@ def is_isolated(pod: k8s.Pod, policies: Iterable[k8s.NetworkPolicy]) -> bool:
 
 
 class _World:
-    """Who is there to be a peer, and what the policies say."""
+    """Holds the policies, and the pods and namespaces that they can select as peers."""
 
     def __init__(
         self, policies: Sequence[k8s.NetworkPolicy], pods: Sequence[_Pod], namespaces: dict[str, dict[str, str]]

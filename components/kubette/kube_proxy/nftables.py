@@ -162,7 +162,7 @@ class _Rules:
         return self._chain(_name("external", port), *rules)
 
     def _balance(self, port: ServicePort, kind: str, endpoints: Sequence[Endpoint]) -> str:
-        """A chain that spreads evenly: the n-th of N rules takes one in N - n."""
+        """Add a chain that spreads connections evenly. The n-th of N rules takes one in N - n."""
         name = _name(kind, port)
         if name in self.chains:
             return name
@@ -197,9 +197,9 @@ class _Rules:
         return self._chain(name, *rules, protocol + nftables.lead_to(endpoint.address, endpoint.port))
 
     def _nowhere_to_go(self, port: ServicePort) -> None:
-        """Without any endpoint refuse at once.
+        """Reject the traffic to a port that has no endpoints.
 
-        Where only those of this node count and it has none, other nodes would answer: be silent.
+        If only local endpoints count and this node has none, drop the traffic silently, as other nodes would respond.
         """
         verdict = "drop-chain" if port.cluster_endpoints or port.local_endpoints else "reject-chain"
         addresses = [] if port.endpoints else [port.cluster_ip]
@@ -258,15 +258,13 @@ class _Rules:
 
 
 def _name(kind: str, port: ServicePort, more: str = "") -> str:
-    """Like upstream's: `service-ULMVA6XW-default/web/tcp/http`, where what people read may be cut, and the hash tells
-    them apart.
-    """
+    """Return a name like upstream's `service-ULMVA6XW-default/web/tcp/http`. The hash keeps truncated names unique."""
     text = f"{port.namespace}/{port.name}/{port.protocol}/{port.port_name}{more}"
     return f"{kind}-{hashlib.sha256(text.encode()).hexdigest()[:8].upper()}-{text}"[:110]
 
 
 def _network(cidr: str) -> tuple[bytes, bytes] | None:
-    """The first and the last address of an IPv4 network."""
+    """Return the first and the last address of an IPv4 network."""
     if not cidr:
         return None
     network = ipaddress.ip_network(cidr, strict=False)

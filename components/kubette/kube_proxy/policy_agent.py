@@ -105,7 +105,7 @@ class PolicyAgent:
             self._waiting.pop(pod, None)
 
     def _with_addresses(self, pods: list[k8s.Pod]) -> list[k8s.Pod]:
-        """Pods with the addresses that only the runtime knows so far."""
+        """Return the pods, completed with the addresses that only the runtime knows so far."""
         starting = {key: address for key, address in self._starting.items() if key in self._waiting}
         found = []
         for pod in pods:

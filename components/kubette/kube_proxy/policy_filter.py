@@ -28,7 +28,7 @@ class PolicyFilter:
             self._written = rules
 
     def remove(self) -> None:
-        """Everybody may talk to everybody again."""
+        """Delete the policy table, so that all traffic is allowed again."""
         batch = nftables.Batch(TABLE)
         batch.delete_table()
         batch.commit()
@@ -89,7 +89,7 @@ class _Table:
             )
 
     def _chain(self, name: str, allowances: Allowances, peer: bytes) -> None:
-        """What is allowed returns, to be judged in the other direction too."""
+        """Add a chain that drops what is not allowed. Allowed packets return, to be checked in the other direction."""
         self.batch.chain(name)
         for each in allowances:
             is_peer = b"" if each.peers == ANYONE else peer + nftables.is_in(self._set(each.peers))

@@ -29,7 +29,7 @@ FULL_SYNC_PERIOD_S = 3600.0
 
 
 class Backend(Protocol):
-    """What makes the ports work."""
+    """A backend forwards the traffic of Service ports in one proxy mode."""
 
     async def prepare(self) -> None: ...
 
@@ -78,12 +78,12 @@ class Proxier:
             self._dirty.set()
 
     def healthy(self, timeout_s: float) -> bool:
-        """Whether no change has waited for longer than the timeout."""
+        """Return whether no change has waited for longer than the timeout."""
         waiting = self.last_queued > self.last_updated
         return not waiting or self._clock.monotonic() - self.last_queued < timeout_s
 
     def node_eligible(self) -> bool:
-        """False on a node that is going away: load balancers should not send more."""
+        """Return False on a node that is being removed, so that load balancers stop sending traffic to it."""
         node = self._nodes.get(self._node)
         if node is None:
             return True

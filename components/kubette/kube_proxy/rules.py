@@ -68,7 +68,7 @@ COMMIT
 
 
 def _table_lines(saved: str, wanted: str) -> list[str]:
-    """The lines of one table in what `iptables-save` printed."""
+    """Return the lines of one table in the output of `iptables-save`."""
     lines = saved.splitlines()
     begin = next((number for number, line in enumerate(lines) if line == f"*{wanted}"), len(lines))
     return lines[
@@ -77,7 +77,7 @@ def _table_lines(saved: str, wanted: str) -> list[str]:
 
 
 def missing_jumps(saved: str) -> str:
-    """The input of `iptables-restore` that adds the chains and jumps which are not in what `iptables-save` printed."""
+    """Return the `iptables-restore` input that adds the chains and jumps which `iptables-save` did not print."""
     text = []
     for table in ("filter", "nat"):
         lines = _table_lines(saved, table)
@@ -96,7 +96,7 @@ def missing_jumps(saved: str) -> str:
 
 
 def without_jumps(saved: str) -> str:
-    """The input of `iptables-restore` that takes every jump into our chains away."""
+    """Return the `iptables-restore` input that removes every jump into our chains."""
     text = []
     ours = {f"-j {chain}" for _, chain, *_ in JUMPS if chain not in _KUBELETS}
     for table in ("filter", "nat"):
@@ -163,7 +163,7 @@ def render(
     masquerade_all: bool = False,
     node_port_ips: tuple[str, ...] = EVERY,
 ) -> str:
-    """The input of `iptables-restore`. `stale_chains` are nat chains of an earlier run that must go."""
+    """Render the input of `iptables-restore`. `stale_chains` are nat chains of an earlier run to delete."""
     tables = _Tables()
     _fixed(tables)
     for port in ports:
@@ -226,9 +226,9 @@ def _to(port: ServicePort, address: str, number: int) -> str:
 
 
 def _nowhere_to_go(tables: _Tables, port: ServicePort) -> None:
-    """Without any endpoint refuse at once instead of letting clients wait.
+    """Reject the traffic to a port that has no endpoints, instead of letting clients wait.
 
-    Where only those of this node count and it has none, other nodes would answer: be silent.
+    If only local endpoints count and this node has none, drop the traffic silently, as other nodes would respond.
     """
     nowhere = not port.cluster_endpoints and not port.local_endpoints
     words, verdict = ("has no endpoints", "REJECT") if nowhere else ("has no local endpoints", "DROP")
@@ -244,7 +244,7 @@ def _nowhere_to_go(tables: _Tables, port: ServicePort) -> None:
 
 
 def _service(tables: _Tables, port: ServicePort, cluster_cidr: str, masquerade_all: bool) -> None:
-    """The chain of the cluster address: `KUBE-SVC`, or `KUBE-SVL` for a local-only policy."""
+    """Add the chain of the cluster IP, which is `KUBE-SVC`, or `KUBE-SVL` for a local-only policy."""
     if not port.endpoints:
         return
     chain = local_chain(port) if port.internal_local else service_chain(port)
@@ -299,8 +299,8 @@ def _external(tables: _Tables, port: ServicePort, cluster_cidr: str) -> None:
 
 
 def _firewall(tables: _Tables, port: ServicePort, chain: str) -> str:
-    """The chain before the load balancer's addresses, for a Service with source ranges: who is in none keeps that
-    address, and is dropped by it.
+    """Add the chain that checks a Service's source ranges. A packet from any other source keeps the load balancer's
+    address as its destination, and the filter table drops it for that.
     """
     own = firewall_chain(port)
     tables.chain(own)
@@ -318,7 +318,7 @@ def _firewall(tables: _Tables, port: ServicePort, chain: str) -> str:
 
 
 def _cluster_chain(tables: _Tables, port: ServicePort) -> str:
-    """The chain over all endpoints; made here when the cluster address itself is local-only."""
+    """Return the chain that balances over all endpoints. Create it here if the cluster IP itself is local-only."""
     chain = service_chain(port)
     if chain not in tables.chains:
         _balance(tables, port, chain, port.cluster_endpoints, "")

@@ -15,7 +15,7 @@ LINES_MAX = 160
 
 
 def split(text: str, saved: str) -> str:
-    """`text` is what `rules.render` returns, and `saved` is what iptables-save prints now."""
+    """Split `text` from `rules.render` into small transactions. `saved` is the current output of iptables-save."""
     present = _tables(saved)
     result = []
     for table, lines in _tables(text).items():

@@ -34,7 +34,7 @@ Where = tuple[str, str, int]  # protocol, address, port
 
 @dataclass(frozen=True, slots=True)
 class _Wanted:
-    """Where the connections of one port go, and whose."""
+    """Says where the connections of one port go, and which clients may connect."""
 
     endpoints: tuple[Endpoint, ...] = ()
     affinity_s: int = 0
@@ -52,7 +52,7 @@ class _Target:
         self._sticky: dict[str, tuple[Endpoint, float]] = {}
 
     def candidates(self, client: str) -> list[Endpoint]:
-        """In the order to try."""
+        """Return the endpoints for a client, in the order in which to try them."""
         endpoints = self.wanted.endpoints
         affinity_s = self.wanted.affinity_s
         if not endpoints or not self._may_connect(client):
@@ -74,9 +74,9 @@ class _Target:
         return not self.wanted.clients or any(_is_in(client, each) for each in self.wanted.clients)
 
     def socket(self, kind: int, client: str, endpoint: Endpoint) -> socket.socket:
-        """To talk to an endpoint with: in the client's name if the answers will pass here.
+        """Open a socket for an endpoint, with the client's address as its source if the responses will pass here.
 
-        The client itself would answer itself, and this machine the client.
+        They do not if the endpoint is the client itself, or is this machine, which responds to the client directly.
         """
         if client != endpoint.address and self._network.is_transparent and not self._network.is_own(endpoint.address):
             if self._network.has(client) or (self.wanted.keeps_source and not self._network.is_own(client)):
@@ -85,7 +85,7 @@ class _Target:
 
 
 class _PodNetwork:
-    """What relays know of this machine's pods."""
+    """Describes this machine's pod network to the relays."""
 
     def __init__(self) -> None:
         self.cidr = ""
@@ -95,7 +95,7 @@ class _PodNetwork:
         return bool(self.cidr) and _is_in(address, self.cidr) and not self.is_own(address)
 
     def is_own(self, address: str) -> bool:
-        """Whether it is this machine's: only such an address can be bound without more."""
+        """Return whether the address belongs to this machine. A plain bind succeeds only for such an address."""
         with socket.socket(socket.AF_INET, socket.SOCK_DGRAM) as probe:
             try:
                 probe.bind((address, 0))
@@ -253,8 +253,8 @@ class Userspace:
         self._node_ports: set[Where] = set()
 
     def relays(self) -> dict[str, list[str]]:
-        """Where each listener leads, as `tcp 10.96.0.1:443` or a node port's `tcp :30080`: what in the other modes the
-        kernel tells.
+        """Return the endpoints of each listener, under a key such as `tcp 10.96.0.1:443`, or `tcp :30080` for a node
+        port. In the other modes the kernel has this information.
         """
         relays = {}
         for where, target in self._targets.items():
@@ -266,7 +266,7 @@ class Userspace:
         return relays
 
     def forget_written(self) -> None:
-        """The relays are sockets of this process, so nobody else can have deleted them."""
+        """Do nothing. The relays are sockets of this process, so nobody else can have deleted them."""
 
     async def prepare(self) -> None:
         try:
@@ -320,13 +320,13 @@ class Userspace:
         self._addresses = wanted
 
     async def cleanup(self) -> None:
-        """What was made ends with the process, except addresses, routes and rules."""
+        """Remove the addresses, routes and rules. Everything else ends with the process."""
         await self._own_addresses(set())
         await asyncio.to_thread(in_name_of.undo)
 
 
 def _change_addresses(gone: set[str], new: set[str]) -> None:
-    """On the loopback interface. Not the asynchronous netlink client: uvloop knows no netlink sockets."""
+    """Change the loopback addresses. The netlink client is synchronous, because uvloop has no netlink sockets."""
     from pyroute2 import IPRoute
     from pyroute2.netlink.exceptions import NetlinkError
 

@@ -1,3 +1,1 @@
-"""kube-scheduler: chooses a node for every pod that has none, and writes nothing but bindings,
-conditions and events.
-"""
+"""kube-scheduler chooses a node for every pod that has none, and writes only bindings, conditions and events."""

@@ -95,7 +95,7 @@ class Cache:
         self._assumed.add(key)
 
     def forget_pod(self, key: str) -> None:
-        """The binding failed: take the assumption back (a confirmed pod stays)."""
+        """Remove an assumed pod after its binding has failed. A confirmed pod stays."""
         if key in self._assumed:
             self.remove_pod(key)
 

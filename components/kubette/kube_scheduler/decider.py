@@ -53,7 +53,7 @@ _SCORED_NODES_MIN = 100  # whatever percentageOfNodesToScore says
 
 
 def storage_resources() -> tuple[resources.Resource, ...]:
-    """In the order of the fields of `Storage`. Before 1.32 a scheduler may not read VolumeAttachments."""
+    """Return the resources in the field order of `Storage`. Before 1.32 a scheduler may not read VolumeAttachments."""
     return (*STORAGE, resources.VOLUMEATTACHMENTS) if version.major_minor() >= (1, 32) else STORAGE
 
 

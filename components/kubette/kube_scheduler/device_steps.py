@@ -35,7 +35,7 @@ class DeviceSteps:
             await self._watch.start_for(pod)
 
     def lacks_claims(self, pod: k8s.Pod) -> bool:
-        """Whether a claim of the pod is missing. Until it exists, the pod is not tried and gets no event."""
+        """Return whether a claim of the pod is missing. Until it exists, the pod is not tried and gets no event."""
         if self._watch is None or self._watch.inventory is None:
             return False
         from kubette.kube_scheduler.devices.demand import claims_of

@@ -66,7 +66,7 @@ class Storage:
 
 @dataclass(frozen=True, slots=True)
 class Snapshot:
-    """What one scheduling cycle looks at: all nodes, and labels of namespaces for affinity terms."""
+    """Holds the input of one scheduling cycle, such as all nodes and the namespace labels for affinity terms."""
 
     nodes: Sequence[NodeInfo]
     namespace_labels: dict[str, dict[str, str]] = field(default_factory=dict)
@@ -123,7 +123,7 @@ class FitError(Exception):
     ends_nomination: bool = False  # preemption was tried, and it can make no room for the pod
 
     def __str__(self) -> str:
-        """`0/4 nodes are available: 4 Insufficient cpu.`"""
+        """Return a message such as `0/4 nodes are available: 4 Insufficient cpu.`"""
         text = f"0/{self.node_count} nodes are available"
         if self.pre_filter:
             text += f": {self.pre_filter}."
@@ -135,7 +135,7 @@ class FitError(Exception):
 
 
 def explain(rejections: dict[str, Rejection]) -> str:
-    """`1 node(s) were unschedulable, 2 Insufficient cpu`: each reason with its number of nodes, sorted as text."""
+    """Count the nodes for each reason, sorted as text: `1 node(s) were unschedulable, 2 Insufficient cpu`."""
     counts = Counter(reason for rejection in rejections.values() for reason in rejection.reasons)
     return ", ".join(sorted(f"{count} {reason}" for reason, count in counts.items()))
 
@@ -226,7 +226,7 @@ def remaining(snapshot: Snapshot, rejections: dict[str, Rejection]) -> list[Node
 
 
 def scaled(scores: dict[str, int], *, reverse: bool = False) -> dict[str, int]:
-    """Upstream's DefaultNormalizeScore: the best becomes MAX_SCORE; `reverse` when a low score is the good one."""
+    """Scale the best score to MAX_SCORE (upstream's DefaultNormalizeScore). With `reverse`, a low score is best."""
     highest = max(scores.values(), default=0)
     if highest == 0:
         return dict.fromkeys(scores, MAX_SCORE if reverse else 0)

@@ -69,7 +69,7 @@ def is_terminal(pod: k8s.Pod) -> bool:
 
 
 class Observer(Protocol):
-    """Who keeps something up to date that is derived from nodes and their pods."""
+    """An observer maintains data that is derived from nodes and their pods."""
 
     def node_set(self, node: "NodeInfo") -> None: ...
 

@@ -42,11 +42,10 @@ def preempt(
     promised: str = "",
     args: Object | None = None,
 ) -> Verdict:
-    """Nodes to make room on. The cheapest has the fewest broken budgets, then the least important victims, then the
-    fewest.
+    """Find nodes for preemption. The best has the fewest broken budgets, then the least important victims, then the
+    fewest victims.
 
-    `promised` is the node where room is being made for this pod already: while somebody is leaving it, nobody else has
-    to go.
+    `promised` is the node already nominated for this pod. While a pod is leaving it, no others are preempted.
     """
     devices_plugin = DynamicResources.of(profile)
     if failure.pre_filter and devices_plugin:
@@ -146,7 +145,7 @@ def _split_by_budget(
 
 
 def _spends(pod: k8s.Pod, budget: k8s.PodDisruptionBudget) -> bool:
-    """Whether evicting the pod takes from the budget. A pod that it lists as disrupted was already counted."""
+    """Return whether evicting the pod takes from the budget. A pod that it lists as disrupted was already counted."""
     selector = get_in(budget, "spec", "selector")
     if not selector or not meta.labels(pod) or meta.namespace(budget) != meta.namespace(pod):
         return False
@@ -165,7 +164,7 @@ def _is_being_preempted(pod: k8s.Pod) -> bool:
 
 
 def _started_at(pod: k8s.Pod) -> float:
-    """A pod that has not started is the youngest."""
+    """Return the pod's start time. A pod that has not started counts as the youngest."""
     start_time = get_in(pod, "status", "startTime")
     return timestamps.parse_time(start_time) if start_time else math.inf
 

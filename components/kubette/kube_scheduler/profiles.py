@@ -66,7 +66,7 @@ class ProfileError(Exception):
 
 @dataclass(frozen=True, slots=True)
 class Policy:
-    """All that is said of one scheduler name."""
+    """Holds the complete configuration of one scheduler name."""
 
     name: str
     profile: Profile
@@ -81,7 +81,7 @@ def build(
     features: FeatureGates,
     load: Callable[[str, Object], Plugin | None] = lambda *_: None,
 ) -> Policy:
-    """`load` makes a plugin that is not upstream's, of its name and arguments. Raises ProfileError."""
+    """Build a profile's policy. `load` makes an out-of-tree plugin from its name and args. Raises ProfileError."""
     arguments = {one["name"]: one.get("args", {}) for one in entry.get("pluginConfig", ())}
     made = [kind(arguments.get(kind.__name__)) for kind in _MADE_OF_ARGUMENTS]
     made += [

@@ -47,14 +47,14 @@ class SchedulingQueue:
     _sequence: int = 0
 
     def add(self, pod: k8s.Pod, now: float) -> None:
-        """A pod without a node appeared."""
+        """Queue a new pod that has no node."""
         key = key_of(pod)
         self._gated.discard(key)
         self._known[key] = Waiting(pod, now)
         self._activate(key)
 
     def update(self, pod: k8s.Pod, now: float) -> None:
-        """A waiting pod changed: if its spec or labels did, it may fit now."""
+        """Update a waiting pod. Retry it if its spec or labels have changed, because it may fit now."""
         key = key_of(pod)
         waiting = self._known.get(key)
         if waiting is None:
@@ -103,7 +103,7 @@ class SchedulingQueue:
         return None
 
     def holds(self, waiting: Waiting) -> bool:
-        """Whether this very pod still has no node."""
+        """Return whether this same pod is still waiting for a node."""
         return self._known.get(key_of(waiting.pod)) is waiting
 
     def done(self, key: str) -> None:
@@ -125,11 +125,11 @@ class SchedulingQueue:
             self._due = min(self._due, now + UNSCHEDULABLE_MAX_S)
 
     def move_all(self, now: float) -> None:
-        """Something in the cluster changed that may let unschedulable pods fit."""
+        """Retry the unschedulable pods after a change in the cluster that may let them fit."""
         self._move([*self._unschedulable, *self._in_flight], now)
 
     def pod_arrived(self, now: float) -> None:
-        """A pod got a node or other labels, which helps only those that place themselves by other pods."""
+        """Retry the pods whose placement depends on other pods, after a pod has got a node or new labels."""
         self._move(self._watching_pods, now)
         self._watching_pods.clear()
 

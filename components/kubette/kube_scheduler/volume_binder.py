@@ -73,7 +73,7 @@ class VolumeBinder:
         return volumes.BIND_COMPLETED in meta.annotations(now)
 
     def _is_provided(self, told: k8s.PersistentVolumeClaim, node: str) -> bool:
-        """Whether the claim is bound. Raises BindError if its provisioner gave up and removed the selected node."""
+        """Return whether the claim is bound. Raises BindError if its provisioner gave up and unset the chosen node."""
         is_bound = self._is_bound(told)
         now = self._claims.get(meta.key(told)) or told
         if int(meta.resource_version(now)) < int(meta.resource_version(told)):

@@ -32,7 +32,7 @@ from kubette.stdx.tasks import Scope
 
 
 def main(argv: Sequence[str]) -> int:
-    """The one argument is the pod.
+    """Explain the scheduling of the pod that is given as JSON in the only argument.
 
     The last line printed is the explanation, `{"error": …}`, or `{}` when none of its schedulers is here.
     """

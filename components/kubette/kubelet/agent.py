@@ -109,7 +109,7 @@ class Agent:
     # In and out
 
     def put_pod(self, pod: k8s.Pod) -> None:
-        """A source has this pod, new or changed."""
+        """Handle a pod that a source has added or changed."""
         uid = pod_spec.uid(pod)
         if pod_spec.is_mirror(pod):
             self._pods.put(pod)
@@ -139,7 +139,7 @@ class Agent:
             self.workers.terminate(uid, Termination())
 
     def remove_pod(self, pod: k8s.Pod) -> None:
-        """A source no longer has this pod."""
+        """Handle a pod that its source has removed."""
         self._pods.remove(pod)
         if pod_spec.is_mirror(pod):
             self._mirrors_changed()
@@ -158,7 +158,7 @@ class Agent:
         self.housekeeping_wake.set()
 
     def active(self) -> list[k8s.Pod]:
-        """The pods that are admitted and not finished, with what is allocated to them."""
+        """Return the pods that are admitted and not finished, with what is allocated to them."""
         return [
             self._allocations.applied(p)
             for p in self._pods.pods()
@@ -212,14 +212,14 @@ class Agent:
         self.workers.terminate(pod_spec.uid(pod), termination)
 
     def knows(self, uid: str) -> bool:
-        """Whether a source has the pod, or something of it may still run."""
+        """Return whether a source has the pod, or a part of the pod may still be running."""
         return self._pods.get(uid) is not None or self.workers.knows(uid) or uid in self._orphans
 
     def _has_finished(self, pod: k8s.Pod) -> bool:
         return pod_spec.is_finished(self.statuses.get(pod_spec.uid(pod)) or pod.get("status") or {})
 
     def changed(self, uid: str) -> None:
-        """The runtime, a probe or a volume's source reports a change."""
+        """Wake the pod's worker after the runtime, a probe or a volume's source has reported a change."""
         self.workers.wake(uid)
         if not self.workers.knows(uid):
             self.housekeeping_wake.set()
@@ -254,7 +254,7 @@ class Agent:
     # Status
 
     def shown(self, pod: k8s.Pod) -> k8s.Pod:
-        """The pod with the newest status known, and others' conditions as the API server has them."""
+        """Return the pod with its newest known status. Other components' conditions come from the API server."""
         known = self.statuses.get(pod_spec.uid(pod))
         if known is None:
             return pod
@@ -476,7 +476,7 @@ class Agent:
             table.pop(uid, None)
 
     def pod_finished(self, pod: k8s.Pod) -> None:
-        """The stream has ended: the API object may go."""
+        """Clean up after the pod's worker has finished. The API object may now be deleted."""
         uid = pod_spec.uid(pod)
         self.statuses.mark(uid)
         if not self.workers.is_restarting(uid):
@@ -550,7 +550,7 @@ def _soonest(*delays_s: float | None) -> float | None:
 
 
 def meaningful_change(old: k8s.Pod, new: k8s.Pod) -> bool:
-    """Whether more changed than the status and the bookkeeping of the API server."""
+    """Return whether anything changed besides the status and the API server's bookkeeping."""
     if old.get("spec") != new.get("spec"):
         return True
     ignored = ("resourceVersion", "managedFields", "generation")
@@ -560,6 +560,6 @@ def meaningful_change(old: k8s.Pod, new: k8s.Pod) -> bool:
 
 
 def _gates(pod: k8s.Pod) -> list[tuple[str, str]]:
-    """Conditions of others that readiness depends on."""
+    """Return the type and status of the conditions that the pod's readiness gates name."""
     wanted = {g["conditionType"] for g in pod["spec"].get("readinessGates") or []}
     return [(c["type"], c.get("status", "")) for c in get_in(pod, "status", "conditions") or [] if c["type"] in wanted]

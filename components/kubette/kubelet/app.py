@@ -59,7 +59,7 @@ RUNTIME_WAIT_S = 0.05
 
 
 async def serve(options: config.Options) -> None:
-    """The kubelet from its configuration to its end."""
+    """Load the configuration and run the kubelet until it stops."""
     settings = config.load(options)
     logs.set_verbosity(settings.verbosity)
     for directory in (settings.root_dir, f"{settings.root_dir}/pods", settings.pod_logs_dir):
@@ -75,7 +75,7 @@ async def serve(options: config.Options) -> None:
 
 
 async def _client(settings: config.Config, stack: contextlib.AsyncExitStack) -> Client | None:
-    """The API client with the node's credentials, obtained first if need be; None in standalone mode."""
+    """Return an API client with the node's credentials, bootstrapping them if needed, or None in standalone mode."""
     if not settings.kubeconfig:
         log.info("Standalone mode, no API client")
         return None

@@ -143,7 +143,7 @@ class Measures:
         )
 
     def called(self, request: str, seconds: float, failed: bool) -> None:
-        """The runtime answered: `RunPodSandboxRequest` is counted as run_podsandbox."""
+        """Record a finished call to the runtime. `RunPodSandboxRequest` is counted as run_podsandbox."""
         words = (
             re.sub(r"(?<=[a-z])(?=[A-Z])", "_", request.removesuffix("Request"))
             .lower()
@@ -156,7 +156,7 @@ class Measures:
         self._call_duration.observe(seconds, words)
 
     def stepped(self, seconds: float, is_first: bool) -> None:
-        """A pod's worker went one step."""
+        """Record the duration of one step of a pod's worker."""
         self._steps.observe(seconds, "create" if is_first else "sync")
 
     def sandbox_ran(self, seconds: float, handler: str) -> None:
@@ -187,7 +187,7 @@ class Measures:
         self._seen[uid] = self._now()
 
     def pod_runs(self, uid: str) -> None:
-        """Counts once a pod."""
+        """Record how long a pod took to start. Each pod is counted once."""
         seen = self._seen.pop(uid, None)
         if seen is not None:
             self._starts.observe(self._now() - seen)

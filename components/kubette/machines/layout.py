@@ -1,4 +1,4 @@
-"""Where a cluster lives on the host: `$KUBETTE_HOME/<cluster>/` (default `~/.kubette`), and its `cluster.json`."""
+"""Defines a cluster's host directory, `$KUBETTE_HOME/<cluster>/` (default `~/.kubette`), and its `cluster.json`."""
 
 import contextlib
 import fcntl
@@ -42,12 +42,12 @@ class Layout:
 
     @property
     def ssh_socket(self) -> Path:
-        """The socket for ssh between the machines, shown to each of them."""
+        """Return the socket for ssh between the machines. Each machine can see it."""
         return self.root / "ssh.sock"
 
     @property
     def image_socket(self) -> Path:
-        """The socket at which machines ask for images."""
+        """Return the socket at which machines ask for images."""
         return self.root / "images.sock"
 
     @property
@@ -56,7 +56,7 @@ class Layout:
 
     @property
     def lock_file(self) -> Path:
-        """The supervisor holds a lock on this file as long as it lives."""
+        """Return the file that the supervisor keeps locked as long as it runs."""
         return self.root / "lock"
 
     @property
@@ -73,12 +73,12 @@ class Layout:
 
     @property
     def programs(self) -> Path:
-        """Our programs, as laid over the machines' /usr/bin and /usr/sbin."""
+        """Return our programs, as laid over the machines' /usr/bin and /usr/sbin."""
         return self.root / "programs"
 
     @property
     def units(self) -> Path:
-        """Our unit files, as the machines' /usr/lib/systemd/system shows them. They are made anew with the programs."""
+        """Return the directory of our units in the machines' /usr/lib/systemd/system. It is remade with the programs."""
         return self.programs / "usr/lib/systemd/system"
 
     @property
@@ -87,25 +87,25 @@ class Layout:
 
     @property
     def foreign_programs(self) -> Path:
-        """The cluster's copies of programs that replace ours, named by their checksums."""
+        """Return the cluster's copies of programs that replace ours, named by their checksums."""
         return self.root / "foreign-programs"
 
     def replacements(self, machine: str) -> Path:
-        """The programs that replace ours on one machine."""
+        """Return the programs that replace ours on one machine."""
         return self.root / "replacements" / machine
 
     @property
     def python(self) -> Path:
-        """A virtual environment, where that of the installation is not enough (`own_python`)."""
+        """Return the virtual environment that is used if the installation's is not enough (`own_python`)."""
         return self.root / "python"
 
     @property
     def kubeconfig(self) -> Path:
-        """The admin's kubeconfig for use on the host."""
+        """Return the admin's kubeconfig for use on the host."""
         return self.root / "kubeconfig"
 
     def console_log(self, machine: str) -> Path:
-        """What PID 1 of a machine writes to its console."""
+        """Return the file that holds the console output of a machine's PID 1."""
         return self.root / "logs" / f"{machine}.console.log"
 
     def machine_root(self, machine: str) -> Path:

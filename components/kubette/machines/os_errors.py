@@ -57,7 +57,7 @@ def remedy(error: OSError, directory: Path) -> str:
 
 
 def names_a_cause(message: str) -> bool:
-    """Whether a message has a specific line of `describe` in it. Other processes send only the text of their errors."""
+    """Return whether a message contains a specific line of `describe`. Other processes send errors only as text."""
     return any(text in message for text in (_NO_INODES, *_REMEDIES.values()))
 
 
@@ -83,7 +83,7 @@ def read_error(directory: Path) -> OSError | None:
 
 
 def _lacks_blocks(disk: os.statvfs_result) -> bool:
-    """A file system without a fixed size reports a total of zero. The same holds for inodes."""
+    """Return whether the disk is nearly full. One without a fixed size reports a total of zero blocks or inodes."""
     return disk.f_blocks > 0 and disk.f_bavail * disk.f_frsize < FREE_BYTES_MIN
 
 
@@ -104,7 +104,7 @@ def _nearest_visible(path: Path) -> Path:
 
 
 def _path_of(error: OSError) -> Path | None:
-    """Of the two paths of a copy, a link or a rename, the second is the one that is written."""
+    """Return the path of an error. A copy, a link or a rename has two, and the second is the one that is written."""
     name = error.filename2 or error.filename
     return Path(os.fsdecode(name)) if isinstance(name, str | bytes | os.PathLike) else None
 

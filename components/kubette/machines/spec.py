@@ -55,7 +55,7 @@ _NAME = re.compile(r"[a-z0-9]([-a-z0-9]*[a-z0-9])?")
 
 
 class SpecError(ClusterError, ValueError):
-    """What was asked for cannot be a cluster; the text is for the user."""
+    """The requested cluster is invalid. The message is meant for the user."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -153,12 +153,12 @@ class Cluster:
 
     @property
     def foreign_programs(self) -> dict[str, ForeignProgram]:
-        """The programs that run in the place of ours, by component."""
+        """Return the programs that run in the place of ours, by component."""
         return {**self.upstream_programs, **self.swapped}
 
     @property
     def service_address(self) -> str:
-        """The address of the Service `kubernetes`."""
+        """Return the address of the Service `kubernetes`."""
         return str(ipaddress.ip_network(self.service_network)[1])
 
     @property
@@ -167,22 +167,22 @@ class Cluster:
 
     @property
     def pod_ranges(self) -> int:
-        """How many nodes the pod network has a /24 for."""
+        """Return how many nodes can get a /24 from the pod network."""
         return ipaddress.ip_network(self.pod_network).num_addresses // 256
 
     @property
     def uses_load_balancer(self) -> bool:
-        """Whether the machines reach the API through the load balancer."""
+        """Return whether the machines reach the API through the load balancer."""
         return self.keeps_load_balancer or len(self.control_planes) > 1
 
     @property
     def egress(self) -> str:
-        """The egress backend. The field keeps the name under which it is stored."""
+        """Return the egress backend. The field keeps the name under which it is stored."""
         return self.way_out
 
     @property
     def has_containerd(self) -> bool:
-        """Whether its machines run the host's containerd and runc."""
+        """Return whether the cluster's machines run the host's containerd and runc."""
         return self.runtime == "containerd"
 
     @property
@@ -200,32 +200,32 @@ class Cluster:
 
     @property
     def nodes(self) -> tuple[Machine, ...]:
-        """The machines with a kubelet."""
+        """Return the machines with a kubelet."""
         return tuple(m for m in self.machines if m.role != "etcd")
 
     @property
     def staying(self) -> tuple[Machine, ...]:
-        """The nodes that are not being removed."""
+        """Return the nodes that are not being removed."""
         return tuple(m for m in self.nodes if m.name not in self.leaving)
 
     @property
     def is_set_up(self) -> bool:
-        """Whether the first boot has got as far as a working control plane, or has none to make."""
+        """Return whether the first boot has reached a working control plane, or does not have to create one."""
         return self.by_hand or bool(self.joined)
 
     @property
     def unjoined(self) -> tuple[Machine, ...]:
-        """The machines that should be nodes and are not yet."""
+        """Return the machines that should be nodes and are not yet."""
         return () if self.by_hand else tuple(m for m in self.staying if m.name not in self.joined)
 
     @property
     def external_etcd(self) -> Machine | None:
-        """The machine of an etcd that is not on the control planes."""
+        """Return the machine of an etcd that is not on the control planes."""
         return next((m for m in self.machines if m.role == "etcd"), None)
 
     @property
     def etcd_members(self) -> tuple[Machine, ...]:
-        """The machines on which etcd runs."""
+        """Return the machines on which etcd runs."""
         return (self.external_etcd,) if self.external_etcd else self.servers
 
     @property
@@ -235,18 +235,18 @@ class Cluster:
 
     @property
     def endpoint(self) -> str:
-        """Where the machines reach the API: the load balancer when several machines serve it."""
+        """Return the address at which the machines reach the API. With several servers it is the load balancer's."""
         address = LOAD_BALANCER_ADDRESS if self.uses_load_balancer else self.control_planes[0].address
         return f"{address}:{API_PORT}"
 
     @property
     def admin_kubeconfig(self) -> str:
-        """The administrator's kubeconfig on a control plane, relative to the machine's root."""
+        """Return the administrator's kubeconfig on a control plane, relative to the machine's root."""
         return "etc/kubernetes/admin.conf" if self.style == "kubeadm" else "var/lib/kubernetes/admin.kubeconfig"
 
     @property
     def context(self) -> str:
-        """The cluster's name in a kubeconfig."""
+        """Return the cluster's name in a kubeconfig."""
         if self.context_name:
             return self.context_name
         return self.name if self.name == "kubette" else f"kubette-{self.name}"

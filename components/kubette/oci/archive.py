@@ -1,6 +1,4 @@
-"""Images out of a file: what `docker save` writes (manifest.json) and OCI's layout (index.json), as an archive or a
-directory.
-"""
+"""Reads images from an archive or a directory, in the layout of `docker save` (manifest.json) or OCI (index.json)."""
 
 import contextlib
 import functools
@@ -79,9 +77,9 @@ class _Folder:
 
 @contextlib.contextmanager
 def opened(source: Path | IO[bytes], scratch: Path) -> Iterator[list[Packed]]:
-    """The images of a file, a directory or a stream.
+    """Open a file, a directory or a stream, and yield its images.
 
-    What cannot be read in place passes through a nameless file in `scratch`.
+    Input that cannot be read in place is copied to an unnamed file in `scratch`.
     """
     with contextlib.ExitStack() as stack:
         if isinstance(source, Path) and source.is_dir():

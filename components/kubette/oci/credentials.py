@@ -1,6 +1,4 @@
-"""Pure: what opens a registry, as Docker's config.json and a pull secret write it down, and which entry is for which
-image.
-"""
+"""Pure: parses the registry credentials of Docker's config.json and of pull secrets, and matches them to images."""
 
 import base64
 import fnmatch
@@ -40,14 +38,14 @@ def of_entry(entry: object) -> Credentials:
 
 
 def _parts(address: str) -> tuple[list[str], str, str]:
-    """Labels of the host's name, port and path."""
+    """Split an address into the labels of its hostname, its port and its path."""
     host, _, path = address.split("://")[-1].partition("/")
     name, _, port = (reference.DEFAULT_DOMAIN if host in _DOCKER_HUB else host).partition(":")
     return name.split("."), port, path[3:] if f"{path}/".startswith(("v1/", "v2/")) else path
 
 
 def covers(address: str, repository: str) -> bool:
-    """The rule of the kubelet's keyring: `*` stands for one label, the port is the same, the path is a beginning."""
+    """Match as the kubelet's keyring does: `*` stands for one label, the ports are equal, and the path is a prefix."""
     (patterns, port, prefix), (labels, its_port, path) = _parts(address), _parts(repository)
     return (
         len(patterns) == len(labels)
@@ -58,7 +56,7 @@ def covers(address: str, repository: str) -> bool:
 
 
 def matching(config: object, repository: str) -> list[Credentials]:
-    """The entries of a config.json for a repository, the most specific first."""
+    """Return the entries of a config.json for a repository, the most specific first."""
     entries = manifests.member(config, "auths", dict)
     addresses = sorted((address for address in entries if covers(address, repository)), key=_parts, reverse=True)
     return [found for address in addresses if (found := of_entry(entries[address]))]

@@ -1,4 +1,4 @@
-"""What `docker login` has left on the host: config.json, and the credential helpers that it names."""
+"""Reads the host's `docker login` credentials from config.json and from the credential helpers that it names."""
 
 import json
 import os

@@ -5,7 +5,7 @@ class ImageError(Exception):
     """The text is for the user."""
 
     def within(self, doing: str) -> "ImageError":
-        """The same kind of error, with what was being done in front of it."""
+        """Return an error of the same class, with `doing` in front of its message."""
         return type(self)(f"{doing}: {self}")
 
 
@@ -22,7 +22,7 @@ class Unreachable(ImageError):
 
 
 class Offline(Unreachable):
-    """None was tried: nothing is to leave the computer."""
+    """No registry was tried, because no traffic may leave the computer."""
 
 
 class NoRoute(Unreachable):
@@ -34,7 +34,7 @@ class Silent(Unreachable):
 
 
 def cause(error: BaseException) -> str:
-    """As Go words a failure of the system: `no space left on device`."""
+    """Word a system error as Go does, such as `no space left on device`."""
     if isinstance(error, TimeoutError):
         return "i/o timeout"
     if isinstance(error, OSError) and error.strerror:

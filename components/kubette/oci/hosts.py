@@ -1,5 +1,5 @@
-"""Where a registry's images are asked for, and whom to trust there: containerd's `certs.d/HOST/hosts.toml`, or Docker's
-certificate files in its place.
+"""Reads a registry's endpoints and TLS settings from containerd's `certs.d/HOST/hosts.toml`, or else from Docker's
+certificate files.
 """
 
 import ipaddress
@@ -48,7 +48,7 @@ def default(registry: str) -> Host:
 
 
 def configured(registry: str, folders: Iterable[Path]) -> list[Host]:
-    """Mirrors in their order, then the registry itself; empty where no directory says anything of it."""
+    """Return the mirrors in order and then the registry itself, or an empty list if no directory configures it."""
     names = [registry.replace(":", "_") + "_"] if ":" in registry else []
     for place in (folder / name for folder in folders for name in (*names, registry, "_default")):
         try:

@@ -1,6 +1,4 @@
-"""The store's table of contents, one file that is replaced whole: which images there are, by which names, and which
-machine has which.
-"""
+"""Lists the store's images, their names and the machines that have them, in one file that is replaced whole."""
 
 import json
 import os
@@ -41,7 +39,7 @@ class Index:
     machines: dict[str, dict[str, list[str]]] = field(default_factory=dict)
 
     def add(self, image: Image, names: list[str], machines: list[str]) -> None:
-        """A name that meant another image moves; that one stays, maybe without a name."""
+        """Add an image. A name of another image moves to this one, and the other image stays, maybe without a name."""
         image.loaded |= self.images.get(image.id, image).loaded
         self.images[image.id] = image
         self.names.update(dict.fromkeys(names, image.id))
@@ -89,7 +87,7 @@ def boot_id() -> str:
 
 
 def is_whole(layer: Path) -> bool:
-    """Whether a layer is there, and no power cut came between its writing and the disk."""
+    """Return whether a layer exists, and no power cut happened before it was synced to disk."""
     try:
         return (layer / UNSYNCED).read_text() == boot_id()
     except FileNotFoundError:

@@ -17,7 +17,7 @@ TABLE_BYTES_MAX = 4 << 20
 
 @dataclass(slots=True)
 class Description:
-    """What a layer's files do not say themselves."""
+    """Holds the metadata of a layer that its files do not show."""
 
     whiteouts: list[str] = field(default_factory=list)  # what it removes from the layers below
     opaque: list[str] = field(default_factory=list)  # directories that it empties
@@ -34,7 +34,7 @@ def describe(layer: str) -> Description:
 
 
 def resolve(path: str, link_at: Callable[[str], str | None]) -> str:
-    """`path` with links followed as a process inside the tree would: never out of it (upstream's SecureJoin)."""
+    """Resolve the symlinks in `path` as a process in the tree would, never leaving it (upstream's SecureJoin)."""
     parts = path.split("/")
     done = ""
     links = 0
@@ -59,7 +59,7 @@ def resolve(path: str, link_at: Callable[[str], str | None]) -> str:
 
 
 def inside(root: str, path: str) -> str:
-    """Where `path` lies under the directory `root`."""
+    """Resolve `path` under the directory `root`, and return the full path."""
     return root + resolve(path, lambda here: os.readlink(root + here) if os.path.islink(root + here) else None)
 
 
@@ -76,7 +76,7 @@ class Stack:
                 break
 
     def _having(self, path: str) -> list[tuple[str, Description]]:
-        """The layers that make up what is at a path without links: one for a file, maybe many for a directory."""
+        """Return the layers that supply a resolved path. A file has one, and a directory may have many."""
         if not path:
             return self.layers
         found: list[tuple[str, Description]] = []
@@ -97,14 +97,14 @@ class Stack:
         return next((os.readlink(tree + path) for tree, _ in self._having(path) if os.path.islink(tree + path)), None)
 
     def mode(self, path: str) -> int | None:
-        """The type and permissions of what is at `path`, with links followed. None if nothing is there."""
+        """Return the file type and permissions of `path`, following symlinks, or None if it does not exist."""
         path = resolve(path, self._link_at)
         for tree, _ in self._having(path):
             return os.lstat(tree + path).st_mode
         return None
 
     def text(self, path: str) -> str:
-        """The content of a small file; empty where there is none."""
+        """Return the content of a small file, or an empty string if it does not exist."""
         path = resolve(path, self._link_at)
         for tree, _ in self._having(path):
             if os.path.isfile(tree + path):
@@ -113,8 +113,8 @@ class Stack:
         return ""
 
     def covered_directories(self) -> dict[str, list[int]]:
-        """Mode, owner and group of directories that an upper layer only implies, and so covers with a plain one: /tmp
-        must stay /tmp.
+        """Return the mode, owner and group of the directories that an upper layer only implies. That layer covers them
+        with plain directories, but /tmp must keep its permissions.
         """
         covered = {}
         for path in sorted({path for _, description in self.layers[:-1] for path in description.implied}):

@@ -50,7 +50,7 @@ class Configuration:
 
 
 def platform_of(machine: str) -> str:
-    """`linux/amd64` for what `uname -m` calls x86_64."""
+    """Convert a name from `uname -m`, such as x86_64, to a platform, such as `linux/amd64`."""
     return f"linux/{_ARCHITECTURES.get(machine, machine)}"
 
 
@@ -60,7 +60,7 @@ def digest_of(content: bytes, like: str = "sha256:") -> str:
 
 
 def checked_digest(text: object) -> str:
-    """Digests become names of files and parts of addresses."""
+    """Validate a digest, because digests become file names and parts of URLs."""
     if not isinstance(text, str) or not _DIGEST.fullmatch(text):
         raise ImageError(f"invalid checksum digest format: {text!r:.160}")
     return text
@@ -84,7 +84,7 @@ def document(content: bytes) -> Any:
 
 
 def member(parent: object, name: str, kind: type) -> Any:
-    """A member of an object, of that type; the empty one where it is absent or null."""
+    """Return a member of a JSON object and check its type. An absent or null member gives the type's empty value."""
     if not isinstance(parent, dict):
         raise ImageError(f"failed to unmarshal: expected an object with {name}, found {parent!r:.40}")
     value = parent.get(name)
@@ -98,9 +98,7 @@ def blob(descriptor: object) -> Blob:
 
 
 def descend(content: bytes, platform: str, fetch: Callable[[str], bytes]) -> tuple[Blob, list[Blob]]:
-    """Configuration and layers for a platform, from a manifest or an index;
-    `fetch` answers a manifest by its digest.
-    """
+    """Find a platform's configuration and layers in a manifest or an index. `fetch` returns a manifest by digest."""
     for _ in range(NESTING_MAX):
         found = document(content)
         if member(found, "schemaVersion", int) == 1:
@@ -136,7 +134,7 @@ def _wrong_platform(offered: set[str], platform: str) -> NotFound:
 
 
 def configuration(content: bytes, platform: str, layers: int) -> Configuration:
-    """What an image of so many layers says of itself."""
+    """Parse an image's configuration, and check it against the platform and the number of layers."""
     found = document(content)
     if member(found, "architecture", str) and _platform(found) != platform:
         raise _wrong_platform({_platform(found)}, platform)

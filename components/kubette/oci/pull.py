@@ -1,5 +1,5 @@
-"""From a name to an image in the store: mirrors in their order, only the layers that are missing, and the store's own
-copy when no registry helps.
+"""Pulls an image into the store. It tries the mirrors in order, downloads only the missing layers, and falls back to
+the stored copy if no registry can supply the image.
 """
 
 import functools
@@ -29,7 +29,7 @@ class Outcome:
 def repositories(
     image: Reference, way: transport.Transport, known: Sequence[hosts.Host], given: Credentials
 ) -> list[registry.Repository]:
-    """Where to ask. What the machine knows and the pod gives comes before the host's own settings."""
+    """Return the repositories to try. The machine's and the pod's settings take precedence over the host's."""
     places = known or _hosts_of_user(image) or [hosts.default(image.registry)]
 
     def login(host_name: str) -> Credentials:
@@ -79,9 +79,9 @@ def pull(kept: store.Store, image: Reference, places: Sequence[registry.Reposito
 
 
 def stored_copy(kept: store.Store, image: Reference, machine: str, failure: ImageError) -> Outcome:
-    """What the name meant last, if its registry is out of reach; or what was loaded under a name that no registry has.
+    """Fall back to the stored image if its registry is unreachable, or if it was loaded and no registry has it.
 
-    Else raises `failure`.
+    Otherwise raise `failure`.
     """
     found = kept.find(image.key)
     if found is None or not (
@@ -109,7 +109,7 @@ def _first(places: Sequence[registry.Repository], ask: Callable[[registry.Reposi
 
 
 def _most_telling(failures: Sequence[ImageError]) -> ImageError:
-    """A response says more than none, and the registry's more than a mirror's. A missing route says least."""
+    """Pick the most useful error. A response beats none, a registry's beats a mirror's, and a missing route is last."""
     if not failures:
         return NotFound("no hosts with that capability in hosts.toml: not found")
     return min(reversed(failures), key=lambda error: (isinstance(error, Unreachable), isinstance(error, NoRoute)))
@@ -127,9 +127,9 @@ def _fetch(kept: store.Store, places: Sequence[registry.Repository], digest: str
 
 
 def _download(places: Sequence[registry.Repository], blob: manifests.Blob, spool: Path) -> streams.Pieces:
-    """A blob from its beginning.
+    """Yield a blob from its beginning.
 
-    What arrives is also written to `spool`, so that a later pull goes on where this one broke.
+    The data is also written to `spool`, so that a later pull can resume where this one broke off.
     """
     with spool.open("a+b") as file:
         file.seek(0)

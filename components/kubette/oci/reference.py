@@ -39,7 +39,7 @@ class Reference:
 
     @property
     def key(self) -> str:
-        """The name under which the image is kept: beside a digest a tag means nothing."""
+        """Return the name under which the image is stored. The tag is ignored if there is a digest."""
         return f"{self.repository}@{self.digest}" if self.digest else str(self)
 
     def __str__(self) -> str:
@@ -47,7 +47,7 @@ class Reference:
 
 
 def parse(text: str) -> Reference:
-    """The normalised reference. Raises InvalidReference."""
+    """Parse and normalise an image reference. Raises InvalidReference."""
     rest, at, digest = text.partition("@")
     if at and not _DIGEST.fullmatch(digest):
         raise InvalidReference("invalid reference format")

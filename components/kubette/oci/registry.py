@@ -1,6 +1,4 @@
-"""One repository at one registry or mirror: the reading half of OCI's distribution-spec, with Docker's token
-authentication.
-"""
+"""Reads one repository of a registry or mirror, by OCI's distribution-spec and with Docker's token authentication."""
 
 import contextlib
 import email.utils
@@ -61,7 +59,7 @@ class Repository:
         self._authorizing = threading.Lock()
 
     def resolve(self, tag_or_digest: str) -> str:
-        """The digest of a manifest. HEAD is what Docker Hub does not count as a pull; only GET says why it fails."""
+        """Return a manifest's digest. Docker Hub does not count HEAD as a pull, but only GET says why it fails."""
         with self._request("HEAD", f"manifests/{tag_or_digest}") as response:
             digest = response.headers.get("Docker-Content-Digest") if response.status == 200 else None
         digest = digest or manifests.digest_of(self.document(f"manifests/{tag_or_digest}"))
@@ -74,7 +72,7 @@ class Repository:
             return _body(response)
 
     def blob(self, blob: manifests.Blob, offset: int) -> streams.Pieces:
-        """From `offset` to its end, or an ImageError."""
+        """Yield a blob from `offset` to its end. Raises ImageError."""
         path = f"blobs/{blob.digest}"
         with self._request("GET", path, {"Range": f"bytes={offset}-"} if offset else None) as response:
             if response.status not in (200, 206):
@@ -94,7 +92,7 @@ class Repository:
                 position += len(piece)
 
     def _request(self, method: str, path: str, headers: dict[str, str] | None = None) -> Response:
-        """The response after logging in and waiting, as far as these help."""
+        """Send a request and return the response. Log in, or wait and retry, where that can help."""
         accept = {"Accept": ", ".join([*manifests.MEDIA_TYPES, "*/*"]), **(headers or {})}
         authorized: set[str] = set()
         retries = 0
@@ -192,7 +190,7 @@ class Repository:
         return transport.basic(known.username, known.password)
 
     def _token_or_anonymous(self, challenge: dict[str, str], known: Credentials) -> str:
-        """Nor is a login that has expired."""
+        """Fetch a token. If the credentials are refused, as those of an expired login are, try anonymously."""
         try:
             return self._token(challenge, known)
         except Denied as error:
@@ -276,7 +274,7 @@ def _body(response: Response) -> bytes:
 
 
 def _retry_after_s(response: Response) -> float:
-    """RFC 9110 §10.2.3: seconds, or a date."""
+    """Return the delay of the Retry-After header, which holds seconds or a date (RFC 9110 §10.2.3)."""
     text = response.headers.get("Retry-After", "").strip()
     try:
         return (

@@ -32,8 +32,8 @@ _OWN_NAME = re.compile(r"[0-9a-f]{64,128}-[0-9a-f]{8}(\.lock|\.[0-9a-f]{0,16})?"
 
 @dataclass(frozen=True, slots=True)
 class Source:
-    """A packed layer; `open` is called only when the store lacks it, with a file that is its own and outlasts an
-    interruption.
+    """Supplies a packed layer. `open` is called only if the store lacks the layer, and gets a file of its own that
+    survives an interruption.
     """
 
     blob: manifests.Blob
@@ -52,7 +52,7 @@ def _locked(path: Path, how: int = fcntl.LOCK_EX) -> Iterator[None]:
 
 
 class Store:
-    """Its user is root, of the host or of a user namespace."""
+    """Stores images and their layers. The caller must be root, on the host or in a user namespace."""
 
     def __init__(self, root: Path) -> None:
         self.root = root
@@ -65,7 +65,7 @@ class Store:
         return _locked(self.root / name, how)
 
     def adding(self) -> contextlib.AbstractContextManager[None]:
-        """No layer is deleted meanwhile: to be held from the first look at an image until it is in the index."""
+        """Keep layers from being deleted. Hold this lock from the first look at an image until it is in the index."""
         return self._lock("lock", fcntl.LOCK_SH)
 
     @contextlib.contextmanager
@@ -127,7 +127,7 @@ class Store:
             spool.unlink(missing_ok=True)
 
     def _delete(self, layer: Path) -> None:
-        """By way of `incoming`: half a layer never has a layer's name."""
+        """Move a layer to `incoming` and delete it there, so that a half-deleted layer never has a layer's name."""
         aside = self._incoming / layer.name
         shutil.rmtree(aside, ignore_errors=True)
         if layer.exists():

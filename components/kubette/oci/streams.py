@@ -41,7 +41,7 @@ def of_file(file: Any) -> Pieces:
 
 
 def checked(pieces: Pieces, digest: str) -> Pieces:
-    """The same pieces; their end is an ImageError unless they have that digest."""
+    """Yield the pieces unchanged, and raise ImageError at the end unless they match the digest."""
     running = hashlib.new(digest.partition(":")[0])
     for piece in pieces:
         running.update(piece)
@@ -55,7 +55,7 @@ def is_compressed(head: bytes) -> bool:
 
 
 def uncompressed(pieces: Pieces) -> Pieces:
-    """The first bytes decide, as in containerd: media types are often wrong."""
+    """Decompress a stream. Its first bytes decide the format, as in containerd, since media types are often wrong."""
     head = b""
     while len(head) < len(_ZSTD) and (piece := next(pieces, b"")):
         head += piece

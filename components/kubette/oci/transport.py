@@ -59,7 +59,7 @@ class Transport:
     def send(
         self, host: hosts.Host, method: str, url: str, headers: dict[str, str], body: bytes | None = None
     ) -> http_client.Response:
-        """The response, whatever its status; closing it closes the connection. Raises ImageError."""
+        """Return a request's response, whatever its status. Closing it closes the connection. Raises ImageError."""
         doing = f'failed to do request: {method.title()} "{url.partition("?")[0]}"'  # a query may hold a signature
         try:
             return self._send(host, method, urllib.parse.urlsplit(url), headers, body)
@@ -134,7 +134,7 @@ class Transport:
 
 @functools.cache
 def _context(authorities: str, client: str, skip_verify: bool, trust_source: str) -> ssl.SSLContext:
-    """`trust_source` is only a part of the cache's key, because a library's caller may change SSL_CERT_FILE."""
+    """Build a TLS context. `trust_source` only keys the cache, because a library's caller may change SSL_CERT_FILE."""
     context = ssl.SSLContext(ssl.PROTOCOL_TLS_CLIENT)
     if skip_verify:
         context.check_hostname = False
@@ -166,7 +166,7 @@ def _connected(sock: socket.socket, address: tuple[object, ...], timeout_s: floa
 
 
 def _lookup(name: str, port: int, timeout_s: float) -> list[tuple[socket.AddressFamily, tuple[object, ...]]]:
-    """Addresses, of the two families in turn."""
+    """Resolve a hostname, and return its addresses with the two IP families alternating."""
     answers: queue.SimpleQueue[list[tuple[socket.AddressFamily, tuple[object, ...]]] | Exception] = queue.SimpleQueue()
 
     def ask() -> None:
@@ -192,7 +192,7 @@ def _lookup(name: str, port: int, timeout_s: float) -> list[tuple[socket.Address
 
 
 def _dial(name: str, port: int, timeout_s: float) -> socket.socket:
-    """The first of a name's addresses that answers."""
+    """Connect to the first of a hostname's addresses that responds."""
     deadline = time.monotonic() + timeout_s
     waiting = _lookup(name, port, timeout_s)
     outcomes: queue.SimpleQueue[socket.socket | ImageError] = queue.SimpleQueue()

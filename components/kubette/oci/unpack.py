@@ -31,9 +31,9 @@ _FULL = (errno.ENOSPC, errno.EDQUOT)
 
 
 def bytes_allowed(packed: int) -> int:
-    """What a blob may unpack to.
+    """Return the largest size to which a blob may unpack.
 
-    Programs and text shrink to a tenth at best; what was made to fill a disk shrinks to a thousandth.
+    Programs and text compress to a tenth at best, but data that was made to fill a disk compresses to a thousandth.
     """
     return (2 << 30) + 100 * packed
 
@@ -150,7 +150,7 @@ class _Tree:
                 self._create(path, entry, source)
 
     def _locate(self, name: str) -> tuple[str, str]:
-        """The directory, without links, and the last part of a name."""
+        """Split a name into its directory, with symlinks resolved, and its last component."""
         clean = posixpath.normpath(name.lstrip("/"))
         if clean.partition("/")[0] == "..":
             raise ImageError(f'"{name}" is outside of the root')
@@ -257,8 +257,8 @@ class _Tree:
             os.utime(target, (entry.mtime, entry.mtime))
 
     def finish(self) -> layers.Description:
-        """Whiteouts concern lower layers only, wherever they stood in the archive; directories get their rights and
-        times when they are full.
+        """Finish the layer and return its description. Whiteouts affect only lower layers, wherever they were in the
+        archive. Directories get their permissions and times now that they are complete.
         """
         description = self._description
         directories = self._directories

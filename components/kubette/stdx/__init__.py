@@ -1,1 +1,1 @@
-"""What the standard library lacks. No Kubernetes or Raft word inside."""
+"""Adds what the standard library lacks. Nothing in this package knows about Kubernetes or Raft."""

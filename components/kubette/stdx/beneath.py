@@ -16,9 +16,9 @@ MARK = "/./"
 
 @contextlib.contextmanager
 def opened(path: str, folder_mode: int | None = None) -> Iterator[str]:
-    """A name that means this very file while the block runs.
+    """Yield a path that refers to this same file for as long as the block runs.
 
-    With `folder_mode` what is missing is made. Raises OSError, ELOOP for a link.
+    With `folder_mode`, missing directories are created. Raises OSError, with ELOOP for a symlink.
     """
     folder, _, rest = path.partition(MARK)
     here = os.open(folder, os.O_PATH | os.O_CLOEXEC)

@@ -1,4 +1,4 @@
-"""What tells one boot of a machine from the next.
+"""Reads the ID that distinguishes one boot of a machine from the next.
 
 The kernel's boot ID is the host's and stays the same when a machine reboots, so a machine has its own in /run.
 """
@@ -10,7 +10,7 @@ OF_KERNEL = "/proc/sys/kernel/random/boot_id"
 
 
 def read(paths: tuple[str, ...] = (OF_MACHINE, OF_KERNEL)) -> str:
-    """The UUID in the first of the files that can be read, or an empty string."""
+    """Return the UUID in the first of the files that can be read, or an empty string."""
     for path in paths:
         try:
             return Path(path).read_text().strip()

@@ -39,7 +39,7 @@ class SystemClock:
         return time.time() if setting is UNSET else setting.wall_at(time.time())
 
     def host_wall(self) -> float:
-        """The kernel's time of day: that of programs which know nothing of the cluster's clock."""
+        """Return the kernel's wall time, which programs see if they know nothing of the cluster's clock."""
         return time.time()
 
     @cached_property

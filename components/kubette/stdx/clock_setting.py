@@ -21,7 +21,7 @@ class Setting(NamedTuple):
     drift: float = 0.0
 
     def lead_at(self, host: float) -> float:
-        """How far the cluster is ahead of the host. It never shrinks."""
+        """Return how far the cluster is ahead of the host. It never shrinks."""
         return self.lead_s + (self.speed - 1) * max(0.0, host - self.since)
 
     def skew_at(self, host: float) -> float:
@@ -31,7 +31,7 @@ class Setting(NamedTuple):
         return host + self.lead_at(host) + self.skew_at(host)
 
     def at(self, host: float) -> "Setting":
-        """The same clock, told from this moment."""
+        """Return an equivalent setting that starts at this host time."""
         return Setting(host, self.lead_at(host), self.speed, self.skew_at(host), self.drift)
 
     def text(self) -> str:

@@ -25,14 +25,14 @@ _alarms: set["Alarm"] = set()
 
 
 def lead_s() -> float:
-    """How far the cluster's clock is ahead of real time."""
+    """Return how far the cluster's clock is ahead of real time."""
     setting = SYSTEM_CLOCK.setting
     return 0.0 if setting is UNSET else setting.lead_at(SYSTEM_CLOCK.host_wall())
 
 
 def less_skipped(delay_s: float, skipped_s: float) -> float:
-    """For a delay that was reckoned at some moment of a piece of work, during which time was skipped: better too early
-    than a step too late.
+    """Shorten a delay by the time that was skipped during the work that computed it. The skip may have come first, but
+    waking too early is better than waking a step too late.
     """
     return max(delay_s - skipped_s, min(delay_s, HURRIED_S_MIN))
 
@@ -79,7 +79,7 @@ class Alarm:
 
 @contextlib.asynccontextmanager
 async def timeout(seconds: float) -> AsyncIterator[None]:
-    """`asyncio.timeout` in cluster time."""
+    """Limit a block as `asyncio.timeout` does, but in cluster time."""
     async with asyncio.timeout(None) as limit:
         alarm = Alarm(seconds, lambda: limit.reschedule(0))
         try:
@@ -89,7 +89,7 @@ async def timeout(seconds: float) -> AsyncIterator[None]:
 
 
 async def sleep(seconds: float) -> None:
-    """`asyncio.sleep` in cluster time."""
+    """Sleep as `asyncio.sleep` does, but in cluster time."""
     over = asyncio.Event()
     alarm = Alarm(seconds, over.set)
     try:

@@ -38,7 +38,7 @@ class Limits:
     unified: Mapping[str, str] = field(default_factory=dict)  # further files of cgroup v2
 
     def files(self, version: int) -> dict[str, int | str]:
-        """The content of the cgroup's files, by name."""
+        """Return the content of the cgroup's files, by name."""
         cpuset = {"cpuset.cpus": self.cpus, "cpuset.mems": self.memory_nodes}
         pinned = {name: value for name, value in cpuset.items() if value}
         weight = weight_of_shares(self.cpu_shares) or self.cpu_weight or 100
@@ -76,13 +76,13 @@ def weight_of_shares(shares: int) -> int:
 
 
 def slice_path(name: str) -> str:
-    """`a-b.slice` is inside `a.slice` (systemd.slice(5))."""
+    """Return the cgroup path of a slice. `a-b.slice` is inside `a.slice` (systemd.slice(5))."""
     parts = name.removesuffix(".slice").split("-")
     return "/".join("-".join(parts[: n + 1]) + ".slice" for n in range(len(parts)))
 
 
 def path_of(parent: str) -> str:
-    """Of a group as CRI names it, by either driver."""
+    """Return the path of a cgroup from its name in the CRI, for either cgroup driver."""
     return slice_path(parent) if parent.endswith(".slice") and "/" not in parent else parent
 
 
@@ -124,7 +124,7 @@ class Tree:
 
     @classmethod
     def of_machine(cls) -> "Tree":
-        """Nothing for a program that sees the host's own groups: they are not ours to change."""
+        """Return the machine's cgroup tree. It is empty if we see the host's cgroups, which are not ours to change."""
         try:
             return cls(MOUNT_POINT if os.stat("/proc/self/ns/cgroup").st_ino != _HOSTS_NAMESPACE else None)
         except OSError:
@@ -209,7 +209,7 @@ class Tree:
                         os.kill(int(pid), signal.SIGKILL)
 
     def remove(self, group: str) -> None:
-        """With the groups inside; those that still have a process stay."""
+        """Remove a cgroup and its descendants. Those that still have a process stay."""
         # On cgroup v1 containers also have cgroups in the hierarchies that limit nothing.
         roots = {
             root for own in self._roots.values() for root in ([own] if self.version == 2 else own.parent.iterdir())
@@ -228,7 +228,7 @@ class Tree:
         return names
 
     def group_of(self, pid: int) -> str:
-        """Nothing for a process that is gone."""
+        """Return the cgroup of a process, or an empty string if the process is gone."""
         wanted = "" if self.version == 2 else "memory"
         lines = (line.split(":", 2) for line in _text(Path(f"/proc/{pid}/cgroup")).splitlines())
         return next((path for _, names, path in lines if wanted in names.split(",")), "")
@@ -245,9 +245,7 @@ class Tree:
         return any(name == "oom_kill" and count != "0" for name, count in lines)
 
     def throttling(self, group: str) -> tuple[int, int, float] | None:
-        """Periods, those of them in which it was held back, and for how many seconds; None for a group that never had a
-        quota.
-        """
+        """Return the periods, throttled periods and throttled seconds, or None if the cgroup never had a quota."""
         counted = {name: int(count) for name, count in self._lines("cpu", group, "cpu.stat")}
         if not counted.get("nr_periods"):
             return None
@@ -258,7 +256,7 @@ class Tree:
         )
 
     def disk_work(self, group: str) -> dict[str, dict[str, int]]:
-        """By device (`8:0`), under the names of version 2: `rios`, `wios`, `rbytes`, `wbytes`."""
+        """Return the I/O counters by device (`8:0`), under the cgroup v2 names `rios`, `wios`, `rbytes`, `wbytes`."""
         found: dict[str, dict[str, int]] = {}
         for device, *pairs in self._lines("io", group, "io.stat"):
             found[device] = {

@@ -73,5 +73,5 @@ def _write(file: Path, entries: dict[str, bytes]) -> None:
 
 
 def _header(body: bytes) -> bytes:
-    """The version of the bytecode, and a checksum. The file is not synced, so a power cut may damage it."""
+    """Return the version of the bytecode, and a checksum. The file is not synced, so a power cut may damage it."""
     return importlib.util.MAGIC_NUMBER + zlib.crc32(body).to_bytes(4, "big")

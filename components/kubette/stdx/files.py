@@ -6,7 +6,7 @@ from pathlib import Path
 
 
 def is_unwritable_disk(error: BaseException) -> bool:
-    """Whether an error says that a disk is full or read-only. That is no bug, and needs no traceback."""
+    """Return whether an error says that a disk is full or read-only. That is no bug, and needs no traceback."""
     return isinstance(error, OSError) and error.errno in (errno.ENOSPC, errno.EDQUOT, errno.EROFS)
 
 

@@ -36,8 +36,8 @@ class YamlError(ValueError):
 
 @dataclass(frozen=True, slots=True)
 class Document:
-    """One of a file's, with the line where its content begins (from 1), and the complaints of a strict reader:
-    `line 6: key "a" already set in map`.
+    """Holds one document of a file, the line where its content begins (from 1), and the errors of a strict reader, such
+    as `line 6: key "a" already set in map`.
     """
 
     value: Any
@@ -46,16 +46,16 @@ class Document:
 
 
 def load(content: str | bytes, strict: bool = False) -> Any:
-    """The first document; None where there is none.
+    """Parse the first document, or return None if there is none.
 
-    Raises YamlError, with `strict` also for a key that is given twice (else the last one counts).
+    Raises YamlError. A duplicate key is an error with `strict`, and otherwise the last value wins.
     """
     first = next(documents(content), None)
     return _value(first, strict) if first else None
 
 
 def load_all(content: str | bytes, strict: bool = False) -> list[Any]:
-    """Every document that says something. Raises YamlError."""
+    """Parse all documents that are not empty. Raises YamlError."""
     return [_value(each, strict) for each in documents(content)]
 
 
@@ -66,7 +66,7 @@ def _value(document: Document, strict: bool) -> object:
 
 
 def documents(content: str | bytes) -> Iterator[Document]:
-    """One after another, so that a first one can be had whatever follows. Raises YamlError."""
+    """Yield the documents one by one, so that the first can be read whatever follows it. Raises YamlError."""
     import yaml
 
     try:
@@ -97,7 +97,7 @@ def documents(content: str | bytes) -> Iterator[Document]:
 
 
 def _json(text: str) -> object:
-    """JSON has escapes that YAML 1.1 has not. Raises ValueError for a repeated key, too."""
+    """Parse JSON, which has escapes that YAML 1.1 lacks. Raises ValueError, also for a repeated key."""
 
     def pairs(items: list[tuple[str, object]]) -> dict[str, object]:
         made = dict(items)
@@ -181,7 +181,7 @@ def _key(key: object) -> str:
 
 
 def _scalar(text: str) -> object:
-    """A scalar without quotes (go-yaml v2, resolve.go). Raises YamlError for a number that JSON cannot say."""
+    """Resolve an unquoted scalar (go-yaml v2, resolve.go). Raises YamlError for a number that JSON cannot express."""
     if text in _WORDS:
         return _WORDS[text]
     if text[0] not in "+-.0123456789":
@@ -207,7 +207,7 @@ def _number(value: int | float) -> int | float:
 
 
 def _tagged(tag: str, text: str) -> object:
-    """A scalar with a tag, or in quotes. Raises YamlError for one that is not what its tag says."""
+    """Resolve a tagged or quoted scalar. Raises YamlError if the value does not match its tag."""
     name = tag.removeprefix(_TAG)
     if name == "binary":
         import base64
@@ -227,7 +227,7 @@ def _tagged(tag: str, text: str) -> object:
 
 
 def dump(document: object) -> str:
-    """Keys in order, and Go's quotes: `""` and `"0"` where a word could be taken for something else."""
+    """Format YAML with sorted keys, and quote ambiguous strings as Go does, such as `""` and `"0"`."""
     import yaml
 
     return str(yaml.dump(document, Dumper=_dumper(), default_flow_style=False, allow_unicode=True, width=2**31 - 1))
@@ -252,9 +252,9 @@ def _dumper() -> Any:
 
 
 def _words(error: Exception, text: str = "") -> str:
-    """What go-yaml says of the same mistake in `text`.
+    """Return the message that go-yaml gives for the same mistake in `text`.
 
-    It counts lines from 0, but for its scanner's, and does not speak of line 0.
+    go-yaml counts lines from 0, except in scanner errors, and never mentions line 0.
     """
     from yaml.composer import ComposerError
     from yaml.reader import ReaderError

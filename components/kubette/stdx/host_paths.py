@@ -1,8 +1,7 @@
-"""Where a missing hostPath is created on a machine.
+"""Decides where a missing hostPath is created on a machine.
 
-A machine's /usr and /lib are read-only views of the host's, but charts expect to mount paths such as
-/lib/modules whether or not they exist. Such a path gets a substitute on the machine's own disk, which
-all pods of the machine share.
+A machine's /usr and /lib are read-only views of the host's, but charts expect to mount paths such as /lib/modules
+whether or not they exist. Such a path gets a substitute on the machine's own disk, which all pods of the machine share.
 """
 
 import os

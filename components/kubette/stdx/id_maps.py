@@ -20,7 +20,7 @@ def read(map_name: str) -> list[Extent]:
 
 
 def is_mapped(number: int, map_name: str = "uid_map") -> bool:
-    """Whether a process here can be, or a file belong to, this number; `map_name` is uid_map or gid_map."""
+    """Return whether this user namespace maps the ID for processes and files. `map_name` is uid_map or gid_map."""
     try:
         extents = read(map_name)
     except OSError:
@@ -40,18 +40,18 @@ def narrowed(lowest: int, highest: int, extents: list[Extent]) -> tuple[int, int
 
 
 def nearest(number: int, map_name: str = "uid_map") -> int:
-    """The number itself where it exists; else who stands in for it: `nobody`, or the one user there is."""
+    """Return the ID if it is mapped. Otherwise return `nobody`, or root if that is the only user."""
     return next((one for one in (number, NOBODY) if is_mapped(one, map_name)), 0)
 
 
 def fingerprint() -> str:
-    """Differs between two namespaces in which the same files have other owners."""
+    """Return a checksum of the ID maps. It differs between namespaces in which the same files have other owners."""
     with open("/proc/self/uid_map", "rb") as users, open("/proc/self/gid_map", "rb") as groups:
         return f"{zlib.crc32(users.read() + groups.read()):08x}"
 
 
 def is_whole() -> bool:
-    """Whether all numbers are there: no user namespace is around this process."""
+    """Return whether all IDs are mapped, which means that this process is not inside a user namespace."""
     return is_mapped(2**32 - 2)
 
 

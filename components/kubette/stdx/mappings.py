@@ -20,7 +20,7 @@ def get_in(mapping: Mapping[Any, Any] | None, outer: Any, inner: Any, *deeper: A
 
 
 def merged(defaults: Mapping[str, Any], wanted: Mapping[str, Any]) -> dict[str, Any]:
-    """`wanted` over `defaults`, object by object; a list is one value."""
+    """Merge `wanted` over `defaults` recursively. A list is replaced as a whole."""
     result = dict(defaults)
     for name, value in wanted.items():
         both = isinstance(value, Mapping) and isinstance(result.get(name), Mapping)

@@ -10,7 +10,7 @@ TOO_DEEP = f"nested more than {DEPTH_MAX} levels deep"
 
 
 def is_too_deep(value: object, levels_left: int = DEPTH_MAX) -> bool:
-    """A value that contains itself is too deep as well."""
+    """Return whether the value is nested too deeply. A value that contains itself always is."""
     if not isinstance(value, list | tuple | Mapping):
         return False
     items = value.values() if isinstance(value, Mapping) else value

@@ -95,7 +95,7 @@ def _route(destination: str, prefix_length: int, table: int, scope: int, kind: i
 
 
 def attributes(data: bytes) -> dict[int, bytes]:
-    """The attributes of a message's tail, by kind."""
+    """Parse the attributes at the end of a message, and return them by type."""
     found: dict[int, bytes] = {}
     while len(data) >= 4:
         length, kind = struct.unpack_from("=HH", data)
@@ -144,7 +144,7 @@ class Netlink:
                 data = data[(length + 3) & ~3 :]
 
     def index(self, name: str) -> int | None:
-        """The index of a link, None when there is none."""
+        """Return the index of a link, or None if it does not exist."""
         try:
             answer = self._call(_RTM_GETLINK, 0, _link() + _name(name), f"find link {name}")
         except OSError as error:
@@ -161,7 +161,7 @@ class Netlink:
         return index
 
     def statistics(self, name: str) -> dict[str, int]:
-        """rtnl_link_stats64's first eight counters of a link."""
+        """Return rtnl_link_stats64's first eight counters of a link."""
         answer = self._call(_RTM_GETLINK, 0, _link() + _name(name), f"find link {name}")
         stats = attributes(answer[16:]).get(_IFLA_STATS64, b"\0" * 64)
         names = (
@@ -181,7 +181,7 @@ class Netlink:
         self._call(_RTM_NEWLINK, _CREATE | _EXCL, _link() + _name(name) + info, f"add bridge {name}")
 
     def add_veth(self, name: str, peer: str, peer_namespace: str) -> None:
-        """A pair: `name` here, `peer` inside the namespace at that path."""
+        """Create a veth pair, with `name` in this namespace and `peer` in the namespace at that path."""
         with open(peer_namespace, "rb") as namespace:
             other = _link() + _name(peer) + _attribute(_IFLA_NET_NS_FD, struct.pack("=I", namespace.fileno()))
             data = _attribute(_INFO_DATA, _attribute(_VETH_INFO_PEER, other))

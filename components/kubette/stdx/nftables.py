@@ -121,7 +121,7 @@ def _payload(base: int, offset: int, length: int, register: int = _REGISTER) -> 
 
 
 def frame_type() -> Expression:
-    """In a table of a bridge: what the frame carries."""
+    """Load the frame's EtherType, in a bridge table."""
     return _payload(0, 12, 2)
 
 
@@ -138,12 +138,12 @@ def destination() -> Expression:
 
 
 def source_and_destination() -> Expression:
-    """Both, side by side, for a set of pairs."""
+    """Load the source and destination addresses side by side, as the key for a set of pairs."""
     return source() + _payload(1, 16, 4, _NEXT_REGISTER)
 
 
 def destination_port() -> Expression:
-    """Of TCP, UDP and SCTP alike."""
+    """Load the destination port of a TCP, UDP or SCTP packet."""
     return _payload(2, 2, 2)
 
 
@@ -152,12 +152,12 @@ def protocol(register: int = _REGISTER) -> Expression:
 
 
 def protocol_and_port() -> Expression:
-    """For a map with keys of the kind PORT."""
+    """Load the protocol and the destination port, as a map key of the kind PORT."""
     return protocol() + _payload(2, 2, 2, _NEXT_REGISTER)
 
 
 def service() -> Expression:
-    """For a map with keys of the kind SERVICE."""
+    """Load the destination address, the protocol and the port, as a map key of the kind SERVICE."""
     return destination() + protocol(_NEXT_REGISTER) + _payload(2, 2, 2, _THIRD_REGISTER)
 
 
@@ -183,7 +183,7 @@ def connection_state() -> Expression:
 
 
 def led_elsewhere() -> Expression:
-    """Not zero if the connection's destination was changed."""
+    """Load a value that is not zero if DNAT has changed the connection's destination."""
     return _expression("ct", _number(2, 2), _number(1, _REGISTER)) + masked(1 << 5)
 
 
@@ -192,7 +192,7 @@ def connection_mark() -> Expression:
 
 
 def destination_kind() -> Expression:
-    """What the routes say of the destination; `LOCAL` for an address of this machine."""
+    """Load the route type of the destination, which is `LOCAL` for an address of this machine."""
     return _expression("fib", _number(1, _REGISTER), _number(2, 3), _number(3, 2))
 
 
@@ -265,7 +265,7 @@ def number(value: int) -> Expression:
 
 
 def set_mark() -> Expression:
-    """The register's value becomes the packet's mark."""
+    """Set the packet's mark to the register's value."""
     return _expression("meta", _number(2, _MARK), _number(3, _REGISTER))
 
 
@@ -287,7 +287,7 @@ def jump(chain: str) -> Expression:
 
 
 def lead_to(address: str, port: int) -> Expression:
-    """DNAT, in a chain of the kind nat."""
+    """Change the destination (DNAT). This needs a chain of the kind nat."""
     where = _value(_REGISTER, socket.inet_aton(address)) + _value(_NEXT_REGISTER, struct.pack("!H", port))
     return where + _expression(
         "nat", _number(1, 1), _number(2, socket.AF_INET), _number(3, _REGISTER), _number(5, _NEXT_REGISTER)
@@ -301,7 +301,7 @@ def hand_to(address: str, port: int) -> Expression:
 
 
 def masquerade() -> Expression:
-    """With a source port by chance: two flows that are made at once do not want the same one."""
+    """Masquerade with a random source port, so that two flows created at the same time do not pick the same one."""
     return _expression("masq", _number(1, 16))
 
 
@@ -360,16 +360,16 @@ class Batch:
         self._add(_NEWTABLE, _CREATE, _text(1, self._table))
 
     def delete_table(self) -> None:
-        """Made first, so that one that is gone is no error."""
+        """Delete the table. It is created first, so that a missing table is no error."""
         self._add(_NEWTABLE, _CREATE, _text(1, self._table))
         self._add(_DELTABLE, 0, _text(1, self._table))
 
     def chain(self, name: str) -> None:
-        """A chain to jump to."""
+        """Add a regular chain that rules can jump to."""
         self._add(_NEWCHAIN, _CREATE, _text(1, self._table), _text(3, name))
 
     def hooked_chain(self, name: str, hook: int, priority: int, kind: str = "filter") -> None:
-        """A chain that every packet passes at a hook. What it does not decide is accepted."""
+        """Add a base chain that every packet passes at a hook. Its default policy is to accept."""
         where = _nest(4, _number(1, hook), _number(2, priority))
         self._add(_NEWCHAIN, _CREATE, _text(1, self._table), _text(3, name), where, _number(5, ACCEPT), _text(7, kind))
 
@@ -389,14 +389,14 @@ class Batch:
             self._add(_DELSETELEM, 0, _text(1, self._table), _text(2, name))
 
     def delete_chain(self, name: str) -> None:
-        """Nothing may lead there any more."""
+        """Delete a chain. Nothing may still jump to it."""
         self._add(_DELCHAIN, 0, _text(1, self._table), _text(3, name))
 
     def delete_set(self, name: str) -> None:
         self._add(_DELSET, 0, _text(1, self._table), _text(2, name))
 
     def addresses_for(self, name: str, seconds: int) -> None:
-        """A set of addresses that rules put there, each for some time."""
+        """Add a set that rules fill with addresses. Each address expires after `seconds`."""
         self._set(
             name, _SET_TIMEOUT | _SET_FROM_PACKETS, _TYPE_ADDRESS, 4, _attribute(11, struct.pack("!Q", seconds * 1000))
         )
@@ -416,7 +416,7 @@ class Batch:
             )
 
     def address_ranges(self, name: str, ranges: Iterable[Range]) -> None:
-        """A set of ranges that neither touch nor overlap."""
+        """Add a set of address ranges, which must neither touch nor overlap."""
         self._set(name, _SET_INTERVAL, _TYPE_ADDRESS, 4)
         elements = []
         for first, last in ranges:
@@ -428,24 +428,24 @@ class Batch:
         self._elements(name, elements)
 
     def address_pairs(self, name: str, pairs: Iterable[tuple[str, str]]) -> None:
-        """A set of sources with destinations."""
+        """Add a set of pairs of source and destination addresses."""
         self._set(name, 0, _TYPE_ADDRESS << 6 | _TYPE_ADDRESS, 8)
         self._elements(
             name, [_nest(1, _nest(1, _attribute(1, socket.inet_aton(a) + socket.inet_aton(b)))) for a, b in pairs]
         )
 
     def verdict_map(self, name: str, key: tuple[int, int]) -> None:
-        """From keys of a kind (ADDRESS, PORT, SERVICE) to chains."""
+        """Add a map from keys of one kind (ADDRESS, PORT or SERVICE) to chains."""
         self._set(name, _SET_MAP, *key, _number(6, _DATA_VERDICT))
 
     def add_jumps(self, name: str, jumps: Iterable[tuple[bytes, str]]) -> None:
-        """Into a map of verdicts: for a key, jump to a chain."""
+        """Add entries to a verdict map. Each makes its key jump to a chain."""
         self._elements(
             name, [_nest(1, _nest(1, _attribute(1, key)), _nest(2, _verdict(_JUMP, chain))) for key, chain in jumps]
         )
 
     def commit(self) -> None:
-        """In the network namespace of the calling thread. Raises OSError; nothing has changed then."""
+        """Apply the batch in the calling thread's network namespace. If this raises OSError, nothing has changed."""
         self._commit(self._messages)
 
     def commit_in_parts(self) -> None:
@@ -514,7 +514,7 @@ def _exchange(data: bytes, last: int, what: str) -> None:
 
 
 class Leads(NamedTuple):
-    """Where a chain's rules may send a packet, whatever their conditions."""
+    """Lists where a chain's rules may send a packet, whatever their conditions."""
 
     chains: set[str]
     maps: set[str]
@@ -527,7 +527,7 @@ def has_table(table: str) -> bool:
 
 
 def read_chains(table: str) -> dict[str, Leads]:
-    """Of those that have rules; none if there is no such table. Raises OSError."""
+    """Return the targets of each chain that has rules, or nothing if the table does not exist. Raises OSError."""
     chains: dict[str, Leads] = {}
     for rule in map(dict, _dump(_GETRULE, _text(1, table))):
         leads = chains.setdefault(_name(rule[2]), Leads(set(), set(), set()))
@@ -548,7 +548,7 @@ def read_chains(table: str) -> dict[str, Leads]:
 
 
 def read_jumps(table: str, name: str) -> dict[bytes, str]:
-    """A map of verdicts: for each key the chain that it leads to. Raises OSError."""
+    """Read a verdict map, and return the chain that each key jumps to. Raises OSError."""
     messages = map(dict, _dump(_GETSETELEM, _text(1, table) + _text(2, name)))
     elements = (dict(_parts(each)) for message in messages for _, each in _parts(message.get(3, b"")))
     return {dict(_parts(element[1]))[1]: chain for element in elements for chain in _jumps(element.get(2, b""))}
@@ -604,7 +604,7 @@ def _dump(kind: int, body: bytes, family: int = socket.AF_INET) -> Iterator[list
 
 
 def refusal() -> str:
-    """Why this process cannot write rules in its network namespace; nothing if it can. Changes nothing."""
+    """Return why this process cannot write rules in its network namespace, or an empty string. Nothing is changed."""
     batch = Batch("kubette-probe")
     batch.replace_table()
     batch.hooked_chain("forward", FORWARD, 0)

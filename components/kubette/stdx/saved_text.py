@@ -14,9 +14,9 @@ class TextError(ValueError):
 
 
 def decode(content: bytes) -> str:
-    """The text, its lines ending in a line feed and nothing else.
+    """Decode the text, and convert its line endings to line feeds.
 
-    Raises TextError for what is in no Unicode encoding.
+    Raises TextError if the content is not in a Unicode encoding.
     """
     encoding = _encoding(content)
     try:
@@ -35,7 +35,7 @@ def decode(content: bytes) -> str:
 
 
 def decode_leniently(content: bytes) -> str:
-    """The same where a strange letter must not be in the way: of a machine that starts, of a doctor."""
+    """Decode like `decode`, but replace invalid bytes, which must not stop a machine's boot or the doctor."""
     try:
         return decode(content)
     except TextError:
@@ -43,9 +43,7 @@ def decode_leniently(content: bytes) -> str:
 
 
 def _encoding(content: bytes) -> str:
-    """By the mark; without one, by the empty half of the first character:
-    configuration begins with a letter of ASCII.
-    """
+    """Detect the encoding by the byte order mark, or else by a zero byte, since configuration begins with ASCII."""
     first = content[:2]
     if first == _LITTLE or (len(first) == 2 and first[0] and not first[1]):
         return "utf-16-le"

@@ -83,9 +83,9 @@ class Scope:
 
 
 async def together(works: Iterable[Awaitable[object]]) -> None:
-    """All at once, and none is broken off because another fails.
+    """Run all awaitables concurrently. None is cancelled because another fails.
 
-    When all have ended, the first failure is raised, as itself.
+    When all have ended, the first failure is raised unwrapped.
     """
     for outcome in await asyncio.gather(*works, return_exceptions=True):
         if isinstance(outcome, BaseException):

@@ -13,7 +13,7 @@ class TokenBucket:
     _used: float = 0.0
 
     def accepts(self, now: float) -> bool:
-        """Whether it may happen now, which is counted. A clock that goes back fills nothing and takes nothing."""
+        """Take a token and return whether there was one. A clock that goes back neither adds nor removes tokens."""
         if not self.per_s:
             return True
         self._used = max(0.0, self._used - max(0.0, now - self.at) * self.per_s)

@@ -61,7 +61,7 @@ class _Walk:
         names.pop()
 
     def _maybe_remove_directory(self, name: str) -> bool:
-        """The kernel reports EBUSY before it looks inside. That finds bind mounts too, which device numbers do not."""
+        """Remove an empty directory. EBUSY comes first, and reveals even bind mounts, which device numbers do not."""
         try:
             os.rmdir(name, dir_fd=self._fd)
         except OSError as error:

@@ -1,3 +1,1 @@
-"""Which volumes of CSI drivers are to be attached to which node: a VolumeAttachment each, which the driver's attacher
-carries out.
-"""
+"""Decides which CSI volumes to attach to which node. The driver's attacher carries out each VolumeAttachment."""

@@ -76,7 +76,7 @@ def _bound_volume(
 
 
 def is_of_a_volume(one: k8s.VolumeAttachment, volume_of: Get[k8s.PersistentVolume]) -> bool:
-    """Whether an attachment is what this controller makes for an existing CSI volume."""
+    """Return whether this controller would create such an attachment for an existing CSI volume."""
     volume = volume_of(one["spec"]["source"].get("persistentVolumeName") or "")
     if volume is None or "csi" not in volume["spec"]:
         return False
@@ -84,7 +84,7 @@ def is_of_a_volume(one: k8s.VolumeAttachment, volume_of: Get[k8s.PersistentVolum
 
 
 def is_unanswered(one: k8s.VolumeAttachment) -> bool:
-    """Whether the driver's attacher has reported neither success nor an error for an attachment."""
+    """Return whether the driver's attacher has reported neither success nor an error for an attachment."""
     return not status(one).get("attached") and not status(one).get("attachError")
 
 
@@ -106,7 +106,7 @@ def is_healthy(node: k8s.Node) -> bool:
 
 
 def may_force_detach(node: k8s.Node, waited_s: float, *, forces_on_timeout: bool) -> bool:
-    """Whether a volume that no pod needs is detached although the kubelet has not unmounted it."""
+    """Return whether a volume that no pod needs is detached although the kubelet has not unmounted it."""
     if is_out_of_service(node):
         return True
     return forces_on_timeout and waited_s > UNMOUNT_WAIT_S_MAX and not is_healthy(node)

@@ -29,7 +29,7 @@ class RequestError(ValueError):
 
 @dataclass(frozen=True, slots=True)
 class Request:
-    """What an X.509 request asks for, in plain values."""
+    """Holds the subject and the alternative names of an X.509 request as plain values."""
 
     common_name: str
     organizations: tuple[str, ...]
@@ -159,7 +159,7 @@ def validate_for_signer(signer: str, request: Request, usages: set[str]) -> None
 
 
 def is_node_client(csr: k8s.CertificateSigningRequest, request: Request) -> bool:
-    """Whether this is a kubelet asking for its client certificate."""
+    """Return whether this is a kubelet asking for its client certificate."""
     if csr["spec"].get("signerName") != KUBE_APISERVER_CLIENT_KUBELET:
         return False
     try:
@@ -170,5 +170,5 @@ def is_node_client(csr: k8s.CertificateSigningRequest, request: Request) -> bool
 
 
 def is_self_node_client(csr: k8s.CertificateSigningRequest, request: Request) -> bool:
-    """Whether a kubelet renews the identity with which it made the request."""
+    """Return whether a kubelet renews the identity with which it made the request."""
     return is_node_client(csr, request) and csr["spec"].get("username") == request.common_name

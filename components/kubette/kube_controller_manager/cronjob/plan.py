@@ -188,7 +188,7 @@ def finished_kind(job: k8s.Job) -> str:
 
 
 def _start_order(job: k8s.Job) -> tuple[bool, str, str]:
-    """A job that never started comes last."""
+    """Return a key that sorts Jobs by start time. A Job that never started comes last."""
     started = status(job).get("startTime") or ""
     return not started, started, meta.name(job)
 

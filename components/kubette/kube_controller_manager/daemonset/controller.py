@@ -138,7 +138,7 @@ class DaemonSetController(QueueController):
     async def _sync_pods(
         self, daemon_set: k8s.DaemonSet, owned: list[k8s.Pod], revision_hash: str
     ) -> BaseException | None:
-        """The update only goes on once every node has the pods that it should have."""
+        """Create and delete daemon pods. An update only proceeds once every node has the pods that it should have."""
         all_nodes = self._nodes.list()
         now = self._clock.wall()
         decided = plan.plan_manage(daemon_set, all_nodes, owned, revision_hash, now)

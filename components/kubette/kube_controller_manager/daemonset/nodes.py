@@ -31,7 +31,7 @@ def _tolerated(taint: k8s.Taint, found: list[k8s.Toleration]) -> bool:
 
 
 def fits_affinity(template_spec: k8s.PodSpec, node: k8s.Node) -> bool:
-    """Whether the node satisfies the template's nodeName, nodeSelector and required node affinity."""
+    """Return whether the node satisfies the template's nodeName, nodeSelector and required node affinity."""
     if template_spec.get("nodeName") and template_spec["nodeName"] != meta.name(node):
         return False
     return node_selectors.required_matches({"spec": template_spec}, meta.labels(node), meta.name(node))
@@ -84,7 +84,7 @@ def new_pod(daemon_set: k8s.DaemonSet, node_name: str, revision_hash: str) -> k8
 
 
 def is_updated(pod: k8s.Pod, daemon_set: k8s.DaemonSet, revision_hash: str) -> bool:
-    """Whether the pod has the current template. Very old pods show its generation instead of its hash."""
+    """Return whether the pod has the current template. Very old pods show its generation instead of its hash."""
     labels = meta.labels(pod)
     generation = meta.annotations(daemon_set).get(TEMPLATE_GENERATION)
     by_generation = generation is not None and labels.get("pod-template-generation") == generation

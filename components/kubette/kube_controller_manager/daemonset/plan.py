@@ -97,7 +97,7 @@ def _delete_ended(plan: Plan, here: Sequence[k8s.Pod]) -> None:
 def _beyond_surge(
     daemon_set: k8s.DaemonSet, running: Sequence[k8s.Pod], revision_hash: str, now: float
 ) -> list[k8s.Pod]:
-    """A node keeps one new pod, and one old pod for as long as that is ready and the new one is not available."""
+    """Return a node's excess pods. One new pod stays, and one ready old pod until the new one is available."""
     new = [pod for pod in running if meta.labels(pod).get(revisions.HASH_LABEL) == revision_hash]
     old = [pod for pod in running if meta.labels(pod).get(revisions.HASH_LABEL) != revision_hash]
     doomed = [*new[1:], *old[1:]]

@@ -1,3 +1,1 @@
-"""Deployments: rolling and recreating updates of ReplicaSets, revisions, progress
-(upstream's deployment controller).
-"""
+"""Handles the rolling and recreating updates, revisions and progress of Deployments (upstream's deployment)."""

@@ -76,7 +76,7 @@ def counts(
 
 
 def is_complete(deployment: k8s.Deployment, new_status: k8s.DeploymentStatus) -> bool:
-    """Whether all desired replicas are updated and available, and there are no others."""
+    """Return whether all desired replicas are updated and available, and there are no others."""
     wanted = replicas(deployment)
     return (
         new_status["updatedReplicas"] == wanted
@@ -87,7 +87,7 @@ def is_complete(deployment: k8s.Deployment, new_status: k8s.DeploymentStatus) ->
 
 
 def is_progressing(deployment: k8s.Deployment, new_status: k8s.DeploymentStatus) -> bool:
-    """Whether the rollout has advanced since the last status."""
+    """Return whether the rollout has advanced since the last status."""
     old = status(deployment)
     was_updated = old.get("updatedReplicas") or 0
     return (

@@ -26,7 +26,7 @@ class Resize:
 
 @dataclass(slots=True)
 class Plan:
-    """What to write, in this order."""
+    """Lists the writes of one sync, in the order in which they are made."""
 
     create: k8s.ReplicaSet | None = None
     resize: list[Resize] = field(default_factory=list)
@@ -39,7 +39,7 @@ class Plan:
 def plan_deployment(
     deployment: k8s.Deployment, sets: Sequence[k8s.ReplicaSet], owned_pods: Sequence[k8s.Pod], now: float
 ) -> Plan:
-    """`sets` are the ReplicaSets the Deployment owns, `owned_pods` their pods."""
+    """Plan one sync. `sets` are the ReplicaSets that the Deployment owns, and `owned_pods` are their pods."""
     new = find_new(deployment, sets)
     plan = Plan()
     old = find_old(new, sets)

@@ -78,7 +78,7 @@ def _without_hash(template: k8s.PodTemplateSpec) -> k8s.PodTemplateSpec:
 
 
 def same_template(one: k8s.PodTemplateSpec, other: k8s.PodTemplateSpec) -> bool:
-    """Whether the templates are equal apart from the hash label."""
+    """Return whether the templates are equal apart from the hash label."""
     return _without_hash(one) == _without_hash(other)
 
 

@@ -26,7 +26,7 @@ class Rollback:
 
 
 def wanted_revision(deployment: k8s.Deployment) -> int | None:
-    """Zero stands for the revision before the newest."""
+    """Return the revision to roll back to, if any. Zero stands for the revision before the newest."""
     try:
         return int(meta.annotations(deployment)[replica_sets.ROLLBACK_TO])
     except (KeyError, ValueError):

@@ -88,7 +88,7 @@ def _shrink_available(old: Sequence[k8s.ReplicaSet], sizes: Sizes, budget: int) 
 
 
 def is_scaling_event(deployment: k8s.Deployment, all_sets: Sequence[k8s.ReplicaSet]) -> bool:
-    """Whether the Deployment's size has changed since its ReplicaSets were last scaled."""
+    """Return whether the Deployment's size has changed since its ReplicaSets were last scaled."""
     for rs in active(all_sets):
         desired = _annotation(rs, DESIRED_REPLICAS)
         if desired is not None and desired != replicas(deployment):
@@ -104,7 +104,7 @@ def _annotation(rs: k8s.ReplicaSet, name: str) -> int | None:
 
 
 def is_saturated(deployment: k8s.Deployment, new: k8s.ReplicaSet | None) -> bool:
-    """Whether the new ReplicaSet alone has all of the Deployment's replicas available."""
+    """Return whether the new ReplicaSet alone has all of the Deployment's replicas available."""
     if new is None:
         return False
     wanted = replicas(deployment)

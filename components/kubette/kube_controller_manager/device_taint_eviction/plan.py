@@ -12,7 +12,7 @@ def taints_of(
     slices: Collection[k8s.ResourceSlice],
     rules: Collection[k8s.DeviceTaintRule],
 ) -> list[k8s.DeviceTaint]:
-    """`result` is an allocated device, and `slices` are those of its pool."""
+    """Return the taints of the allocated device `result`. `slices` are the slices of its pool."""
     taints = device_claims.rule_taints(rules, result["driver"], result["pool"], result["device"])
     newest = max((one["spec"]["pool"].get("generation", 0) for one in slices), default=0)
     for resource_slice in slices:

@@ -84,7 +84,7 @@ class DisruptionController:
             await self._client.update(resources.PODDISRUPTIONBUDGETS, objects.with_status(budget, found), "status")
 
     async def _expected_scale(self, budget: k8s.PodDisruptionBudget, members: list[k8s.Pod]) -> int:
-        """A pod without a controller counts for nothing."""
+        """Return the total scale of the pods' controllers. A pod without a controller is not counted."""
         managed = [pod for pod in members if meta.controller_of(pod) is not None]
         scale = await self._scales.total(managed)
         if len(managed) < len(members):

@@ -22,7 +22,7 @@ def expected_and_desired(budget: k8s.PodDisruptionBudget, members: Sequence[k8s.
 
 
 def needs_scale(budget: k8s.PodDisruptionBudget) -> bool:
-    """Whether the number of desired pods must be asked of their controllers."""
+    """Return whether the number of desired pods depends on the scale of their controllers."""
     return spec(budget).get("maxUnavailable") is not None or isinstance(spec(budget).get("minAvailable"), str)
 
 

@@ -84,7 +84,7 @@ class EndpointsController:
         self._own_writes.note(written)
 
     async def _delete(self, key: str) -> None:
-        """The service is gone, and its Endpoints go with it, whoever wrote them."""
+        """Delete the Endpoints of a deleted Service, whoever wrote them."""
         existing = self._endpoints.get(key)
         try:
             await self._client.delete(resources.ENDPOINTS, *split_key(key), uid=meta.uid(existing or {}))

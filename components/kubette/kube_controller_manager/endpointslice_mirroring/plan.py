@@ -17,7 +17,7 @@ _OWN_ANNOTATIONS = (TRIGGER_TIME, "kubectl.kubernetes.io/last-applied-configurat
 
 @dataclass(slots=True)
 class Mirror:
-    """What to write, and how many addresses are left out: those that are none, and those over the limit of a subset."""
+    """Holds the changes to write, and counts the addresses skipped as invalid or over the limit of a subset."""
 
     changes: Changes = field(default_factory=Changes)
     invalid: int = 0
@@ -32,14 +32,14 @@ class _Group:
 
 
 def is_mirrored(endpoints: k8s.Endpoints, service: k8s.Service | None) -> bool:
-    """Whether the Service has no selector, and its Endpoints are neither a leader's lock nor labelled to be skipped."""
+    """Return whether the Service has no selector, and its Endpoints are no leader lock and have no skip label."""
     if service is None or get_in(service, "spec", "selector"):
         return False
     return meta.labels(endpoints).get(SKIP) != "true" and LEADER not in meta.annotations(endpoints)
 
 
 def plan_mirror(endpoints: k8s.Endpoints, existing: Sequence[k8s.EndpointSlice], per_subset_max: int) -> Mirror:
-    """`existing` are the slices that mirror this object already."""
+    """Plan the slices that mirror an Endpoints object. `existing` are the slices that mirror it already."""
     mirror = Mirror()
     groups = _groups(endpoints, per_subset_max, mirror)
     labels = {**meta.labels(endpoints), SERVICE_NAME: meta.name(endpoints), MANAGED_BY: MANAGER}

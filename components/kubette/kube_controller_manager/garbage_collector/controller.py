@@ -166,7 +166,7 @@ class GarbageCollector:
         self._recorder.event(dependent, events.WARNING, "OwnerRefInvalidNamespace", message)
 
     def _is_well(self, node: graph.Node) -> bool:
-        """Whether the graph shows nothing to do. The deletion of an owner queues the node again."""
+        """Return whether the graph shows nothing to do. The deletion of an owner queues the node again."""
         if node.foreground or node.orphaning:
             return False
         return self._graph.knows_owners(node) and not any(

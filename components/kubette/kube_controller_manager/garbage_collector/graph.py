@@ -29,7 +29,7 @@ class Node:
         return tuple(o["uid"] for o in self.owners)
 
     def is_meant_by(self, reference: k8s.OwnerReference, namespace: str) -> bool:
-        """Whether the reference's kind and name match too. Its uid alone may have been copied from another object."""
+        """Return whether the reference's kind and name match too. Its uid may have been copied from another object."""
         group = reference["apiVersion"].rpartition("/")[0]
         there = self.namespace in ("", namespace)
         return there and (self.resource.group, self.resource.kind, self.name) == (
@@ -39,7 +39,7 @@ class Node:
         )
 
     def blocks(self, owner_uid: str) -> bool:
-        """Whether the owner's foreground deletion waits for this one."""
+        """Return whether the owner's foreground deletion waits for this object."""
         return any(o["uid"] == owner_uid and o.get("blockOwnerDeletion") for o in self.owners)
 
 
@@ -95,7 +95,7 @@ class Graph:
         return list(dict.fromkeys(attention))
 
     def knows_owners(self, node: Node) -> bool:
-        """Whether each of its owners has been seen, and is what the reference says."""
+        """Return whether each of the node's owners has been seen, and matches its reference."""
         owners = [(reference, self._nodes.get(reference["uid"])) for reference in node.owners]
         return all(owner is not None and owner.is_meant_by(reference, node.namespace) for reference, owner in owners)
 

@@ -1,3 +1,1 @@
-"""The horizontal pod autoscaler: as many replicas as the metrics of its pods ask for (upstream:
-pkg/controller/podautoscaler).
-"""
+"""The horizontal pod autoscaler scales a workload by its pods' metrics (upstream: pkg/controller/podautoscaler)."""

@@ -28,7 +28,7 @@ _DOWN: k8s.HPAScalingRules = {
 
 @dataclass(slots=True)
 class History:
-    """What was recommended, and what was done: (when, replicas) and (when, change)."""
+    """Records past recommendations as (time, replicas), and past scaling as (time, change)."""
 
     recommended: list[tuple[float, int]] = field(default_factory=list)
     changes: list[tuple[float, int]] = field(default_factory=list)

@@ -190,7 +190,7 @@ class _Round:
         await self._write(current, desired, scaled=desired != current)
 
     async def _rescale(self, resource: Resource, scale: k8s.Scale, desired: int) -> None:
-        """The target's own controller writes its status at any time, so a conflict is tried again."""
+        """Write the new scale. Retry a conflict, since the target's controller may write its status at any time."""
         path = resource.path(self._namespace, self._spec["scaleTargetRef"]["name"], "scale")
         for attempt in range(1, _SCALE_ATTEMPTS + 1):
             try:

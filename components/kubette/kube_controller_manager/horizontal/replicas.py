@@ -96,7 +96,7 @@ def group(pods: Iterable[k8s.Pod], values: Mapping[str, Value], resource: str, s
 
 
 def _starts(pod: k8s.Pod, value: Value, settings: Settings) -> bool:
-    """Whether the pod was still starting when it was measured. Its CPU usage then says nothing about its load."""
+    """Return whether the pod was still starting when measured. Its CPU usage then says nothing about its load."""
     condition = meta.condition(pod, "Ready")
     started = status(pod).get("startTime")
     if condition is None or started is None:
@@ -109,7 +109,7 @@ def _starts(pod: k8s.Pod, value: Value, settings: Settings) -> bool:
 
 
 def requests_of(pods: Iterable[k8s.Pod], resource: str, container: str = "") -> dict[str, int]:
-    """Milli-units each pod requests. Raises NoMetrics for one without a request."""
+    """Return each pod's request in milli-units. Raises NoMetrics for a pod without a request."""
     return {meta.name(pod): _request(pod, resource, container) for pod in pods}
 
 

@@ -28,7 +28,7 @@ class Counts:
 
 
 def is_decided(job: k8s.Job) -> bool:
-    """Whether the Job has finished, or only waits for its pods to end."""
+    """Return whether the Job has finished, or only waits for its pods to end."""
     return any(meta.is_condition_true(job, kind) for kind in (*verdict.INTERIM, *verdict.INTERIM.values()))
 
 

@@ -40,7 +40,7 @@ def _first_match(job: k8s.Job, pod: k8s.Pod) -> tuple[int, k8s.PodFailurePolicyR
 
 
 def action(job: k8s.Job, pod: k8s.Pod) -> str:
-    """The first rule that matches decides; without one the failure counts."""
+    """Return the action of the first matching rule. If no rule matches, the failure is counted."""
     found = _first_match(job, pod)
     return found[1]["action"] if found is not None else COUNT
 

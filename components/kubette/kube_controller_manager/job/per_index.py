@@ -21,12 +21,12 @@ def applies(job: k8s.Job) -> bool:
 
 
 def replaces_only_failed(job: k8s.Job) -> bool:
-    """Whether a pod that is being deleted keeps its place until it has really ended."""
+    """Return whether a pod that is being deleted keeps its place until it has really ended."""
     return spec(job).get("podReplacementPolicy") == "Failed" or spec(job).get("podFailurePolicy") is not None
 
 
 def is_failed(job: k8s.Job, pod: k8s.Pod) -> bool:
-    """A pod that is being deleted has failed, unless the job replaces only what has really ended."""
+    """Return whether the pod counts as failed. A terminating pod does, unless the Job replaces only ended pods."""
     if pods.phase(pod) == "Failed":
         return True
     return meta.is_being_deleted(pod) and pods.phase(pod) != "Succeeded" and not replaces_only_failed(job)

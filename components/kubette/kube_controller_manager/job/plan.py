@@ -29,7 +29,7 @@ class Event(NamedTuple):
 
 @dataclass(slots=True)
 class Plan:
-    """It is carried out in this order: `create` or `discard`, the status, `release`, `delete`."""
+    """A plan is carried out in this order: `create` or `discard`, the status, `release`, `delete`."""
 
     status: k8s.JobStatus | None = None  # None if nothing has changed
     release: list[k8s.Pod] = field(default_factory=list)  # These lose their finalizer.
@@ -59,9 +59,9 @@ def plan_job(
     record: backoff.Record | None = None,
     clears_start_time: bool = True,
 ) -> Plan:
-    """`trusted` says that the cache shows all pods that were created and deleted before.
+    """Plan one sync of a Job. `trusted` says that the cache shows all earlier pod creations and deletions.
 
-    `record` is that of the plan before. Without one, the finished pods that still exist stand in for it.
+    `record` is the previous plan's back-off record. Without one, the finished pods that still exist stand in for it.
     `clears_start_time` says whether suspending a Job removes its `startTime`, as it does from 1.36 on.
     """
     if is_finished(job):
@@ -135,7 +135,7 @@ def _manage(plan: Plan, job: k8s.Job, counts: tracking.Counts, now: float) -> No
 
 
 def _start_index(plan: Plan, job: k8s.Job, index: int, replaced: k8s.Pod | None, now: float) -> None:
-    """With backoffLimitPerIndex, each index has a back-off of its own."""
+    """Plan a pod for an index. With backoffLimitPerIndex, each index first waits for its own back-off."""
     if replaced is not None:
         left_s = backoff.Record(per_index.failures(replaced) + 1, backoff.finished_at(replaced)).left_s(now)
         if left_s > 0:
@@ -211,7 +211,7 @@ def _finish(plan: Plan, job: k8s.Job, new: k8s.JobStatus, decided: verdict.Verdi
 
 
 def _set_condition(new: k8s.JobStatus, kind: str, value: str, reason: str, message: str, now: float) -> bool:
-    """A condition keeps its place in the list. Return whether anything has changed."""
+    """Set a condition, which keeps its place in the list. Return whether anything has changed."""
     stamp = timestamps.format_time(now)
     content: k8s.JobCondition = {"type": kind, "status": value, "reason": reason, "message": message}
     condition: k8s.JobCondition = {**content, "lastProbeTime": stamp, "lastTransitionTime": stamp}
@@ -226,7 +226,7 @@ def _set_condition(new: k8s.JobStatus, kind: str, value: str, reason: str, messa
 
 
 def same_status(job: k8s.Job, new: k8s.JobStatus) -> bool:
-    """A counter that is absent equals zero, but a Job's first status is always written."""
+    """Return whether the status is unchanged. An absent counter equals zero, but a first status is always written."""
     old = status(job)
     if "ready" not in old:
         return False

@@ -21,7 +21,7 @@ UNCOUNTED_MAX = 500  # It keeps the status small.
 
 @dataclass(slots=True)
 class Counts:
-    """Where a Job stands. The numbers include the finished pods that its status does not show yet."""
+    """Counts a Job's pods. The numbers include the finished pods that its status does not show yet."""
 
     active: list[k8s.Pod]
     terminating: list[k8s.Pod]

@@ -53,7 +53,7 @@ def early(job: k8s.Job, owned: Sequence[k8s.Pod], counts: Counts, now: float) ->
 
 
 def has_enough_successes(job: k8s.Job, counts: Counts) -> bool:
-    """Without `completions`, any success means that the work is done."""
+    """Return whether enough pods have succeeded. Without `completions`, one success is enough."""
     completions = spec(job).get("completions")
     return counts.succeeded >= (1 if completions is None else completions)
 
@@ -68,7 +68,7 @@ def deadline_left_s(job: k8s.Job, now: float) -> float | None:
 
 
 def _has_too_many_restarts(job: k8s.Job, owned: Sequence[k8s.Pod]) -> bool:
-    """With restartPolicy OnFailure the kubelet restarts containers, and those restarts count against the limit."""
+    """Return whether the kubelet's container restarts under restartPolicy OnFailure have reached `backoffLimit`."""
     if spec(spec(job)["template"]).get("restartPolicy") != "OnFailure":
         return False
     restarts = 0

@@ -12,7 +12,7 @@ FINALIZER = "kubernetes"
 
 @dataclass(slots=True)
 class Remains:
-    """What an attempt to delete everything left."""
+    """Describes what is left after an attempt to delete everything in a namespace."""
 
     discovery_failed: Mapping[str, str] = field(default_factory=dict)
     errors: list[str] = field(default_factory=list)
@@ -49,7 +49,7 @@ def _listed(pairs: Mapping[str, object], joint: str, ending: str = "") -> str:
 
 
 def _problems(remains: Remains) -> list[tuple[str, str, str, str, str]]:
-    """Per condition: its type, the reason and text of trouble (empty for none), the reason and text of none."""
+    """Return each condition's type, its reason and text on failure (empty if none), and those on success."""
     failed = remains.discovery_failed
     errors = remains.errors
     incomplete = f"unable to retrieve the complete list of server APIs: {_listed(failed, ': ')}"

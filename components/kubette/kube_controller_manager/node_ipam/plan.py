@@ -67,7 +67,7 @@ class CIDRSet:
 
 
 def parse_ranges(text: str) -> list[Network]:
-    """One range, or one of each family: `10.244.0.0/16,fd00::/48`. Raises CIDRError."""
+    """Parse one CIDR, or one of each IP family, such as `10.244.0.0/16,fd00::/48`. Raises CIDRError."""
     networks: list[Network] = []
     for part in filter(None, (p.strip() for p in text.split(","))):
         try:
@@ -84,7 +84,7 @@ def parse_ranges(text: str) -> list[Network]:
 
 
 def cidr_sets(cluster_cidr: str, service_ranges: str, mask_sizes: dict[int, int]) -> list[CIDRSet]:
-    """One set per family, with the services' range kept free. Raises CIDRError."""
+    """Build one CIDR set per IP family, with the Service ranges excluded. Raises CIDRError."""
     sets = [CIDRSet(network, mask_sizes[network.version]) for network in parse_ranges(cluster_cidr)]
     if not sets:
         raise CIDRError("at least one of --cluster-cidr must be given with --allocate-node-cidrs")
@@ -113,7 +113,7 @@ def release_all(sets: Sequence[CIDRSet], cidrs: Sequence[str]) -> None:
 
 
 def allocate_all(sets: Sequence[CIDRSet]) -> list[str] | None:
-    """One subnet of each family, or None (and nothing taken) when a family has none left."""
+    """Allocate one subnet of each IP family. If a family has none left, allocate nothing and return None."""
     taken: list[Network] = []
     for one in sets:
         network = one.allocate()

@@ -170,7 +170,7 @@ class NodeLifecycleController:
         return await self._taint(node)
 
     def _is_silent(self, node: k8s.Node) -> bool:
-        """Whether the node's grace period was over when this round began. Its zone is judged at that same moment."""
+        """Return whether the node's grace period was over when this round began. Its zone is judged at that moment."""
         health = self._observe(node)
         options = self._options
         graces = options.node_monitor_grace_period, options.node_startup_grace_period

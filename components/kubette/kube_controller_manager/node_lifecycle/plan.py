@@ -31,9 +31,9 @@ _MONITORED = ("Ready", "MemoryPressure", "DiskPressure", "PIDPressure")
 
 @dataclass(slots=True)
 class Health:
-    """What was last heard of a node: its signs of life, and when we saw them change (on our own clock).
+    """Records a node's last heartbeats, and when the controller saw them change, by its own clock.
 
-    `probed_at` is real time; `lead_s` is how far the cluster's clock was ahead of that then.
+    `probed_at` is real time, and `lead_s` is how far the cluster's clock was ahead at that moment.
     """
 
     ready_heartbeat: str = ""
@@ -100,13 +100,13 @@ def stale_beta_labels(node: k8s.Node) -> dict[str, str]:
 def is_silent(
     node: k8s.Node, health: Health, grace_s: float, startup_grace_s: float, now: float, skipped_s: float = 0.0
 ) -> bool:
-    """`skipped_s` is time of the cluster that counts as silence too."""
+    """Return whether the node's grace period is over. `skipped_s` is cluster time that counts as silence too."""
     grace = grace_s if meta.condition(node, "Ready") is not None else startup_grace_s
     return now + skipped_s > health.probed_at + grace
 
 
 def ready_status(node: k8s.Node) -> str:
-    """True, False or Unknown; a node without the condition is Unknown."""
+    """Return the status of the Ready condition: True, False or Unknown. A node without the condition is Unknown."""
     ready = meta.condition(node, "Ready")
     return str(ready.get("status")) if ready else "Unknown"
 
@@ -171,7 +171,7 @@ def zone_of(node: k8s.Node) -> str:
 
 
 def zone_state(ready: Sequence[bool], unhealthy_threshold: float) -> ZoneState:
-    """`ready` of each node of the zone."""
+    """Return the disruption state of a zone. `ready` has the readiness of each of its nodes."""
     not_ready = sum(1 for r in ready if not r)
     if ready and not_ready == len(ready):
         return ZoneState.FULL

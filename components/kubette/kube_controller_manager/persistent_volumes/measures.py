@@ -70,7 +70,7 @@ class Operations:
         )
 
     def begin(self, subject: k8s.KubeObject, operation: str, plugin: str) -> None:
-        """A retry does not restart the clock."""
+        """Start timing an operation. A retry does not restart the timer."""
         self._begun.setdefault(meta.key(subject), (self._now(), (operation, plugin)))
 
     def finish(self, subject: k8s.KubeObject) -> None:

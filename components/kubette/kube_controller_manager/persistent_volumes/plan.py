@@ -48,7 +48,7 @@ class ClaimStep:
 
 @dataclass(frozen=True, slots=True)
 class World:
-    """What a decision about a claim looks at."""
+    """Holds the objects on which a decision about a claim depends."""
 
     volumes: Sequence[k8s.PersistentVolume]
     classes: dict[str, k8s.StorageClass] = field(default_factory=dict)
@@ -177,7 +177,7 @@ class VolumeStep:
 
 
 def for_volume(volume: k8s.PersistentVolume, claim: k8s.PersistentVolumeClaim | None) -> VolumeStep:
-    """`claim` is the one that the volume's reference names, if it exists."""
+    """Decide the next step for a volume. `claim` is the claim that its `claimRef` names, if that exists."""
     reference = spec(volume).get("claimRef")
     phase = status(volume).get("phase") or "Pending"
     if not reference:
@@ -233,7 +233,7 @@ def claim_status(claim: k8s.PersistentVolumeClaim, volume: k8s.PersistentVolume)
 
 
 def _usable_capacity(volume: k8s.PersistentVolume) -> dict[str, str]:
-    """A volume whose file system has not grown with it yet is annotated with its earlier size."""
+    """Return the volume's capacity, or the earlier size in its annotation if its file system has not grown yet."""
     try:
         return {"storage": quantity.canonical(meta.annotations(volume)[_PRE_RESIZE_CAPACITY])}
     except (KeyError, ValueError):

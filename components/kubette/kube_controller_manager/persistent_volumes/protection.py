@@ -71,7 +71,7 @@ class ClaimProtection(QueueController):
         return DONE
 
     async def _is_used(self, claim: k8s.PersistentVolumeClaim) -> bool:
-        """Whether a scheduled pod uses the claim. The cache may be behind, so the server has the last word.
+        """Return whether a scheduled pod uses the claim. The cache may be stale, so the API server confirms a no.
 
         Other pods do not count, because no kubelet starts a pod whose claim is being deleted.
         """

@@ -17,7 +17,7 @@ _SCRUB = 'test -e /scrub && find /scrub -mindepth 1 -delete && test -z "$(ls -A 
 
 
 def pod_for(volume: k8s.PersistentVolume) -> k8s.Pod:
-    """Pure. The pod that empties a volume; raises ValueError for a kind of volume that has no recycler."""
+    """Build the pod that empties a volume, without I/O. Raises ValueError for a kind that has no recycler."""
     source = volume["spec"].get("hostPath")
     if source is None:
         raise ValueError("no recyclable volume plugin matched")

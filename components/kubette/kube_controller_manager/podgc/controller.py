@@ -59,7 +59,7 @@ class PodGCController:
         return found
 
     async def _is_gone(self, name: str) -> bool:
-        """The cache may be behind: ask the server."""
+        """Ask the API server whether the node is gone, because the cache may be stale."""
         try:
             await self._client.get(resources.NODES, "", name)
         except FAILURES as error:

@@ -46,7 +46,7 @@ def surplus_terminated(all_pods: Sequence[k8s.Pod], threshold: int) -> list[Remo
 
 
 def on_missing_nodes(all_pods: Sequence[k8s.Pod], nodes: Collection[str]) -> dict[str, list[k8s.Pod]]:
-    """Pods by the name of a node that does not exist."""
+    """Group the pods whose node does not exist by the node's name."""
     found: dict[str, list[k8s.Pod]] = {}
     for pod in all_pods:
         node = spec(pod).get("nodeName")
@@ -69,7 +69,7 @@ def unscheduled_terminating(all_pods: Sequence[k8s.Pod]) -> list[Removal]:
 
 
 def on_out_of_service_nodes(all_pods: Sequence[k8s.Pod], nodes: Sequence[k8s.Node]) -> list[Removal]:
-    """An administrator vouches (by taint) that these nodes are down: their terminating pods are over."""
+    """Select the terminating pods of nodes that an administrator has declared down with the out-of-service taint."""
     down = {meta.name(node) for node in nodes if _is_out_of_service(node)}
     return [
         Removal(p, "out of service") for p in all_pods if meta.is_being_deleted(p) and spec(p).get("nodeName") in down

@@ -142,7 +142,7 @@ class ResourceClaimController:
         return meta.name(claim)
 
     async def _reserve(self, pod: k8s.Pod) -> None:
-        """A pod that was created with a node name has not passed the scheduler, which would have done this."""
+        """Reserve the pod's claims. The scheduler does this too, but never sees a pod created with a node name."""
         for key in by_resource_claim(pod):
             claim = self._claims.get(key)
             if claim is None or device_claims.allocation(claim) is None or device_claims.is_reserved_for(claim, pod):
@@ -177,7 +177,7 @@ class ResourceClaimController:
         return pod is not None and meta.uid(pod) == consumer["uid"] and not plan.is_done(pod)
 
     def _has_outlived_pod(self, claim: k8s.ResourceClaim) -> bool:
-        """The garbage collector deletes the claim of a pod that is gone, but not that of one that has only ended."""
+        """Return whether the claim's pod has ended. The garbage collector deletes only the claims of deleted pods."""
         owner = meta.controller_of(claim)
         if owner is None or (owner["apiVersion"], owner["kind"]) != ("v1", "Pod"):
             return False

@@ -37,7 +37,7 @@ def admin_access_label(claim: k8s.ResourceClaim) -> str:
 
 
 def metric_labels(claim: k8s.ResourceClaim) -> tuple[str, ...]:
-    """Whether the claim has admin access, whether it is allocated, and what it was made from."""
+    """Return whether the claim has admin access, whether it is allocated, and what it was made from."""
     source = ""
     if device_claims.is_for_extended_resources(claim):
         source = "extended_resource"
@@ -47,5 +47,5 @@ def metric_labels(claim: k8s.ResourceClaim) -> tuple[str, ...]:
 
 
 def is_done(pod: k8s.Pod) -> bool:
-    """Whether the pod has ended, or can never start."""
+    """Return whether the pod has ended, or can never start."""
     return pods.is_terminal(pod) or (meta.is_being_deleted(pod) and not pod["spec"].get("nodeName"))

@@ -106,7 +106,7 @@ class ResourceQuotaController:
         return DONE
 
     def _extends_claims(self, hard: Mapping[str, str]) -> bool:
-        """Whether ResourceClaims may count towards the extended resources among these limits."""
+        """Return whether ResourceClaims may count towards the extended resources among these limits."""
         if not self._context.features["DRAExtendedResource"] or not any(map(device_quota.is_extended, hard)):
             return False
         return self._served(CLAIMS) is not None and self._served(usage.DEVICE_CLASSES) is not None

@@ -53,7 +53,7 @@ def needed_resources(hard: Iterable[str]) -> set[str]:
 
 
 def is_counted(name: str) -> bool:
-    """Whether any kind counts towards this limit. `limits.example.com/gpu` is valid, for example, but none does."""
+    """Return whether any kind counts towards this limit. None counts towards the valid `limits.example.com/gpu`."""
     if needed_resources([name]) != {"pods"} or name in _OF_PODS:
         return True
     if name.startswith(("hugepages-", "requests.hugepages-", "requests.deviceclass.resource.kubernetes.io/")):
@@ -68,9 +68,9 @@ def used(
     now: float | None = None,
     device_classes: Sequence[k8s.DeviceClass] | None = None,
 ) -> dict[str, str]:
-    """The `status.used` of a quota; `contents` are the namespace's objects by group-resource.
+    """Compute the `status.used` of a quota. `contents` are the namespace's objects by group-resource.
 
-    Of `unknown` kinds it says what it said. With `device_classes`, claims count as extended resources too.
+    `unknown` kinds keep their previous usage. With `device_classes`, claims count as extended resources too.
     """
     total = {name: quantity.zero() for name in spec(quota).get("hard") or {} if is_counted(name)}
     usages = []

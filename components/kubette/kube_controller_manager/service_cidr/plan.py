@@ -26,7 +26,7 @@ def networks(one: k8s.ServiceCIDR) -> list[Network]:
 
 
 def is_free(going: k8s.ServiceCIDR, others: Sequence[k8s.ServiceCIDR], addresses: Iterable[k8s.IPAddress]) -> bool:
-    """Whether every Service address of `going` is also in one of the `others`, which stay."""
+    """Return whether every Service address in `going` is also in one of the `others`, which remain."""
     left = [network for one in others for network in networks(one)]
     held = networks(going)
     if all(any(_within(network, other) for other in left) for network in held):

@@ -15,18 +15,18 @@ _POD = ("v1", "Pod")
 
 
 def goes(stateful_set: k8s.StatefulSet, when: str) -> bool:
-    """Whether the retention policy deletes claims. `when` is `whenDeleted` or `whenScaled`."""
+    """Return whether the retention policy deletes claims. `when` is `whenDeleted` or `whenScaled`."""
     policy: str | None = get_in(spec(stateful_set), "persistentVolumeClaimRetentionPolicy", when)
     return policy == "Delete"
 
 
 def is_stale(claim: k8s.PersistentVolumeClaim, stateful_set: k8s.StatefulSet, pod_name: str) -> bool:
-    """Whether the claim is still to go with an earlier pod of that name: a new one must not start on it."""
+    """Return whether the claim awaits deletion with an earlier pod of that name. A new pod must not start on it."""
     return goes(stateful_set, "whenScaled") and any(_names(ref, _POD, pod_name) for ref in meta.owner_references(claim))
 
 
 def has_other_controller(claim: k8s.PersistentVolumeClaim, stateful_set: k8s.StatefulSet, pod: k8s.Pod) -> bool:
-    """Whether somebody else decides about the claim, so that the policy does not."""
+    """Return whether another owner controls the claim, so that the retention policy does not apply."""
     if not (goes(stateful_set, "whenDeleted") or goes(stateful_set, "whenScaled")):
         return False
     ours = (meta.uid(stateful_set), meta.uid(pod))

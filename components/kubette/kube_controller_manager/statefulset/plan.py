@@ -117,7 +117,7 @@ def partition(stateful_set: k8s.StatefulSet) -> int:
 
 
 def max_unavailable(stateful_set: k8s.StatefulSet) -> int:
-    """A percentage is rounded down, but never to zero."""
+    """Return `maxUnavailable` as a number of pods. A percentage is rounded down, but never to zero."""
     value = (_rolling_update(stateful_set) or {}).get("maxUnavailable", 1)
     return max(1, objects.scaled(value, pods_of.replicas(stateful_set), round_up=False))
 
@@ -130,10 +130,9 @@ def plan_set(
     now: float,
     room: int | None = None,
 ) -> Plan:
-    """`current` and `update` are the names of the two revisions.
+    """Plan one sync of a StatefulSet. `current` and `update` are the names of the two revisions.
 
-    `room` is how many pods an update may leave unavailable. It is None where the feature MaxUnavailableStatefulSet is
-    off.
+    `room` is how many pods an update may leave unavailable, or None if the feature MaxUnavailableStatefulSet is off.
     """
     by_ordinal = {pods_of.ordinal(pod): pod for pod in owned if pods_of.is_member(stateful_set, pod)}
     members = _Members(stateful_set, by_ordinal, now)
@@ -203,7 +202,7 @@ def _scale_in_parallel(plan: Plan, members: _Members, has_one_revision: bool) ->
 
 
 def _add_batches(plan: Plan, steps: Sequence[Step | None]) -> None:
-    """A pod that needs nothing still has its place in a batch, which decides what an error holds back."""
+    """Add slow-start batches. A pod without a step still takes a slot, which decides what an error holds back."""
     done = 0
     for size in slow_start_batches(len(steps)):
         plan.stages.append([step for step in steps[done : done + size] if step is not None])

@@ -43,7 +43,7 @@ def claim_name(template: k8s.PersistentVolumeClaim, stateful_set: k8s.StatefulSe
 
 
 def is_claim_of(stateful_set: k8s.StatefulSet, claim: k8s.PersistentVolumeClaim) -> bool:
-    """Whether the claim belongs to the set. Only its name shows that."""
+    """Return whether the claim belongs to the StatefulSet. Only its name shows that."""
     base, _, number = meta.name(claim).rpartition("-")
     templates = spec(stateful_set).get("volumeClaimTemplates") or []
     return number.isdecimal() and any(
@@ -93,7 +93,7 @@ def _has_storage(stateful_set: k8s.StatefulSet, pod: k8s.Pod) -> bool:
 
 
 def has_identity(stateful_set: k8s.StatefulSet, pod: k8s.Pod) -> bool:
-    """Whether the pod has the label of its name and the claims of its ordinal. An adopted pod may lack them."""
+    """Return whether the pod has its name label and the claims of its ordinal. An adopted pod may lack them."""
     return meta.labels(pod).get(POD_NAME) == meta.name(pod) and _has_storage(stateful_set, pod)
 
 
@@ -115,5 +115,5 @@ def revision_of(pod: k8s.Pod) -> str:
 
 
 def is_healthy(pod: k8s.Pod) -> bool:
-    """Whether the pod is running and ready, and is not being deleted."""
+    """Return whether the pod is running and ready, and is not being deleted."""
     return pods.phase(pod) == "Running" and pods.is_ready(pod) and not meta.is_being_deleted(pod)

@@ -62,7 +62,7 @@ class Table:
         self._of_anything.note(row)
 
     def node_removed(self, node: NodeInfo) -> None:
-        """The last row moves into the gap."""
+        """Remove the node's row, and move the last row into the gap."""
         for pod in node.pods.values():
             self.pod_counted(node, pod, -1)
         row = self.rows.pop(node.name)
@@ -146,7 +146,7 @@ class Table:
         return self.coded(("label", key), lambda node: node.labels.get(key, ""))
 
     def sum_in_domain(self, key: str, counts: Array) -> Array:
-        """For each node, the sum over all nodes of its domain."""
+        """Return for each node the sum of `counts` over all nodes of its topology domain."""
         domains = self.domains(key)
         return np.bincount(domains, counts).astype(np.int64).take(domains)
 

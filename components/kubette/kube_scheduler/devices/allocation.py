@@ -45,7 +45,7 @@ def _result(pick: Pick, new_id: Callable[[], str]) -> k8s.DeviceRequestAllocatio
 
 
 def _config(claim: k8s.ResourceClaim, picks: Sequence[Pick]) -> list[k8s.DeviceAllocationConfiguration]:
-    """The configuration of the classes comes first, so that the claim's own overrides it."""
+    """Return an allocation's configuration. That of the classes comes first, so that the claim's own overrides it."""
     options = list(dict.fromkeys(pick.option for pick in picks))
     classes = {meta.name(option.device_class): option.device_class for option in options}
     config: list[k8s.DeviceAllocationConfiguration] = []
@@ -77,7 +77,7 @@ def _node_term(picks: Sequence[Pick], node: str) -> k8s.NodeSelectorTerm:
 
 
 def is_ready_for_binding(claim: k8s.ResourceClaim) -> bool:
-    """Whether all binding conditions of its devices are true. Raises BindingFailed if a failure condition is."""
+    """Return whether all binding conditions of the devices are true. A true failure condition raises BindingFailed."""
     is_ready = True
     for result in device_claims.results(claim):
         if not result.get("bindingConditions"):

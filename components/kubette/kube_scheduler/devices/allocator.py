@@ -47,7 +47,7 @@ class Search:
         return any(pool.problem == pools.INVALID for pool in self._pools)
 
     def run(self) -> list[Pick] | None:
-        """None if the node cannot satisfy all requests. Raises SchedulingError."""
+        """Pick the devices, or return None if the node cannot satisfy all requests. Raises SchedulingError."""
         self._check_size()
         return self._picks if self._satisfy(0) else None
 
@@ -116,7 +116,7 @@ class Search:
         return False
 
     def _pick_some(self, index: int, option: Option, missing: int, start: int) -> bool:
-        """The order of an option's devices does not matter, so each further one is sought after the last."""
+        """Pick the `missing` devices of an option. Their order does not matter, so each is sought after the last."""
         if not missing:
             return self._satisfy(index + 1)
         for position in range(start, len(self._devices)):
@@ -135,7 +135,7 @@ class Search:
         return False
 
     def _could_be_enough(self, option: Option, missing: int, start: int) -> bool:
-        """Without this, asking for one device too many would try every subset of those that there are."""
+        """Return whether enough free devices match. Otherwise a request for one too many would try every subset."""
         for device in self._devices[start:]:
             missing -= self._is_free(option, device) and option.selects(device)
             if not missing:
@@ -167,7 +167,7 @@ class Search:
         return None if consumed is None else Pick(option, device, consumed)
 
     def _consumption(self, option: Option, device: Device, picks: Sequence[Pick]) -> dict[str, Quantity] | None:
-        """None if the device has too little left of a capacity."""
+        """Return the capacities that the option would consume, or None if the device has too little left of one."""
         if not device.is_shareable and "capacity" not in option.spec:
             return {}
         capacities = device.spec.get("capacity") or {}
@@ -182,7 +182,7 @@ class Search:
         return consumed if device.is_shareable else {}
 
     def _has_counters(self, device: Device) -> bool:
-        """Whether the counters that the device shares with others of its pool are enough for it too."""
+        """Return whether enough is left of the counters that the device shares with others of its pool."""
         pool = self._pool_of(device)
         picked = [pick.device for pick in self._picks]
         inventory = self._inventory

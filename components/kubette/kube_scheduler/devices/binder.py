@@ -162,7 +162,7 @@ class ClaimBinder:
         return await self._client.update(_CLAIMS, device_claims.reserved_for(claim, reservation.pod), "status")
 
     async def _wait_seen(self, written: k8s.ResourceClaim) -> None:
-        """The devices stay assumed until the cache shows the allocation."""
+        """Wait until the cache shows the written claim. Its devices stay assumed until then."""
 
         def is_seen() -> bool:
             cached = self._inventory.claims.get(meta.key(written))
@@ -205,7 +205,7 @@ class ClaimBinder:
             self._inventory.forget(reservation.assumed.pop())
 
     async def unreserve(self, reservation: Reservation) -> None:
-        """The pod was not bound. Its claims keep their allocation until they are in the way."""
+        """Unreserve the claims of a pod that was not bound. They keep their allocation until they are in the way."""
         removal = {"$patch": "delete", "uid": meta.uid(reservation.pod)}
         for claim in reservation.claims:
             patch = {"metadata": {"uid": meta.uid(claim)}, "status": {"reservedFor": [removal]}}

@@ -49,7 +49,7 @@ def claims_of(pod: k8s.Pod, inventory: Inventory) -> list[k8s.ResourceClaim]:
 
 
 class Demand:
-    """It holds as long as the inventory does not change."""
+    """Describes the devices that a pod needs. It is valid as long as the inventory does not change."""
 
     def __init__(self, pod: k8s.Pod, inventory: Inventory, binding_deadline: float = 0.0) -> None:
         """A claim that was allocated before `binding_deadline` must be ready for binding. Raises ClaimError."""
@@ -109,7 +109,7 @@ class Demand:
         return _CANNOT_ALLOCATE
 
     def _check_counted_resources(self, node: NodeInfo) -> Rejection | None:
-        """A node that lists an extended resource gives it by count, as it does without a device class."""
+        """Check the extended resources that the node lists. It provides them by count, as without a device class."""
         for resource in self._class_names:
             total = node.allocatable.get(resource, 0)
             wanted = self._amounts[resource]

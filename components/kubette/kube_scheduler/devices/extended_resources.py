@@ -20,7 +20,7 @@ class Plan:
 
 @dataclass(frozen=True, slots=True)
 class _Need:
-    """What one container needs of one resource. `request` is the name that a request of its own would have."""
+    """Describes one container's need for one resource. `request` is the name that its own request would have."""
 
     position: int
     container: str
@@ -34,7 +34,7 @@ def is_generated(claim: k8s.ResourceClaim) -> bool:
 
 
 def plan(pod: k8s.Pod, class_names: Mapping[str, str]) -> Plan:
-    """`class_names` has the device class of each resource that is to be claimed."""
+    """Plan the claim for a pod's extended resources. `class_names` has the device class of each resource to claim."""
     requests: list[k8s.DeviceRequest] = []
     mappings: list[k8s.ContainerExtendedResourceRequest] = []
     for resource in sorted(class_names):

@@ -73,7 +73,7 @@ class Inventory:
         self._hold(meta.uid(claim), claim)
 
     def forget(self, claim: k8s.ResourceClaim) -> None:
-        """From now on the claim holds only what the API server says."""
+        """Drop the claim's assumed allocation, so that it holds only the devices that the API server shows."""
         uid = meta.uid(claim)
         self.assumed.pop(uid, None)
         stored = self.claims.get(meta.key(claim))

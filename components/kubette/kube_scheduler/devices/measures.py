@@ -28,7 +28,7 @@ class Measures:
         )
 
     def waited(self, pod: k8s.Pod, claims: Sequence[k8s.ResourceClaim], outcome: str, seconds: float) -> None:
-        """The wait for the binding conditions of a pod's devices has ended."""
+        """Record a finished wait for the binding conditions of a pod's devices."""
         profile = pod["spec"]["schedulerName"]
         for claim in claims:
             for result in device_claims.results(claim):

@@ -55,7 +55,7 @@ def reaches(placement: Placement, node: str, labels: Mapping[str, str]) -> bool:
 
 
 def build(slices: Collection[k8s.ResourceSlice], taint_rules: Collection[k8s.DeviceTaintRule]) -> Pool:
-    """`slices` are all slices of one pool, of any generation."""
+    """Build a pool from its newest generation. `slices` are all of its slices, of any generation."""
     generation = max(one["spec"]["pool"].get("generation", 0) for one in slices)
     specs = [one["spec"] for one in sorted(slices, key=meta.name)]
     specs = [spec for spec in specs if spec["pool"].get("generation", 0) == generation]
@@ -99,7 +99,7 @@ def _counters(sets: Iterable[tuple[str, dict[str, k8s.Counter] | None]]) -> Coun
 
 
 def _is_valid(devices: list[Device], counter_sets: list[k8s.CounterSet], counters: Counters) -> bool:
-    """These mistakes span several slices, so the API server cannot find them."""
+    """Check a pool for the mistakes that span several slices, which the API server cannot find."""
     if len({device.id for device in devices}) < len(devices):
         return False
     if len({one["name"] for one in counter_sets}) < len(counter_sets):

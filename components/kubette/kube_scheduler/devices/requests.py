@@ -36,7 +36,7 @@ class Option:
     constraints: list[k8s.DeviceConstraint]
 
     def selects(self, device: Device) -> bool:
-        """Whether all selectors match the device. Raises SchedulingError."""
+        """Return whether all selectors match the device. Raises SchedulingError."""
         for selector in self.selectors:
             verdict = device.verdicts.get(selector.expression)
             if verdict is None:

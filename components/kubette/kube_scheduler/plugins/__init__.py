@@ -1,3 +1,1 @@
-"""Pure: the in-tree plugins, one file each, with upstream's names and weights (upstream:
-pkg/scheduler/framework/plugins).
-"""
+"""Pure: the in-tree plugins, one file each, with upstream's names and weights (pkg/scheduler/framework/plugins)."""

@@ -32,7 +32,7 @@ BINDING_TIMEOUT_S = 600.0
 
 @dataclass(frozen=True, slots=True)
 class Remedy:
-    """What could help a pod that fits nowhere, and upstream's words for it."""
+    """Describes an action that could help an unschedulable pod, with upstream's message for it."""
 
     message: str
     deallocate: k8s.ResourceClaim | None = None

@@ -19,7 +19,7 @@ def images_of(pod: k8s.Pod) -> list[str]:
 
 class ImageLocality(Plugin):
     def pre_score(self, pod: k8s.Pod, snapshot: Snapshot, nodes: Sequence[NodeInfo]) -> list[tuple[str, float]]:
-        """Each image with the share of nodes that have it: a rare one must not draw all pods to one node."""
+        """Return each image with the share of nodes that have it. A rare image must not draw all pods to one node."""
         return [
             (image, sum(image in node.images for node in snapshot.nodes) / len(snapshot.nodes))
             for image in images_of(pod)

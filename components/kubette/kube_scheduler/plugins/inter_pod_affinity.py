@@ -77,7 +77,7 @@ class Term:
 
 @dataclass(frozen=True, slots=True)
 class Wishes:
-    """All that one pod says about other pods."""
+    """Holds all the affinity and anti-affinity terms of one pod."""
 
     near: tuple[Term, ...]
     far: tuple[Term, ...]
@@ -140,12 +140,12 @@ class InterPodAffinity(Plugin):
         return bool(own.preferred) or not self.args.get("ignorePreferredTermsOfExistingPods")
 
     def attractions(self, theirs: Wishes) -> list[tuple[Term, int]]:
-        """How a pod that has its node draws others, or keeps them away."""
+        """Return the weighted terms with which a scheduled pod attracts or repels other pods."""
         hard_weight = self.args.get("hardPodAffinityWeight", 1)
         return [*theirs.preferred, *((term, hard_weight) for term in theirs.near if hard_weight)]
 
     def pre_score(self, pod: k8s.Pod, snapshot: Snapshot, nodes: Sequence[NodeInfo]) -> dict[Domain, int] | Skip:
-        """Weight of every topology domain: our preferences about others, and theirs about us."""
+        """Weigh each topology domain by this pod's preferences about other pods, and by theirs about this pod."""
         own = Wishes.of(pod)
         if not self.is_scored(own):
             return SKIP

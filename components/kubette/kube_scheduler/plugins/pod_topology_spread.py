@@ -78,7 +78,7 @@ class PodTopologySpread(Plugin):
         )
 
     def constraints(self, pod: k8s.Pod, snapshot: Snapshot, action: str) -> list[Constraint]:
-        """The pod's own, or else the profile's, for the pods of its services and its controller."""
+        """Return the pod's own constraints, or else the profile's for the pods of its Services and its controller."""
         own = pod["spec"].get("topologySpreadConstraints")
         given: list[k8s.TopologySpreadConstraint] = [
             each for each in own or self._defaults if (each.get("whenUnsatisfiable") or HARD) == action

@@ -12,7 +12,7 @@ DEFAULT_SHAPE = ({"utilization": 0, "score": SHAPE_SCORE_MAX}, {"utilization": 1
 
 @dataclass(frozen=True, slots=True)
 class Demand:
-    """What one claim asks of an existing volume, or of the capacity that a driver has published."""
+    """Describes what one claim requests of an existing volume, or of the capacity that a driver has published."""
 
     class_name: str
     requested_bytes: int
@@ -20,7 +20,7 @@ class Demand:
 
 
 def compute_score(demands: Sequence[Demand], shape: Sequence[dict[str, int]], *, shares_capacity: bool) -> int:
-    """The mean score of the storage classes.
+    """Return the mean score of the storage classes.
 
     Existing volumes add up. With `shares_capacity`, the claims of one class are provisioned from the same capacity.
     """

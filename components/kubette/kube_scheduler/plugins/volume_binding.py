@@ -34,7 +34,7 @@ class Wanted:
 
 @dataclass(frozen=True, slots=True)
 class Choice:
-    """For one node: which volume each waiting claim gets, and the claims a provisioner is to make one for."""
+    """Says which volume each waiting claim gets on one node, and which claims need a volume to be provisioned."""
 
     reserve: tuple[tuple[k8s.PersistentVolumeClaim, k8s.PersistentVolume], ...] = ()
     provision: tuple[k8s.PersistentVolumeClaim, ...] = ()
@@ -165,7 +165,7 @@ def choice(state: Wanted, node: NodeInfo) -> Choice | None:
 
 
 def has_capacity(claim: k8s.PersistentVolumeClaim, storage: Storage, node: NodeInfo) -> bool:
-    """Whether the claim's driver has room for it on this node. Most drivers publish no capacity, and always have."""
+    """Return whether the claim's driver has room on this node. Most drivers publish no capacity, and always pass."""
     return not _publishes_capacity(claim, storage) or _room_for(claim, storage, node) is not None
 
 
@@ -191,7 +191,7 @@ def _room_for(claim: k8s.PersistentVolumeClaim, storage: Storage, node: NodeInfo
 
 
 def can_provision(storage_class: k8s.StorageClass | None, node: NodeInfo) -> bool:
-    """Whether the class has a provisioner, and lets it make volumes for this node."""
+    """Return whether the class has a provisioner, and lets it make volumes for this node."""
     if storage_class is None or (storage_class.get("provisioner") or "") in ("", volumes.NO_PROVISIONER):
         return False
     terms = [term.get("matchLabelExpressions") or () for term in storage_class.get("allowedTopologies") or ()]

@@ -16,7 +16,7 @@ IN_USE = (
 
 class VolumeRestrictions(Plugin):
     def pre_filter(self, pod: k8s.Pod, snapshot: Snapshot) -> bool | Skip:
-        """Whether a claim of the pod's is taken. No reason to refuse the pod at once: preemption may free it."""
+        """Return whether a claim of the pod is taken. That is no rejection yet, since preemption may free it."""
         namespace = meta.namespace(pod)
         alone = set()
         for name in volumes.claims_of(pod):

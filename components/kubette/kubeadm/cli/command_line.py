@@ -1,4 +1,4 @@
-"""What kubeadm's commands share: their output, the flags that many have, and the loop that runs them."""
+"""Provides the output, the common flags and the main loop that kubeadm's commands share."""
 
 import asyncio
 import datetime

@@ -1,1 +1,1 @@
-"""What kubeadm asks of the machine that it runs on."""
+"""Gives kubeadm access to the machine that it runs on."""

@@ -1,4 +1,4 @@
-"""What the phases of one run share."""
+"""Holds the state that the phases of one run share."""
 
 from collections.abc import Awaitable, Callable, Mapping
 from dataclasses import dataclass, field

@@ -58,7 +58,7 @@ def root() -> list[tuple[str, str]]:
 
 
 def _connection_failure(path: Path) -> str:
-    """A runtime that was killed leaves its socket behind, so only a connection shows that it runs."""
+    """Connect to the runtime and return the error, if any. Its socket proves nothing, as a killed runtime leaves it."""
     with socket.socket(socket.AF_UNIX) as probe:
         probe.settimeout(_CONNECT_TIMEOUT_S)
         try:

@@ -32,7 +32,7 @@ _KUBELET_CERTIFICATE = Path("/var/lib/kubelet/pki/kubelet-client-current.pem")
 
 @dataclass(frozen=True, slots=True)
 class Options:
-    """What the command line asks for."""
+    """Holds the command-line options of an upgrade."""
 
     allowed: Allowed = field(default_factory=Allowed)
     force: bool = False
@@ -149,7 +149,7 @@ async def _node_preflight(upgrade: Upgrade, _: Sequence[str]) -> None:
 
 
 def _check_not_replaced() -> None:
-    """A foreign program runs whatever the image's tag is, so an upgrade would only seem to succeed."""
+    """Refuse to upgrade a foreign program. It ignores the image's tag, so the upgrade would only seem to succeed."""
     for component in foreign_program.CONTROL_PLANE:
         if program := replacement.find(component):
             raise PhaseError(

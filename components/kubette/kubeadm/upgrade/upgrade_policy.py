@@ -11,7 +11,7 @@ MINORS_AT_ONCE = 1
 
 @dataclass(frozen=True, slots=True)
 class Allowed:
-    """What --allow-…-upgrades permit."""
+    """Says which unstable releases the --allow-…-upgrades flags permit."""
 
     experimental: bool = False
     candidates: bool = False

@@ -130,11 +130,11 @@ class Config:
 
     @property
     def eviction_hard(self) -> dict[str, str]:
-        """The room that the node keeps free: it is not for pods."""
+        """Return the hard eviction thresholds. The node keeps these amounts free, so pods cannot use them."""
         return {one.signal: one.limit for one in self.evictions if one.grace_s is None}
 
     def pods_max(self, processors: int) -> int:
-        """How many pods the node takes."""
+        """Return how many pods the node takes."""
         return min(self.max_pods, processors * self.pods_per_core) if self.pods_per_core else self.max_pods
 
 
@@ -173,7 +173,7 @@ class Options(CredentialProviderOptions):
 
 
 def flag_set(release: tuple[int, int]) -> flags.FlagSet:
-    """The flags of the release."""
+    """Return the flags of the release."""
     known = option.flag_set(Options, "kubelet", 'The kubelet is the primary "node agent" that runs on each node.')
     for path, one in config_fields.flags_of(release[1]):
         _add_field_flag(known, one.flag, one.kind, f"Sets {'.'.join(path)} of the configuration file.")
@@ -198,7 +198,7 @@ _SET_IN_FILE = (
 
 
 def _add_field_flag(known: flags.FlagSet, name: str, kind: Any, text: str) -> None:
-    """A flag in the form that fits its field."""
+    """Add a flag whose type matches its configuration field."""
     if name == "feature-gates":
         feature_gates.add_flag(known, version.git_version())
         known.flags[name].notices = None  # `load` reports them together with the gates of the file.
@@ -225,7 +225,7 @@ def _add_field_flag(known: flags.FlagSet, name: str, kind: Any, text: str) -> No
 
 
 def _parse_headers(text: str) -> dict[str, list[str]]:
-    """`a:hello,b:again,b:beautiful`."""
+    """Parse HTTP headers in the form `a:hello,b:again,b:beautiful`."""
     headers: dict[str, list[str]] = {}
     for pair in filter(None, text.split(",")):
         name, colon, value = pair.partition(":")
@@ -258,7 +258,7 @@ def _tolerated_gates(gates: Mapping[str, bool]) -> dict[str, str]:
 
 
 def load(options: Options) -> Config:
-    """Flags over drop-in files over the file over defaults. Raises StartupError in upstream's words."""
+    """Merge the defaults, the file, its drop-ins and the flags, in that order. Raises StartupError as upstream does."""
     hostname = (options.hostname_override or socket.gethostname()).strip().lower()
     if not hostname:
         raise StartupError("empty hostname is invalid")
@@ -296,7 +296,7 @@ def load(options: Options) -> Config:
 
 
 def _documents(options: Options) -> Object:
-    """The file and its drop-ins, decoded and merged."""
+    """Decode and merge the configuration file and its drop-ins."""
     document = _read(options.config, "kubelet config file") if options.config else {}
     if options.config_dir:
         for path in sorted(Path(options.config_dir).rglob("*.conf")):
@@ -330,7 +330,7 @@ def _read(path: str, what: str) -> Object:
 
 
 def _with_flags(document: Object, options: Options) -> Object:
-    """The document with the fields whose flags were given."""
+    """Return the document with its fields overridden by the flags that were given."""
     for path, one in config_fields.flags_of(version.major_minor()[1]):
         if one.flag not in options.changed:
             continue
@@ -472,9 +472,7 @@ _NONZERO = {
 
 
 def effective(config: Config) -> Object:
-    """The configuration as /configz shows it: the document, with the values in force where it leaves a field to its
-    default.
-    """
+    """Return the configuration as /configz shows it, with the effective values of the defaulted fields."""
     document = {name: value for name, value in config.raw.items() if name not in ("apiVersion", "kind")}
     for attribute, name in _DURATIONS.items():
         document[name] = flags.format_duration(getattr(config, attribute))
@@ -490,7 +488,7 @@ def effective(config: Config) -> Object:
 
 
 def _evictions(document: Object) -> tuple[eviction.Threshold, ...]:
-    """The thresholds. A table of hard ones takes the place of the defaults, unless they are to be merged."""
+    """Return the eviction thresholds. `evictionHard` replaces the defaults, unless they are to be merged."""
     hard = document.get("evictionHard") or {}
     is_default = not hard
     if is_default or document.get("mergeDefaultEvictionSettings"):
@@ -503,7 +501,7 @@ def _evictions(document: Object) -> tuple[eviction.Threshold, ...]:
 
 
 def _apply_reservations(config: Config, document: Object) -> None:
-    """What the system and Kubernetes' own processes keep for themselves. Raises ValueError."""
+    """Set the resources that are reserved for the system and for Kubernetes' own processes. Raises ValueError."""
     for table in (document.get("kubeReserved") or {}, document.get("systemReserved") or {}):
         for name, amount in table.items():
             if name not in RESERVABLE:
@@ -525,7 +523,7 @@ def _apply_reservations(config: Config, document: Object) -> None:
 
 
 def _processors(text: str) -> set[int]:
-    """`0-3,7`. Raises ValueError."""
+    """Parse a list of CPUs such as `0-3,7`. Raises ValueError."""
     found: set[int] = set()
     for part in text.split(","):
         first, dash, last = part.strip().partition("-")
@@ -536,7 +534,7 @@ def _processors(text: str) -> set[int]:
 
 
 def _shutdown_periods(document: Object) -> tuple[tuple[int, int], ...]:
-    """How long pods have when the machine shuts down, by priority: those of the highest go last."""
+    """Return the grace periods of a node shutdown by pod priority. The pods of the highest priority stop last."""
     if by_priority := document.get("shutdownGracePeriodByPodPriority"):
         return tuple(
             sorted(
@@ -549,7 +547,7 @@ def _shutdown_periods(document: Object) -> tuple[tuple[int, int], ...]:
 
 
 def _apply_own_flags(config: Config, options: Options) -> None:
-    """The flags that no file has."""
+    """Apply the flags that have no field in the configuration file."""
     config.kubeconfig = options.kubeconfig
     config.bootstrap_kubeconfig = options.bootstrap_kubeconfig
     config.credential_provider_config = options.image_credential_provider_config

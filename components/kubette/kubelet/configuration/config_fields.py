@@ -276,9 +276,9 @@ def _shapes(fields: Mapping[str, Field], minor: int) -> dict[str, object]:
 
 
 def without_effect(document: Mapping[str, object]) -> dict[str, str]:
-    """Path -> why, of the fields that ask for something that does not exist here.
+    """Map the path of each field that has no effect on this node to the reason.
 
-    What is nothing, or upstream's default, asks for nothing.
+    A field that is empty or has upstream's default is not listed.
     """
     return {
         path: field.idle
@@ -288,7 +288,7 @@ def without_effect(document: Mapping[str, object]) -> dict[str, str]:
 
 
 def refusals(document: Mapping[str, object]) -> dict[str, str]:
-    """Path -> why, of the fields that ask for a behaviour that this kubelet lacks."""
+    """Map the path of each field that asks for an unsupported behaviour to the reason for refusing it."""
     return {
         path: field.refused
         for path, field, value in _leaves(document, FIELDS, "")
@@ -316,7 +316,7 @@ def _leaves(document: Mapping[str, Any], fields: Mapping[str, Field], prefix: st
 
 
 def flags_of(minor: int) -> Iterator[tuple[tuple[str, ...], Field]]:
-    """The fields that a flag sets too, each with its path."""
+    """Yield the path and the definition of each field that a flag can also set."""
     yield from _with_flags(FIELDS, (), minor)
 
 

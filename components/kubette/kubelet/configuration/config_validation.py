@@ -46,7 +46,7 @@ _NOT_NEGATIVE = (
 
 
 def problems(document: Mapping[str, Any], features: FeatureGates) -> list[str]:
-    """What is wrong with a decoded configuration; empty when nothing is."""
+    """Return the validation errors of a decoded configuration, or an empty list if it is valid."""
     found = [
         *_numbers(document),
         *_images(document),

@@ -25,17 +25,17 @@ class KeyedBackoff:
         self._entries: dict[str, _Entry] = {}
 
     def delay_s(self, key: str) -> float:
-        """The present delay of the key, 0 if it has none."""
+        """Return the current delay of the key, or 0 if it has none."""
         entry = self._entries.get(key)
         return entry.delay_s if entry else 0.0
 
     def updated_at(self, key: str) -> float:
-        """When the last failure was counted, 0 if none was."""
+        """Return when the last failure was counted, 0 if none was."""
         entry = self._entries.get(key)
         return entry.updated_at if entry else 0.0
 
     def _is_over(self, entry: _Entry, now: float) -> bool:
-        """Nothing has failed for so long that it begins anew (upstream collects such entries)."""
+        """Return whether the last failure is so old that the back-off resets. Upstream collects such entries."""
         return now - entry.updated_at > 2 * self._max_s
 
     def next(self, key: str, now: float) -> None:
@@ -48,14 +48,14 @@ class KeyedBackoff:
             entry.updated_at = now
 
     def remaining_s(self, key: str, event_at: float, now: float) -> float:
-        """How long to wait still, counted from the failure; 0 when one may go on."""
+        """Return the remaining delay, counted from the failure, or 0 if the caller may proceed."""
         entry = self._entries.get(key)
         if entry is None or self._is_over(entry, now):
             return 0.0
         return max(0.0, event_at + entry.delay_s - now)
 
     def remaining_since_update_s(self, key: str, now: float) -> float:
-        """Likewise, counted from the last `next` (image pulls)."""
+        """Return the remaining delay, counted from the last call of `next`. Image pulls use this."""
         entry = self._entries.get(key)
         return self.remaining_s(key, entry.updated_at, now) if entry else 0.0
 
@@ -73,14 +73,14 @@ class KeyedBackoff:
 def restart_delay_s(
     backoff: KeyedBackoff, key: str, attempts: Sequence[Container], now: float, lead_s: float = 0.0
 ) -> float:
-    """How long a container has to wait still; 0 when it may start, which is counted. `attempts` are as the sync found
-    them, newest first.
+    """Return how long a container must still wait. A result of 0 lets it start, and advances the back-off.
 
-    What counts is the last end known then. A container that was killed a moment ago for a failed probe still runs in
-    `attempts`: it waits for the end before its own, so that one that fails its probes backs off like one that crashes.
+    `attempts` are as the sync found them, newest first, and the delay counts from the last exit among them. A container
+    that was just killed for a failed probe still runs in `attempts`. Its delay counts from the previous exit, so a
+    container that fails its probes backs off like one that crashes.
 
-    A runtime that is not ours stamps by the host's clock, up to `lead_s` behind: that shows in an attempt that seems
-    older than the leave to start it.
+    A third-party runtime takes its timestamps from the host's clock, which is up to `lead_s` behind. An attempt then
+    seems older than the permission to start it.
     """
     ended = next((c for c in attempts if c.state is ContainerState.EXITED), None)
     if ended is None:

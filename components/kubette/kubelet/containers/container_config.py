@@ -95,7 +95,7 @@ def pod_log_directory(pod: k8s.Pod, root: str) -> str:
 
 
 def cgroup_parent(pod: k8s.Pod, driver: str, root: str = "") -> str:
-    """`/kubepods/burstable/pod<uid>` or systemd's slice of the same meaning."""
+    """Return the pod's cgroup, such as `/kubepods/burstable/pod<uid>`, or the equivalent systemd slice."""
     return pod_cgroup(pod_spec.uid(pod), qos.qos_class(pod), driver, root) if driver else ""
 
 
@@ -107,7 +107,7 @@ def pod_cgroup(uid: str, qos_class: str, driver: str, root: str) -> str:
 
 
 def sandbox_config(pod: k8s.Pod, attempt: int, dns: network_files.Dns, node: NodeFacts) -> api_pb2.PodSandboxConfig:
-    """The sandbox of one attempt. Raises ValueError for a name that no kernel takes."""
+    """Build the sandbox configuration for one attempt. Raises ValueError for a hostname that the kernel refuses."""
     spec = pod["spec"]
     hostname = network_files.kernel_hostname(pod, node.cluster_domain)
     config = api_pb2.PodSandboxConfig(
@@ -205,7 +205,7 @@ def _profile(profile: k8s.SeccompProfile | k8s.AppArmorProfile | None, directory
 
 
 def effective_security_context(pod: k8s.Pod, container: k8s.Container) -> k8s.SecurityContext:
-    """The container's security context over the pod's."""
+    """Return the container's security context, merged over the pod's."""
     shared = (
         "runAsUser",
         "runAsGroup",
@@ -221,7 +221,7 @@ def effective_security_context(pod: k8s.Pod, container: k8s.Container) -> k8s.Se
 
 
 def without_effect(pod: k8s.Pod, container: k8s.Container) -> list[str]:
-    """The parts of the security context that ask for a confinement which a node may run the container without."""
+    """Return the security context's fields that ask for a confinement which a node might not enforce."""
     context = effective_security_context(pod, container)
     asked = ["seccompProfile"] if get_in(context, "seccompProfile", "type") == "RuntimeDefault" else []
     return [*asked, *(["seLinuxOptions"] if context.get("seLinuxOptions") else [])]
@@ -327,7 +327,7 @@ def restore_container(container: Container) -> k8s.Container:
 
 
 def linux_resources(pod: k8s.Pod, container: k8s.Container, node: NodeFacts) -> api_pb2.LinuxContainerResources:
-    """CPU shares from requests, quota and memory limit from limits."""
+    """Compute the CPU shares from the requests, and the CPU quota and the memory limit from the limits."""
     resources = container.get("resources") or {}
     # A container without a limit of its own may use all that the pod may.
     requests = resources.get("requests") or {}

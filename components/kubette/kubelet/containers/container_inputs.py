@@ -44,7 +44,7 @@ class ContainerInputs:
         self.volume_paths: dict[str, dict[str, Path]] = {}
 
     def dns_of(self, pod: k8s.Pod) -> network_files.Dns:
-        """The resolver configuration of the pod; a missing cluster DNS is warned about."""
+        """Return the pod's resolver configuration, and warn if the cluster DNS is missing."""
         try:
             node = (
                 network_files.parse_resolv_conf(Path(self._config.resolv_conf).read_text())
@@ -61,7 +61,7 @@ class ContainerInputs:
         return dns
 
     async def environment_of(self, pod: k8s.Pod, container: k8s.Container, ips: tuple[str, ...]) -> dict[str, str]:
-        """The variables. Raises InvalidEnvironment, StartError."""
+        """Return the container's environment variables. Raises InvalidEnvironment and StartError."""
         services: dict[str, str] = {}
         if self._services is not None:
             # A static pod may be the API server, so it takes the services that are known.
@@ -82,7 +82,7 @@ class ContainerInputs:
         )
 
     def _env_file(self, uid: str, volume: str, path: str) -> dict[str, str] | None:
-        """The variables in a file of one of the pod's volumes; None if there is none. Raises InvalidEnvironment."""
+        """Read the variables from a file in a pod's volume, or return None without one. Raises InvalidEnvironment."""
         root = self.volume_paths.get(uid, {}).get(volume)
         if root is None:
             raise environment.InvalidEnvironment(f'cannot find the volume "{volume}" referenced by FileKeyRef')
@@ -109,7 +109,7 @@ class ContainerInputs:
             ) from None
 
     def _with_addresses(self, pod: k8s.Pod, ips: tuple[str, ...]) -> k8s.Pod:
-        """The pod with the addresses of its new sandbox, for the downward API."""
+        """Return the pod with the addresses of its new sandbox, for the downward API."""
         host_ips = self._node.addresses
         shown = host_ips if pod_spec.host_network(pod) else ips
         status: k8s.PodStatus = {
@@ -124,7 +124,7 @@ class ContainerInputs:
     async def mounts_of(
         self, pod: k8s.Pod, container: k8s.Container, ips: tuple[str, ...], variables: dict[str, str], attempt: int
     ) -> list[BindMount]:
-        """The mounts. Raises OSError, InvalidEnvironment and StartError."""
+        """Return the container's bind mounts. Raises OSError, InvalidEnvironment and StartError."""
         uid = pod_spec.uid(pod)
         paths = self.volume_paths.get(uid, {})
         read_only = {volume["name"] for volume in pod["spec"].get("volumes") or () if persistent.is_read_only(volume)}
@@ -201,10 +201,10 @@ def _absolute(path: str) -> str:
 
 
 def sub_path_of(volume: Path, sub_path: str) -> str:
-    """A path inside the volume, made if it does not exist; it may not lead out of it. Raises StartError.
+    """Return a path inside the volume, and create it if needed. It must not lead out of the volume. Raises StartError.
 
-    A container that runs may put a link there before this one starts: the path is marked, so that the runtime follows
-    none.
+    A running container could put a symlink there before this one starts. The path is therefore marked, so that the
+    runtime follows no symlinks.
     """
     if sub_path.startswith("/") or ".." in sub_path.split("/"):
         raise StartError("CreateContainerConfigError", f"subPath must not be absolute or contain '..': {sub_path}")

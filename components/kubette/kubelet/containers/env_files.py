@@ -14,7 +14,7 @@ class EnvFileError(ValueError):
 
 
 def parse(text: str) -> dict[str, str]:
-    """Name -> value; the last one counts. Raises EnvFileError."""
+    """Parse an env file into its variables. The last value of a name wins. Raises EnvFileError."""
     found: dict[str, str] = {}
     text = text.replace("\r\n", "\n")
     at = 0

@@ -22,7 +22,7 @@ def already_present(release: Release, image: str) -> str:
 
 
 def pulled(release: Release, image: str, pulling_s: float, waiting_s: float, size: int) -> str:
-    """`pulling_s` the pull itself, `waiting_s` with the time it waited for its turn."""
+    """Return the Pulled event's message. `pulling_s` is the pull's duration, and `waiting_s` includes the queueing."""
     if release < (1, 27):
         return f'Successfully pulled image "{image}" in {format_duration(pulling_s)}'
     text = f'Successfully pulled image "{image}" in {_rounded(pulling_s)} ({_rounded(waiting_s)} including waiting)'
@@ -55,5 +55,5 @@ def restart_back_off(container: str, pod: str) -> str:
 
 
 def crash_loop(delay_s: float, container: str, pod: str) -> str:
-    """The message of the CrashLoopBackOff waiting state."""
+    """Return the message of the CrashLoopBackOff waiting state."""
     return f"back-off {format_duration(delay_s)} restarting failed container={container} pod={pod}"

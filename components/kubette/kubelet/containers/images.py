@@ -62,7 +62,7 @@ class ImageManager:
         self._turn = asyncio.Semaphore(pulls_max or PULLS_UNLIMITED)
 
     async def ensure(self, pod: k8s.Pod, container: k8s.Container, sandbox: api_pb2.PodSandboxConfig) -> ImageInfo:
-        """The image, pulled if its policy asks for it. Raises StartError."""
+        """Return the container's image, and pull it first if the pull policy requires that. Raises StartError."""
         wanted = container["image"]
         name = container["name"]
         try:
@@ -158,7 +158,7 @@ class ImageManager:
 
 
 async def _must_give_way(image: api_pb2.Image, wanted: str, policy: str) -> bool:
-    """A stand-in counts as present only while the real image cannot be had."""
+    """Return whether the image is a stand-in to replace. It counts only while the real image is unavailable."""
     if services.STAND_IN not in image.spec.annotations:
         return False
     return not await store_client.why_stand_in(None if policy == "Never" else reference.parse(with_tag(wanted)))
@@ -170,12 +170,12 @@ def _info(image: api_pb2.Image, ref: str) -> ImageInfo:
 
 
 def with_tag(image: str) -> str:
-    """`nginx` is `nginx:latest`; a short name stays short."""
+    """Add the default tag, so that `nginx` becomes `nginx:latest`. A short name stays short."""
     return image if "@" in image or ":" in image.rsplit("/", 1)[-1] else f"{image}:latest"
 
 
 def _with_origin(text: str, image: api_pb2.Image | None) -> str:
-    """Upstream's text, and behind it what kubette's runtime says of where the image is from."""
+    """Append the image's origin, as kubette's runtime reports it, to upstream's message."""
     origin = "" if image is None else image.spec.annotations.get(services.PROVIDED_BY, "")
     return f"{text.removesuffix('.')}. {origin[0].upper()}{origin[1:]}." if origin else text
 

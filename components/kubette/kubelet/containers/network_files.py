@@ -27,7 +27,7 @@ class Dns:
 
 
 def hostname_and_domain(pod: k8s.Pod, cluster_domain: str) -> tuple[str, str]:
-    """The pod's hostname and, with a subdomain, its domain."""
+    """Return the pod's hostname and, with a subdomain, its domain."""
     spec = pod["spec"]
     if spec.get("hostnameOverride"):
         return str(spec["hostnameOverride"])[:HOSTNAME_MAX].rstrip("-."), ""
@@ -51,7 +51,7 @@ def kernel_hostname(pod: k8s.Pod, cluster_domain: str) -> str:
 
 
 def hosts_file(pod: k8s.Pod, ips: tuple[str, ...], hostname: str, domain: str, node_hosts: str) -> str:
-    """The content of /etc/hosts."""
+    """Return the content of /etc/hosts."""
     if pod_spec.host_network(pod):
         text = MANAGED_HOSTS_HEADER_HOST_NETWORK + node_hosts
     else:
@@ -68,7 +68,7 @@ def hosts_file(pod: k8s.Pod, ips: tuple[str, ...], hostname: str, domain: str, n
 
 
 def parse_resolv_conf(text: str) -> Dns:
-    """The node's own resolver configuration; the last `search` line counts, and `options` lines add up."""
+    """Parse the node's resolver configuration. The last `search` line wins, and `options` lines add up."""
     servers: list[str] = []
     searches: list[str] = []
     options: dict[str, str] = {}
@@ -86,7 +86,7 @@ def parse_resolv_conf(text: str) -> Dns:
 
 
 def pod_dns(pod: k8s.Pod, node: Dns, cluster_dns: tuple[str, ...], cluster_domain: str) -> tuple[Dns, str]:
-    """The pod's DNS, and a warning (event MissingClusterDNS) when its policy could not be honoured."""
+    """Return the pod's DNS, and a warning (event MissingClusterDNS) when its policy could not be honoured."""
     policy = pod["spec"].get("dnsPolicy") or "ClusterFirst"
     warning = ""
     if policy == "ClusterFirst" and pod_spec.host_network(pod):

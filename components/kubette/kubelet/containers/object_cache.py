@@ -54,7 +54,7 @@ class ObjectCache:
         return informer.get(f"{namespace}/{name}")
 
     async def of_pod(self, pod: k8s.Pod, kind: str, name: str) -> k8s.ConfigMap | k8s.Secret | None:
-        """`get` in the pod's namespace."""
+        """Return a ConfigMap or Secret from the pod's namespace, as `get` does."""
         metadata = pod["metadata"]
         return await self.get(metadata["uid"], kind, metadata.get("namespace") or "default", name)
 
@@ -63,7 +63,7 @@ class ObjectCache:
             self._changed(uid)
 
     def release(self, uid: str) -> None:
-        """The pod is gone; what no other pod uses is no longer followed."""
+        """Forget a removed pod, and stop watching the objects that no other pod uses."""
         for key in list(self._users):
             self._users[key].discard(uid)
             if not self._users[key]:

@@ -117,7 +117,7 @@ class PodGroups:
 
 
 def _may_outgrow_limits(pod: k8s.Pod) -> bool:
-    """Whether the runtime may raise a container's memory limit for a stand-in, so that the sum would be too low."""
+    """Return whether the runtime may raise a container's memory limit for a stand-in, making the sum too low."""
     if "memory" in (get_in(pod["spec"], "resources", "limits") or {}):
         return False
     for container in [*pod_spec.init_containers(pod), *pod_spec.containers(pod)]:
@@ -128,5 +128,5 @@ def _may_outgrow_limits(pod: k8s.Pod) -> bool:
 
 
 def _wider(one: int, other: int) -> int:
-    """The higher of two limits, where 0 is no limit."""
+    """Return the higher of two limits, where 0 means no limit."""
     return max(one, other) if one and other else 0

@@ -20,7 +20,7 @@ class PodResizer:
         self._allocations = allocations
 
     def changes(self, pod: k8s.Pod, runtime: PodRuntime) -> list[resize.Change] | None:
-        """The running containers that need other resources, or None if no resize is under way."""
+        """Return the running containers that need other resources, or None if no resize is under way."""
         allocation = self._allocations.get(pod_spec.uid(pod))
         if allocation is None or allocation.progress is None:
             return None

@@ -104,7 +104,7 @@ class PodRunner:
         self._told: dict[str, set[shortfalls.Shortfall]] = {}  # by uid
 
     def forget(self, uid: str) -> None:
-        """The pod is gone."""
+        """Drop the state that was kept for a removed pod."""
         self.waiting.pop(uid, None)
         self._told.pop(uid, None)
         self._backoff.forget(f"{uid}/")
@@ -396,7 +396,7 @@ class PodRunner:
             )
 
     def _link_log(self, pod: k8s.Pod, name: str, container_id: str, log_path: str) -> None:
-        """/var/log/containers/<pod>_<namespace>_<container>-<id>.log, where log collectors look."""
+        """Create the symlink /var/log/containers/<pod>_<namespace>_<container>-<id>.log, which log collectors read."""
         directory = Path(self.node.pod_logs_dir).parent / "containers"
         link = directory / f"{pod_spec.name(pod)}_{pod_spec.namespace(pod)}_{name}-{container_id}.log"
         try:
@@ -438,7 +438,7 @@ class PodRunner:
                 await self._ignore_missing(self._cri.remove_sandbox(sandbox.id), "Failed to remove sandbox")
 
     async def remove_container(self, container: Container) -> None:
-        """The container, its log and the link to it."""
+        """Remove the container, its logs and the symlink to its log."""
         await self._ignore_missing(self._cri.remove_container(container.id), "Failed to remove container")
         if container.log_path:
             live = Path(container.log_path)
@@ -479,7 +479,7 @@ class PodRunner:
 
 
 def attempts_in_logs(log_directory: str, container: str) -> int:
-    """The restart count to go on with when the runtime forgot the container but its logs are there."""
+    """Derive the restart count from the log files, for a container that the runtime has forgotten."""
     try:
         names = os.listdir(f"{log_directory}/{container}")
     except OSError:

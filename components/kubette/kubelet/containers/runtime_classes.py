@@ -18,7 +18,7 @@ class RuntimeClasses:
         self._client = client
 
     async def handler_of(self, pod: k8s.Pod) -> str:
-        """The handler; empty for the runtime's own. Raises RuntimeClassError."""
+        """Return the pod's runtime handler, or an empty string for the default. Raises RuntimeClassError."""
         name = pod["spec"].get("runtimeClassName")
         if not name or self._client is None:
             return ""

@@ -1,4 +1,4 @@
-"""Where a container gets less than its pod asks for, and runs all the same. Each becomes one Warning event."""
+"""Finds the cases in which a container runs with less than its pod asks for. Each becomes one Warning event."""
 
 from collections.abc import Iterator
 from dataclasses import dataclass
@@ -25,7 +25,7 @@ def of_image(image: str, stand_in: str) -> Iterator[Shortfall]:
 
 
 def _mounts_disk(pod: k8s.Pod, container: k8s.Container) -> bool:
-    """Whether the container mounts a volume that is neither in memory nor an image."""
+    """Return whether the container mounts a volume that is neither in memory nor an image."""
     mounted = {mount["name"] for mount in container.get("volumeMounts") or ()}
     for volume in pod["spec"].get("volumes") or ():
         in_memory = get_in(volume, "emptyDir", "medium") == "Memory"

@@ -28,7 +28,7 @@ _CACHE_SIZE = 1024
 
 @dataclass(frozen=True, slots=True)
 class _Account:
-    """What a plugin is told about a pod's service account. `cache_key` keeps the accounts' credentials apart."""
+    """Describes a pod's service account to a plugin. `cache_key` keeps the accounts' credentials apart."""
 
     token: str = field(default="", repr=False)
     annotations: Mapping[str, str] = field(default_factory=dict)

@@ -113,7 +113,7 @@ class CriClient:
         return answer
 
     async def status(self) -> dict[str, tuple[bool, str, str]]:
-        """Condition type -> (status, reason, message). `abilities` is what the runtime can do besides."""
+        """Return (status, reason, message) by condition type, and store the runtime's features in `abilities`."""
         answer = await self._call(self._runtime.Status, api_pb2.StatusRequest(verbose=True), 10)
         handlers = tuple(
             (handler.name, handler.features.recursive_read_only_mounts, handler.features.user_namespaces)
@@ -134,7 +134,7 @@ class CriClient:
         return {c.type: (c.status, c.reason, c.message) for c in answer.status.conditions}
 
     async def cgroup_driver(self) -> str:
-        """The cgroup driver (`systemd`, `cgroupfs`) or nothing when the runtime does not say one."""
+        """Return the cgroup driver (`systemd` or `cgroupfs`), or an empty string if the runtime reports none."""
         try:
             answer = await self._call(self._runtime.RuntimeConfig, api_pb2.RuntimeConfigRequest(), 10)
         except CriError as error:
@@ -152,7 +152,7 @@ class CriClient:
         )
 
     async def events(self) -> AsyncIterator[api_pb2.ContainerEventResponse]:
-        """The stream of container events; ends or raises when the runtime goes."""
+        """Yield the container events. The stream ends or raises when the runtime stops."""
         try:
             async for event in self._runtime.GetContainerEvents(api_pb2.GetEventsRequest()):
                 yield event
@@ -254,7 +254,7 @@ class CriClient:
         return PodRuntime(uid, name, namespace, tuple(found_sandboxes), tuple(found_containers))
 
     async def _or_gone(self, call: Callable[..., Awaitable[_Result]], *args: object) -> _Result | None:
-        """The call is made in here, because a task that is cancelled before its start would never await it."""
+        """Return None on NotFound. The call is made here, as a task cancelled before its start would never await it."""
         try:
             return await call(*args)
         except CriError as error:
@@ -265,7 +265,7 @@ class CriClient:
     # Streaming and exec
 
     async def exec_sync(self, container_id: str, command: list[str], timeout_s: float) -> tuple[int, bytes]:
-        """Exit code and output. A command that takes longer is killed by the runtime and raises DeadlineExceeded."""
+        """Return a command's exit code and output. On a timeout the runtime kills it, which raises DeadlineExceeded."""
         request = api_pb2.ExecSyncRequest(container_id=container_id, cmd=command, timeout=max(1, int(timeout_s)))
         answer = await self._call(self._runtime.ExecSync, request, timeout_s + 10)
         return int(answer.exit_code), bytes(answer.stdout) + bytes(answer.stderr)
@@ -292,7 +292,7 @@ class CriClient:
         return list((await self._call(self._runtime.ListContainerStats, api_pb2.ListContainerStatsRequest())).stats)
 
     async def sandbox_stats(self) -> list[api_pb2.PodSandboxStats]:
-        """Network figures by pod; a runtime that has none answers nothing."""
+        """Return the network statistics of each pod, or an empty list if the runtime has none."""
         try:
             return list(
                 (await self._call(self._runtime.ListPodSandboxStats, api_pb2.ListPodSandboxStatsRequest())).stats
@@ -382,7 +382,7 @@ def _container(status: api_pb2.ContainerStatus, sandbox_id: str) -> Container:
 
 
 def _signal_name(number: int) -> str:
-    """`SIGTERM`, `SIGRTMIN+3`, or nothing when the runtime says none."""
+    """Return a name such as `SIGTERM` or `SIGRTMIN+3`, or an empty string if the runtime names no signal."""
     name = api_pb2.Signal.Name(number).removeprefix("SIGNAL_")
     return "" if name == "RUNTIME_DEFAULT" else name.replace("PLUS", "+").replace("MINUS", "-")
 

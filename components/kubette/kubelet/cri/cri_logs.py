@@ -16,7 +16,7 @@ class Line:
 
     @property
     def seconds(self) -> float:
-        """0 where the time is spoilt, as in a line that a power cut has torn."""
+        """Return the line's Unix time, or 0 if the timestamp is damaged, for example by a power cut."""
         try:
             return timestamps.parse_time(self.timestamp.decode())
         except ValueError:
@@ -24,7 +24,7 @@ class Line:
 
 
 def parse(raw: bytes) -> Line | None:
-    """One line without its newline; None if it is none of ours."""
+    """Parse one log line without its newline. Return None if it is not in the CRI log format."""
     parts = raw.split(b" ", 3)
     if len(parts) < 3 or parts[1] not in (b"stdout", b"stderr"):
         return None

@@ -39,7 +39,7 @@ class Pleg:
         self._has_events = True  # until the runtime says that it knows none (containerd before 1.7)
 
     def healthy(self) -> str:
-        """Empty, or why the node is not ready, in upstream's words."""
+        """Return why the node is not ready, in upstream's words, or an empty string if the PLEG is healthy."""
         if self._relisted_at is None:
             return "pleg has yet to be successful"
         elapsed = self._clock.monotonic() - self._relisted_at

@@ -70,7 +70,7 @@ class Sandbox:
 
 @dataclass(frozen=True, slots=True)
 class PodRuntime:
-    """All that the runtime has of one pod, newest first."""
+    """Holds the runtime's sandboxes and containers of one pod, newest first."""
 
     uid: str
     name: str = ""
@@ -79,14 +79,14 @@ class PodRuntime:
     containers: tuple[Container, ...] = ()
 
     def latest(self, container_name: str) -> Container | None:
-        """The newest container of that name."""
+        """Return the newest container of that name."""
         return next((c for c in self.containers if c.name == container_name), None)
 
     def attempts(self, container_name: str) -> list[Container]:
         return [c for c in self.containers if c.name == container_name]
 
     def running(self) -> list[Container]:
-        """Containers that may have processes."""
+        """Return the containers that may have processes."""
         return [c for c in self.containers if c.state in (ContainerState.RUNNING, ContainerState.UNKNOWN)]
 
     @property

@@ -53,7 +53,7 @@ class Attachments:
         self._recheck = asyncio.Event()
 
     def changed(self) -> None:
-        """The result of `in_use` may have changed."""
+        """Request a report, because the result of `in_use` may have changed."""
         self._report_due.set()
 
     async def report(self) -> None:

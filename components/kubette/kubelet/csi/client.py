@@ -35,7 +35,7 @@ _UNCERTAIN_CODES = ("Canceled", "DeadlineExceeded", "Unavailable", "ResourceExha
 
 
 def is_final(error: PluginError) -> bool:
-    """Whether the call has certainly ended. After any other failure the driver may still carry it out."""
+    """Return whether the call has certainly ended. After any other failure the driver may still carry it out."""
     return error.code not in _UNCERTAIN_CODES
 
 

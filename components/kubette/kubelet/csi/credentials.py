@@ -22,7 +22,7 @@ class Credentials:
         self._tokens = tokens
 
     async def secret(self, volume: Volume, field: _SecretField) -> dict[str, str]:
-        """The data of the Secret that a field such as `nodeStageSecretRef` names. Raises PluginError."""
+        """Return the data of the Secret that a field such as `nodeStageSecretRef` names. Raises PluginError."""
         reference = volume.source.get(field)
         if not reference:
             return {}
@@ -38,7 +38,7 @@ class Credentials:
             raise PluginError(f"{failure}: CSI passes secrets as text, and a value is not valid UTF-8") from error
 
     async def tokens(self, volume: Volume) -> dict[str, str]:
-        """The entry with the tokens that the driver's `tokenRequests` ask for, if any. Raises VolumeError."""
+        """Return the entry with the tokens that the driver's `tokenRequests` ask for, if any. Raises VolumeError."""
         by_audience = {}
         for request in volume.driver_spec.get("tokenRequests") or ():
             by_audience[request.get("audience") or ""] = await self._tokens.status(volume.pod, request)

@@ -65,7 +65,7 @@ class Drivers:
         self._objects.on_change(lambda _: listener())
 
     async def object_of(self, name: str) -> k8s.CSIDriver | None:
-        """The CSIDriver of this name."""
+        """Return the CSIDriver of this name."""
         await self._objects.wait_synced()
         return self._objects.get(name)
 

@@ -56,7 +56,7 @@ def _entry(driver: str, info: DriverInfo) -> k8s.CSINodeDriver:
 
 
 class NodeInfo:
-    """Its methods raise what the client raises."""
+    """Records the CSI drivers in the Node and its CSINode. The methods raise the client's errors."""
 
     def __init__(self, client: Client, node_name: str) -> None:
         self._client = client
@@ -64,7 +64,7 @@ class NodeInfo:
         self._lock = asyncio.Lock()
 
     async def create(self, node: k8s.Node) -> None:
-        """Every node has a CSINode, even without a driver."""
+        """Create the CSINode, which every node has even without a driver."""
         async with self._lock:
             await self._csi_node(node)
 

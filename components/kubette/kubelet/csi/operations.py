@@ -22,7 +22,7 @@ class PendingOperations:
 
     @contextlib.asynccontextmanager
     async def lock(self, volume: Identity, patience_s: float | None = None) -> AsyncIterator[None]:
-        """A call that has outlived its caller is awaited first. After `patience_s` it is cancelled."""
+        """Lock the volume. First wait for a call that has outlived its caller, and cancel it after `patience_s`."""
         lock = self._locks.setdefault(volume.unique_name, asyncio.Lock())
         async with lock:
             if abandoned := self._calls.get(volume.unique_name):
@@ -39,7 +39,7 @@ class PendingOperations:
             raise error
 
     async def _error_of(self, volume: Identity, call: Callable[[], Awaitable[None]]) -> Exception | None:
-        """The error is returned, because a task that raises would end the kubelet."""
+        """Make the call and return its error, because a task that raises would end the kubelet."""
         try:
             await call()
         except (PluginError, OSError) as error:

@@ -56,7 +56,7 @@ class Records:
         _remove(self._stage_directory(volume))
 
     def add_publication(self, uid: str, volume: Identity) -> None:
-        """The driver creates the target path itself, but not its parent."""
+        """Record a publication and create the parent of its target path. The driver creates only the path itself."""
         _write(self._pod_directory(uid, volume), volume)
         self.target_path(uid, volume).parent.mkdir(mode=0o750, parents=True, exist_ok=True)
 
@@ -77,7 +77,7 @@ class Records:
                 yield volume
 
     def publications(self) -> Iterator[tuple[str, Identity]]:
-        """Each with the UID of its pod."""
+        """Yield the pod's UID and the volume of each recorded publication."""
         for path in self._pods.glob(f"*/volumes/{CSI_DIRECTORY}/*/{FILE}"):
             if volume := _read(path):
                 yield path.relative_to(self._pods).parts[0], volume

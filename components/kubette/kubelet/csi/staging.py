@@ -66,7 +66,7 @@ class Stages:
         return path if path in self._stages else None
 
     async def stage(self, client: NodeClient, volume: Volume, publish_context: Mapping[str, str]) -> None:
-        """The caller holds the volume's lock. Raises PluginError and OSError."""
+        """Stage the volume if needed. The caller holds the volume's lock. Raises PluginError and OSError."""
         path = self._records.staging_path(volume.identity)
         is_new = path not in self._stages
         if not is_new and self._stages[path].is_certain:

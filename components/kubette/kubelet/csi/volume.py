@@ -19,7 +19,7 @@ EPHEMERAL = "Ephemeral"
 
 @dataclass(frozen=True, slots=True)
 class Identity:
-    """All that is needed to unpublish and unstage a volume. `name` is the PersistentVolume's or inline volume's."""
+    """Identifies a volume for unpublishing and unstaging. `name` is that of the PersistentVolume or inline volume."""
 
     name: str
     driver: str
@@ -59,13 +59,13 @@ class Volume:
 
 
 def source_of(entry: k8s.Volume, held: Claimed | None) -> k8s.CSIPersistentVolumeSource:
-    """`entry` is one of the pod's `volumes`, and `held` is its claim unless the volume is inline."""
+    """Return the CSI source of an `entry` in the pod's `volumes`. `held` is its claim unless the volume is inline."""
     # An inline source has a subset of the fields.
     return held.volume["spec"]["csi"] if held else cast(k8s.CSIPersistentVolumeSource, entry["csi"])
 
 
 def describe(pod: k8s.Pod, entry: k8s.Volume, held: Claimed | None, driver: k8s.CSIDriver | None) -> Volume:
-    """`driver` is the CSIDriver. Raises VolumeError if it does not allow this kind of volume."""
+    """Describe a pod's CSI volume. Raises VolumeError if `driver`, the CSIDriver, does not allow its kind."""
     source = source_of(entry, held)
     if held is None:
         digest = hashlib.sha256(f"{pod_spec.uid(pod)}{entry['name']}".encode()).hexdigest()
@@ -106,7 +106,7 @@ def pod_info(volume: Volume) -> Mapping[str, str]:
 
 
 def allows_ownership_change(volume: Volume) -> bool:
-    """Whether the driver's `fsGroupPolicy` lets the kubelet give the files to the pod's fsGroup."""
+    """Return whether the driver's `fsGroupPolicy` lets the kubelet give the files to the pod's fsGroup."""
     policy = volume.driver_spec.get("fsGroupPolicy")
     if policy == "None" or volume.is_read_only or volume.identity.is_block:
         return False

@@ -90,7 +90,7 @@ def under_pressure(pod: k8s.Pod, conditions: Sequence[str]) -> Rejection | None:
 
 
 def _operating_system(pod: k8s.Pod) -> Rejection | None:
-    """A node runs Linux, whatever somebody has made of its label."""
+    """Reject a pod that asks for another operating system. A node runs Linux, whatever its label says."""
     if get_in(pod["metadata"], "labels", OS_LABEL, default="linux") != "linux":
         return Rejection(
             "PodOSSelectorNodeLabelDoesNotMatch",
@@ -102,7 +102,7 @@ def _operating_system(pod: k8s.Pod) -> Rejection | None:
 
 
 def is_extended(resource: str) -> bool:
-    """Whether the resource is one that somebody else has declared, such as `example.com/dongle`."""
+    """Return whether this is an extended resource, such as `example.com/dongle`."""
     return "/" in resource and "kubernetes.io/" not in resource
 
 
@@ -139,7 +139,7 @@ def shortages(pod: k8s.Pod, active: Iterable[k8s.Pod], allocatable: Mapping[str,
 
 
 def room(pod: k8s.Pod, active: list[k8s.Pod], allocatable: Mapping[str, str]) -> Rejection | None:
-    """Whether the node has what the pod asks for beside the others."""
+    """Return a rejection if the node lacks the resources to run the pod beside the active pods."""
     found = shortages(pod, active, allocatable)
     if not found:
         return None
@@ -149,7 +149,7 @@ def room(pod: k8s.Pod, active: list[k8s.Pod], allocatable: Mapping[str, str]) ->
 
 
 def node_affinity_matches(pod: k8s.Pod, labels: Mapping[str, str], node_name: str) -> bool:
-    """nodeSelector and the required node affinity."""
+    """Return whether the node satisfies the pod's nodeSelector and required node affinity."""
     return node_selectors.required_matches(pod, labels, node_name)
 
 

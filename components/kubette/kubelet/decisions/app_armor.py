@@ -9,7 +9,7 @@ _TYPES = {"runtime/default": "RuntimeDefault", "unconfined": "Unconfined"}
 
 
 def profile_of(pod: k8s.Pod, container: k8s.Container) -> k8s.AppArmorProfile | None:
-    """The container's field comes first, then its annotation, and then the pod's field."""
+    """Return the AppArmor profile from the container's field, or else its annotation, or else the pod's field."""
     if own := get_in(container, "securityContext", "appArmorProfile"):
         return own
     annotated = pod_spec.annotations(pod).get(_ANNOTATION + container["name"], "")

@@ -21,7 +21,7 @@ class InvalidEnvironment(Exception):
 
 
 def expand(text: str, lookup: Callable[[str], str | None]) -> str:
-    """Kubernetes' `$(NAME)` expansion."""
+    """Expand `$(NAME)` references as Kubernetes does."""
 
     def replace(match: re.Match[str]) -> str:
         if match[0] == "$$":
@@ -33,7 +33,7 @@ def expand(text: str, lookup: Callable[[str], str | None]) -> str:
 
 
 def sub_path(mount: k8s.VolumeMount, variables: Mapping[str, str]) -> str:
-    """The path inside the volume that a volume mount asks for. Raises InvalidEnvironment."""
+    """Return the path inside the volume that a volume mount asks for. Raises InvalidEnvironment."""
     missing = set()
 
     def lookup(name: str) -> str:
@@ -199,7 +199,7 @@ def _value_from(
 
 
 def field_value(pod: k8s.Pod, path: str) -> str:
-    """A downward API field of the pod (fieldpath.ExtractFieldPathAsString, and what only the kubelet knows)."""
+    """Return a downward API field of the pod (fieldpath.ExtractFieldPathAsString, plus the kubelet's own fields)."""
     metadata = pod["metadata"]
     spec = pod["spec"]
     status = pod.get("status") or {}
@@ -227,7 +227,7 @@ def field_value(pod: k8s.Pod, path: str) -> str:
 def resource_value(
     pod: k8s.Pod, container: k8s.Container, reference: k8s.ResourceFieldSelector, allocatable: Mapping[str, str]
 ) -> str:
-    """A resource field, rounded up to the divisor; a missing limit is the pod's, or else the node's allocatable."""
+    """Return a resource field rounded up to the divisor. A missing limit is the pod's, or the node's allocatable."""
     if name := reference.get("containerName"):
         chosen = pod_spec.find_container(pod, name)
         if chosen is None:

@@ -56,7 +56,7 @@ class Threshold:
 
     @property
     def resource(self) -> str:
-        """The resource that an eviction for this threshold frees."""
+        """Return the resource that an eviction for this threshold frees."""
         return "inodes" if "inodesFree" in self.signal else RESOURCE_OF[CONDITION_OF[self.signal]]
 
     def value(self, capacity: int) -> int:
@@ -72,9 +72,9 @@ class Use:
 
 
 def as_default(threshold: Threshold) -> Threshold:
-    """A threshold that the user has not set.
+    """Adjust a threshold that the user has not set, so that a hard disk threshold evicts no pods.
 
-    A machine's disk is the host's, and the host's full disk must not cost anybody's pods.
+    A machine shares the host's disk, and nobody should lose pods because that disk is full.
     """
     return dataclasses.replace(
         threshold, evicts=threshold.grace_s is not None or CONDITION_OF[threshold.signal] != "DiskPressure"
@@ -82,7 +82,7 @@ def as_default(threshold: Threshold) -> Threshold:
 
 
 def parse_pairs(text: str) -> dict[str, str]:
-    """`memory.available<100Mi,nodefs.available<10%`, as the flag has them. Raises ValueError in upstream's words."""
+    """Parse a flag such as `memory.available<100Mi,nodefs.available<10%`. Raises ValueError in upstream's words."""
     pairs = [part.partition("<") for part in text.split(",") if part]
     if not all(angle for _, angle, _ in pairs):
         raise ValueError("malformed pair, expect string<string")
@@ -120,7 +120,7 @@ def _check_signal(signal: str) -> None:
 
 
 def _checked(signal: str, limit: str) -> bool:
-    """Whether there is a threshold: 0% and 100% are how one says that there is none. Raises ValueError."""
+    """Validate a threshold and return whether it is enabled. 0% and 100% disable it. Raises ValueError."""
     _check_signal(signal)
     if limit in ("0%", "100%"):
         return False
@@ -138,7 +138,7 @@ def _checked(signal: str, limit: str) -> bool:
 
 
 def threshold_value(text: str, capacity: int) -> int:
-    """`100Mi` or a percentage of the capacity."""
+    """Convert a quantity such as `100Mi`, or a percentage of the capacity, to a number."""
     if text.endswith("%"):
         return int(capacity * float(text[:-1]) / 100)
     return quantity.parse(text).value
@@ -147,9 +147,9 @@ def threshold_value(text: str, capacity: int) -> int:
 def thresholds_met(
     thresholds: Iterable[Threshold], signals: Mapping[str, Signal], before: Container[Threshold] = ()
 ) -> list[Threshold]:
-    """The thresholds that are met, memory first.
+    """Return the thresholds that are met, memory first.
 
-    One that was met `before` stays so until what it wants to reclaim is there as well.
+    A threshold that was met `before` stays met until its minimum reclaim is available as well.
     """
     met = []
     for threshold in thresholds:
@@ -203,7 +203,7 @@ def rank_for_memory(pods: list[k8s.Pod], usage: Mapping[str, int]) -> list[k8s.P
 
 
 def message(threshold: Threshold, available: int, pod: k8s.Pod, usage: Mapping[str, int], capacity: int = 0) -> str:
-    """The message of the evicted pod's status; `usage` by container is what it had of the resource."""
+    """Return the status message of an evicted pod. `usage` says how much of the resource each container used."""
     resource = threshold.resource
     limit = quantity.of(threshold.value(capacity)) if threshold.limit.endswith("%") else quantity.parse(threshold.limit)
     left = quantity.of(available) if resource in ("inodes", "pids") else _binary(available)
@@ -224,7 +224,7 @@ def message(threshold: Threshold, available: int, pod: k8s.Pod, usage: Mapping[s
 
 
 def annotations(pod: k8s.Pod, resource: str, usage: Mapping[str, int]) -> dict[str, str]:
-    """The annotations of the Evicted event."""
+    """Return the annotations of the Evicted event."""
     names = [container["name"] for container in _offenders(pod, resource, usage)]
     return {
         "offending_containers": ",".join(names),

@@ -11,7 +11,7 @@ STORAGE = "ephemeral-storage"
 
 
 def is_limited(pod: k8s.Pod) -> bool:
-    """Whether there is anything to compare: most pods have no limit, and measuring costs."""
+    """Return whether the pod has a local storage limit. Most pods have none, and measuring is expensive."""
     return any(_size_limit(v) for v in pod["spec"].get("volumes") or []) or any(
         _limit(c) for c in pod_spec.all_containers(pod)
     )

@@ -44,13 +44,13 @@ class PodActions:
         return self == PodActions(sandbox_id=self.sandbox_id, attempt=self.attempt)
 
     def killed(self, runtime: PodRuntime) -> set[str]:
-        """The names of the running containers that these actions stop."""
+        """Return the names of the running containers that these actions stop."""
         if self.kill_pod or self.restart_all:
             return {container.name for container in runtime.running()}
         return {kill.container.name for kill in self.kill}
 
     def resize(self, runtime: PodRuntime, changes: Iterable[Change]) -> None:
-        """Containers whose new resources need a new beginning get one."""
+        """Plan a restart of the containers whose new resources require one."""
         dying = {kill.container.name for kill in self.kill}
         for change in () if self.kill_pod or self.restart_all else changes:
             latest = runtime.latest(change.container)
@@ -73,7 +73,7 @@ class ProbeResults:
 
 
 def sandbox_changed(pod: k8s.Pod, runtime: PodRuntime) -> tuple[bool, int, str]:
-    """Whether a new sandbox is needed, its attempt number, and the id of the present one."""
+    """Return whether a new sandbox is needed, its attempt number, and the ID of the current sandbox."""
     if not runtime.sandboxes:
         return True, 0, ""
     latest = runtime.sandboxes[0]
@@ -87,7 +87,7 @@ def sandbox_changed(pod: k8s.Pod, runtime: PodRuntime) -> tuple[bool, int, str]:
 
 
 def should_be_restarted(pod: k8s.Pod, container: k8s.Container, runtime: PodRuntime) -> bool:
-    """Whether the container, as it is now, shall be started (upstream's ShouldContainerBeRestarted)."""
+    """Return whether to start the container, given its current state (upstream's ShouldContainerBeRestarted)."""
     if pod_spec.is_deleted(pod):
         return False
     latest = runtime.latest(container["name"])
@@ -99,7 +99,7 @@ def should_be_restarted(pod: k8s.Pod, container: k8s.Container, runtime: PodRunt
 
 
 def compute_pod_actions(pod: k8s.Pod, runtime: PodRuntime, probes: ProbeResults) -> PodActions:
-    """The whole decision for one sync."""
+    """Compute all the actions for one sync of the pod."""
     changed, attempt, sandbox_id = sandbox_changed(pod, runtime)
     actions = PodActions(kill_pod=changed, create_sandbox=changed, sandbox_id=sandbox_id, attempt=attempt)
     if not changed and (name := restarting_all(pod, runtime)):
@@ -118,7 +118,7 @@ def compute_pod_actions(pod: k8s.Pod, runtime: PodRuntime, probes: ProbeResults)
 
 
 def restarting_all(pod: k8s.Pod, runtime: PodRuntime) -> str:
-    """The container that ended with a code for which all containers are to run again, if there is one."""
+    """Return the name of the container whose exit code restarts all containers, or an empty string."""
     if pod_spec.is_deleted(pod) or not pod_spec.could_restart_all(pod):
         return ""
     for container in pod_spec.all_containers(pod):
@@ -236,7 +236,7 @@ def _reason_to_kill(
 
 
 def _may_restart(pod: k8s.Pod, container: k8s.Container) -> bool:
-    """Whether there is any end after which the container runs again."""
+    """Return whether any exit code can cause the container to restart."""
     return (
         bool(container.get("restartPolicyRules"))
         or (container.get("restartPolicy") or pod_spec.restart_policy(pod)) != "Never"

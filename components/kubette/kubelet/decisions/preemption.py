@@ -20,7 +20,7 @@ class NoVictims(Exception):
 
 
 def victims(pod: k8s.Pod, active: Iterable[k8s.Pod], shortages: Iterable[admission.Shortage]) -> list[k8s.Pod]:
-    """The pods to stop, so that the critical `pod` fits. Raises NoVictims."""
+    """Return the pods to preempt so that the critical `pod` fits. Raises NoVictims."""
     missing = {shortage.resource: shortage.missing for shortage in shortages}
     candidates = [
         other

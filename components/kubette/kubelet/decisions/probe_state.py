@@ -71,7 +71,7 @@ class ProbeState:
         return changed
 
     def due(self, running_s: float, spec: k8s.Probe) -> bool:
-        """Whether the container runs long enough to be probed and the probe still matters."""
+        """Return whether the container has run long enough to be probed, and the probe still matters."""
         if self.on_hold or (self.kind is Kind.STARTUP and self.result is Result.SUCCESS):
             return False
         return running_s >= int(spec.get("initialDelaySeconds") or 0)

@@ -41,5 +41,5 @@ def cpu_shares(milli_cpu: int) -> int:
 
 
 def cpu_quota_us(milli_cpu: int, period_us: int) -> int:
-    """Microseconds a period; 0 is no limit."""
+    """Return the CPU quota in microseconds per period, where 0 means no limit."""
     return max(QUOTA_US_MIN, milli_cpu * period_us // 1000) if milli_cpu else 0

@@ -51,12 +51,12 @@ class Resize:
 
 
 def allocated(pod: k8s.Pod) -> k8s.Pod:
-    """The pod with the resources that its status shows as allocated."""
+    """Return the pod with the resources that its status shows as allocated."""
     return _from_status(pod, is_allocation=True)
 
 
 def actuated(pod: k8s.Pod) -> k8s.Pod:
-    """The pod with the resources that its status shows as actuated."""
+    """Return the pod with the resources that its status shows as actuated."""
     return _from_status(pod, is_allocation=False)
 
 
@@ -94,7 +94,7 @@ def _pod_level(pod: k8s.Pod) -> k8s.PodStatus:
 
 
 def _as_shown(owner: _Owner, status: k8s.PodStatus | k8s.ContainerStatus, is_allocation: bool) -> _Owner:
-    """A container, or a pod's spec, with the CPU and memory that its status shows."""
+    """Return a container, or a pod's spec, with the CPU and memory that its status shows."""
     if "resources" not in status:
         return owner
     requests = status.get("allocatedResources") if is_allocation else status["resources"].get("requests")
@@ -128,7 +128,7 @@ def _with_resources(owner: _Owner, source: _Owner) -> _Owner:
 
 
 def differs(one: k8s.Pod, other: k8s.Pod) -> bool:
-    """Whether two versions of a pod have different resources."""
+    """Return whether two versions of a pod have different resources."""
     return with_resources(one, other) is not one
 
 
@@ -143,10 +143,10 @@ def _amounts(resources: k8s.ResourceRequirements, side: _Side) -> dict[str, quan
 def plan(
     pod: k8s.Pod, active: Callable[[], Iterable[k8s.Pod]], allocatable: Mapping[str, str], held: k8s.Pod | None = None
 ) -> Resize:
-    """Whether the pod gets what its spec asks for now.
+    """Decide whether the pod gets the resources that its spec now asks for.
 
-    `held` has the resources that are allocated so far; by default its status says. `active` returns the node's pods
-    with their allocations.
+    `held` has the resources that are allocated so far. By default they come from the pod's status. `active` returns the
+    node's pods with their allocations.
     """
     before = allocated(pod) if held is None else with_resources(pod, held)
     if before is pod or pod_spec.is_deleted(pod):
@@ -188,7 +188,7 @@ def changes(before: k8s.Pod, after: k8s.Pod) -> list[Change]:
 
 
 def effective(pod: k8s.Pod, name: str) -> k8s.ResourceRequirements:
-    """A container's resources, with the pod's limits where it has none of its own."""
+    """Return a container's resources, with the pod's limits where it has none of its own."""
     own = (pod_spec.find_container(pod, name) or {}).get("resources") or {}
     of_pod = get_in(pod["spec"], "resources", "limits") or {}
     return {**own, "limits": {**of_pod, **(own.get("limits") or {})}}
@@ -215,7 +215,7 @@ def _memory_limit(pod: k8s.Pod, container: str | None) -> int:
 
 
 def _lowered_memory(before: k8s.Pod, after: k8s.Pod, container: str | None) -> int:
-    """The new memory limit if it is lower than the old one or there was none, else 0."""
+    """Return the new memory limit if it is lower than the old one or there was none. Otherwise return 0."""
     old = _memory_limit(before, container)
     new = _memory_limit(after, container)
     return new if not old or new < old else 0
@@ -244,7 +244,8 @@ def below_usage(before: k8s.Pod, after: k8s.Pod, usage: Mapping[str, int]) -> st
 
 
 def event_text(what: str, pod: k8s.Pod, generation: int, error: str = "") -> str:
-    """The message of an event about a resize; `what` is `started`, `completed`, `error`, `Deferred` or `Infeasible`.
+    """Return the message of an event about a resize; `what` is `started`, `completed`, `error`, `Deferred` or
+    `Infeasible`.
 
     Generation 0 is left out.
     """

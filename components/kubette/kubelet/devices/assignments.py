@@ -192,7 +192,7 @@ class Assignments:
             _apply(json_format.ParseDict(assignment.allocation, pb.ContainerAllocation()), config)
 
     def health_of(self, pod: k8s.Pod, container: k8s.Container) -> list[k8s.ResourceStatus]:
-        """The container's `allocatedResourcesStatus`."""
+        """Return the container's `allocatedResourcesStatus`."""
         statuses: list[k8s.ResourceStatus] = []
         for assignment in self.of_container(pod, container["name"]):
             healthy = self.plugins.resources[assignment.resource].healthy()

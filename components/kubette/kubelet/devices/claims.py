@@ -237,7 +237,7 @@ class Claims:
         return [Use(claim, devices, label)]
 
     def health_of(self, pod: k8s.Pod, container: k8s.Container) -> list[k8s.ResourceStatus]:
-        """The container's `allocatedResourcesStatus`."""
+        """Return the container's `allocatedResourcesStatus`."""
         statuses: list[k8s.ResourceStatus] = []
         for use in self.uses(pod, container):
             by_id: dict[str, k8s.ResourceHealth] = {}

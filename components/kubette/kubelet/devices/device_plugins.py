@@ -59,7 +59,7 @@ class DevicePlugins:
         )
 
     def remember(self, name: str, device_ids: Iterable[str]) -> None:
-        """An earlier kubelet had these devices. They are unhealthy until their plugin registers again."""
+        """Restore the devices of an earlier kubelet. They are unhealthy until their plugin registers again."""
         self.resources[name] = Resource({one: Device(is_healthy=False) for one in device_ids})
         self._run(name, self._expire(name))
 
@@ -144,7 +144,7 @@ def _device(device: pb.Device) -> Device:
 
 
 async def _options(endpoint: str) -> pb.Options:
-    """A plugin may register a moment before it listens. Raises PluginError."""
+    """Fetch a plugin's options with retries, since it may register just before it listens. Raises PluginError."""
     cause = "it did not answer"
     with contextlib.suppress(TimeoutError):
         async with asyncio.timeout(CONNECT_TIMEOUT_S):

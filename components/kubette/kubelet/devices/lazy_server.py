@@ -62,7 +62,7 @@ async def _copy(reader: asyncio.StreamReader, writer: asyncio.StreamWriter) -> N
 def method(
     function: Callable[[_Request, grpc.aio.ServicerContext], Awaitable[Message]], request_type: type[_Request]
 ) -> grpc.RpcMethodHandler:
-    """The handler of one unary method."""
+    """Return the handler of one unary method."""
     return grpc.unary_unary_rpc_method_handler(
         function, request_type.FromString, lambda response: response.SerializeToString()
     )

@@ -84,7 +84,7 @@ class DeviceManager:
         return PodResources(self._services, self.assignments(), self.claims()).grpc_handler()
 
     async def _wipe_stale_slices(self) -> None:
-        """A driver may have been removed while no kubelet ran. Those that are there publish their slices again."""
+        """Delete the node's slices, since a driver may have left while no kubelet ran. Live drivers republish."""
         async for _ in polling.Attempts(pause=PREPARE_BACKOFF, count_max=10):
             if await self._services.wipe_slices():
                 return
@@ -131,7 +131,7 @@ class DeviceManager:
         return self._claims is not None and uid in self._claims.pod_uids()
 
     async def release(self, pod: k8s.Pod) -> None:
-        """The pod's containers have stopped. Raises PluginError."""
+        """Release the pod's devices after its containers have stopped. Raises PluginError."""
         try:
             await self._release(meta.uid(pod))
         except PluginError as error:

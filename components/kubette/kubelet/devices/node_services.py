@@ -1,4 +1,4 @@
-"""What the parts of this package need from the rest of the kubelet."""
+"""Defines the services that this package needs from the rest of the kubelet."""
 
 from collections.abc import Callable
 from dataclasses import dataclass, field

@@ -33,7 +33,7 @@ class Book:
     """After `sync`, `events` lists what has happened, and `due` is the time of the next change."""
 
     def __init__(self, pod: k8s.Pod, now: float) -> None:
-        """Goes on with what the pod's status tells: a restart of the process restarts no container."""
+        """Resume from the pod's status, so that a restart of this process restarts no container."""
         status = pod.get("status") or {}
         self.ip: str = status.get("podIP", "")
         self.events: list[Event] = []
@@ -180,7 +180,7 @@ class Book:
             self.events.append(Event("Warning", event_reason, event_message, name))
 
     def _stop(self, pod: k8s.Pod, delay_s: float) -> bool:
-        """Returns whether all has ended."""
+        """Stop the pod's containers, and return whether all of them have ended."""
         running = self._runtime.running()
         grace_s = pod_spec.grace_period_s(pod)
         if self._stopping_since is None:

@@ -122,5 +122,5 @@ class Nodes:
         return Result(self._until_turn(name, node.reporter.lease_period_s))
 
     def _until_turn(self, name: str, period_s: float) -> float:
-        """Each node has its own moment in the period: those that began together do not go on in step."""
+        """Return the time until the node's own slot in the period, so that nodes started together do not act in step."""
         return period_s - (self._clock.monotonic() + period_s * hollow_nodes.lot(name)) % period_s

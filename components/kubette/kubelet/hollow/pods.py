@@ -62,7 +62,7 @@ class Pods:
         nodes.resumed = self._resume
 
     def find(self, key: str) -> tuple[k8s.Pod, Book, Object] | None:
-        """The pod, its book and its settings."""
+        """Return the pod with its `Book` and its settings, or None if it is unknown."""
         pod = self._informer.get(key)
         entry = self._entries.get(key)
         return (pod, entry.book, self._plan.of_pod(pod, self._clock.wall()).settings) if pod and entry else None
@@ -139,7 +139,7 @@ class Pods:
         return status
 
     def _refusal(self, pod: k8s.Pod, entry: _Entry, node: HollowNode, now: float) -> k8s.PodStatus | None:
-        """Admits the pod and gives it an address; else answers the status that it has instead."""
+        """Admit the pod and give it an address. If that fails, return the status that it gets instead."""
         if entry.is_admitted and entry.book.ip:
             return None
         name = node.facts.node_name

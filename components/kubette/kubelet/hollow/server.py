@@ -50,7 +50,7 @@ def _has_ended(pods: Pods, key: str, container_id: str) -> bool:
 
 
 async def _logs(request: web.Request, pods: Pods) -> web.StreamResponse:
-    """A container writes all of its text when it starts."""
+    """Serve the log of a hollow container, which writes all of its text when it starts."""
     key = "{namespace}/{pod}".format_map(request.match_info)
     if (found := pods.find(key)) is None:
         return web.Response(status=404, text=f'pod "{request.match_info["pod"]}" does not exist\n')

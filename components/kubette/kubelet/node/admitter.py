@@ -30,7 +30,7 @@ class Verdict:
 
 
 def judge(node: NodeState, pod: k8s.Pod, active: list[k8s.Pod], now: float) -> Verdict:
-    """The pods have their allocated resources. `now` is the cluster's monotonic time."""
+    """Decide whether to admit a pod. Pods carry their allocated resources. `now` is the cluster's monotonic time."""
     if pod_spec.is_deleted(pod):
         return Verdict()
     if not pod_spec.has_begun(pod) and (rejection := _first_start(node, pod, now)):
@@ -50,7 +50,7 @@ def judge(node: NodeState, pod: k8s.Pod, active: list[k8s.Pod], now: float) -> V
 
 
 def _first_start(node: NodeState, pod: k8s.Pod, now: float) -> Rejection | None:
-    """The reasons that keep a pod from starting, but do not end one that already runs."""
+    """Check for the reasons that keep a pod from starting, but do not stop a running pod."""
     if app_armor.is_required(pod) and not machine.has_app_armor():
         return NO_APP_ARMOR
     is_strict = get_in(pod["spec"], "securityContext", "supplementalGroupsPolicy") == "Strict"

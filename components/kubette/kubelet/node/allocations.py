@@ -49,7 +49,7 @@ class Allocations:
         return self._by_uid.get(uid)
 
     def applied(self, pod: k8s.Pod) -> k8s.Pod:
-        """The pod with the resources that are allocated to it."""
+        """Return the pod with the resources that are allocated to it."""
         allocation = self._by_uid.get(pod_spec.uid(pod))
         return pod if allocation is None else resize.with_resources(pod, allocation.allocated)
 

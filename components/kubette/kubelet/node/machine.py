@@ -23,7 +23,7 @@ def _read(path: str) -> str:
 
 
 def memory_info() -> dict[str, int]:
-    """/proc/meminfo in bytes."""
+    """Return the fields of /proc/meminfo in bytes."""
     fields = {}
     for line in _read("/proc/meminfo").splitlines():
         name, _, rest = line.partition(":")
@@ -97,7 +97,7 @@ def of_host(root_dir: str) -> Machine:
 
 
 def signals(root_dir: str) -> dict[str, Signal]:
-    """What eviction looks at."""
+    """Measure the eviction signals of this machine."""
     memory = memory_info()
     disk = os.statvfs(root_dir)
     nodefs = Signal(disk.f_bavail * disk.f_frsize, disk.f_blocks * disk.f_frsize)
@@ -116,7 +116,7 @@ def signals(root_dir: str) -> dict[str, Signal]:
 
 
 def default_address() -> str:
-    """The address of the interface with the default route, else the first that is no loopback's."""
+    """Return the address of the interface with the default route, or else the first non-loopback address."""
     for line in _read("/proc/net/route").splitlines()[1:]:
         words = line.split()
         if len(words) > 7 and words[1] == "00000000" and words[7] == "00000000":

@@ -66,7 +66,7 @@ class NodeAgent:
     # The runtime's readiness
 
     async def watch_runtime(self) -> None:
-        """Know whether the runtime and its network are ready, until cancelled."""
+        """Track whether the runtime and its network are ready, until cancelled."""
         if self._config.pod_cidr and self._client is None:
             self._pod_cidr = self._config.pod_cidr
         given = ""

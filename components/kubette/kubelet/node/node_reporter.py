@@ -1,6 +1,6 @@
-"""What a kubelet writes of its node: the registration, the status and the lease.
+"""Writes a node's registration, status and lease to the API server.
 
-When, and of which facts, is the caller's business.
+The caller decides when to write them, and supplies the facts.
 """
 
 from collections.abc import Callable
@@ -67,7 +67,7 @@ class NodeReporter:
                 delay_s = min(2 * delay_s, REGISTER_RETRY_S_MAX)
 
     async def _reconcile(self, wanted: k8s.Node) -> bool:
-        """The node exists: make its labels and annotation what a kubelet of this configuration sets."""
+        """Give an existing node the labels and annotations of this configuration, and return whether that worked."""
         try:
             node = await self._client.get(resources.NODES, "", self._config.node_name)
             metadata: k8s.ObjectMeta = {}
@@ -85,7 +85,7 @@ class NodeReporter:
             return False
 
     async def report(self, facts: node_status.Facts, shown: k8s.Node | None) -> None:
-        """`shown` is the node as a cache has it. Raises what the client raises."""
+        """Patch the node's status if it changed or is due. `shown` is the cached node. Raises the client's errors."""
         now = self._clock.monotonic()
         if shown is None:
             shown = await self._client.get(resources.NODES, "", self._config.node_name)
@@ -150,7 +150,7 @@ class NodeReporter:
         return await self._client.update(resources.LEASES, {**lease, "spec": lease["spec"] | spec})
 
     async def _owner(self) -> k8s.OwnerReference:
-        """The node that the lease goes with. There is no lease of a node that is not there: it would stay for ever."""
+        """Return the lease's owner reference. A missing node gets no lease, because that would never be deleted."""
         name = self._config.node_name
         try:
             node = await self._client.get(resources.NODES, "", name)

@@ -1,6 +1,6 @@
-"""What the kubelet knows of its own node: one place that pods, volumes, eviction and the status all read.
+"""Holds the kubelet's state of its own node, which pods, volumes, eviction and the status all read.
 
-`node_agent` reports it.
+`node_agent` reports this state.
 """
 
 import asyncio
@@ -50,7 +50,7 @@ class NodeState:
         self.changed = asyncio.Event()
 
     def registered(self) -> k8s.Node | None:
-        """The node's object as the API server has it."""
+        """Return the Node object as the API server has it."""
         return self.informer.get(self.name) if self.informer is not None else None
 
     def labels(self) -> Mapping[str, str]:
@@ -59,7 +59,7 @@ class NodeState:
         return meta.labels(self.registered() or {}) or {**own, **self._config.node_labels}
 
     def allocatable(self) -> Mapping[str, str]:
-        """The machine's resources for pods, and the extended resources that somebody has added to the node's status."""
+        """Return the machine's resources for pods, and the extended resources that were added to the node's status."""
         own = node_status.allocatable(self.machine, self.pods_max, self.reserved, self._config.eviction_hard)
         # Pods keep their devices while these are unhealthy, as they all are after a restart of the kubelet.
         devices = {name: str(max(count.healthy, count.in_use)) for name, count in self.devices.items()}

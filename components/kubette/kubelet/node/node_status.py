@@ -74,7 +74,7 @@ def capacity(machine: Machine, max_pods: int) -> dict[str, str]:
 def allocatable(
     machine: Machine, max_pods: int, reserved: Iterable[Mapping[str, str]], eviction_hard: Mapping[str, str]
 ) -> dict[str, str]:
-    """Capacity less what is reserved for the system and the room that eviction keeps free."""
+    """Return the capacity minus the system's reservations and the hard eviction thresholds."""
     total = capacity(machine, max_pods)
     cpu = quantity.parse(total["cpu"]).milli_value
     memory = machine.memory_bytes
@@ -96,7 +96,7 @@ def allocatable(
 
 
 def extended_resources(status: k8s.NodeStatus) -> dict[str, str]:
-    """The resources that others have patched into the node's capacity. All of each is allocatable."""
+    """Return the resources that others have patched into the node's capacity. All of each is allocatable."""
     return {name: amount for name, amount in (status.get("capacity") or {}).items() if admission.is_extended(name)}
 
 
@@ -131,7 +131,7 @@ def initial_node(
 
 
 def compute_status(facts: Facts, old: k8s.NodeStatus, now: float) -> k8s.NodeStatus:
-    """The whole status; `old` is what the API server shows."""
+    """Compute the node's complete status. `old` is the status in the API server."""
     machine = facts.machine
     info: k8s.NodeSystemInfo = {
         "machineID": machine.machine_id,
@@ -210,7 +210,7 @@ EVENT_REASONS = {
 
 
 def conditions(facts: Facts, old: list[k8s.NodeCondition], now: float) -> list[k8s.NodeCondition]:
-    """The four conditions of the kubelet; those of others (NetworkUnavailable) are kept."""
+    """Compute the kubelet's four conditions, and keep those of other components, such as NetworkUnavailable."""
     before = {c["type"]: c for c in old}
     answer = []
     for kind, (bad, good) in _TEXTS.items():
@@ -249,7 +249,7 @@ def without_heartbeats(status: k8s.NodeStatus) -> dict[str, object]:
 
 
 def status_patch(old: k8s.NodeStatus, new: k8s.NodeStatus) -> dict[str, object]:
-    """The strategic merge patch of `status`: own fields whole, conditions by type."""
+    """Return the strategic merge patch of `status`. It sets the kubelet's fields whole, and conditions by type."""
     patch: dict[str, object] = {"conditions": new["conditions"]}
     for name in ("capacity", "allocatable"):
         # Only what differs is sent: `old` may be stale, and must not bring back an extended resource that was removed
@@ -270,7 +270,7 @@ def status_patch(old: k8s.NodeStatus, new: k8s.NodeStatus) -> dict[str, object]:
 
 
 def network_error(condition: tuple[bool, str, str] | None) -> str:
-    """upstream's text of a network that is not ready; empty when it is."""
+    """Return upstream's message for a network that is not ready, or an empty string if it is ready."""
     return _not_ready(condition, "network not ready: NetworkReady")
 
 

@@ -1,4 +1,4 @@
-"""What the plugin manager and the handler of one plugin type know of each other."""
+"""Defines the interface between the plugin manager and the handler of one plugin type."""
 
 from dataclasses import dataclass
 from typing import Protocol
@@ -14,7 +14,7 @@ class PluginError(Exception):
 
 @dataclass(frozen=True, slots=True)
 class Plugin:
-    """What a plugin says of itself. `endpoint` is the path of the socket on which it does its work."""
+    """Holds a plugin's registration info. `endpoint` is the path of the socket on which the plugin serves."""
 
     type: str
     name: str
@@ -29,4 +29,4 @@ class Handler(Protocol):
         """Validate the plugin and begin to use it. Raises PluginError, and is then called again later."""
 
     async def deregister(self, plugin: Plugin) -> None:
-        """The plugin's socket was removed or replaced. This also follows a `register` that was cancelled."""
+        """Forget a plugin whose socket was removed or replaced. This also follows a cancelled `register`."""

@@ -165,7 +165,7 @@ class PluginManager:
 
 
 def _entries(directory: str) -> dict[str, os.stat_result]:
-    """The entries of a directory by path, without the hidden ones."""
+    """Return the entries of a directory by path, without the hidden ones."""
     entries = {}
     with contextlib.suppress(OSError):
         for name in os.listdir(directory):

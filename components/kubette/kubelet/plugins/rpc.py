@@ -25,7 +25,7 @@ _OPTIONS = (
 
 
 async def call(socket: str, method: str, request: Message, response_type: type[Response], timeout_s: float) -> Response:
-    """`method` is the path on the wire, such as `/csi.v1.Node/NodeGetInfo`. Raises PluginError."""
+    """Call a plugin. `method` is the gRPC path, such as `/csi.v1.Node/NodeGetInfo`. Raises PluginError."""
     async with grpc.aio.insecure_channel(_target(socket), options=_OPTIONS) as channel:
         send = channel.unary_unary(
             method, request_serializer=type(request).SerializeToString, response_deserializer=response_type.FromString

@@ -1,1 +1,1 @@
-"""What all parts share about pods: their fields, which there are, their workers, their events."""
+"""Holds the pod code that the whole kubelet shares: field accessors, the known pods, their workers and events."""

@@ -42,7 +42,7 @@ class PodManager:
         return self._mirrors.get(pod_spec.full_name(pod))
 
     def static_of(self, mirror: k8s.Pod) -> k8s.Pod | None:
-        """The static pod a mirror stands for."""
+        """Return the static pod a mirror stands for."""
         wanted = pod_spec.full_name(mirror)
         return next((p for p in self._pods.values() if pod_spec.is_static(p) and pod_spec.full_name(p) == wanted), None)
 

@@ -33,17 +33,17 @@ def namespace(pod: k8s.Pod) -> str:
 
 
 def key(pod: k8s.Pod) -> str:
-    """`namespace/name`, as logs and workqueues have it."""
+    """Return `namespace/name`, the key that logs and workqueues use."""
     return f"{namespace(pod)}/{name(pod)}"
 
 
 def full_name(pod: k8s.Pod) -> str:
-    """`name_namespace`: what a static pod and its mirror share."""
+    """Return `name_namespace`, which a static pod and its mirror pod share."""
     return f"{name(pod)}_{namespace(pod)}"
 
 
 def described(pod: k8s.Pod) -> str:
-    """upstream's format.Pod, as messages show a pod."""
+    """Format a pod for messages, as upstream's format.Pod does."""
     return f"{name(pod)}_{namespace(pod)}({uid(pod)})"
 
 
@@ -58,7 +58,7 @@ def is_static(pod: k8s.Pod) -> bool:
 
 
 def is_mirror(pod: k8s.Pod) -> bool:
-    """The API server's picture of a static pod."""
+    """Return whether this is a mirror pod, which represents a static pod in the API server."""
     return CONFIG_MIRROR in annotations(pod)
 
 
@@ -88,7 +88,7 @@ def find_container(pod: k8s.Pod, container_name: str) -> k8s.Container | None:
 
 
 def used_volumes(pod: k8s.Pod) -> list[k8s.Volume]:
-    """The volumes that a container mounts. The kubelet sets up no others."""
+    """Return the volumes that a container mounts. The kubelet sets up no others."""
     names: set[str] = set()
     for container in all_containers(pod):
         names.update(mount["name"] for mount in container.get("volumeMounts") or ())
@@ -97,7 +97,7 @@ def used_volumes(pod: k8s.Pod) -> list[k8s.Volume]:
 
 
 def is_on_node_disk(volume: k8s.Volume) -> bool:
-    """Whether the volume counts as the pod's local ephemeral storage."""
+    """Return whether the volume counts as the pod's local ephemeral storage."""
     return "configMap" in volume or ("emptyDir" in volume and not (volume["emptyDir"] or {}).get("medium"))
 
 
@@ -111,7 +111,7 @@ def priority(pod: k8s.Pod) -> int:
 
 
 def is_sidecar(container: k8s.Container) -> bool:
-    """A restartable init container (KEP-753)."""
+    """Return whether this is a restartable init container (KEP-753)."""
     return container.get("restartPolicy") == "Always"
 
 
@@ -120,7 +120,7 @@ def restart_policy(pod: k8s.Pod) -> str:
 
 
 def has_own_users(pod: k8s.Pod) -> bool:
-    """Whether the pod asks for a user namespace."""
+    """Return whether the pod asks for a user namespace."""
     return pod["spec"].get("hostUsers") is False
 
 
@@ -144,7 +144,7 @@ def has_begun(pod: k8s.Pod) -> bool:
 
 
 def grace_period_s(pod: k8s.Pod) -> int:
-    """The deletion's grace period if it is being deleted, else the spec's."""
+    """Return the deletion's grace period if the pod is being deleted, or else the spec's."""
     for value in (pod["metadata"].get("deletionGracePeriodSeconds"), pod["spec"].get("terminationGracePeriodSeconds")):
         if value is not None:
             return int(value)
@@ -157,7 +157,7 @@ def container_hash(container: k8s.Container) -> str:
 
 
 def field_path(pod: k8s.Pod, container_name: str) -> str:
-    """The fieldPath of an event about a container."""
+    """Return the fieldPath of an event about a container."""
     for field, group in (
         ("containers", containers(pod)),
         ("initContainers", init_containers(pod)),
@@ -169,12 +169,12 @@ def field_path(pod: k8s.Pod, container_name: str) -> str:
 
 
 def is_critical(pod: k8s.Pod) -> bool:
-    """Whether the pod is never evicted and may preempt others (upstream's IsCriticalPod)."""
+    """Return whether the pod is never evicted and may preempt others (upstream's IsCriticalPod)."""
     return is_static(pod) or is_mirror(pod) or priority(pod) >= SYSTEM_CRITICAL_PRIORITY
 
 
 def container_wants_restart(pod: k8s.Pod, container: k8s.Container, exit_code: int) -> bool:
-    """Whether a container that exited so shall run again: by its own rules, its own policy, or the pod's."""
+    """Return whether this exit code restarts the container, by its own rules, its own policy or the pod's policy."""
     if restart_action(container, exit_code):
         return True
     policy = container.get("restartPolicy") or restart_policy(pod)
@@ -194,5 +194,5 @@ def restart_action(container: k8s.Container, exit_code: int) -> str:
 
 
 def could_restart_all(pod: k8s.Pod) -> bool:
-    """Whether a container's end may begin the whole pod anew."""
+    """Return whether the exit of one container may restart all containers of the pod."""
     return any(rule["action"] == RESTART_ALL for c in all_containers(pod) for rule in c.get("restartPolicyRules") or [])

@@ -100,7 +100,7 @@ class PodWorkers:
     # Requests
 
     def update(self, pod: k8s.Pod) -> None:
-        """The pod is new or changed."""
+        """Pass a new or changed pod to its worker, and start the worker if needed."""
         uid = pod_spec.uid(pod)
         worker = self._workers.get(uid)
         if worker is None:
@@ -120,7 +120,7 @@ class PodWorkers:
             self.terminate(uid, Termination())
 
     def remove(self, pod: k8s.Pod) -> None:
-        """The pod is gone from its source."""
+        """Terminate a pod that its source has removed."""
         worker = self._workers.get(pod_spec.uid(pod))
         if worker is None:
             return
@@ -131,7 +131,7 @@ class PodWorkers:
             self._forget(pod_spec.uid(pod))
 
     def wake(self, uid: str) -> None:
-        """Something happened to its containers, probes or volumes."""
+        """Wake a pod's worker after a change in its containers, probes or volumes."""
         if worker := self._workers.get(uid):
             worker.wake.set()
 
@@ -181,7 +181,7 @@ class PodWorkers:
         return worker.phase if worker else None
 
     def is_terminating(self, uid: str) -> bool:
-        """Whether the end has been decided."""
+        """Return whether the pod's termination has been requested."""
         worker = self._workers.get(uid)
         return worker is not None and worker.termination is not None
 
@@ -197,7 +197,7 @@ class PodWorkers:
             await self._changed.wait()
 
     def is_restarting(self, uid: str) -> bool:
-        """A static pod that ends, and whose file is there again: it begins anew."""
+        """Return whether a terminating static pod will start again, because its manifest is back."""
         worker = self._workers.get(uid)
         return worker is not None and worker.restart_with is not None
 
@@ -273,7 +273,7 @@ class PodWorkers:
         self._changed.set()
 
     async def _wait_turn(self, uid: str, worker: _Worker) -> None:
-        """A static pod waits until an older one of the same name has ended: they would fight for ports and files."""
+        """Wait until an older static pod of the same name has ended, since both would use the same ports and files."""
         if not pod_spec.is_static(worker.pod):
             return
         name = pod_spec.full_name(worker.pod)
@@ -309,7 +309,7 @@ class PodWorkers:
 
 
 async def _guarded(work: Callable[[], object], on_error: object, pod: k8s.Pod) -> object:
-    """The outermost level of a step: what it raises is logged, and tried again later."""
+    """Run one step of a worker. If it raises, log the error and return `on_error`, so that it is retried later."""
     try:
         return await work()  # type: ignore[misc]
     except Exception as error:
@@ -318,7 +318,7 @@ async def _guarded(work: Callable[[], object], on_error: object, pod: k8s.Pod) -
 
 
 def _grace(pod: k8s.Pod, termination: Termination) -> int:
-    """The shorter of the deletion's and the request's grace period. The pod's own counts only if there is neither."""
+    """Return the shorter of the deletion's and the request's grace period, or the pod's own if there is neither."""
     if termination.grace_s is None:
         return pod_spec.grace_period_s(pod)
     if pod_spec.is_deleted(pod):

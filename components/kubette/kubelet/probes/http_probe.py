@@ -60,7 +60,7 @@ def described(error: OSError, address: str) -> str:
 
 
 def resolve_port(port: int | str, container: k8s.Container) -> int:
-    """A number, or the name of one of the container's ports. Raises ProbeError."""
+    """Resolve a port number, or the name of one of the container's ports, to a number. Raises ProbeError."""
     if isinstance(port, int) or str(port).isdigit():
         number = int(port)
         if 0 < number < 65536:
@@ -74,7 +74,7 @@ def resolve_port(port: int | str, container: k8s.Container) -> int:
 
 
 def request_of(action: k8s.HTTPGetAction, container: k8s.Container, pod_ip: str, purpose: str = "probe") -> Request:
-    """The request of an httpGet action. Raises ProbeError for a port that does not exist."""
+    """Build the request of an httpGet action. Raises ProbeError for a port that does not exist."""
     path = str(action.get("path") or "/")
     headers: dict[str, str] = {}
     for header in action.get("httpHeaders") or []:
@@ -104,9 +104,9 @@ def unverified() -> ssl.SSLContext:
 async def get(
     request: Request, context: ssl.SSLContext | None = None, kept: HealthLine | None = None
 ) -> tuple[int, dict[str, str], bytes]:
-    """Status, headers and the beginning of the body; over a connection of its own, unless one is `kept`.
+    """Return the response's status, headers and the start of its body. Use a new connection unless one is `kept`.
 
-    Raises OSError or ProbeError; the caller sets the time limit.
+    Raises OSError or ProbeError. The caller sets the timeout.
     """
     for _ in range(REDIRECTS_MAX):
         status, headers, body = await _get_once(request, context, kept)
@@ -119,7 +119,7 @@ async def get(
 
 
 def _redirected(request: Request, location: str) -> Request | None:
-    """The next request, or None if the redirect leads to another host. Raises ProbeError."""
+    """Return the next request, or None if the redirect leads to another host. Raises ProbeError."""
     try:
         target = urllib.parse.urlsplit(urllib.parse.urljoin(request.url, location))
         port = target.port or (443 if target.scheme == "https" else 80)

@@ -36,7 +36,7 @@ LISTEN_PAUSE_S = 0.05
 
 
 def _is_premature(kind: Kind, outcome: handlers.Outcome, running_s: float) -> bool:
-    """Whether a startup probe came before a new container could listen, and does not count.
+    """Return whether a startup probe came before a new container could listen. Such a probe does not count.
 
     Upstream's first probe comes at any moment of the first period, so it could just as well have come later.
     """
@@ -87,7 +87,7 @@ class Prober:
                 worker.spec = spec
 
     def poke(self, uid: str) -> None:
-        """The pod's containers changed."""
+        """Wake the pod's probe workers after its containers have changed."""
         for (pod_uid, _, _), worker in self._workers.items():
             if pod_uid == uid:
                 worker.poked.set()
@@ -100,7 +100,7 @@ class Prober:
                 worker.poked.set()
 
     def stop_liveness(self, uid: str) -> None:
-        """A terminating pod is no longer killed by its probes; readiness goes on until the end."""
+        """Stop the probes that could kill a terminating pod. Its readiness probes continue until it ends."""
         self._remove([k for k in self._workers if k[0] == uid and k[2] is not Kind.READINESS])
 
     def remove_pod(self, uid: str) -> None:
@@ -123,7 +123,7 @@ class Prober:
         return ProbeResults(found[Kind.LIVENESS], found[Kind.STARTUP])
 
     def readiness(self, uid: str) -> tuple[dict[str, bool], dict[str, bool]]:
-        """Container id -> ready, and -> started, of containers that have such a probe."""
+        """Return the readiness results and the startup results by container ID, for containers with such a probe."""
         found: dict[Kind, dict[str, bool]] = {Kind.READINESS: {}, Kind.STARTUP: {}}
         for (pod_uid, _, kind), worker in self._workers.items():
             if pod_uid == uid and kind in found and worker.container_id and worker.state is not None:
@@ -274,7 +274,7 @@ class Prober:
         )
 
     def _address_of(self, pod: k8s.Pod) -> str:
-        """The pod's IP, which for a pod on the host network is the node's. Raises ProbeError."""
+        """Return the pod's IP, which is the node's IP for a pod on the host network. Raises ProbeError."""
         if pod_spec.host_network(pod):
             return self._node_ip
         runtime = self._runtime_of(pod_spec.uid(pod))

@@ -33,7 +33,7 @@ class User:
 
 
 def subresources(path: str, is_fine_grained: bool) -> list[str]:
-    """The node's subresources that give access to a path, any of them."""
+    """Return the node's subresources that give access to a path. Any one of them is enough."""
     for prefix, name in (("/stats", "stats"), ("/metrics", "metrics"), ("/logs", "log"), ("/checkpoint", "checkpoint")):
         if path == prefix or path.startswith(f"{prefix}/"):
             return [name]
@@ -150,7 +150,7 @@ def _list(names: list[str]) -> str:
 
 
 def user_of_certificate(certificate: Mapping[str, Iterable[Iterable[tuple[str, str]]]]) -> User:
-    """Common name and organizations of a verified client certificate (ssl's getpeercert)."""
+    """Return the user from the common name and organizations of a verified client certificate (ssl's getpeercert)."""
     name = ""
     groups = []
     for part in certificate.get("subject") or ():

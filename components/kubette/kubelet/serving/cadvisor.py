@@ -70,7 +70,7 @@ def pod_labels(container: api_pb2.Container) -> dict[str, str]:
 async def scrape(
     cri: CriClient, facts: Machine, root_dir: str, sandbox_image: str, now: float, used: machine.Usage | None = None
 ) -> str:
-    """`used` is what the node uses, by default the whole computer. Raises CriError."""
+    """Render the cAdvisor metrics. `used` is the node's usage, by default the whole computer's. Raises CriError."""
     exposition = Exposition(_FAMILIES)
     tree = control_groups.Tree.of_machine()
     device = kernel_counters.device_of(root_dir)

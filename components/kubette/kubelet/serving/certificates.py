@@ -114,7 +114,7 @@ class _Certificates:
             ) from None
 
     def _store(self, pem: bytes) -> None:
-        """A new file, then the link: who reads the link sees the old pair or the new one."""
+        """Write a new file and then switch the symlink, so that a reader sees either the old pair or the new one."""
         directory = Path(self._config.cert_dir)
         directory.mkdir(parents=True, exist_ok=True)
         path = (
@@ -158,7 +158,7 @@ class ClientCertificates(_Certificates):
     # The kubeconfig
 
     def client_config(self) -> ClientConfig:
-        """The API server and the credentials to use. Raises KubeconfigError."""
+        """Return the API server's address and the credentials to use. Raises KubeconfigError."""
         found = kubeconfig.load(self._config.kubeconfig)
         if not self._config.rotate_certificates:
             return found
@@ -174,7 +174,7 @@ class ClientCertificates(_Certificates):
         return found
 
     def _valid(self) -> bool:
-        """Whether the kubeconfig can be used as it is."""
+        """Return whether the kubeconfig can be used as it is."""
         if not Path(self._config.kubeconfig).exists():
             return False
         try:
@@ -209,7 +209,7 @@ class ClientCertificates(_Certificates):
         log.info("Bootstrap is done", certificate=str(self.current))
 
     def _write_kubeconfig(self, bootstrap: dict[str, Any]) -> None:
-        """The node's kubeconfig: the bootstrap's cluster, our certificate."""
+        """Write the node's kubeconfig, with the bootstrap kubeconfig's cluster and the kubelet's certificate."""
         import yaml
 
         name = bootstrap.get("current-context")

@@ -28,7 +28,7 @@ class Exposition:
         self._lines: dict[str, list[str]] = {name: [] for name in families}
 
     def add(self, name: str, labels: Mapping[str, str], value: float, at: float | None = None) -> None:
-        """`at` is when the value was measured, in Unix seconds."""
+        """Add a sample. `at` is the time of the measurement in Unix seconds."""
         pairs = ",".join(f'{key}="{text.translate(_ESCAPES)}"' for key, text in sorted(labels.items()))
         series = f"{name}{{{pairs}}}" if pairs else name
         timestamp = "" if at is None else f" {int(at * 1000)}"

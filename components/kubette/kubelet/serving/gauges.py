@@ -88,7 +88,7 @@ def _working(agent: Agent, pods: PodManager) -> Counts:
 
 
 def of_containers(containers: list[api_pb2.Container]) -> str:
-    """`kubelet_running_containers`, which despite its name counts containers in every state."""
+    """Render `kubelet_running_containers`, which despite its name counts containers in every state."""
     exposition = Exposition({"kubelet_running_containers": gauge("[ALPHA] Number of containers currently running")})
     counts = Counter(
         api_pb2.ContainerState.Name(container.state).removeprefix("CONTAINER_").lower() for container in containers

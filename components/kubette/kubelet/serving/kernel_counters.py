@@ -44,7 +44,7 @@ TRAFFIC = {
 
 
 def of_container(tree: control_groups.Tree, container_id: str, pid: int) -> Iterator[tuple[str, str, float]]:
-    """Metric, device (where it is of one) and value. What nobody has counted is left out."""
+    """Yield the metric, the device (if any) and the value of each counter. Unavailable counters are left out."""
     group = tree.group_of(pid)
     has_group = container_id in group
     if has_group and (throttling := tree.throttling(group)):
@@ -71,9 +71,9 @@ def _oom_kills(tree: control_groups.Tree, group: str) -> int | None:
 
 
 def _of_processes(pid: int) -> dict[str, float]:
-    """Sums over a process and its descendants, by metric or by the keys of _DISKS.
+    """Sum the counters of a process and its descendants, by metric or by the keys of _DISKS.
 
-    Those that have ended count with their parents.
+    Processes that have ended count with their parents.
     """
     import psutil
 
@@ -99,7 +99,7 @@ def _of_processes(pid: int) -> dict[str, float]:
 
 
 def device_of(path: str) -> str:
-    """The name of the device that holds the path."""
+    """Return the name of the device that holds the path."""
     number = os.stat(path).st_dev
     return _device_name(f"{os.major(number)}:{os.minor(number)}")
 
@@ -110,7 +110,7 @@ def _device_name(number: str) -> str:
 
 
 def traffic(process: int | str) -> dict[str, int]:
-    """The counters that TRAFFIC names, of INTERFACE in the network of a process."""
+    """Return the TRAFFIC counters of INTERFACE in the network namespace of a process."""
     with contextlib.suppress(OSError):
         for line in Path(f"/proc/{process}/net/dev").read_text().splitlines():
             name, _, columns = line.partition(":")
@@ -120,7 +120,7 @@ def traffic(process: int | str) -> dict[str, int]:
 
 
 def pod_traffic(pid: int) -> dict[str, int]:
-    """As `traffic`, but nothing for a process in the machine's network."""
+    """Return the same counters as `traffic`, but none for a process in the machine's network namespace."""
     with contextlib.suppress(OSError):
         if not os.path.samefile(f"/proc/{pid}/ns/net", "/proc/self/ns/net"):
             return traffic(pid)

@@ -30,7 +30,7 @@ class Options:
 
 
 def tail_position(file: BinaryIO, lines: int, end: int) -> int:
-    """Where the last `lines` records before `end` begin, reading backwards."""
+    """Read backwards to find the offset at which the last `lines` records before `end` begin."""
     position = end
     tail = b""
     while position > 0:
@@ -49,9 +49,9 @@ def tail_position(file: BinaryIO, lines: int, end: int) -> int:
 async def read(
     path: str, options: Options, is_running: Callable[[], Awaitable[bool]], is_notified: bool = True
 ) -> AsyncGenerator[bytes, None]:
-    """The text of the log, piece by piece. A follower that is not notified looks once a second. Raises OSError.
+    """Yield the log's text in chunks. A follower that is not notified polls once a second. Raises OSError.
 
-    The first piece never waits for the container, so that a response can begin. It is empty if there is no text yet.
+    The first chunk never waits for the container, so that a response can begin. It is empty if there is no text yet.
     """
     left = options.limit_bytes
     file = _open(path)
@@ -102,12 +102,12 @@ async def read(
 
 
 def _open(path: str) -> BinaryIO:
-    """Not through a link: a pod that has the node's logs as a volume could read any file of the node by it."""
+    """Open a log but follow no symlink, by which a pod that mounts the node's logs could read any of its files."""
     return os.fdopen(os.open(path, os.O_RDONLY | os.O_NOFOLLOW | os.O_CLOEXEC), "rb")
 
 
 def _rotated(file: BinaryIO, path: str) -> BinaryIO | None:
-    """The new file, if the log was rotated under us."""
+    """Open and return the new file if the log was rotated while it was being read."""
     try:
         if os.stat(path).st_ino == os.fstat(file.fileno()).st_ino:
             return None

@@ -178,7 +178,7 @@ class KubeletServer:
         return _json({"kubeletconfig": effective(self._config)})
 
     async def node_logs(self, request: web.Request) -> web.StreamResponse:
-        """Files below /var/log, as upstream's file server shows them."""
+        """Serve the files below /var/log, as upstream's file server does."""
         root = Path(self._config.pod_logs_dir).parent.resolve()
         path = file_below(root, request.match_info["path"])
         if path is None:
@@ -319,7 +319,7 @@ class KubeletServer:
 
 
 def file_below(root: Path, name: str) -> Path | None:
-    """The file or directory of that name, unless name or links lead out of `root`."""
+    """Return the file or directory of that name, unless the name or a symlink leads out of `root`."""
     try:
         path = (root / name).resolve()
         return path if path.is_relative_to(root) and (path.is_file() or path.is_dir()) else None
@@ -331,7 +331,7 @@ LogError = ValueError  # A former name.
 
 
 def log_container(pod: k8s.Pod, container: str, previous: bool) -> str:
-    """The id of the container whose log is meant (validateContainerLogStatus). Raises ValueError."""
+    """Return the ID of the container whose log is requested (validateContainerLogStatus). Raises ValueError."""
     status = pod.get("status") or {}
     name = pod_spec.name(pod)
     found = next((s for s in container_statuses.all_of(status) if s["name"] == container), None)
@@ -362,7 +362,7 @@ def log_container(pod: k8s.Pod, container: str, previous: bool) -> str:
 
 
 def _flag(text: str | None) -> bool:
-    """A boolean parameter as the API's conversion reads it: absent, "false" and "0" are false, all else is true."""
+    """Parse a boolean parameter as the API's conversion does: it is true unless it is absent, "false" or "0"."""
     return text is not None and text.lower() not in ("false", "0")
 
 

@@ -96,7 +96,7 @@ class Statistics:
         self._last: dict[str, tuple[float, float]] = {}
 
     async def summary(self, only_cpu_and_memory: bool = False) -> Summary:
-        """The body of /stats/summary, without the pods' volumes."""
+        """Return the body of /stats/summary, without the pods' volumes."""
         if len(self._last) > _RATES_MAX:
             self._last.clear()
         stamp = timestamps.format_time(self._clock.wall())
@@ -126,7 +126,7 @@ class Statistics:
         }
 
     def _rate(self, key: str, at: float, used_s: float) -> int:
-        """Nanocores since the last reading of the same key."""
+        """Return the CPU usage in nanocores since the last reading of the same key."""
         before = self._last.get(key)
         self._last[key] = (at, used_s)
         if before is None or at <= before[0]:
@@ -220,7 +220,7 @@ class Statistics:
                 pod["network"] = _network(stamp, interface.name, counts)
 
     async def resource_metrics(self) -> str:
-        """The body of /metrics/resource. metrics-server computes its rates from the samples' timestamps."""
+        """Return the body of /metrics/resource. metrics-server computes its rates from the samples' timestamps."""
         summary = await self.summary(only_cpu_and_memory=True)
         now = self._clock.wall()
         exposition = Exposition(_RESOURCE_METRICS)
@@ -242,7 +242,7 @@ class Statistics:
         return exposition.render()
 
     async def log_metrics(self, containers: list[api_pb2.Container]) -> str:
-        """The part of /metrics that says how large the logs of the running containers are."""
+        """Return the part of /metrics that says how large the logs of the running containers are."""
         exposition = Exposition({_LOG_METRIC: gauge("[ALPHA] Bytes used by the container's logs on the filesystem.")})
         for container in containers:
             if container.state == api_pb2.CONTAINER_RUNNING:
@@ -255,7 +255,7 @@ class Statistics:
         return exposition.render()
 
     async def cadvisor_metrics(self, sandbox_image: str = "") -> str:
-        """The body of /metrics/cadvisor."""
+        """Return the body of /metrics/cadvisor."""
         used = await asyncio.to_thread(self._meter.read)
         now = self._clock.wall()
         return await cadvisor.scrape(self._cri, self._machine, self._root_dir, sandbox_image, now, used)
@@ -267,7 +267,7 @@ def _new_pod(sandbox: api_pb2.PodSandbox) -> Entry:
 
 
 def _add_up(pod: Entry, disk: FsStats) -> None:
-    """A pod uses what its containers use."""
+    """Set the pod's usage to the sum of its containers' usage."""
     containers = pod["containers"]
     for section, fields in _SUMMED.items():
         pod[section] = {"time": containers[0][section]["time"]}

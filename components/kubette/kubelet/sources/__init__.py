@@ -1,1 +1,1 @@
-"""Where pods come from: the API server, files and a URL; and the mirrors of those that are not the API server's."""
+"""Reads pods from the API server, files and a URL, and maintains the mirror pods of static pods."""

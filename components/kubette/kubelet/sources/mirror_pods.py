@@ -34,7 +34,7 @@ class MirrorPods:
         self._wake = asyncio.Event()
 
     def poke(self) -> None:
-        """A static pod, a mirror or the node changed."""
+        """Request a sync after a static pod, a mirror pod or the node has changed."""
         self._wake.set()
 
     async def run(self) -> None:

@@ -1,9 +1,9 @@
-"""Where pods come from: files of this machine and the API server (kubelet/config); `url_source` is the third.
+"""Reads pods from this machine's files and from the API server (kubelet/config). `url_source` is the third source.
 
-The file source is told by inotify and reads the directory again every `fileCheckFrequency` in case it was not; any file
-whose name does not begin with a dot counts, an editor's backup too. When two describe the same pod, the last by name
-does. Both are upstream's ways, and surprise people: the log tells. A file that cannot be parsed leaves the pod it
-described before as it is: a half-written manifest must not kill etcd.
+The file source uses inotify, and also rereads the directory every `fileCheckFrequency` in case it missed an event.
+Every file whose name does not begin with a dot counts, even an editor's backup. If two files describe the same pod, the
+last by name wins. Both rules are upstream's and surprise people, so the log points them out. A file that cannot be
+parsed leaves its pod unchanged, because a half-written manifest must not kill etcd.
 """
 
 import asyncio
@@ -85,7 +85,7 @@ class FileSource:
         self.has_synced = True
 
     def _wanted(self) -> dict[str, k8s.Pod]:
-        """The pods of all files by full name."""
+        """Return the pods of all files by full name."""
         files: dict[str, str] = {}
         doubles = {}
         for file, (_, pod) in self._by_file.items():

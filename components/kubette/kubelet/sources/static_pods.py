@@ -55,16 +55,16 @@ def no_pod(path: str, why: str) -> InvalidManifest:
 
 
 def is_backup(path: str) -> bool:
-    """Whether an editor or a careful person left the file beside the real one.
+    """Return whether the file's name marks it as a backup that an editor or a person has made.
 
-    It is a manifest nevertheless: upstream's kubelet looks at a name's first dot only.
+    It still counts as a manifest, because upstream's kubelet ignores only the names that begin with a dot.
     """
     name = path.rpartition("/")[2]
     return name.endswith(BACKUPS) or (name.startswith("#") and name.endswith("#"))
 
 
 def may_reference(features: FeatureGates) -> bool:
-    """Whether a static pod may name objects of the API.
+    """Return whether a static pod may refer to API objects.
 
     NodeRestriction refuses the mirror of such a pod, so it would run unseen.
     """
@@ -74,7 +74,7 @@ def may_reference(features: FeatureGates) -> bool:
 def from_manifest(
     document: k8s.Pod, path: str, node_name: str, now_text: str, source: str = "file", may_reference: bool = False
 ) -> k8s.Pod:
-    """The static pod of one manifest; `path` is its address when `source` is http. Raises InvalidManifest."""
+    """Build the static pod of one manifest. `path` is its URL when `source` is http. Raises InvalidManifest."""
     try:
         pod = _pod(document, path, node_name, now_text, source)
         if not may_reference and (resource := _referenced(pod)):
@@ -134,13 +134,13 @@ def _pod(document: k8s.Pod, path: str, node_name: str, now_text: str, source: st
 
 
 def hash_of(document: k8s.Pod, origin: str) -> str:
-    """32 hex digits, stable over restarts."""
+    """Hash a manifest to 32 hex digits, which are stable across restarts."""
     content = orjson.dumps(document, option=orjson.OPT_SORT_KEYS | orjson.OPT_NON_STR_KEYS)
     return hashlib.md5(origin.encode() + content, usedforsecurity=False).hexdigest()
 
 
 def set_defaults(pod: k8s.Pod) -> None:
-    """core/v1's defaults of a pod, as far as this node reads them."""
+    """Apply core/v1's defaults to the pod's fields that this kubelet reads."""
     spec = pod["spec"]
     spec.setdefault("restartPolicy", "Always")
     spec.setdefault("dnsPolicy", "ClusterFirst")
@@ -205,7 +205,7 @@ def mirror_of(pod: k8s.Pod, node: k8s.Node) -> k8s.Pod:
 
 
 def is_mirror_of(mirror: k8s.Pod, pod: k8s.Pod) -> bool:
-    """Whether the mirror shows the present manifest."""
+    """Return whether the mirror pod matches the current manifest."""
     return pod_spec.annotations(mirror).get(pod_spec.CONFIG_MIRROR) == pod_spec.annotations(pod).get(
         pod_spec.CONFIG_HASH
     )

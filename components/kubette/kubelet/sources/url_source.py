@@ -51,7 +51,7 @@ class UrlSource:
         self.has_synced = False
 
     def take(self, content: bytes) -> None:
-        """What the server sent. Raises InvalidManifest."""
+        """Update the static pods from the server's response. Raises InvalidManifest."""
         if content == self._content:
             return
         try:

@@ -71,7 +71,7 @@ class Inputs:
 
 
 def unknown_end(message: str = _NOT_LOCATED) -> k8s.ContainerStateTerminated:
-    """The end of a container of which nothing is left that tells how it went."""
+    """Return the terminated state for a container whose real outcome is unknown."""
     times = cast(k8s.ContainerStateTerminated, {"startedAt": None, "finishedAt": None})
     return {"exitCode": 137, "reason": "ContainerStatusUnknown", "message": message, **times}
 
@@ -147,7 +147,7 @@ def _from_runtime(attempts: list[Container], old: Status | None, inputs: Inputs)
 def _without_runtime(
     pod: k8s.Pod, spec: k8s.Container, group: Group, old: Status | None, runtime: PodRuntime
 ) -> Status:
-    """A container the runtime does not know (yet, or any more)."""
+    """Return the status of a container that the runtime does not know yet, or no longer knows."""
     old_state = (old or {}).get("state") or {}
     old_last = (old or {}).get("lastState") or {}
     is_removed = _was_restarting_all(pod) and old is not None and "waiting" not in old_state
@@ -183,7 +183,7 @@ def _was_restarting_all(pod: k8s.Pod) -> bool:
 
 
 def _apply_waiting(pod: k8s.Pod, spec: k8s.Container, status: Status, runtime: PodRuntime, inputs: Inputs) -> None:
-    """A container that could not be started waits, and says why; its last end moves to lastState."""
+    """Mark a container that could not start as waiting, with the reason. Its last termination moves to lastState."""
     waiting = inputs.waiting.get(spec["name"])
     if waiting is None or inputs.is_terminal or not pod_actions.should_be_restarted(pod, spec, runtime):
         return

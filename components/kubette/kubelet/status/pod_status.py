@@ -30,7 +30,7 @@ Status = k8s.PodStatus
 
 
 def compute_status(pod: k8s.Pod, runtime: PodRuntime, inputs: Inputs) -> Status:
-    """The whole new status; conditions keep their transition time where they did not change."""
+    """Compute the pod's complete status. Unchanged conditions keep their transition time."""
     old: Status = pod.get("status") or {}
     status: Status = {}
     for group in Group:
@@ -65,7 +65,7 @@ def _kept(old: Status, *fields: str) -> Status:
 
 
 def rejected_status(pod: k8s.Pod, reason: str, message: str, inputs: Inputs) -> Status:
-    """The status of a pod that the node does not admit."""
+    """Return the status of a pod that the node does not admit."""
     status: Status = {
         **(pod.get("status") or {}),
         "phase": "Failed",
@@ -79,7 +79,7 @@ def rejected_status(pod: k8s.Pod, reason: str, message: str, inputs: Inputs) -> 
 
 
 def with_sandbox(status: Status, now: float) -> Status:
-    """The status with PodReadyToStartContainers true."""
+    """Return the status with PodReadyToStartContainers true."""
     ready: k8s.PodCondition = {"status": "True", "lastTransitionTime": timestamps.format_time(now)}
     conditions = [c | ready if c["type"] == "PodReadyToStartContainers" else c for c in status.get("conditions") or ()]
     return {**status, "conditions": conditions}
@@ -101,7 +101,7 @@ def _pod_resources(pod: k8s.Pod, status: Status, inputs: Inputs) -> None:
 
 
 def _end(pod: k8s.Pod, status: Status) -> None:
-    """The last word about a pod (the status manager's TerminatePod): its conditions keep telling how far it came."""
+    """Finalize a pod's status (the status manager's TerminatePod). Its conditions still show how far it got."""
     container_statuses.end_statuses(pod, status)
     if not pod_spec.is_static(pod) and not pod_spec.is_finished(status):
         status["phase"] = "Failed"
@@ -128,7 +128,7 @@ def _addresses(pod: k8s.Pod, runtime: PodRuntime, inputs: Inputs, old: Status, s
 
 
 def phase(pod: k8s.Pod, status: Status, runtime: PodRuntime, *, is_terminal: bool) -> str:
-    """upstream's getPhase."""
+    """Compute the pod's phase, as upstream's getPhase does."""
     shown = {s["name"]: s for s in [*(status.get("initContainerStatuses") or []), *status["containerStatuses"]]}
     pending = pending_sidecars = running = waiting = unknown = 0
     for spec in pod_spec.init_containers(pod):
@@ -202,7 +202,7 @@ def _has_run(pod: k8s.Pod, runtime: PodRuntime) -> bool:
 def conditions(
     pod: k8s.Pod, runtime: PodRuntime, status: Status, old: list[k8s.PodCondition], inputs: Inputs
 ) -> list[k8s.PodCondition]:
-    """The kubelet's conditions; those of others (readiness gates, DisruptionTarget) are kept as they are."""
+    """Compute the kubelet's conditions, and keep those of other components (readiness gates, DisruptionTarget)."""
     own: list[k8s.PodCondition] = []
     if inputs.release >= (1, 29):
         has_changed = pod_actions.sandbox_changed(pod, runtime)[0]

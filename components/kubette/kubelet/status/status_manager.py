@@ -58,11 +58,11 @@ class StatusManager:
         self._written.set()
 
     def get(self, uid: str) -> k8s.PodStatus | None:
-        """The newest status, written or not."""
+        """Return the pod's newest status, even if it has not been written yet."""
         return self._statuses.get(uid)
 
     def set(self, pod: k8s.Pod, status: k8s.PodStatus) -> None:
-        """The pod is like this now."""
+        """Store the pod's current status, and queue it for writing if it has changed."""
         uid = pod_spec.uid(pod)
         if self._statuses.get(uid) == status:
             return
@@ -88,7 +88,7 @@ class StatusManager:
             self._written.clear()
 
     def forget(self, uid: str) -> None:
-        """The pod is gone from the API."""
+        """Drop the status of a pod that was deleted from the API server."""
         for table in (self._statuses, self._dirty, self._reconciled_at):
             table.pop(uid, None)
 

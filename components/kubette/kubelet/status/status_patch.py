@@ -27,7 +27,7 @@ def normalized(value: object) -> object:
 
 
 def is_kubelets(condition: k8s.PodCondition) -> bool:
-    """Whether the kubelet writes this condition. Its copy of any other may be stale, and must never be written back."""
+    """Return whether the kubelet owns this condition. Its copy of any other may be stale, so never write that back."""
     return condition["type"] in OWN_CONDITIONS or condition.get("reason") == TERMINATION_BY_KUBELET
 
 

@@ -1,1 +1,1 @@
-"""What looks after the node beside the pods' own workers: eviction, garbage, logs, shutdown."""
+"""Maintains the node outside the pod workers: eviction, garbage collection, logs and shutdown."""

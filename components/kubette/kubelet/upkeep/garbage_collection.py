@@ -1,7 +1,7 @@
-"""What piles up on a node: unused images when the disk fills, or when they are old (kubelet/images' GC).
+"""Removes unused images when the disk fills up or when they are old (the GC of kubelet/images).
 
-Dead containers are pruned where they arise, by the pod's own stream; containers, logs and volumes of pods that are gone
-by housekeeping.
+Each pod's own worker prunes its dead containers. Housekeeping removes the containers, logs and volumes of pods that are
+gone.
 """
 
 import asyncio
@@ -47,7 +47,7 @@ class GarbageCollector:
             log.error("Failed to remove unused images", err=error)
 
     async def _unused(self, now: float) -> list[api_pb2.Image]:
-        """The images that may be removed, least recently used first."""
+        """Return the images that may be removed, least recently used first."""
         images, containers = await asyncio.gather(self._cri.images(), self._cri.list_containers())
         used = (
             {c.image_ref for c in containers} | {c.image_id for c in containers} | {c.image.image for c in containers}
@@ -94,7 +94,7 @@ class GarbageCollector:
         return 100 - disk.f_bavail * 100 // disk.f_blocks if disk.f_blocks else 0
 
     async def _remove(self, image: api_pb2.Image) -> None:
-        """An image that cannot be removed is the first in line every time, so it must not save the others."""
+        """Remove an image and only log a failure. That image comes first every time, and must not block the others."""
         log.info("Removing image to free bytes", imageID=image.id, size=int(image.size))
         try:
             await self._cri.remove_image(image.id)

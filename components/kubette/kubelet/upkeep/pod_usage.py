@@ -40,7 +40,7 @@ class PodUsage:
         return found
 
     async def of_containers(self, pods: Sequence[k8s.Pod], resource: str) -> dict[str, dict[str, int]]:
-        """Each pod's use by container name. On disk a container has its writable layer and its logs."""
+        """Return each pod's usage by container name. A container's disk usage is its writable layer and its logs."""
         by_uid = {pod_spec.uid(pod): pod for pod in pods}
         found: dict[str, dict[str, int]] = {}
         for stats in await self._cri.container_stats():

@@ -73,7 +73,7 @@ def _finish(directory: Path, payload: Mapping[str, File], stamp: str) -> None:
 
 
 def _as_stored(file: File, group: int | None) -> File:
-    """The file as `_read` will find it."""
+    """Return the file as `_read` will find it once it is written."""
     owner = None if file.owner is None else id_maps.nearest(file.owner)
     mode = file.mode if group is None else file.mode | 0o440
     return File(file.content, mode, None if owner == os.geteuid() else owner)

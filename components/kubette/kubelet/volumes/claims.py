@@ -19,7 +19,7 @@ class ClaimReader:
         self._client = client
 
     async def read(self, pod: k8s.Pod, name: str, *, is_ephemeral: bool, is_new: bool) -> Claimed:
-        """`is_new`: the pod has not begun to use it. Raises UnprocessedError."""
+        """Fetch a claim and its volume. `is_new` means that the pod has not used it yet. Raises UnprocessedError."""
         if self._client is None:
             raise UnprocessedError("persistent volume claims need an API server")
         key = f"{meta.namespace(pod)}/{name}"

@@ -1,4 +1,4 @@
-"""What the volume manager needs of `kubelet/csi`, which implements it and is loaded only when it is used."""
+"""Defines the volume manager's interface to `kubelet/csi`, which implements it and is loaded only when it is used."""
 
 import asyncio
 from pathlib import Path
@@ -28,7 +28,7 @@ class CsiMounter(Protocol):
 class CsiVolumes(Protocol):
     @property
     def loaded(self) -> CsiMounter | None:
-        """The mounter, if anything has needed it yet."""
+        """Return the mounter, if anything has needed it yet."""
 
     def mounter(self) -> CsiMounter:
         """Load the mounter if need be."""

@@ -19,5 +19,5 @@ def memory_size(pod: k8s.Pod, source: k8s.EmptyDirVolumeSource, allocatable: int
 
 
 def limit_of(source: k8s.EmptyDirVolumeSource) -> int:
-    """`sizeLimit` in bytes; 0 when there is none."""
+    """Return `sizeLimit` in bytes, or 0 if there is no limit."""
     return quantity.parse(source.get("sizeLimit") or "0").value

@@ -48,7 +48,7 @@ def _storage(owner: Mapping[str, object], field: str) -> str:
 
 
 def compute_size(held: Claimed) -> str:
-    """The size to which the node has to expand the volume now, or an empty string."""
+    """Return the size to which the node has to expand the volume now, or an empty string."""
     status = held.claim["status"]
     capacity = _storage(held.volume["spec"], "capacity")
     if quantity.parse(capacity or "0") <= quantity.parse(_storage(status, "capacity") or "0"):
@@ -62,7 +62,7 @@ def compute_size(held: Claimed) -> str:
 
 
 def compute_catch_up_size(held: Claimed, before: Claimed) -> str:
-    """The size to which another node has expanded a shared volume since `before`, or an empty string."""
+    """Return the size to which another node has expanded a shared volume since `before`, or an empty string."""
     if "ReadWriteMany" not in held.claim["spec"]["accessModes"] or _NOT_REQUIRED in meta.annotations(held.claim):
         return ""
     size = _storage(held.claim["status"], "capacity")
@@ -124,7 +124,7 @@ class Expander:
         await self._claims.patch_status(claim, finished)
 
     def _is_given_up(self, held: Claimed, size: str) -> bool:
-        """Whether the user has asked for another size after a failure.
+        """Return whether the user has asked for another size after a failure.
 
         The resizer takes up the new request only once the old one is marked as infeasible.
         """

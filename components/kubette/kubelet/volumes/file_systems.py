@@ -41,7 +41,7 @@ def _require(failure: str, *argv: str | Path) -> None:
 
 
 def type_on(device: Path) -> str:
-    """What the device holds. The result is empty only if formatting it destroys nothing."""
+    """Return the device's file system type. The result is empty only if formatting the device destroys nothing."""
     # blkid gives the same exit code for an empty device and for one that it cannot read.
     try:
         with device.open("rb") as opened:

@@ -18,7 +18,7 @@ _CHECKS = {
 
 
 def prepare(source: k8s.HostPathVolumeSource) -> Path:
-    """The path to bind. Raises VolumeError, OSError."""
+    """Prepare a hostPath volume and return the path to bind. Raises VolumeError and OSError."""
     path = Path(source["path"])
     kind = source.get("type") or ""
     if kind.endswith("OrCreate"):

@@ -87,7 +87,7 @@ class VolumeManager:
         self._measures = VolumeMeasures(registry, SYSTEM_CLOCK.monotonic, self.claim_in_use)
 
     async def set_up(self, pod: k8s.Pod) -> tuple[dict[str, Path], list[str]]:
-        """Volume name -> path, and what to say of those that failed.
+        """Set up the pod's volumes. Return their paths by name, and a message for each failure.
 
         A volume that was set up before stays usable when refreshing it fails, for example because its ConfigMap was
         deleted. Raises AttachLimitError.
@@ -227,7 +227,7 @@ class VolumeManager:
         is_read_only: bool,
         grow: Callable[[int], Awaitable[None]] | None = None,
     ) -> None:
-        """A failure keeps a new pod from starting. A pod that has the volume already is only told of it."""
+        """Expand a volume. A failure keeps a new pod from starting, but is only an event for a pod that uses it."""
         try:
             await self._expander.expand(pod, held, is_read_only=is_read_only, grow=grow)
         except VolumeError as error:
@@ -286,7 +286,7 @@ class VolumeManager:
         return self._csi.loaded.usage(uid, name) if self._csi and self._csi.loaded else None
 
     def claim_in_use(self, uid: str, name: str) -> Claimed | None:
-        """The claim behind a volume of a pod that has begun to use it."""
+        """Return the claim behind a volume of a pod that has begun to use it."""
         held = get_in(self._in_use, uid, name)
         return held[0] if held else None
 
@@ -356,7 +356,7 @@ class VolumeManager:
         mounts.remove_tree(directory)
 
     def known_uids(self) -> list[str]:
-        """The pods that have a directory here, running or left over."""
+        """Return the UIDs of the running and leftover pods that have a directory on this node."""
         try:
             return sorted(os.listdir(self._root))
         except FileNotFoundError:

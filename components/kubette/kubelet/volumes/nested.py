@@ -10,7 +10,7 @@ from kubette.kubelet.pods import pod_spec
 
 
 def mount_points(pod: k8s.Pod, volume: str) -> set[str]:
-    """Paths relative to the volume's root. Those that lie in a third volume in between are left out."""
+    """Return the mount points in a volume, relative to its root, except those inside a third volume in between."""
     found = set()
     for container in pod_spec.all_containers(pod):
         volume_at = {_clean(mount["mountPath"]): mount["name"] for mount in container.get("volumeMounts") or ()}

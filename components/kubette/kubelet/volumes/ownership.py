@@ -20,9 +20,9 @@ def give_to_group(path: Path, group: int | None) -> None:
 
 
 def give_tree(root: Path, group: int, policy: str) -> None:
-    """The whole volume: the group may read and write it, and new files are the group's.
+    """Let the group read and write the whole volume, and make new files belong to the group.
 
-    `OnRootMismatch` leaves a tree whose root is right already.
+    `OnRootMismatch` skips a tree whose root is already correct.
     """
     # The path of a local volume may be a link. Links inside the volume are never followed.
     root = root.resolve()

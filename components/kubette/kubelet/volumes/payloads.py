@@ -56,7 +56,7 @@ def _secret_name(source: Mapping[str, object]) -> str:
 
 
 def tokens(volume: k8s.Volume) -> list[k8s.ServiceAccountTokenProjection]:
-    """The service account token sources of a projected volume."""
+    """Return the service account token sources of a projected volume."""
     return [
         s["serviceAccountToken"] for s in get_in(volume, "projected", "sources") or [] if "serviceAccountToken" in s
     ]
@@ -112,7 +112,7 @@ def _mode(given: int | None, default: int) -> int:
 
 
 def _common_user(pod: k8s.Pod) -> int | None:
-    """The `runAsUser` of all the pod's containers, or None if they differ or one has none."""
+    """Return the `runAsUser` of all the pod's containers, or None if they differ or one has none."""
     of_pod = get_in(pod["spec"], "securityContext", "runAsUser")
     users = set()
     for container in pod_spec.all_containers(pod):

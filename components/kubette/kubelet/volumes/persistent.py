@@ -35,12 +35,12 @@ class Claimed:
 
     @property
     def is_block(self) -> bool:
-        """Whether pods get it as a raw device."""
+        """Return whether pods get the volume as a raw block device."""
         return self.volume["spec"].get("volumeMode") == "Block"
 
 
 def is_read_only(volume: k8s.Volume) -> bool:
-    """Whether no container may write to this volume of a pod, whatever its mount says."""
+    """Return whether no container may write to this volume of a pod, whatever its mount says."""
     if any(kind in volume for kind in READ_ONLY):
         return True
     return any(get_in(volume, kind, "readOnly") for kind in ("persistentVolumeClaim", "csi"))
@@ -67,7 +67,7 @@ def check(pod: k8s.Pod, name: str, held: Claimed, labels: Mapping[str, str], nod
 
 
 def host_path(held: Claimed) -> k8s.HostPathVolumeSource:
-    """The `hostPath` source that the volume comes to. Raises VolumeError."""
+    """Return the `hostPath` source that is equivalent to the volume. Raises VolumeError."""
     spec = held.volume["spec"]
     if spec.get("mountOptions") and "hostPath" in spec:
         raise VolumeError("Mount options are not supported for volume type")

@@ -65,7 +65,7 @@ def entry(name: str, usage: Usage, held: Claimed | None, now: float) -> VolumeSt
 
 
 def metrics(claims: Iterable[tuple[Claimed, Usage]]) -> str:
-    """`kubelet_volume_stats_*` of the claims that pods here use; nothing without one."""
+    """Render `kubelet_volume_stats_*` for the claims that this node's pods use, or nothing if there are none."""
     shown = {
         f'namespace="{meta.namespace(held.claim)}",persistentvolumeclaim="{meta.name(held.claim)}"': usage
         for held, usage in claims

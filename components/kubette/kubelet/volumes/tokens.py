@@ -39,11 +39,11 @@ class TokenManager:
         self._tokens: dict[tuple[str, str, int], _Token] = {}
 
     async def token(self, pod: k8s.Pod, source: k8s.StorageTokenRequest) -> str:
-        """A valid token for one projected source. Raises VolumeError."""
+        """Return a valid token for one projected source. Raises VolumeError."""
         return (await self._valid(pod, source)).text
 
     async def status(self, pod: k8s.Pod, source: k8s.StorageTokenRequest) -> dict[str, str]:
-        """A valid token with its expiry, in the form of a TokenRequest's status. Raises VolumeError."""
+        """Return a valid token with its expiry, in the form of a TokenRequest's status. Raises VolumeError."""
         token = await self._valid(pod, source)
         return {"token": token.text, "expirationTimestamp": timestamps.format_time(token.expires_at)}
 

@@ -1,4 +1,4 @@
-"""What a volume takes of its disk (volume/metrics_du.go, metrics_statfs.go)."""
+"""Measures the disk usage of a volume (volume/metrics_du.go, metrics_statfs.go)."""
 
 import os
 import stat
@@ -8,9 +8,9 @@ from kubette.kubelet.volumes.stats import Usage
 
 
 def of_folder(path: Path) -> Usage:
-    """Counted file by file, links to one file once; the directory itself counts.
+    """Measure a directory file by file, including the directory itself. Hard links to one file count once.
 
-    Raises OSError when it is not there.
+    Raises OSError if the directory does not exist.
     """
     root = path.lstat()
     used = root.st_blocks * 512
@@ -36,7 +36,7 @@ def of_folder(path: Path) -> Usage:
 
 
 def of_file_system(path: Path) -> Usage:
-    """For a volume that has a file system to itself, or as good as."""
+    """Return the usage of a volume that has a file system entirely or almost entirely to itself."""
     return _on_disk(path, None, None)
 
 

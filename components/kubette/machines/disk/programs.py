@@ -78,7 +78,7 @@ def install(folder: Path) -> None:
 
 
 def write_layer(target: Path, hosts_own: Collection[str] = ()) -> None:
-    """(Re)make the tree at `target`, without the programs for which the host's own are wanted."""
+    """Create or recreate the tree at `target`, without the programs that are to come from the host."""
     ownership.remove(target)
     usr_bin = target / "usr/bin"
     local_bin = target / "usr/local/bin"

@@ -99,7 +99,7 @@ class Gateway:
 
     @property
     def _admin(self) -> Path:
-        """The administrator's kubeconfig, on the first control plane that has joined and is not being removed."""
+        """Return the admin kubeconfig of the first control plane that has joined and is not being removed."""
         staying = [each for each in self._cluster.servers if each.name not in self._cluster.leaving]
         machine = (staying or self._cluster.control_planes)[0]
         return self._layout.machine_root(machine.name) / self._cluster.admin_kubeconfig

@@ -40,7 +40,7 @@ class PodPort:
 
 @dataclass(frozen=True, slots=True)
 class Destination:
-    """Where the traffic of a binding goes: to `port` on a node, or else to `pods`."""
+    """Says where the traffic of a binding goes: to `port` on a node, or else to `pods`."""
 
     purpose: str
     port: int = 0

@@ -1,4 +1,4 @@
-"""Who has a port of the host: another cluster, or a program, as far as this user may see it."""
+"""Finds the cluster or program that holds a port of the host, as far as this user may see it."""
 
 import contextlib
 import os

@@ -156,7 +156,9 @@ def remove_leftovers(cluster: str) -> None:
 
 
 def _is_leftover(group: Path) -> bool:
-    """The name is no proof: anybody can choose it, and a supervisor in another PID namespace only seems dead."""
+    """Return whether the cgroup is ours and empty. Its name is no proof: anybody can choose it, and a supervisor in
+    another PID namespace only seems dead.
+    """
     try:
         # Earlier releases set no mark, so their groups are recognised by the machines in them.
         is_ours = bool(group.stat().st_mode & _MARK) or any(group.glob("*/system.slice"))

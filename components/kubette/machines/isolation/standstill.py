@@ -1,7 +1,7 @@
-"""All machines of a cluster stand still for a moment, so that their disks are those of one instant.
+"""Pauses all machines of a cluster for a moment, so that their disks show one consistent instant.
 
-They need not stop together: what a machine has heard from one that stopped earlier was sent, and so written, before
-that one stopped.
+They need not stop together. Any message from a machine that stopped earlier was sent, and therefore written, before
+that machine stopped.
 """
 
 import contextlib

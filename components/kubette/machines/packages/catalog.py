@@ -23,7 +23,7 @@ class Offer:
 
     @property
     def origin(self) -> str:
-        """`LABEL:HOST [ARCHITECTURE]` of each source, as apt names where a version is from."""
+        """Return `LABEL:HOST [ARCHITECTURE]` for the sources, which is how apt names the origin of a version."""
         return f"{', '.join(source.origin for source in self.sources)} [{self.stanza['Architecture']}]"
 
 

@@ -34,19 +34,19 @@ class Source:
 
     @property
     def origin(self) -> str:
-        """The label in upstream's release file, and the host: `isv:kubernetes:core:stable:v1.31:pkgs.k8s.io`."""
+        """Return the label of upstream's release file and the host: `isv:kubernetes:core:stable:v1.31:pkgs.k8s.io`."""
         path = self.uri.partition("://")[2].partition("/")[2].strip("/").removesuffix("/deb")
         return f"isv:kubernetes:{path.replace('/', '')}:{self.host}"
 
     @property
     def release_uri(self) -> str:
-        """Where the signed list of indexes is."""
+        """Return the URI of InRelease, the signed list of indexes."""
         folder = self.suite.strip("/") + "/" if self.suite.endswith("/") else f"dists/{self.suite}/"
         return f"{self.uri.rstrip('/')}/{folder.lstrip('/')}InRelease"
 
     @property
     def index_file(self) -> str:
-        """The name of its index in /var/lib/apt/lists."""
+        """Return the name of its index in /var/lib/apt/lists."""
         return (
             self.release_uri.partition("://")[2].removesuffix("InRelease").replace("_", "%5f").replace("/", "_")
             + "Packages"

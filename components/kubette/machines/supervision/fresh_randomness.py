@@ -13,9 +13,9 @@ _SEED_BYTES = 48
 
 
 def after_every_fork() -> None:
-    """From now on, a descendant of this process seeds OpenSSL again if one of its ancestors had its process ID.
+    """Make each future descendant of this process reseed OpenSSL if one of its ancestors had its process ID.
 
-    A descendant that fails to do so ends. Raises ClusterError if none could do it.
+    A descendant that fails to reseed exits. Raises ClusterError if reseeding is impossible.
     """
     import ssl
 

@@ -147,7 +147,7 @@ def _take_one(fd: int, name: str) -> list[bytes]:
 
 
 def _put(fd: int, pem: bytes) -> None:
-    """A file that a killed process has left unfinished does not match its checksum, so it needs no temporary name."""
+    """Store a key. It needs no temporary name, since a file left unfinished by a kill does not match its checksum."""
     name = f"{_origin(fd)}-{_checksum(pem)}.key"
     created = os.open(name, os.O_WRONLY | os.O_CREAT | os.O_EXCL, 0o600, dir_fd=fd)
     try:

@@ -35,7 +35,7 @@ OPEN_FILES = 1048576  # what systemd gives its services
 
 @dataclass(frozen=True, slots=True)
 class Boot:
-    """What a boot needs to know."""
+    """Holds the parameters for booting one machine."""
 
     machine: spec.Machine
     cluster: spec.Cluster

@@ -1,9 +1,9 @@
-"""What answers `ssh node01` on a machine: the supervisor's side of ssh between the machines of one cluster.
+"""Serves `ssh node01` on a machine. This is the supervisor's side of ssh between the machines of one cluster.
 
-A socket of the supervisor's lies on every machine, for its root alone. Who connects hands over standard streams and a
-command; a child of the supervisor enters the other machine with them, as `kubette ssh` does from the host, and answers
-the command's exit status. No key is needed: whoever is root of one machine of a practice cluster is meant to reach the
-others. A machine without power is not reached, nor one of another cluster.
+Every machine has a socket of the supervisor, which only its root can use. A client sends its standard streams and a
+command. A child of the supervisor enters the other machine with them, as `kubette ssh` does from the host, and responds
+with the command's exit status. No key is needed, because root on one machine of a practice cluster is meant to reach
+the others. Machines that are powered off or in another cluster cannot be reached.
 """
 
 import contextlib

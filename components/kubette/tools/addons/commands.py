@@ -100,7 +100,7 @@ class Enable(_Change):
         return {"enable": lambda: self._attempt(self._enable)}
 
     def is_committed(self) -> bool:
-        """The earlier settings of an add-on that was enabled already are not kept."""
+        """Return whether the add-on was already enabled. Its earlier settings are not kept, so there is no undo."""
         return self.intact > 0
 
     def loss(self) -> str:

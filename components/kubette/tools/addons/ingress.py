@@ -51,7 +51,7 @@ async def enable(site: Site, request: Request) -> list[str]:
 
 
 async def disable(site: Site, timeout_s: float) -> None:
-    """The CRDs stay, because deleting them would delete the user's routes."""
+    """Remove the add-on. The CRDs stay, because deleting them would delete the user's routes."""
     await site.remove(ADDON, all_objects(site), timeout_s)
 
 

@@ -67,7 +67,7 @@ def _port_of(service: k8s.Service | None) -> int:
 
 
 def _choose_port(requested: int, current: int) -> int:
-    """The port is part of every image's name, so the registry keeps its port, and starts with a free one."""
+    """Choose a free port at first, and then keep it by default, because it is part of every image's name."""
     if current and requested in (0, current):
         return current
     ports = [requested] if requested else range(DEFAULT_PORT, DEFAULT_PORT + PORTS_TRIED)
@@ -88,7 +88,7 @@ def _why_not_free(port: int) -> str:
 
 
 def _point_containerd(site: Site, host: str, url: str) -> None:
-    """The real containerd pulls on its machine, where localhost is not the host."""
+    """Point the real containerd at the registry. It pulls on its machine, where localhost is not the host."""
     script = 'mkdir -p "$1" && echo "$2" > "$1/hosts.toml"'
     _run_on_nodes(site, ["sh", "-c", script, "sh", f"{_CERTS_DIRECTORY}/{host}", f'[host."{url}"]'])
 

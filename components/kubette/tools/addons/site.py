@@ -25,7 +25,7 @@ _PULL_FAILURES = ("ErrImagePull", "ImagePullBackOff", "InvalidImageName")
 
 @dataclass(frozen=True, slots=True)
 class HostPort:
-    """Where a port of an add-on is open on the host. `error` says why that is not the port's own number."""
+    """Says where a port of an add-on is open on the host. `error` says why that is not the port's own number."""
 
     host: str
     port: int
@@ -87,7 +87,7 @@ class Site:
         return [pod for pod in pods if not meta.is_being_deleted(pod)]
 
     async def _replace_failed_pods(self, addon: Addon) -> None:
-        """The image may have been loaded since the last attempt, and a new pod does not wait for the back-off."""
+        """Delete failing pods. The image may have been loaded since, and a new pod does not wait for the back-off."""
         for pod in await self._pods(addon):
             if _waiting(pod).get("reason") in (*_PULL_FAILURES, _CRASH_LOOP):
                 await self.client.delete(resources.PODS, addon.namespace, meta.name(pod))

@@ -33,7 +33,7 @@ async def oldest_revision(api: rest.Client, gone: int = 0) -> int:
 
 
 async def _is_kept(api: rest.Client, revision: int) -> bool:
-    """Leases change all the time; of what has not changed since, the server's cache would answer in etcd's place."""
+    """Check that etcd has the revision. Leases always change, so the server's cache cannot respond in etcd's place."""
     try:
         await api.request("GET", resources.LEASES.path(), {"limit": "1", **_exactly(revision)})
     except status.ApiError as error:
@@ -70,7 +70,7 @@ class Past:
         return cls(api, revision)
 
     async def list(self, resource: Resource, namespace: str = "", **params: str) -> list[Object]:
-        """`params` are query parameters in upstream's spelling."""
+        """List the objects of a resource. `params` are query parameters in upstream's spelling."""
         return items_of(await self.collection(resource.path(namespace), params))
 
     async def get(self, resource: Resource, namespace: str, name: str) -> Object:

@@ -46,8 +46,8 @@ class Process:
 
 @dataclass(frozen=True, slots=True)
 class Machine:
-    """`files` has them by what they are for: `pki`, `cni`, `admin`, `etcd data`, `COMPONENT start|config|kubeconfig`,
-    `kubelet authority`.
+    """Holds the facts of one machine. `files` is keyed by purpose: `pki`, `cni`, `admin`, `etcd data`, `COMPONENT
+    start|config|kubeconfig` or `kubelet authority`.
     """
 
     name: str
@@ -62,8 +62,8 @@ class Machine:
 
 @dataclass(frozen=True, slots=True)
 class Facts:
-    """`objects` are roles, bindings and service accounts, None when the API did not tell; `defaults` is the policy that
-    Kubernetes itself makes.
+    """Holds the facts of a cluster. `objects` are roles, bindings and service accounts, or None if the API did not list
+    them. `defaults` is the policy that Kubernetes itself creates.
     """
 
     style: str = "kubeadm"

@@ -19,7 +19,7 @@ def _files(facts: Facts, purpose: str, endings: tuple[str, ...] = ("",)) -> Iter
 
 
 def mode(purpose: str, most: int, *endings: str, kubeadm: str = "", judgement: str = "") -> Look:
-    """No right beyond `most`. The excuses hold for a file that others can read, never for one that they can change."""
+    """Build a check that no mode exceeds `most`. The excuses cover files that others can read, but not change."""
 
     def look(facts: Facts) -> Iterator[Shortfall | None]:
         excuse = f"this is kubeadm's default: {kubeadm}" if kubeadm and facts.style == "kubeadm" else judgement
@@ -36,7 +36,7 @@ def mode(purpose: str, most: int, *endings: str, kubeadm: str = "", judgement: s
 
 
 def _chmod(path: str, wanted: int) -> str:
-    """A machine's /usr is read-only; a unit of the same name in /etc takes the place of one there."""
+    """Return the command that fixes a file's mode. /usr is read-only, so a unit there is overridden in /etc."""
     if path.startswith("/usr/lib/systemd/"):
         return (
             f"install -D -m {wanted:o} {shlex.quote(path)} {shlex.quote(path.replace('/usr/lib', '/etc', 1))}; "
@@ -46,7 +46,7 @@ def _chmod(path: str, wanted: int) -> str:
 
 
 def owner(purpose: str) -> Look:
-    """root's; or, on a control plane that does not run as root, of the user that one of its components runs as."""
+    """Build a check that root owns the files, or a component's user on a control plane that does not run as root."""
 
     def look(facts: Facts) -> Iterator[Shortfall | None]:
         users = {

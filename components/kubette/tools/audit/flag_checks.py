@@ -15,9 +15,9 @@ _ENCRYPTING = ("aescbc", "kms", "secretbox")
 
 @dataclass(frozen=True, slots=True)
 class Wish:
-    """What is wanted of one flag.
+    """Describes the requirement for one flag.
 
-    `holds` gets its value, empty when it is not set; `mended` makes a good value of it, empty for "take it away".
+    `holds` gets the flag's value, which is empty if unset. `mended` returns a good value, or "" to remove the flag.
     """
 
     flag: str
@@ -78,8 +78,8 @@ def strong_ciphers() -> Wish:
 
 
 def told(component: str, *wishes: Wish, judgement: str = "", unset: str = "", kubeadm: str = "") -> Look:
-    """Excuses: `judgement` for any value, `unset` for a flag that is not there, `kubeadm` for one that is not there
-    because kubeadm sets none.
+    """Build a check of a component's flags. `judgement` excuses any value, `unset` excuses a missing flag, and
+    `kubeadm` excuses a flag that is missing because kubeadm does not set it.
     """
 
     def look(facts: Facts) -> Iterator[Shortfall | None]:

@@ -42,7 +42,7 @@ class Grant:
 
     @property
     def is_to_everybody(self) -> bool:
-        """The account `default` is that of every pod which names none."""
+        """Return whether the subject is everybody, or `default`, which is the account of every pod that names none."""
         return self.subject in _EVERYBODY or (
             self.subject.startswith("ServiceAccount ") and self.subject.endswith("/default")
         )
@@ -77,7 +77,7 @@ def _granted(grant: Grant, what: str) -> Shortfall:
 
 
 def _widened(facts: Facts, has: Callable[[Object], bool], what: str) -> Iterator[Shortfall]:
-    """Default roles that have something which they were made without. Aggregated ones are made to be added to."""
+    """Report default roles that have gained a permission. Aggregated roles are skipped, as they are meant to grow."""
     defaults = _roles(facts.defaults)
     for name, role in _roles(facts.objects or ()).items():
         if name in defaults and "aggregationRule" not in defaults[name] and has(role) and not has(defaults[name]):
@@ -91,7 +91,7 @@ def _of_the_api(look: Callable[[Facts], Iterable[Shortfall]]) -> Look:
 
 
 def right(verbs: str, group: str, resources: str, what: str) -> Look:
-    """Any of these verbs on any of these resources, be it for one name alone. `what` goes on from "may"."""
+    """Build a check for any of these verbs on any of these resources, even for one name. `what` follows "may"."""
     wanted = [
         {"verbs": [verb], "apiGroups": [group], "resources": [resource]}
         for verb in verbs.split()
@@ -167,7 +167,7 @@ def default_accounts(facts: Facts) -> Iterator[Shortfall]:
 
 
 def masters(facts: Facts) -> Iterator[Shortfall | None]:
-    """kubeadm's super-admin.conf is the one for emergencies."""
+    """Report kubeconfigs in system:masters. kubeadm's super-admin.conf is the one meant for emergencies."""
     for machine in facts.machines:
         for path, groups in machine.admin_groups.items():
             remedy = (

@@ -1,6 +1,6 @@
-"""What one machine is like, seen from inside, where owners, links and processes are what its programs see.
+"""Surveys one machine from inside, where owners, symlinks and processes appear as its programs see them.
 
-Nothing here judges; no key leaves it.
+This module judges nothing, and no key leaves it.
 """
 
 import base64
@@ -35,7 +35,7 @@ _CERTIFICATE = re.compile(r"-----BEGIN CERTIFICATE-----(.*?)-----END", re.DOTALL
 
 
 def tell(name: str) -> int:
-    """On the machine itself: prints what `read` reads."""
+    """Print the facts that `read` parses. This runs on the machine itself."""
     print(json.dumps(asdict(_machine(name)), default=sorted))
     return 0
 
@@ -95,7 +95,7 @@ def _machine(name: str) -> Machine:
 
 
 def _processes() -> Iterator[Process]:
-    """The components, the oldest of each last. They have the machine's network: an etcd in somebody's pod is none."""
+    """Yield the components' processes, oldest last. Only the machine's network counts, not an etcd in a user's pod."""
     network = os.readlink("/proc/1/ns/net")
     for folder in sorted(Path("/proc").glob("[0-9]*"), key=lambda path: -int(path.name)):
         with contextlib.suppress(OSError):  # it has ended meanwhile
@@ -176,7 +176,7 @@ def _group(gid: int) -> str:
 
 
 def _document(path: str) -> Object:
-    """Empty when it cannot be read: then nothing is set."""
+    """Read a configuration file. An unreadable file gives an empty document, in which nothing is set."""
     try:
         document = config_file.read_document(path)
     except config_file.ConfigFileError:

@@ -44,7 +44,7 @@ def matching(site: Site, request: Request, among: tuple[str, ...] | None) -> lis
 
 
 def processes(site: Site, request: Request) -> list[Process]:
-    """At least one on each machine that is meant. Raises ChaosError."""
+    """Return the target's processes, at least one on each requested machine. Raises ChaosError."""
     if request.target == names.GATEWAY and request.machines:
         raise names.ChaosError("the gateway is on no machine")
     named = (

@@ -17,7 +17,7 @@ RIGHT_WITHIN_S = 0.01  # what is left of a drift that was taken back
 
 
 class WrongClock(Fault):
-    """It adds to what is wrong already, and healing takes just that away."""
+    """Adds to the error that a clock already has. Healing removes only the added part."""
 
     def aim(self) -> None:
         clock_refusal.check(self.site.cluster, "make a clock wrong")

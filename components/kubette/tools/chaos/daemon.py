@@ -201,7 +201,7 @@ class Daemon:
         return records
 
     def _heal(self, ids: Iterable[int]) -> list[Record]:
-        """When no fault is left, the cluster is as it was before the first: what ran then serves again."""
+        """Heal the faults. When none is left, everything that ran before the first fault serves again."""
         wanted = sorted(ids, reverse=True)
         if unknown := [number for number in wanted if not 0 < number <= self._last_id]:
             raise names.ChaosError(f"there is no fault {unknown[0]}; kubette chaos list shows those in force")
@@ -314,7 +314,7 @@ def log_of(cluster_dir: layout.Layout) -> Path:
 
 
 def main(cluster_dir: layout.Layout) -> int:
-    """Ends when the daemon listens, in a process that is nobody's child; or when another one does."""
+    """Start the daemon as a detached process. Return once it listens, or if another daemon does."""
     supervisor_pid = host_view.status(cluster_dir)["pid"]
     supervisor = descriptors.pidfd_open(supervisor_pid)
     fault_journal.folder(cluster_dir).mkdir(mode=0o700, exist_ok=True)

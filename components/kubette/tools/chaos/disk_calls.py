@@ -80,7 +80,7 @@ def only_reads(call: Call, following: int) -> bool:
 
 
 def reaches_disk(call: Call, following: int, exists: bool) -> bool:
-    """False for what fails, or is done, before the disk is asked."""
+    """Return False for a call that fails or completes before it reaches the disk."""
     if call.does is Does.OPEN:
         return bool(following & (_O_WRITING if exists else _O_CREAT))
     return exists != (call.does is Does.MAKE)

@@ -132,7 +132,7 @@ def written_bytes(fd: int) -> int:
 
 
 class Damage(DiskFault):
-    """Of a file; the machine may be off. Healing puts the bytes back, unless the file was written there since."""
+    """Damages a file, even if its machine is off. Healing restores the bytes unless they were overwritten since."""
 
     def aim(self) -> None:
         super().aim()

@@ -1,4 +1,4 @@
-"""What the daemon knows of every kind of fault."""
+"""Defines the interface between the daemon and every kind of fault."""
 
 import abc
 import threading
@@ -28,7 +28,7 @@ class Fault(abc.ABC):
 
     @abc.abstractmethod
     def hit(self) -> str:
-        """Returns the proof. Raises ChaosError when there is none; `undo` follows then."""
+        """Inject the fault and return the proof. Raises ChaosError if there is none, and `undo` is then called."""
 
     @abc.abstractmethod
     def undo(self) -> str:
@@ -39,5 +39,5 @@ class Fault(abc.ABC):
         return ""
 
     def mark_time(self) -> None:
-        """The instant of the hit, which measurements begin with: aiming comes before it, the proof after it."""
+        """Record when the fault hits, which is after aiming and before the proof. Measurements start from this time."""
         self.time = SYSTEM_CLOCK.wall()

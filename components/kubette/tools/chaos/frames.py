@@ -51,7 +51,7 @@ class Frame:
         return self.data[: _ETHERNET + 6] + mac_address + self.data[_ETHERNET + 12 :]
 
     def with_bit_flipped(self, at: int, bit: int) -> "Frame":
-        """The checksum fits, as after a router with bad memory: the application gets the wrong byte."""
+        """Flip a bit and fix the checksum, like a router with bad memory, so the application gets the wrong byte."""
         data = bytearray(self.data)
         data[at] ^= 1 << bit
         if not data[0] & _NEEDS_CHECKSUM:
@@ -62,7 +62,7 @@ class Frame:
         return Frame(bytes(data))
 
     def resets(self) -> tuple["Frame", "Frame"]:
-        """For both ends, each in the other's name and with the sequence number that it expects (RFC 5961 §3.2)."""
+        """Return a TCP reset for each end, from its peer and with the sequence number it expects (RFC 5961 §3.2)."""
         data = self.data
         tcp = self._transport
         to = data[_ETHERNET : _ETHERNET + 6]

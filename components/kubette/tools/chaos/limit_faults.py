@@ -120,7 +120,7 @@ class Limit(Fault):
                     resource.prlimit(each.pid, resource.RLIMIT_NOFILE, (self.request.descriptors, hard))
 
     def _limit_memory(self, found: list[Process]) -> int:
-        """On each machine by itself; returns the most that is used on one."""
+        """Enforce the memory limit on each machine separately, and return the highest usage of any machine."""
         most = 0
         for machine in {each.machine for each in found} if self.request.memory else ():
             used = {each: _memory_bytes(each) for each in found if each.machine == machine}

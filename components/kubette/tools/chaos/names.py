@@ -25,7 +25,7 @@ def component(word: str) -> str:
 
 
 def maybe_machine(cluster: spec.Cluster, word: str) -> str:
-    """`cp2` is the second control plane, `node1` and `w1` the first worker. Empty when there is no such machine."""
+    """Resolve a machine's name, or return "". `cp2` is the second control plane, `node1` or `w1` the first worker."""
     if any(each.name == word for each in cluster.machines):
         return word
     if short := re.fullmatch(r"(cp|controlplane|w|node)([0-9]{1,4})", word):
@@ -36,5 +36,5 @@ def maybe_machine(cluster: spec.Cluster, word: str) -> str:
 
 
 def machines(cluster: spec.Cluster, words: Iterable[str]) -> tuple[str, ...]:
-    """Their full names, each once. Raises SpecError, which says what machines there are."""
+    """Return the machines' full names without duplicates. Raises SpecError, which lists the existing machines."""
     return tuple(dict.fromkeys(maybe_machine(cluster, word) or cluster.machine(word).name for word in words))

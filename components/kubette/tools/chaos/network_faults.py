@@ -65,7 +65,7 @@ class NetworkFault(Fault):
         return nft.Batch(f"kubette-chaos-{self.memo['number']}", nft.BRIDGE)
 
     def drop(self, directions: tuple[sides.Direction, ...], conditions: dict[int, nft.Expression]) -> None:
-        """At each of these hooks, where its condition holds too."""
+        """Drop the packets of these directions at each of the hooks, if that hook's condition holds too."""
         table = self._table()
         table.replace_table()
         table.address_ranges("gateway", wire.GATEWAY_ADDRESSES)

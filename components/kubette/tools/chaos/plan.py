@@ -83,7 +83,7 @@ def from_document(given: object, cluster: spec.Cluster, seed: int | None, spare_
 
 
 def _chosen(words: Sequence[str], cluster: spec.Cluster, dice: random.Random) -> tuple[str, ...]:
-    """Checked as far as that can be done before the plan begins."""
+    """Return the words of a step's fault, validated as far as is possible before the plan begins."""
     if {"-h", "--help", "--version"} & set(words):
         raise FlagError("that is not a fault")
     asked = request.parse(words)
@@ -119,7 +119,7 @@ def document(plan: Plan) -> dict[str, Any]:
 
 
 def text(plan: Plan) -> str:
-    """YAML, a step a line."""
+    """Format the plan as YAML, with one step on each line."""
     lines = [
         f"- {{at: {step['at']}, for: {step['for']}, fault: {json.dumps(step['fault'])}}}"
         for step in document(plan)["steps"]
@@ -128,7 +128,7 @@ def text(plan: Plan) -> str:
 
 
 def timeline(plan: Plan) -> list[tuple[float, bool, list[int]]]:
-    """When, whether it is a hit, and which steps. At one moment the older faults are healed first, and together."""
+    """Return (time, is a hit, steps) in order. At one moment the older faults are healed first, and together."""
     moments: dict[tuple[float, int, int], list[int]] = {}
     for index, step in enumerate(plan.steps):
         moments[step.at_s, 1, 2 * index] = [index]

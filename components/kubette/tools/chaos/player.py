@@ -43,7 +43,7 @@ def storm(
 
 
 def check_whole(chaos: Chaos) -> None:
-    """A storm counts on all members being there. Raises ChaosError."""
+    """Check that no fault is in force and all etcd members run, because a storm relies on that. Raises ChaosError."""
     refusal = "cannot keep etcd's quorum in a storm: {}; --lose-quorum does not try"
     if held := chaos.in_force():
         raise names.ChaosError(refusal.format(f"fault {held[0]['id']} is in force (kubette chaos heal)"))

@@ -99,7 +99,7 @@ def open_ways(ways: Sequence[tuple[End, End]], patience_s: float) -> list[str]:
 
 @contextlib.contextmanager
 def connection(sender: End, receiver: End, timeout_s: float) -> Iterator[Callable[[], bool]]:
-    """A TCP connection, as a function that sends a little on it and returns whether it was reset."""
+    """Open a TCP connection, and yield a function that sends a little data and returns whether it was reset."""
     with receiver.open(socket.SOCK_STREAM) as listener, sender.open(socket.SOCK_STREAM) as client:
         listener.listen()
         client.settimeout(timeout_s)

@@ -1,4 +1,4 @@
-"""What only the components know: who leads, and whether they serve.
+"""Asks the components which of them is the leader, and whether they are serving.
 
 They are asked from their own machines, so that no partition is in the way.
 """

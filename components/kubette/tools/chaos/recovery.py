@@ -60,7 +60,7 @@ def _ask_init(init_pid: int, method: str, **params: object) -> Any:
 
 
 def post_of(site: Site, victim: Process) -> Post | None:
-    """None for a process that nobody starts again."""
+    """Return where the victim's replacement will run, or None for a process that nobody restarts."""
     if not victim.machine:
         return Post("", victim.name)
     if victim.pod is None:
@@ -152,7 +152,7 @@ def _is_given_up(post: Post, init_pid: int) -> bool:
 
 
 def _hasten(post: Post, init_pid: int) -> None:
-    """What fails here is tried again, and in the end told by the wait."""
+    """Speed up a restart. Failures are ignored here, because the wait retries and finally reports them."""
     try:
         if post.unit:
             _ask_init(init_pid, "ResetFailedUnit", name=post.unit)

@@ -110,7 +110,7 @@ class Options(BaseOptions):
 
     @property
     def for_s(self) -> float:
-        """The value of `--for`, whose name is a keyword of Python."""
+        """Return the value of `--for`, whose name is a keyword of Python."""
         return float(getattr(self, "for"))
 
     def arguments(self, usage: str, minimum: int, maximum: int) -> list[str]:
@@ -200,7 +200,7 @@ def flags() -> FlagSet:
 
 
 def parse_options(words: Sequence[str]) -> Options:
-    """The flags, with `verb`, its `args` and all `words`. Raises FlagError."""
+    """Parse the flags, the `verb` and its `args`, and keep all `words`. Raises FlagError."""
     # `-1h` is an argument of clock, not a flag.
     steps = [word for word in words if "clock" in words and re.fullmatch(r"-[0-9.][^%]*", word)]
     options = flags().parse_as(Options, [word for word in words if word not in steps])

@@ -40,7 +40,7 @@ def ranges(networks: Iterable[str]) -> Ranges:
 def resolve(
     cluster: spec.Cluster, left: Sequence[str], right: Sequence[str]
 ) -> tuple[tuple[str, ...], tuple[str, ...]]:
-    """Full names; without a right side it is everybody else. Raises ChaosError, SpecError."""
+    """Return both sides' full names. An empty right side means all the others. Raises ChaosError and SpecError."""
 
     def full(words: Sequence[str]) -> tuple[str, ...]:
         return names.machines(cluster, [word for word in words if word != names.GATEWAY]) + (
@@ -59,7 +59,7 @@ def resolve(
 
 
 def addresses(cluster: spec.Cluster, routes: Mapping[str, str], side: Sequence[str], other: Sequence[str]) -> Ranges:
-    """`routes` lead from pod networks to their machines' addresses."""
+    """Return the addresses of one side of a partition. `routes` maps pod networks to their machines' addresses."""
     own = {cluster.machine(name).address for name in side if name != names.GATEWAY}
     found = [*own, *(network for network, machine in routes.items() if machine in own)]
     if names.GATEWAY in side:

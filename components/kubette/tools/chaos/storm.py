@@ -91,7 +91,7 @@ class Dice:
 def plan_storm(
     cluster: spec.Cluster, seed: int, length_s: float, kinds: Sequence[str] = (), keeps_quorum: bool = True
 ) -> Plan:
-    """A longer storm begins like a shorter one of the same seed. Raises ChaosError."""
+    """Plan a storm from a seed. A longer storm begins like a shorter one of the same seed. Raises ChaosError."""
     dice = random.Random(seed)
     makers = Dice(cluster, dice).kinds
     if unknown := [kind for kind in kinds if kind not in makers]:

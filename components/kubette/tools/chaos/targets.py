@@ -1,4 +1,4 @@
-"""What a fault can hit: the machines of a running cluster and their processes, seen from the host through /proc."""
+"""Finds the targets of faults, which are a running cluster's machines and their processes, in the host's /proc."""
 
 import concurrent.futures
 import contextlib
@@ -144,11 +144,11 @@ class Site:
             return control.call(method, **params)
 
     def machines(self) -> dict[str, MachineStatus]:
-        """Their lines of `kubette status -o json`."""
+        """Return each machine's entry in `kubette status -o json`, by name."""
         return {each["name"]: each for each in self.call("Status")["machines"]}
 
     def powered(self) -> dict[str, int]:
-        """PID 1 of each machine that runs or is paused."""
+        """Return PID 1 of each machine that is running or paused."""
         return {name: each["pid"] for name, each in self.machines().items() if each["state"] in ("running", "paused")}
 
     def running(self) -> dict[str, int]:
@@ -162,9 +162,9 @@ class Site:
         return status["pid"]
 
     def switch(self) -> str:
-        """Its network namespace, the only one that the supervisor holds open.
+        """Return the switch's network namespace, which is the only one that the supervisor holds open.
 
-        Not the gateway's: a new gateway is in the host's network for a moment.
+        The gateway's namespace is not used, because a new gateway is in the host's network for a moment.
         """
         for fd in Path(f"/proc/{self.call('Status')['pid']}/fd").iterdir():
             with contextlib.suppress(FileNotFoundError):
@@ -191,7 +191,7 @@ class Site:
 
     @property
     def place(self) -> layout.Layout:
-        """The former name of `cluster_dir`."""
+        """Return `cluster_dir` under its former name."""
         return self.cluster_dir
 
 

@@ -94,7 +94,7 @@ def _tap(directions: Sequence[sides.Direction]) -> socket.socket:
 
 
 def remove_cable(number: int) -> None:
-    """In the switch's network."""
+    """Delete the link of a wire. Call this in the switch's network namespace."""
     with network.open_netlink() as netlink:
         for index in netlink.link_lookup(ifname=f"wire{number}"):
             netlink.link("del", index=index)

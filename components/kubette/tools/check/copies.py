@@ -24,7 +24,7 @@ Keys = dict[str, int]  # to the revisions that last wrote them
 
 
 async def hashes(members: Mapping[str, Client]) -> Sight:
-    """HashKV of each member."""
+    """Compare the HashKV results of all members."""
     sight = Sight()
     # A linearizable read brings a member up to date: the oldest of the answers is a revision that all have.
     reached = await asyncio.gather(
@@ -95,7 +95,7 @@ async def _pairs(etcd: Client, key: bytes, end: bytes, revision: int, keys_only:
 
 
 async def caches(servers: Mapping[str, rest.Client], etcd: Client, etcd_prefix: str = "/registry") -> Sight:
-    """Names and resource versions of every stored resource, as upstream's consistency check has it."""
+    """Compare the cached names and resource versions of all resources with etcd's (upstream's consistency check)."""
     sight = Sight()
     objects = await asyncio.gather(
         *(_cache(name, server, etcd, etcd_prefix.rstrip("/"), sight) for name, server in servers.items())

@@ -16,7 +16,7 @@ T = TypeVar("T")
 
 
 class Access(NamedTuple):
-    """Where etcd is, and the certificates for it."""
+    """Holds etcd's URLs and the certificates for connecting to it."""
 
     urls: tuple[str, ...]
     ca_file: str = ""
@@ -24,7 +24,7 @@ class Access(NamedTuple):
     key_file: str = ""
 
     def client(self, timeout_s: float = CALL_TIMEOUT_S) -> Client:
-        """With several endpoints it goes on at another one."""
+        """Return a client. With several endpoints, it fails over to another one."""
         files = {"ca_file": self.ca_file, "cert_file": self.cert_file, "key_file": self.key_file}
         return Client(self.urls, timeout_s=timeout_s, patience_s=timeout_s if self.urls[1:] else 0.0, **files)
 
@@ -39,7 +39,7 @@ class EtcdServer:
         self._prefix = f"/{run}/".encode()
 
     async def prepare(self) -> None:
-        """Keys need no place."""
+        """Do nothing, because etcd keys need no preparation."""
 
     async def get(self, key: str) -> Answer:
         answer = await _asked(self._client.range(*self._range(key)))
@@ -57,7 +57,7 @@ class EtcdServer:
         return Answer(None, revision, Version(value, revision))
 
     async def cas(self, key: str, expected: Version, value: str) -> Answer:
-        """By revision, as an API server does: every value is written once, so that it means the same."""
+        """Compare and swap by revision, like an API server. Each value is written once, so that is the same test."""
         same = [
             pb.Compare(key=self._prefix + each.encode(), target=pb.Compare.MOD, mod_revision=expected.revision)
             for each in keys_of(key)
@@ -80,7 +80,7 @@ class EtcdServer:
         return Answer({self._key(pair): _text(pair.value) for pair in answer.kvs}, answer.header.revision)
 
     async def watch(self, start: int) -> AsyncGenerator[Changes | None, None]:
-        """On the bare stream: the client's own watcher would hide breaks."""
+        """Watch on the raw stream, because the client's own watcher would hide interruptions."""
         request = pb.WatchCreateRequest(
             key=self._prefix, range_end=prefix_end(self._prefix), start_revision=start, prev_kv=True
         )

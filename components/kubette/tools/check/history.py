@@ -52,7 +52,7 @@ class Call(NamedTuple):
 
     @property
     def value(self) -> str | None:
-        """The value that a write leaves."""
+        """Return the value that a write stores."""
         value: str | None = self.argument[1] if self.kind == "cas" else self.argument
         return value
 
@@ -103,7 +103,7 @@ class Look(NamedTuple):
 
 
 class Fault(NamedTuple):
-    """What `kubette chaos` did meanwhile."""
+    """Records an action of `kubette chaos` during the check."""
 
     time: float
     what: str

@@ -50,7 +50,7 @@ def has_own_node_programs(cluster: spec.Cluster) -> bool:
 
 
 def of_machine(disk: Path, init_pid: int, is_ours: bool = True) -> Holdings:
-    """What cannot be read is left out, because the machine may lose its power meanwhile.
+    """Return a machine's holdings. Unreadable ones are left out, because the machine may lose power meanwhile.
 
     `is_ours` says that the node's programs are kubette's. Others collect their files and rules in their own time.
     """

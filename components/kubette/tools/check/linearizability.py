@@ -109,7 +109,7 @@ def refusal(operations: Sequence[Operation], model: Model = register, initial: o
 def _explained(
     before: Iterable[_Possibility], position: int, under_way: dict[int, Operation], unknown: int, model: Model
 ) -> set[_Possibility]:
-    """Every possibility in which the operation at `place` has happened; its bit is cleared, for it is over."""
+    """Return each possibility in which the operation at `position` has happened. It is over, so its bit is cleared."""
     bit = 1 << position
     reads = [(1 << other, each) for other, each in under_way.items() if each.kind in READS and each.ret is not None]
     writes = [(1 << other, each) for other, each in under_way.items() if each.kind not in READS]

@@ -23,7 +23,7 @@ def tell() -> int:
 
 
 def read(metrics_port: int = METRICS_PORT) -> dict[str, Routes]:
-    """By mode. That of a kube-proxy which answers is there even without rules."""
+    """Return the routes by proxy mode. The mode of a kube-proxy that responds is included even without rules."""
     modes = {mode: routes for mode, routes in (("iptables", _iptables()), ("nftables", _nftables())) if routes}
     mode = _get(metrics_port, "/proxyMode")
     if mode == "userspace" and (relays := _get(metrics_port, "/relays")):

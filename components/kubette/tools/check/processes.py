@@ -1,7 +1,7 @@
-"""What runs on the machines, by the host's /proc: no kubelet or runtime is asked, for a process that they have lost is
-what is looked for.
+"""Lists the machines' processes from the host's /proc. It asks no kubelet or runtime, because it looks for processes
+that they have lost.
 
-Every container has its termination log mounted from a directory that names its pod and itself, whatever the runtime.
+With any runtime, a container's termination log is mounted from a directory that names the pod and the container.
 """
 
 import os
@@ -26,9 +26,9 @@ _CONTAINER = re.compile(r"/pods/([0-9a-f-]+)/containers/([^/ ]+)/")
 
 
 def running(cluster_dir: layout.Layout, inits: Mapping[str, int]) -> list[Running]:
-    """On the machines with these PID 1s.
+    """Return what is running on the machines with these PID 1s.
 
-    All that is answered was alive at one moment: a process and its successor are not both in it.
+    All results were alive at one moment, so they never include both a process and its successor.
     """
     children: dict[int, list[tuple[int, int]]] = {}
     for pid in (int(name) for name in os.listdir("/proc") if name.isdigit()):

@@ -15,7 +15,7 @@ _FAULTS_SHOWN = 3
 
 
 def outcome(*verdicts: Verdict) -> int:
-    """What could not be looked at has not passed."""
+    """Return the overall outcome. A promise that could not be checked has not passed."""
     if any(verdict.violations for verdict in verdicts):
         return VIOLATED
     return UNDECIDED if not verdicts or any(verdict.unseen for verdict in verdicts) else HOLDS

@@ -22,7 +22,7 @@ class Answer(NamedTuple):
 
 
 class Changes(NamedTuple):
-    """As in `history.Shown`."""
+    """Holds one message of a watch. The events have the same form as in `history.Shown`."""
 
     revision: int
     events: list[tuple[int, str, str | None, int, str | None]]

@@ -11,7 +11,7 @@ from kubette.tools.check.linearizability import Operation, UndecidedError, refus
 
 
 def of(operations: Sequence[Operation], refused: Operation) -> list[Operation]:
-    """`refused` is what `linearizability.refusal` has named."""
+    """Shrink a history that is not linearizable. `refused` is the operation that `linearizability.refusal` named."""
     assert refused.ret is not None
     known = sorted((each for each in operations if each.call <= refused.ret), key=lambda each: each.call)
     sources = [may_have_seen(each, known) for each in known]
@@ -30,7 +30,7 @@ def of(operations: Sequence[Operation], refused: Operation) -> list[Operation]:
 
 
 def without(kept: Sequence[int], unwanted: set[int], sources: Sequence[set[int]]) -> list[int]:
-    """Less those of the unwanted that nothing of the rest depends on."""
+    """Return `kept` without the unwanted operations, except for those that the rest depends on."""
     needed = {position for position in kept if position not in unwanted}
     fresh = needed
     while fresh := {source for position in fresh for source in sources[position]} - needed:

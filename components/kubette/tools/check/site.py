@@ -41,24 +41,24 @@ class Site:
 
     @property
     def etcd(self) -> Access:
-        """With all endpoints."""
+        """Return the access to etcd with the endpoints of all members."""
         return next(iter(self.members.values()))._replace(
             urls=tuple(url for each in self.members.values() for url in each.urls)
         )
 
     def machines(self) -> dict[str, tuple[str, int]]:
-        """State and PID 1 of those that have power. Raises ControlError."""
+        """Return the state and PID 1 of each machine that is powered on. Raises ControlError."""
         machines = host_view.status(self.cluster_dir)["machines"]
         return {each["name"]: (each["state"], each["pid"]) for each in machines if each["pid"]}
 
     @property
     def place(self) -> layout.Layout:
-        """The former name of `cluster_dir`."""
+        """Return `cluster_dir` under its former name."""
         return self.cluster_dir
 
 
 def of(cluster_dir: layout.Layout) -> Site:
-    """etcd is asked with an API server's own certificate."""
+    """Return the access to a cluster's servers. etcd is reached with an API server's own certificate."""
     cluster = cluster_dir.load()
     try:
         admin = kubeconfig.from_file(str(admin_kubeconfig.of_cluster(cluster_dir, cluster)))
@@ -96,7 +96,7 @@ def of(cluster_dir: layout.Layout) -> Site:
 
 
 class Errand:
-    """What a child process does at the switch."""
+    """Follows the work that a child process does in the switch's network."""
 
     def __init__(self, line: socket.socket) -> None:
         self._line = line
@@ -123,9 +123,9 @@ Work = Callable[[asyncio.Event, Callable[[], None]], Awaitable[None]]
 
 @contextlib.contextmanager
 def at_switch(cluster_dir: layout.Layout, work: Work) -> Iterator[Errand]:
-    """`work` runs until it ends or the block is left, and is asked to end also when this process dies.
+    """Run `work` at the switch until it ends or the block is left. It is also asked to end if this process dies.
 
-    Raises CommandError with its failure.
+    Raises CommandError if the work fails.
     """
     gateway = get_in(host_view.status(cluster_dir), "gateway", "pid")
     if not gateway:

@@ -35,7 +35,7 @@ class Violation(NamedTuple):
 
 @dataclass(frozen=True, slots=True)
 class Verdict:
-    """Of one promise. With something `unseen` it is not known to hold."""
+    """Holds the result of checking one promise. If anything is `unseen`, the promise is not known to hold."""
 
     id: str
     promise: str
@@ -232,7 +232,7 @@ def _watch(
 
 
 def _around(lines: Sequence[Opened | Shown | Overdue], revision: int) -> list[Opened | Shown | Overdue]:
-    """The messages with that revision, or else where it belongs; each with its neighbour."""
+    """Return the messages with that revision, or else the one where it belongs, together with their neighbours."""
     shown = {
         position: [event[0] for event in line.events] or [line.revision]
         for position, line in enumerate(lines)

@@ -45,7 +45,7 @@ class Segment:
 
 @dataclass(slots=True)
 class Record:
-    """What a client saw. `with_previous` when it asked for previous values."""
+    """Records what a watch client saw. `with_previous` says that it asked for previous values."""
 
     key: bytes
     range_end: bytes

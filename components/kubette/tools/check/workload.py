@@ -70,9 +70,9 @@ class Workload:
         self.has_begun = asyncio.Event()
 
     async def run(self, stop: asyncio.Event, settle_s: float) -> None:
-        """Until `stop`; then a last write, which every watch must show, and a last list.
+        """Run the workload until `stop`. Then make a last write, which every watch must show, and a last list.
 
-        `settle_s` is the patience with a store that does not answer.
+        `settle_s` is how long to wait for a store that does not respond.
         """
         try:
             await self._insist(self._begin, settle_s)
@@ -96,7 +96,7 @@ class Workload:
         self._newest = (await server.list(may_be_old=False)).revision
 
     async def _insist(self, attempt: Callable[[Server], Awaitable[object]], patience_s: float) -> None:
-        """At one server after the other. Raises NoAnswer."""
+        """Try one server after another until the attempt succeeds. Raises NoAnswer."""
         give_up = self._now() + patience_s
         servers = sorted(self._servers, key=lambda server: self._failures.get(server.name, 0.0))
         async for turn in polling.Attempts(pause=RETRY_S):
@@ -160,9 +160,9 @@ class Workload:
     # Watches
 
     async def _follow(self, watch: _Watch) -> None:
-        """When a connection ends it goes on at the next server, where it was.
+        """Follow a watch. When its connection ends, resume it at the next server.
 
-        If none has that revision any more, a new watch begins at the present.
+        If no server has that revision any more, a new watch begins at the current revision.
         """
         count = len(self._servers)
         position = watch.home or 0

@@ -17,7 +17,7 @@ from kubette.tools.checkpoints.keys import Entry
 
 @dataclasses.dataclass(frozen=True, slots=True)
 class Baseline:
-    """It holds only as long as the machines keep running. After a boot, the checkpoint gets a new one.
+    """A baseline is valid only as long as the machines keep running. After a boot, the checkpoint gets a new one.
 
     `outline` has facts that no rollback in place can change, and `facts` has those of each machine. Those under the
     empty name are about etcd and the gateway. `last_fault` is the number of the newest fault so far.

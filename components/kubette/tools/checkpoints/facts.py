@@ -49,7 +49,9 @@ def differences(before: Facts, after: Facts) -> Iterator[Difference]:
 
 
 def _was_collected(thing: str, after: Facts) -> bool:
-    """The kubelet removes ended containers when it likes. The end of a running one shows in its process."""
+    """Return whether this went with an ended container, which the kubelet may remove at any time. The end of a running
+    container shows in its process instead.
+    """
     container = _CONTAINER_DIRECTORY.match(thing) if _OF_PODS.match(thing) else None
     return bool(_TERMINATION_LOG.match(thing)) or (container is not None and container[0] not in after)
 

@@ -74,7 +74,7 @@ def _outline_obstacle(cluster_dir: layout.Layout, wanted: baseline.Baseline) -> 
 
 
 def _restore_client_files(cluster_dir: layout.Layout, wanted: baseline.Baseline) -> None:
-    """`kubectl config` may have changed the namespace, and kubectl remembers kinds that are gone."""
+    """Restore the kubeconfig, whose namespace `kubectl config` may have changed, and drop kubectl's cached kinds."""
     if not cluster_dir.kubeconfig.exists() or cluster_dir.kubeconfig.read_text() != wanted.kubeconfig:
         files.write_atomic(cluster_dir.kubeconfig, wanted.kubeconfig, 0o600)
     forget_discovery(cluster_dir)
@@ -193,7 +193,7 @@ class _Rollback:
             machine_images.restore_catalogue(self._live.cluster_dir, name, wanted)
 
     def _remove_volumes(self) -> None:
-        """The provisioner deletes a directory when its volume is released, which a rollback does not wait for."""
+        """Remove new volumes' directories. The provisioner does so on release, but a rollback does not wait for it."""
         base, _, last = facts.VOLUMES.rpartition("/")
         for name in self._live.init_pids:
             before = self._wanted.facts[name]

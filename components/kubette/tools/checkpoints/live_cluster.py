@@ -83,7 +83,7 @@ class IdleTimer:
             self._worked_at = now
 
     def reset(self) -> None:
-        """The caller has given the cluster work, or has not been watching."""
+        """Restart the timers, because the caller has given the cluster work or has not been watching."""
         self._worked_at = self._begun_at = SYSTEM_CLOCK.monotonic()
 
     def silent_s(self) -> float:

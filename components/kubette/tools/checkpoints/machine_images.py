@@ -20,7 +20,7 @@ def stored(cluster_dir: layout.Layout) -> Held:
 
 
 def restore_stored(cluster_dir: layout.Layout, wanted: Held) -> None:
-    """The store itself keeps the images, because other clusters may use them."""
+    """Restore which images each machine has. The store keeps all images, because other clusters may use them."""
     if stored(cluster_dir) == wanted:
         return
     with store.Store(cluster_dir.image_store).editing() as contents:

@@ -98,7 +98,7 @@ def _entry(pair: kv_pb2.KeyValue) -> Entry:
 
 @contextlib.contextmanager
 def _uninterrupted() -> Iterator[None]:
-    """A command that is killed or gets Ctrl-C sends this process SIGTERM. Half of a plan would be neither state."""
+    """Defer the SIGTERM that comes when the command is killed or gets Ctrl-C. Half of a plan would be neither state."""
     before = signal.pthread_sigmask(signal.SIG_BLOCK, {signal.SIGTERM})
     try:
         yield

@@ -30,7 +30,7 @@ class Processes:
         return [f"{self._proc}/{pid}" for pid in self._pids()]
 
     def facts(self) -> dict[str, str]:
-        """The children that a container or a service forks come and go, and are its own business."""
+        """Describe the processes, without the children that a container or a service forks, which come and go."""
         found = {pid: status for pid in self._pids() if (status := self._status(pid))}
         return {
             _thing(pid, status): f"{status.started} {status.state in 'Tt'}"

@@ -41,7 +41,7 @@ class Rollback(Operation):
         }
 
     def is_committed(self) -> bool:
-        """Until then the user may go on working with the cluster, and a later command must not throw that work away."""
+        """Return whether the power-off is done. Before it the user may do work that no later command may discard."""
         return bool(self.reason) and "power-off" in self.done
 
     def undo(self) -> None:

@@ -106,14 +106,14 @@ def new_scratch(cluster_dir: layout.Layout) -> Path:
 
 
 def delete(cluster_dir: layout.Layout, stored: Stored) -> None:
-    """The rename comes first, so that an interruption leaves no half of a checkpoint under its name."""
+    """Rename a checkpoint and then delete it, so that an interruption leaves no partial checkpoint under its name."""
     ownership.remove(scratch(cluster_dir))
     stored.directory.rename(scratch(cluster_dir))
     ownership.remove(scratch(cluster_dir))
 
 
 def copy_exercise(source: layout.Layout, target: layout.Layout) -> None:
-    """`kubette lab` remembers on the host what it has done to the cluster, so its record goes with the disks."""
+    """Copy the host's record of what `kubette lab` has done to the cluster, which must stay in step with the disks."""
     if (source.root / "lab.json").exists():
         shutil.copyfile(source.root / "lab.json", target.root / "lab.json")
     else:

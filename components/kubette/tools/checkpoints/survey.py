@@ -39,7 +39,7 @@ _ESCAPE = re.compile(r"\\([0-7]{3})")
 
 
 def take(disk: Path, init_pid: int, host_mounts: Collection[str]) -> dict[str, str]:
-    """`host_mounts` are the paths at which the machine sees the user's own directories, which are left alone."""
+    """Survey a machine. `host_mounts` are its paths of the user's own directories, which are left alone."""
     found = Processes(init_pid).facts()
     found.update(_files(str(disk), ""))
     for path, is_own_memory in _mounts(init_pid):
@@ -74,7 +74,7 @@ def _files(root: str, top: str) -> Iterator[tuple[str, str]]:
 
 
 def _entries(directory: str, is_one_device: bool) -> list[tuple[str, os.stat_result]]:
-    """A pod's files may go meanwhile."""
+    """List a directory with the status of each entry. A pod's files may disappear meanwhile."""
     try:
         fd = os.open(directory, os.O_RDONLY | os.O_DIRECTORY | os.O_NOFOLLOW | os.O_CLOEXEC)
     except (FileNotFoundError, NotADirectoryError):
@@ -93,7 +93,7 @@ def _entries(directory: str, is_one_device: bool) -> list[tuple[str, os.stat_res
 
 
 def _stamp(status: os.stat_result) -> str:
-    """A directory's times change with its entries, which are facts of their own."""
+    """Summarize a file's status. A directory's times are left out, as they follow entries that have their own facts."""
     stamp = f"{status.st_mode:o} {status.st_uid} {status.st_gid}"
     if stat.S_ISREG(status.st_mode) or stat.S_ISLNK(status.st_mode):
         return f"{stamp} {status.st_ino} {status.st_size} {status.st_ctime_ns}"

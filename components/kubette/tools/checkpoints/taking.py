@@ -32,7 +32,7 @@ class Take(Operation):
         return {"copy": self._copy, "publish": self._publish}
 
     def undo(self) -> None:
-        """A checkpoint that has been published is whole, so it stays."""
+        """Resume the machines and remove the draft. A published checkpoint is complete, so it stays."""
         cluster_copy.resume(self.cluster_dir, [machine.name for machine in self.cluster_dir.load().machines])
         ownership.remove(storage.scratch(self.cluster_dir))
 
@@ -82,7 +82,7 @@ def take(cluster_dir: layout.Layout, name: str | None, programs: Collection[int]
 
 
 def _refusal(cluster_dir: layout.Layout, stored: storage.Stored) -> str:
-    """A boot starts all machines and ends all faults, so a checkpoint cannot have it otherwise."""
+    """Return why no checkpoint can be taken. All machines must run without faults, because a boot leaves them so."""
     cluster = report.load(cluster_dir)
     if stored.directory.exists():
         return f'"{stored.name}" exists; {report.typed(cluster_dir, f"checkpoint --delete {stored.name}")} removes it'

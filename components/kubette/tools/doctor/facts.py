@@ -82,9 +82,9 @@ class Container:
 
 @dataclass(frozen=True, slots=True)
 class Etcd:
-    """What etcdctl said on a machine: members and their answers; `error` when it got none.
+    """Holds the members and statuses that etcdctl reported on a machine, or `error` if it got no response.
 
-    `lacks` is a key that every set-up cluster has, if it is not there.
+    `lacks` names a missing key that every cluster has once it is set up.
     """
 
     members: tuple[Object, ...] = ()
@@ -149,9 +149,10 @@ class Machine:
 
 @dataclass(frozen=True, slots=True)
 class Facts:
-    """All of it. `now` is Unix time.
+    """Holds everything that the doctor has collected. `now` is Unix time.
 
-    `objects` is resource → list, without those it refused to list, None when it did not answer; `api_error` says how.
+    `objects` has a list for each resource that the API agreed to list. It is None if the API did not respond, and
+    `api_error` then says why.
     """
 
     now: float

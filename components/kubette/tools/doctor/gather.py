@@ -63,7 +63,7 @@ LISTED: tuple[Resource, ...] = (
 
 
 def gather(cluster_dir: layout.Layout, cluster: spec.Cluster) -> Facts:
-    """Everything about a cluster, in a second or two."""
+    """Collect all facts about a cluster. This takes a second or two."""
     states: dict[str, MachineStatus] = {}
     surroundings: GatewayStatus = {}
     if cluster_dir.is_running():
@@ -129,7 +129,7 @@ def _machine(
 
 
 def _folders(root: Path) -> dict[str, File]:
-    """Directories whose owner, mode or absence matters; `text` lists what is in them."""
+    """Read the directories whose owner, mode or absence matters. `text` lists their entries."""
     found = {}
     for path in (root / "etc/kubernetes/manifests", *root.glob("var/lib/etcd*"), *root.glob("opt/etcd*")):
         try:

@@ -51,7 +51,7 @@ def resource_limits() -> str:
 
 
 def image_layers() -> str:
-    """The file system that counts is that of KUBETTE_HOME, which may not exist yet."""
+    """Try an overlay mount on the file system of KUBETTE_HOME, which may not exist yet, and return any error."""
     home = layout.home()
     existing = next(directory for directory in (home, *home.parents) if directory.is_dir())
     try:

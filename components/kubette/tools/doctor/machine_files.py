@@ -30,7 +30,7 @@ PATTERNS = (
 
 
 def read(root: Path) -> dict[str, File]:
-    """By the machine's own absolute paths; a link of the machine is followed within the machine."""
+    """Read a machine's files, keyed by their absolute paths on it. Symlinks are resolved within the machine."""
     found: dict[str, File] = {}
     for pattern in PATTERNS:
         for path in sorted(root.glob(pattern)):

@@ -52,7 +52,7 @@ _CLIENTS = {
 
 @dataclass(frozen=True, slots=True)
 class Wanted:
-    """What is asked of a machine."""
+    """Says which kind of report is requested from a machine."""
 
     style: str
     is_control_plane: bool
@@ -69,7 +69,7 @@ class Report:
 
 
 def tell(wanted: Wanted, programs: Programs) -> int:
-    """On the machine itself."""
+    """Print the machine's report. This runs on the machine itself."""
     _section("units")
     programs.call(["systemctl", "show", *(f"{unit}.service" for unit in UNITS), "-p", PROPERTIES])
     for unit in _asked(wanted):

@@ -53,7 +53,7 @@ def read(path: str, text: str) -> Manifest:
 
 
 def commands(files: Mapping[str, File], running: Mapping[str, tuple[str, ...]]) -> dict[str, tuple[str, ...]]:
-    """Component → command line, from its manifest or from its unit file with the drop-ins' environment."""
+    """Return each component's command line, from its manifest or its unit file with the drop-ins' environment."""
     found = dict(running)
     for component in COMPONENTS:
         manifest = files.get(f"{MANIFESTS}/{component}.yaml")

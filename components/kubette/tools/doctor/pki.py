@@ -69,7 +69,7 @@ def _fingerprint(key: PublicKeyTypes) -> str:
 
 
 def _key_of(text: str) -> str:
-    """Empty for one that cannot be read."""
+    """Return the fingerprint of a PEM key, or an empty string if the key cannot be read."""
     try:
         if "PRIVATE KEY-----" in text:
             at = text.index("-----BEGIN", max(0, text.index("PRIVATE KEY-----") - 20))

@@ -36,7 +36,7 @@ def condition(obj: k8s.KubeObject, kind: str) -> k8s.AnyCondition:
 
 
 def moment(text: object) -> float:
-    """RFC 3339 to Unix time; 0 when there is none."""
+    """Convert an RFC 3339 timestamp to Unix time, or return 0 if there is none."""
     try:
         return datetime.fromisoformat(str(text)).timestamp()
     except ValueError:

@@ -21,7 +21,7 @@ _SCHEDULER_KUBECONFIG = f"{KUBERNETES_DIR}/scheduler.conf"
 
 @dataclass(slots=True)
 class Carried:
-    """What moves for one component. `files` are by their path on the machine, and `notes` are for the user."""
+    """Holds one component's exported settings. `files` are keyed by path on the machine. `notes` are for the user."""
 
     flags: dict[str, list[str]] = field(default_factory=dict)
     volumes: list[Volume] = field(default_factory=list)
@@ -30,7 +30,7 @@ class Carried:
 
 
 def carry(facts: Facts, program: Program, defaults: Mapping[str, str], read: Reader) -> Carried:
-    """`defaults` are the flags that kubeadm sets by itself."""
+    """Collect a component's flags, volumes and files to export. `defaults` are the flags that kubeadm sets itself."""
     carried = Carried()
     _carry_flags(facts, program, defaults, carried)
     for volume in program.volumes:

@@ -32,7 +32,7 @@ class Export(Operation):
         return {"draft": self._write_draft, "publish": self._publish}
 
     def is_committed(self) -> bool:
-        """The snapshot is the first file that leaves the draft."""
+        """Return whether the snapshot has reached the target. It is the first file that leaves the draft."""
         has_left = not (self._content / instructions.SNAPSHOT).exists()
         return bool(self.done) and has_left and Path(self.target, instructions.SNAPSHOT).exists()
 

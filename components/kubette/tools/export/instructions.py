@@ -16,7 +16,7 @@ CLOCK_LEAD_S_MIN = 60.0
 
 
 def text(facts: Facts, notes: Sequence[str]) -> str:
-    """`notes` say where the exported configuration differs from the cluster's."""
+    """Return the instructions. `notes` say where the exported configuration differs from the cluster's."""
     lines = ["What does not move", ""]
     for group in left_behind.groups(facts):
         lines += [group.heading, *(f"  {item}" for item in group.items)]

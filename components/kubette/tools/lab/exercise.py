@@ -84,7 +84,7 @@ class Exercise:
 
     @property
     def topic(self) -> str:
-        """The subject of the first row, in one word."""
+        """Return the subject of the first row, in one word."""
         return _TOPICS[self.rows[0][0]]
 
     doctor: str = ""
@@ -156,7 +156,7 @@ def _steps(name: str, which: str, value: object, style: str) -> tuple[Step, ...]
 
 
 def checking(checks: Sequence[Check]) -> dict[str, str]:
-    """Machine → one script that tries all its checks; `missing` reads what they print."""
+    """Return one script for each machine that runs all its checks. `missing` parses their output."""
     scripts: dict[str, list[str]] = {}
     for index, check in enumerate(checks):
         scripts.setdefault(check.at, []).append(f"( {check.run}\n) >/dev/null 2>&1; echo {_MARK} {index} $?")

@@ -12,7 +12,7 @@ def helpers() -> str:
 
 
 def load() -> dict[str, Exercise]:
-    """By name, in the order of names."""
+    """Load all exercises, keyed and sorted by name."""
     folder = resources.files("kubette.tools.lab").joinpath("exercises")
     found = {}
     for entry in sorted(folder.iterdir(), key=lambda one: one.name):

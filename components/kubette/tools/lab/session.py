@@ -69,9 +69,9 @@ class Session:
         return at or self.cluster.control_planes[0].name
 
     def run(self, exercise: Exercise, which: str, shown: Callable[[str], None] = lambda _: None) -> str:
-        """The setup, the solution or the reset, step by step; the answer is which lines failed, and what they said.
+        """Run the setup, the solution or the reset step by step. Return the lines that failed, with their output.
 
-        `shown` gets what was typed and printed.
+        `shown` gets each command and its output.
         """
         is_strict = which != "reset"
         failed: list[str] = []

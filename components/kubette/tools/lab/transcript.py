@@ -30,7 +30,7 @@ class Typed:
 
 
 def script(lines: str, helpers: str = "", is_strict: bool = True) -> str:
-    """What bash is given; a strict one ends at the first line that fails."""
+    """Build the script for bash. A strict script stops at the first line that fails."""
     return "\n".join([helpers, *(["set -e"] if is_strict else []), _TELL + lines])
 
 

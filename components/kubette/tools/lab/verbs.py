@@ -1,4 +1,4 @@
-"""What a learner can do with an exercise, from the command line or the web page."""
+"""Implements the actions that a learner can take on an exercise, from the command line or the web page."""
 
 from kubette.cluster.errors import CommandError
 from kubette.machines import layout

@@ -76,12 +76,12 @@ class Incident:
 
 
 def is_named_like_component(pod: str, container: str) -> bool:
-    """`pod` is NAMESPACE/NAME. A component's pod is in kube-system, and is named after its container."""
+    """Return whether `pod` (NAMESPACE/NAME) is in kube-system and named after its container, as a component's is."""
     return pod.startswith(f"kube-system/{container}-")
 
 
 def find(lines: Iterable[Line]) -> Iterator[Incident]:
-    """The lines of several programs may be mixed, as they are in a journal."""
+    """Yield the incidents in a log. The lines of several programs may be mixed, as they are in a journal."""
     tracebacks: dict[str, Incident] = {}
     for line in lines:
         if line.program in tracebacks:
@@ -121,7 +121,7 @@ def _of_line(line: Line) -> Incident | None:
 
 
 def _of_containers_end(line: Line, message: str, pairs: Mapping[str, object]) -> Incident | None:
-    """A signal does not show who sent it. But the kubelet logs a failed probe, and the runtime logs each exit."""
+    """Find an incident in the kubelet's log of a failed probe or the runtime's of an exit. Signals show no sender."""
     container = str(pairs.get("containerName") or pairs.get("name"))
     if not is_named_like_component(str(pairs.get("pod")), container):
         return None
@@ -137,7 +137,7 @@ def _of_containers_end(line: Line, message: str, pairs: Mapping[str, object]) ->
 
 
 def _of_gateways_end(line: Line, status: int) -> Incident | None:
-    """The gateway has no configuration to refuse, so any exit code but 0 is a fault."""
+    """Classify the gateway's exit. It has no configuration to refuse, so any exit code but 0 is a fault."""
     if status <= 0:
         return _of_signal(line, -status)
     return Incident(Kind.CRASH, *line._replace(text=f"exit code {status}"))

@@ -62,7 +62,7 @@ class Reader:
             yield self._of_plain_file(self._cluster_dir.console_log(machine.name), "init", machine.name)
 
     def _of_plain_file(self, path: Path, program: str, place: str) -> Iterator[Line]:
-        """A traceback has no time of its own, so every line gets the time of the file's last change."""
+        """Yield a file's new lines. Each gets the file's modification time, since a traceback has no timestamps."""
         with contextlib.suppress(OSError, spec.SpecError):
             time = clocks.read(self._cluster_dir, "" if place == HOST else place).wall_at(path.stat().st_mtime)
             for text in self._new_lines(path, path):
@@ -113,7 +113,7 @@ def _incidents_in(logs: Iterable[Iterable[Line]]) -> list[Incident]:
 
 
 def _listed(root: Path, pattern: str) -> list[Path]:
-    """A pod's directory may go while it is listed."""
+    """Return the matching paths, or none on an error, because a pod's directory may vanish while it is listed."""
     try:
         return sorted(root.glob(pattern))
     except OSError:

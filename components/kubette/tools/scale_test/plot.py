@@ -53,7 +53,7 @@ def _panel(
 
 
 def _marks(highest: float) -> list[float]:
-    """Round numbers from zero to the first that is not below `highest`."""
+    """Return round axis marks, from zero to the first that is not below `highest`."""
     unit = 10.0 ** math.floor(math.log10(highest / 6))
     step = next(unit * factor for factor in (1, 2, 5, 10, 20) if 6 * unit * factor >= highest)
     return [step * index for index in range(math.ceil(highest / step) + 1)]

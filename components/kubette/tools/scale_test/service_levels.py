@@ -57,7 +57,7 @@ def histograms(metrics: str) -> Histograms:
 
 
 def calls(before: Histograms, after: Histograms) -> list[CallLatency]:
-    """Each kind of call that was made between the two, the slowest first."""
+    """Return the latency of each kind of call that was made between two readings, the slowest first."""
     found: list[CallLatency] = []
     for call, buckets in after.items():
         made = {bound: count - before.get(call, Counter())[bound] for bound, count in sorted(buckets.items())}

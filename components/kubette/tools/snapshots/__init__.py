@@ -1,5 +1,6 @@
-"""What `kubette backup` and `kubette restore` share: etcd's members as their machines describe them, the scripts typed
-there, and what they answer.
+"""Holds the code that `kubette backup` and `kubette restore` share: the descriptions of etcd's members, the scripts
+that run on their machines, and the results.
 
-`plan` and `loss` decide and are pure; `reading` knows the members by their machines' files, `shell` types on machines.
+`plan` and `loss` are pure decisions. `reading` finds the members in their machines' files, and `shell` runs commands on
+the machines.
 """

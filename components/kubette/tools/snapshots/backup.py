@@ -35,7 +35,7 @@ class Backup(Operation):
         return {"snapshot": self._take_snapshot, "publish": self._publish}
 
     def undo(self) -> None:
-        """A file that has been published is a whole backup, so it stays."""
+        """Remove the work files and the draft. A published file is a complete backup, so it stays."""
         shell.remove_work(self.cluster_dir, self.identity)
         ownership.remove(self._draft)
 

@@ -42,9 +42,9 @@ def revisions(answer: str) -> Revisions:
 
 
 def object_of(key: str) -> tuple[str, str]:
-    """A key's resource and the object's name: `/registry/pods/default/web` → `pods`, `default/web`.
+    """Split a key into its resource and name: `/registry/pods/default/web` gives `pods` and `default/web`.
 
-    A key of something else is its own name.
+    A key that belongs to no API object is its own name.
     """
     path = key.strip("/")
     for prefix, resource in _PREFIXES:
@@ -59,7 +59,7 @@ def object_of(key: str) -> tuple[str, str]:
 
 
 def compare(now: Revisions, then: Revisions) -> Loss:
-    """`then` is what the snapshot holds."""
+    """Return what a restore would lose. `then` is the content of the snapshot."""
     kinds = {
         "created": now.keys() - then.keys(),
         "changed": {key for key in now.keys() & then.keys() if now[key] != then[key]},

@@ -27,7 +27,7 @@ class Member:
 
     @property
     def certificates(self) -> list[str]:
-        """For a client."""
+        """Return the TLS flags that a client of this member needs."""
         return (
             [f"--cacert={self.ca_file}", f"--cert={self.cert_file}", f"--key={self.key_file}"] if self.cert_file else []
         )

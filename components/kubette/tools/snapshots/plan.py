@@ -41,7 +41,7 @@ class Step:
 
 @dataclass(frozen=True, slots=True)
 class Status:
-    """What `etcdutl snapshot status` says."""
+    """Holds the output of `etcdutl snapshot status`."""
 
     hash: int
     revision: int
@@ -51,7 +51,7 @@ class Status:
 
 @dataclass(frozen=True, slots=True)
 class Sum:
-    """What a member says of its data at the snapshot's revision; `revision` is where it is itself."""
+    """Summarizes a member's data at the snapshot's revision. `revision` is the member's current revision."""
 
     revision: int
     hash: int
@@ -73,7 +73,7 @@ def status_call(work: str) -> Call:
 
 
 def sum_calls(member: Member, work: str, into: str, revision: int, url: str = "") -> list[Line]:
-    """What a member says of its data at a revision."""
+    """Return the commands that ask a member for its hash and its number of keys at a revision."""
     # A range says how many keys there are, whatever its limit.
     count = ("get", "", "--prefix", "--keys-only", "--limit=1", f"--rev={revision}", "-w", "json")
     return [
@@ -83,9 +83,9 @@ def sum_calls(member: Member, work: str, into: str, revision: int, url: str = ""
 
 
 def scratch_script(member: Member, work: str, revision: int, keys_into: str = "") -> list[Line]:
-    """Restores the snapshot into a member of nobody's cluster and asks that one.
+    """Return a script that restores the snapshot into a scratch member outside any cluster, and queries it.
 
-    With `keys_into` its keys are listed in that file.
+    With `keys_into`, its keys are listed in that file.
     """
     client = f"{member.client_url.partition('://')[0]}://127.0.0.1:{SCRATCH_CLIENT}"
     peer = f"http://127.0.0.1:{SCRATCH_PEER}"
@@ -115,7 +115,7 @@ def scratch_script(member: Member, work: str, revision: int, keys_into: str = ""
 
 
 def now_script(member: Member, work: str) -> list[Line]:
-    """The keys that there are now."""
+    """Return the script that lists the current keys."""
     return [f"mkdir -p {work}", member.etcdctl(*KEYS, into=f"{work}/{NOW}")]
 
 
@@ -157,7 +157,7 @@ def refusal(members: Sequence[Member], states: Mapping[str, str]) -> str:
 
 
 def restore(members: Sequence[Member], servers: Sequence[str], are_units: bool, identity: str, keys: int) -> list[Step]:
-    """`servers` are the machines of API servers, as units or static pods; `keys` is how many the snapshot has."""
+    """Plan a restore. `servers` run API servers, as units or static pods. `keys` is the snapshot's number of keys."""
     work = folder(identity)
     initial = ",".join(f"{member.name}={member.peer_url}" for member in members)
     return [
@@ -237,7 +237,9 @@ def switch_back_script(member: Member, identity: str) -> list[Line]:
 
 
 def _set_aside(member: Member, identity: str) -> str:
-    """A directory that etcd may have written to is never deleted. A reboot can even make one between two moves."""
+    """Return a command that moves the data directory aside. A directory that etcd may have written to is never deleted,
+    and a reboot can even create one between two moves.
+    """
     data = member.data_dir
     return f'[ ! -e {data} ] || mv {data} "$(mktemp -u {data}-abandoned-{identity}.XXXXXX)"'
 

@@ -38,7 +38,7 @@ class Machines:
         self._pids = {each["name"]: each["pid"] for each in status}
 
     def members(self) -> list[Member]:
-        """etcd's members, as their machines' files describe them. Raises CommandError."""
+        """Return etcd's members, as their machines' files describe them. Raises CommandError."""
         found = []
         for machine in self.cluster.etcd_members:
             read = machine_files.read(self._cluster_dir.machine_root(machine.name))
@@ -60,7 +60,7 @@ class Machines:
         return all(done.code == 0 for done in self._all(scripts, timeout_s).values())
 
     def carry_out(self, scripts: Mapping[str, Sequence[Line]]) -> None:
-        """On all its machines at once. Raises CommandError with the words of the first that fails."""
+        """Run the scripts on all their machines at once. Raises CommandError with the output of the first failure."""
         timeout_s = FOREIGN_TIMEOUT_S if self.cluster.foreign_programs else SCRIPT_TIMEOUT_S
         for name, done in self._all(scripts, timeout_s).items():
             if done.code != 0:

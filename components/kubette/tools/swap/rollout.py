@@ -154,7 +154,7 @@ def _refuse(component: str, reason: str) -> None:
 
 
 def _enter_user_namespace(site: Site) -> None:
-    """An ordinary user can ask the components only from there."""
+    """Enter the cluster's user namespace, because an ordinary user can reach the components only from there."""
     if os.geteuid() != 0:
         with open(f"/proc/{site.call('Status')['pid']}/ns/user") as namespace:
             namespaces.setns(namespace.fileno(), namespaces.CLONE_NEWUSER)

@@ -24,7 +24,7 @@ _OF_SYSTEM = "io.kubernetes.pod.namespace=kube-system"
 
 
 class State(enum.Enum):
-    """What has become of the process that the last `restart` asked for."""
+    """Describes the state of the process that the last `restart` asked for."""
 
     PENDING = enum.auto()
     RUNNING = enum.auto()

@@ -58,7 +58,7 @@ def succeeded(event: Record) -> bool:
 
 
 def unsaid_reason(who: k8s.UserInfo) -> str:
-    """Only RBAC gives reasons."""
+    """Infer why a request was allowed from the user's groups, because only RBAC gives reasons."""
     groups = who.get("groups") or ()
     if "system:masters" in groups:
         return "system:masters may do everything"

@@ -1,8 +1,8 @@
-"""What etcd's write-ahead log on disk says of a few keys: at which index each was written. Read beside the member that
-writes it, which is not asked.
+"""Finds the indexes at which a few keys were written, in etcd's write-ahead log on disk. It reads the files while the
+member writes them, and does not contact the member.
 
-The format is etcd's (wal/encoder.go): an 8-byte word of length and padding before each record. A record that is not
-whole yet ends what is read.
+The format is etcd's (wal/encoder.go), with an 8-byte word of length and padding before each record. Reading stops at
+the first incomplete record.
 """
 
 import struct
@@ -26,7 +26,7 @@ _WORD = struct.Struct("<Q")
 
 
 def writes(directory: Path, keys: Collection[str]) -> list[Write]:
-    """Conditional writes of `keys` that are committed and in the log still; none where there is no log to be read."""
+    """Return the committed conditional writes of `keys` that are still in the log, or none if it cannot be read."""
     from google.protobuf.message import DecodeError
 
     from kubette.etcd_api import raft_internal_pb2, raft_pb2, wal_pb2

@@ -84,10 +84,10 @@ def etcd_key(obj: k8s.KubeObject) -> str:
 
 
 def took_place(writes: Iterable[Write], obj: k8s.KubeObject) -> list[Written]:
-    """The writes of this very object that took place, in order.
+    """Return the successful writes of this same object, in order.
 
-    Each names the revision it replaces. Of several that name the same one the first in the log was done and the others
-    were not; and what a write made is what the next names.
+    Each write names the revision that it replaces. If several name the same one, only the first in the log succeeded.
+    The revision that a write created is the one that the next write names.
     """
     key = etcd_key(obj)
     uid = meta.uid(obj)
@@ -109,7 +109,7 @@ def _creating(written: Sequence[Written]) -> Written | None:
 
 
 def tell(records: Records) -> list[Step]:
-    """Every step there is a record of, in order. Raises MissingRecords when there is none of the pod's creation."""
+    """Return every recorded step in order. Raises MissingRecords if the pod's creation has no record."""
     pod = records.pod
     made = _creation(records, pod)
     if made is None:
@@ -406,7 +406,7 @@ def _message(event: k8s.Event) -> str:
 
 
 def event_time(event: k8s.Event) -> float:
-    """When it happened first: to the nanosecond where the event's name says it, as client-go names them."""
+    """Return when an event first happened, to the nanosecond if its name has client-go's timestamp suffix."""
     _, dot, suffix = meta.name(event).rpartition(".")
     first = event.get("eventTime") or event.get("firstTimestamp") or meta.creation_timestamp(event)
     stamp = timestamps.parse_time(first)

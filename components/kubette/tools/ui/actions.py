@@ -61,7 +61,7 @@ TABLE = {
 
 
 def lines(cluster: str, context: str) -> dict[str, str]:
-    """For one cluster. `context` is named where the user's kubectl would lead elsewhere."""
+    """Return each action's command for a cluster. `context` is given if the user's kubectl points elsewhere."""
     name_flag = [] if cluster == DEFAULT_NAME else [f"--name={cluster}"]
     found = {}
     for name, action in TABLE.items():

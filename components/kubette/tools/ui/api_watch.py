@@ -79,9 +79,9 @@ class ApiWatch:
                 self.api = None
 
     async def _reflect(self, reflector: Reflector[Kind]) -> None:
-        """A server that is paused, or cut off from etcd, keeps its watches open and says nothing.
+        """Run a reflector, and reopen its watch from where it was at intervals, which are short after a fault.
 
-        So they are opened anew from where they were, often after a fault.
+        A server that is paused, or cut off from etcd, keeps its watches open and sends nothing.
         """
         while True:
             async with tasks.Scope() as scope:

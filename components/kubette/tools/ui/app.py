@@ -33,7 +33,7 @@ SHUTDOWN_TIMEOUT_S = 1.0
 
 
 class _Unsaid:
-    """That the API is away is on the page; ten reflectors need not repeat it in the terminal."""
+    """Discards log lines. The page shows that the API is down, so ten reflectors need not say so in the terminal."""
 
     def write(self, *_: object, **__: object) -> None: ...
 
@@ -100,7 +100,7 @@ def _report(error: BaseException) -> None:
 
 @contextlib.contextmanager
 def _opened(url: str) -> Iterator[None]:
-    """The browser is given a file that leads there: every user of the computer can read a command line."""
+    """Open the URL in a browser through a redirecting file, because every local user can read a command line."""
     with tempfile.TemporaryDirectory(prefix="kubette-ui-") as folder:
         page = Path(folder, "open.html")
         page.write_text(f'<!doctype html><title>kubette</title><meta http-equiv="refresh" content="0;url={url}">\n')

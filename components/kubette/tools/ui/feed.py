@@ -1,7 +1,7 @@
-"""What one open page is sent: the whole world once, then what has changed, a few times a second at most. A page that is
-slow gets fewer messages, not old ones.
+"""Sends one open page the complete state once, and then the changes, at most a few times a second. A slow page gets
+fewer messages, not old ones.
 
-It may say `{"at": TIME | null, "step": -1 | 0 | 1}` for a moment of the past, and `{"record": BOOLEAN}`.
+The page may send `{"at": TIME | null, "step": -1 | 0 | 1}` for a moment of the past, and `{"record": BOOLEAN}`.
 """
 
 import asyncio

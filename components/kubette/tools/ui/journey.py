@@ -342,7 +342,7 @@ def _of_runtimes(records: Records, family: set[Ref]) -> Iterator[Step]:
 
 
 def _of_proxies(records: Records, steps: list[Step]) -> Iterator[Step]:
-    """Each machine's first rules after the last change of endpoints; a slice that is tidied away afterwards is none."""
+    """Yield each machine's first rules after the last change of endpoints. A slice's later cleanup is no change."""
     changes = [step for step in steps if step.about.resource == "endpointslices"]
     last = max(changes, key=lambda step: (not step.title.startswith("Deletes"), step.time), default=None)
     for machine, times in records.syncs.items():

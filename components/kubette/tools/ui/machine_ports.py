@@ -23,7 +23,7 @@ class MachinePorts:
 
     @contextlib.asynccontextmanager
     async def session(self, machine: str, tls: ssl.SSLContext | None = None) -> AsyncIterator[aiohttp.ClientSession]:
-        """Its requests raise one of FAILURES."""
+        """Open an HTTP session in a machine's network. A failed request raises one of FAILURES."""
 
         def make(_: object) -> socket.socket:
             if machine not in self._pids():

@@ -13,7 +13,7 @@ Said = tuple[str, str] | None
 
 
 def of(key: str, before: Thing | None, after: Thing | None, things: Mapping[str, Thing]) -> Thing | None:
-    """`things` are as they were before the change."""
+    """Return the mark for a change, if it deserves one. `things` are as they were before the change."""
     judge = _JUDGES.get(key.partition("/")[0])
     said = judge(before or {}, after or {}, things) if judge else None
     return {"kind": said[0], "text": said[1]} if said else None

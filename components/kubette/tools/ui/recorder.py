@@ -55,7 +55,7 @@ class Recorder:
         self.listeners: list[Callable[[], None]] = []
 
     def wish(self, is_on: bool) -> None:
-        """Begin anew, or stop."""
+        """Ask the recorder to start a new recording, or to stop."""
         with contextlib.suppress(asyncio.QueueFull):
             self._wishes.put_nowait(is_on)
 
@@ -186,7 +186,7 @@ class Recorder:
 
 
 class _Tail:
-    """What is added to a log of JSON lines, also when it is rotated."""
+    """Reads the records that are appended to a log of JSON lines, even across a rotation."""
 
     def __init__(self, path: Path) -> None:
         self._path = path

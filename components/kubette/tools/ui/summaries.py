@@ -25,7 +25,7 @@ def key(kind: str, obj: Mapping[str, object]) -> str:
 
 
 def of(kind: str, obj: Object) -> Thing:
-    """`kind` is in lower case, as kubectl takes it."""
+    """Summarize an API object for the page. `kind` is in lower case, as kubectl takes it."""
     spec = obj.get("spec") or {}
     status = obj.get("status") or {}
     by_kind: dict[str, Callable[..., Thing]] = {"pod": _pod, "node": _node, "service": _service, "lease": _lease}

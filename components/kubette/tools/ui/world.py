@@ -46,7 +46,7 @@ class World:
         self._kinds_known: set[str] = set()
 
     def put(self, key: str, thing: Thing | None, now: float, revision: int = 0, is_counting: bool = False) -> None:
-        """None removes it. `is_counting` says that only a counter has moved."""
+        """Store `thing`, or remove the key if it is None. `is_counting` says that only a counter has changed."""
         before = self.things.get(key)
         if before == thing:
             return
@@ -77,9 +77,9 @@ class World:
         self.revision = max(self.revision, revision)
 
     def find(self, key: str, thing: Thing, now: float) -> None:
-        """What a first look finds has not happened just now.
+        """Store something that the first scan has found, without treating it as a new event.
 
-        Unless that look came late, it was there from the beginning.
+        Unless that scan came late, it counts as present from the beginning.
         """
         if now - self.begins > FIRST_LOOK_S:
             self._remember(key, self.things.get(key), now, False)

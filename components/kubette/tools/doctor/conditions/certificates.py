@@ -82,7 +82,7 @@ def _renewal(facts: Facts, path: str) -> str:
 
 
 def _in_use(machine: Machine) -> Iterator[Certificate]:
-    """The kubelet keeps its old client certificates: the one in `kubelet-client-current.pem` counts."""
+    """Yield the certificates in use. The kubelet keeps old ones, but only `kubelet-client-current.pem` counts."""
     for certificate in machine.certificates:
         if not re.search(r"/kubelet-client-\d{4}-", certificate.path):
             yield certificate
@@ -137,12 +137,12 @@ def wrong_signer(facts: Facts) -> Iterator[Seen]:
 
 
 def _is_signed_by(leaf: Certificate, authority: Certificate, known: dict[str, Certificate]) -> bool:
-    """The same CA may lie in several files."""
+    """Return whether the CA signed the leaf. This compares keys, because the same CA may be in several files."""
     return leaf.signer in known and known[leaf.signer].key == authority.key
 
 
 def trust(facts: Facts) -> Iterator[Seen]:
-    """The certificates named by flags, whatever they are called."""
+    """Report certificates that the peer's CA has not signed. They are found by flags, whatever their file names."""
     for machine in facts.control_planes:
         known = _by_path(machine)
         for component, flag, judge, judge_flag, why in _TRUST:
@@ -263,7 +263,7 @@ def kubeconfig_server(facts: Facts) -> Iterator[Seen]:
 
 
 def kubeconfig_authority(facts: Facts) -> Iterator[Seen]:
-    """A kubeconfig of another cluster, or of this one before its CA was made anew."""
+    """Report a kubeconfig whose CA is that of another cluster, or an earlier CA of this one."""
     keys = {c.key for m in facts.control_planes for c in m.certificates if c.path in _AUTHORITIES}
     for machine in facts.machines if keys else ():
         for certificate in machine.certificates:

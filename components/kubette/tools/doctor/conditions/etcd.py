@@ -26,7 +26,7 @@ def _voters(etcd: Etcd) -> list[dict[str, object]]:
 
 
 def down(facts: Facts) -> Iterator[Seen]:
-    """Nobody answers: no etcd runs, or no quorum is left."""
+    """Report that no etcd member responds, because none is running or the quorum is lost."""
     answers = _answers(facts)
     if not answers or _told(facts) is not None:
         return
@@ -76,7 +76,7 @@ def emptied(facts: Facts) -> Iterator[Seen]:
 
 
 def split(facts: Facts) -> Iterator[Seen]:
-    """Members that answer, and do not belong together: one was restored alone, or began anew."""
+    """Report members that respond but belong to different clusters, because one was restored alone or began anew."""
     clusters: dict[str, list[str]] = {}
     for machine, etcd in _answers(facts):
         if machine.flags("etcd") and etcd.statuses:
@@ -198,7 +198,7 @@ def even(facts: Facts) -> Iterator[Seen]:
 
 
 def data_dir(facts: Facts) -> Iterator[Seen]:
-    """The directory etcd is started with, as its machine has it."""
+    """Report an etcd data directory that is missing or empty on its machine, or has the wrong owner."""
     for machine in facts.powered:
         flags = machine.flags("etcd")
         path = _host_path(machine, flags.get("data-dir", ""))

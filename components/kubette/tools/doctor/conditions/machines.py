@@ -48,7 +48,7 @@ def machine_off(facts: Facts) -> Iterator[Seen]:
 
 
 def _units(facts: Facts, *names: str) -> Iterator[tuple[Machine, str, dict[str, str]]]:
-    """Units that are there and do not run."""
+    """Yield the units that are loaded but not running."""
     for machine in facts.powered:
         for name in names:
             unit = dict(machine.units.get(name) or {})
@@ -126,7 +126,7 @@ def runtime_down(facts: Facts) -> Iterator[Seen]:
 
 
 def unit_down(facts: Facts) -> Iterator[Seen]:
-    """The components of a cluster set up by hand."""
+    """Report the stopped component units of a cluster that was set up by hand."""
     for machine, name, unit in _units(facts, *CONTROL_PLANE, "kube-proxy"):
         yield _stopped(machine, name, unit, "on this machine it is a unit, and nothing else starts it")
 
@@ -162,7 +162,7 @@ def unit_disabled(facts: Facts) -> Iterator[Seen]:
 
 
 def not_joined(facts: Facts) -> Iterator[Seen]:
-    """Has power, but is no node."""
+    """Report a machine that is powered on but has not joined as a node."""
     for machine in facts.powered:
         if facts.style != "kubeadm" or "/etc/kubernetes/kubelet.conf" in machine.files:
             continue

@@ -68,7 +68,7 @@ def _first_cni_file(facts: Facts, name: str) -> str:
 
 
 def policy_blocks_dns(facts: Facts) -> Iterator[Seen]:
-    """A policy that allows no egress at all is meant so. One that allows some has usually forgotten DNS."""
+    """Report policies that allow some egress but forget DNS. A policy that allows no egress at all is deliberate."""
     for pod in facts.all(resources.PODS):
         policies = [policy for policy in facts.all(resources.NETWORKPOLICIES) if _limits_egress(policy, pod)]
         rules: list[k8s.NetworkPolicyEgressRule] = []
@@ -91,7 +91,7 @@ def _limits_egress(policy: k8s.NetworkPolicy, pod: k8s.Pod) -> bool:
 
 
 def _may_allow_dns(rule: k8s.NetworkPolicyEgressRule) -> bool:
-    """A peer that is only a pod selector lies in the policy's own namespace. Any other peer may be the DNS server."""
+    """Return whether a rule may allow DNS. Any peer can but a bare pod selector, which stays in its own namespace."""
     leaves_namespace = not rule.get("to") or any(peer.keys() != {"podSelector"} for peer in rule["to"])
     return leaves_namespace and (not rule.get("ports") or any(map(_covers_dns, rule["ports"])))
 

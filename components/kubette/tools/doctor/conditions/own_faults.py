@@ -7,7 +7,7 @@ from kubette.tools.doctor.finding import WARNING, Condition, Seen
 
 
 def logged(facts: Facts) -> Iterator[Seen]:
-    """A program that fails in a loop gets one finding, for its latest fault."""
+    """Report the faults in the logs. A program that fails in a loop gets one finding, for its latest fault."""
     by_age = sorted(facts.own_faults, key=lambda fault: fault.time)
     for fault in {(fault.program, fault.place): fault for fault in by_age}.values():
         yield Seen(

@@ -115,7 +115,7 @@ def unschedulable(facts: Facts) -> Iterator[Seen]:
 
 
 def unnoticed(facts: Facts) -> Iterator[Seen]:
-    """Nobody has tried to schedule it."""
+    """Report a pod that no scheduler has tried to schedule."""
     for pod in facts.all(resources.PODS):
         spec = pod.get("spec") or {}
         status = pod.get("status") or {}
@@ -187,7 +187,7 @@ def crash_loop(facts: Facts) -> Iterator[Seen]:
 
 
 def _is_control_plane(facts: Facts, pod: k8s.Pod) -> bool:
-    """Judged by its machine's files, which know more."""
+    """Return whether this is a control plane pod. Those are diagnosed from their machine's files, which show more."""
     return facts.style == "kubeadm" and get_in(pod["metadata"], "labels", "component") in CONTROL_PLANE
 
 
@@ -249,7 +249,7 @@ def not_ready(facts: Facts) -> Iterator[Seen]:
 
 
 def restarting(facts: Facts) -> Iterator[Seen]:
-    """Killed again and again by its liveness probe, and running meanwhile."""
+    """Report a container that its liveness probe kills repeatedly, and that runs in between."""
     for event in facts.all(resources.EVENTS):
         about = event.get("involvedObject") or {}
         recent = facts.now - reading.moment(event.get("lastTimestamp") or event.get("eventTime")) < _STUCK_S

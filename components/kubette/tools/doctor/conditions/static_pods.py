@@ -63,7 +63,7 @@ def unknown_field(facts: Facts) -> Iterator[Seen]:
 
 
 def duplicate(facts: Facts) -> Iterator[Seen]:
-    """The kubelet reads backups too. Of the files that describe one pod, the last by name counts."""
+    """Report several manifests of one pod. The kubelet reads backups too, and the last file by name wins."""
     for machine in facts.machines:
         paths_by_pod: dict[tuple[str, str], list[str]] = {}
         for manifest in machine.manifests:
@@ -101,7 +101,7 @@ def missing(facts: Facts) -> Iterator[Seen]:
 
 
 def _broken(machine: Machine) -> Iterator[Container]:
-    """Containers of the control plane that ended and were not asked to."""
+    """Yield the control plane's containers that have exited unexpectedly."""
     for component in CONTROL_PLANE:
         container = machine.container(component)
         if (
@@ -181,7 +181,7 @@ def image(facts: Facts) -> Iterator[Seen]:
 
 
 def file_missing(facts: Facts) -> Iterator[Seen]:
-    """A flag names a file that is not there; paths in other places than the machine's own files are not judged."""
+    """Report a flag that names a missing file. Paths outside the machine's own files are not checked."""
     for machine in facts.control_planes:
         for component in CONTROL_PLANE:
             for flag, value in machine.flags(component).items():
@@ -195,7 +195,7 @@ def file_missing(facts: Facts) -> Iterator[Seen]:
 
 
 def host_path_missing(facts: Facts) -> Iterator[Seen]:
-    """A flag's directory that no volume of the pod brings into the container."""
+    """Report a flag whose directory no volume of the pod mounts into the container."""
     for machine in _kubeadm_control_planes(facts):
         for manifest in machine.manifests:
             component = manifest.path.rpartition("/")[2].removesuffix(".yaml")
@@ -232,7 +232,7 @@ def host_path_missing(facts: Facts) -> Iterator[Seen]:
 
 
 def etcd_endpoint(facts: Facts) -> Iterator[Seen]:
-    """kube-apiserver looks for etcd where none listens."""
+    """Report an etcd endpoint of kube-apiserver on which nothing listens."""
     listening: set[str] = set()
     for machine in facts.control_planes:
         listening.update(url for url in machine.flags("etcd").get("listen-client-urls", "").split(",") if url)

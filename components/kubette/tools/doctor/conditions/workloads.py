@@ -86,7 +86,7 @@ def target_port(facts: Facts) -> Iterator[Seen]:
 
 
 def create_refused(facts: Facts) -> Iterator[Seen]:
-    """ReplicaSets that may not make their pods."""
+    """Report ReplicaSets that are not allowed to create their pods."""
     for owner in facts.all(resources.REPLICASETS):
         failure = reading.condition(owner, "ReplicaFailure")
         if failure.get("status") == "True" and get_in(owner, "spec", "replicas"):
