@@ -78,7 +78,7 @@ class Layout:
 
     @property
     def units(self) -> Path:
-        """Return the directory of our units in the machines' /usr/lib/systemd/system. It is remade with the programs."""
+        """Return the source of our units in the machines' /usr/lib/systemd/system. It is remade with the programs."""
         return self.programs / "usr/lib/systemd/system"
 
     @property

@@ -122,5 +122,5 @@ class Nodes:
         return Result(self._until_turn(name, node.reporter.lease_period_s))
 
     def _until_turn(self, name: str, period_s: float) -> float:
-        """Return the time until the node's own slot in the period, so that nodes started together do not act in step."""
+        """Return the time until the node's own slot in the period, so that the nodes do not all act at once."""
         return period_s - (self._clock.monotonic() + period_s * hollow_nodes.lot(name)) % period_s
