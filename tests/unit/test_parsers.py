@@ -47,7 +47,7 @@ from kubette.etcdctl import golang, txn
 from kubette.etcdctl.errors import CommandError
 from kubette.init.output import journal_text
 from kubette.init.unit_files import calendar_events, unit_file
-from kubette.kube_apiserver import request_info
+from kubette.apimachinery import request_info
 from kubette.kube_apiserver.auth import authorization_config
 from kubette.kube_apiserver.auth.oidc import configuration as oidc_configuration
 from kubette.kube_apiserver.auth.oidc import id_token

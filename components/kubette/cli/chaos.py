@@ -33,17 +33,24 @@ def run(options: Options) -> int:
         options.arguments(request.usage("list"), 0, 0)
         _list(fault_journal.read(chaos.cluster_dir) if options.all else chaos.in_force(), options)
     elif options.verb == "heal":
-        if odd := [word for word in options.args if not (word.isascii() and word.isdecimal() and len(word) < 10)]:
-            raise FlagError(f'invalid ID "{odd[0]}": kubette chaos list shows the numbers of the faults')
-        healed = chaos.heal([int(word) for word in options.args] or None)
+        healed = chaos.heal(_ids(options.args) or None)
         _tell(healed, options)
         if not healed and not options.output:
             print("Nothing to heal.")
+    elif options.verb == "wait":
+        (number,) = _ids(options.arguments(request.usage("wait"), 1, 1))
+        _tell([chaos.wait(number, options.timeout)], options)
     elif options.verb in ("run", "storm"):
         _play(chaos, options)
     else:
         _tell(chaos.records_of(options.words), options)
     return 0
+
+
+def _ids(words: Sequence[str]) -> list[int]:
+    if odd := [word for word in words if not (word.isascii() and word.isdecimal() and len(word) < 10)]:
+        raise FlagError(f'invalid ID "{odd[0]}": kubette chaos list shows the numbers of the faults')
+    return [int(word) for word in words]
 
 
 def _play(chaos: Chaos, options: Options) -> None:

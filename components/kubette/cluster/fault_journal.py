@@ -1,8 +1,8 @@
 """`chaos/journal.jsonl` in a cluster's directory: a line for every fault that hit, and one for its healing.
 
-A line has `id`, `time` (the host's), `event` (hit, healed), `fault`, `machines`, `component`, `peers`, `command` and
-`proof`. `boot` tells one run of the cluster from the next, and `memo` is what healing needs to know. Only the daemon
-writes.
+A line has `id`, `time` (the host's), `event` (armed, hit, healed), `fault`, `machines`, `component`, `peers`,
+`command` and `proof`. `boot` tells one run of the cluster from the next, and `memo` is what healing needs to know.
+Only the daemon writes.
 """
 
 import fcntl
@@ -14,6 +14,7 @@ from kubette.machines import client, layout
 from kubette.stdx import files, polling
 
 Record = dict[str, Any]
+ARMED = "armed"
 HIT = "hit"
 HEALED = "healed"
 DAEMON_END_TIMEOUT_S = 10.0
@@ -74,10 +75,10 @@ def boot_of(supervisor_pid: int) -> str:
 
 
 def in_force(cluster_dir: layout.Layout) -> list[Record]:
-    """The hits that are not healed. No fault outlasts its cluster's power."""
+    """Return the newest record of each fault that is not healed. No fault outlasts its cluster's power."""
     records = read(cluster_dir)
     healed = {record["id"] for record in records if record["event"] == HEALED}
-    unhealed = [record for record in records if record["id"] not in healed]
+    unhealed = {record["id"]: record for record in records if record["id"] not in healed}.values()
     if not unhealed or not cluster_dir.is_running():
         return []
     with client.Control(cluster_dir) as control:

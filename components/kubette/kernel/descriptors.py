@@ -29,6 +29,13 @@ def send_signal(process_fd: int, number: int) -> None:
         libc.syscall("pidfd_send_signal", process_fd, number, None, 0)
 
 
+def copy_from(process_fd: int, number: int) -> int:
+    """Duplicate a descriptor of another process. That takes the right to trace it."""
+    from kubette.kernel import libc
+
+    return libc.syscall("pidfd_getfd", process_fd, number, 0)
+
+
 def memory_file(name: str) -> int:
     """Create a file in memory, which an exec closes. Its path is `/proc/self/fd/N`."""
     if hasattr(os, "memfd_create"):

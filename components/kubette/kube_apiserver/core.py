@@ -28,7 +28,7 @@ from kubette.kube_apiserver.identity import Identity
 from kubette.kube_apiserver.kinds.strategy import Context
 from kubette.kube_apiserver.lister import Lister
 from kubette.kube_apiserver.proxying.node_proxy import Dialer
-from kubette.kube_apiserver.request_info import RequestInfo
+from kubette.apimachinery.request_info import RequestInfo
 from kubette.kube_apiserver.storage.feed import Feed
 from kubette.stdx.clock import Clock
 

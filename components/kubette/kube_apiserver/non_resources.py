@@ -14,7 +14,7 @@ from kubette.kube_apiserver.core import Core
 from kubette.kube_apiserver.filters import answer
 from kubette.kube_apiserver.filters.answer import Answer
 from kubette.kube_apiserver.healthz import Health
-from kubette.kube_apiserver.request_info import RequestInfo
+from kubette.apimachinery.request_info import RequestInfo
 
 Page = Callable[[web.BaseRequest], Awaitable[Answer]]
 NO_PAGE = "404 page not found\n"  # the words of Go's own handler, as plain text

@@ -70,13 +70,17 @@ async def listening(new_protocol: NewProtocol, host: str, port: int, context: Cu
     """Accept while the block runs; yields the port that is bound. Raises OSError."""
     family = socket.AF_INET6 if ":" in host else socket.AF_INET
     with socket.create_server((host, port), family=family, backlog=BACKLOG, dualstack_ipv6=host == "::") as listener:
-        listener.setblocking(False)
-        async with (
-            Scope(lambda error: log.error("http: TLS handshake error", err=error)) as greetings,
-            Scope() as scope,
-        ):
-            scope.start(_accept(listener, Handshakes(greetings), new_protocol, context), f"port {port}")
+        async with accepting(listener, new_protocol, context):
             yield listener.getsockname()[1]
+
+
+@contextlib.asynccontextmanager
+async def accepting(listener: socket.socket, new_protocol: NewProtocol, context: CurrentContext) -> AsyncIterator[None]:
+    """Accept on a listening socket while the block runs."""
+    listener.setblocking(False)
+    async with Scope(lambda error: log.error("http: TLS handshake error", err=error)) as greetings, Scope() as scope:
+        scope.start(_accept(listener, Handshakes(greetings), new_protocol, context), f"port {listener.getsockname()[1]}")
+        yield
 
 
 async def _accept(

@@ -9,7 +9,7 @@ from kubette.apimachinery.validation import copy
 from kubette.kube_apiserver.auth.interfaces import PRIVILEGED_GROUP, UserInfo
 from kubette.kube_apiserver.catalogue.definition import Definition
 from kubette.kube_apiserver.core import Call, Core
-from kubette.kube_apiserver.request_info import RequestInfo
+from kubette.apimachinery.request_info import RequestInfo
 from kubette.kube_apiserver.storage import keys
 from kubette.kube_apiserver.storage.store import Remove
 from kubette.kube_apiserver.verbs import create, delete, options, persist, write

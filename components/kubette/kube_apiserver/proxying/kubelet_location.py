@@ -8,7 +8,7 @@ from urllib.parse import urlencode
 
 from kubette.api.pod_containers import all_containers
 from kubette.apimachinery import k8s, meta, status
-from kubette.kube_apiserver.request_info import is_true
+from kubette.apimachinery.request_info import is_true
 from kubette.stdx.mappings import get_in
 
 KUBELET_PORT = 10250

@@ -11,7 +11,7 @@ from kubette.kube_apiserver.core import Call
 from kubette.kube_apiserver.filters.answer import Answer
 from kubette.kube_apiserver.proxying import kubelet_location, node_proxy, websocket_log
 from kubette.kube_apiserver.proxying.kubelet_location import Location
-from kubette.kube_apiserver.request_info import is_true
+from kubette.apimachinery.request_info import is_true
 from kubette.kube_apiserver.verbs import write
 from kubette.stdx.mappings import get_in
 

@@ -19,7 +19,7 @@ from kubette.kube_apiserver.core import Call
 from kubette.kube_apiserver.filters import bodies
 from kubette.kube_apiserver.filters.answer import Answer
 from kubette.kube_apiserver.kinds.apiextensions import conditions
-from kubette.kube_apiserver.request_info import is_true
+from kubette.apimachinery.request_info import is_true
 from kubette.kube_apiserver.storage.store import Remove
 from kubette.kube_apiserver.verbs import body, options, persist, render, write
 from kubette.stdx.mappings import get_in

@@ -9,7 +9,7 @@ import orjson
 
 from kubette.apimachinery import codec, field_errors, selectors, status
 from kubette.apimachinery.field_errors import FieldError
-from kubette.kube_apiserver.request_info import is_true
+from kubette.apimachinery.request_info import is_true
 
 FIELD_VALIDATION = ("Ignore", "Warn", "Strict")
 MANAGER_LENGTH_MAX = 128

@@ -1,5 +1,7 @@
 """Resolves the TARGET of a command line to machines and processes."""
 
+from collections.abc import Iterable
+
 from kubette.tools.chaos import names, questions, targets
 from kubette.tools.chaos.request import Request
 from kubette.tools.chaos.targets import Process, Site
@@ -30,6 +32,8 @@ def matching(site: Site, request: Request, among: tuple[str, ...] | None) -> lis
         return site.gateway()
     if request.target in names.COMPONENTS:
         return site.components(request.target, among)
+    if request.target.startswith((names.PROGRAM, names.SERVICE_ACCOUNT)):
+        return targets.topmost(of_client(site, request.client, [*site.processes(among), *site.spawned()]))
     kind, slash, name = request.target.partition("/")
     everything = site.processes(among)
     if not slash:
@@ -40,7 +44,26 @@ def matching(site: Site, request: Request, among: tuple[str, ...] | None) -> lis
         )
     if kind == "pid":
         return [each for each in everything if str(each.inner_pid) == name]
-    raise names.ChaosError(f'unknown kind of target "{kind}": there are pod/NAME and pid/NUMBER')
+    raise names.ChaosError(f'unknown kind of target "{kind}": there are pod/NAME, serviceaccount/NAME, program/NAME and pid/NUMBER')
+
+
+def of_client(site: Site, client: str, among: Iterable[Process] | None = None) -> list[Process]:
+    """Return the processes that may send the requests of a client, which is given by its full name."""
+    namespace, target = names.split_client(client)
+    name = target.partition("/")[2]
+    if target.startswith(names.PROGRAM):
+        return [each for each in site.spawned() if each.name == target]
+    candidates = [*site.processes(), *site.spawned()] if among is None else list(among)
+    in_pods = {each: each.pod.name for each in candidates if each.pod and each.pod.namespace == namespace}
+    if target.startswith(names.POD):
+        return [each for each, pod in in_pods.items() if pod == name]
+    spawned = [program for program, entry in site.program_entries().items() if entry.service_account == client]
+    found = [each for each in candidates if each.name in spawned]
+    if in_pods and name:
+        path = f"/api/v1/namespaces/{namespace}/pods?fieldSelector=spec.serviceAccountName%3D{name}"
+        users = [pod["metadata"]["name"] for pod in questions.read_object(site, path).get("items", ())]
+        found += [each for each, pod in in_pods.items() if pod in users]
+    return found or [each for each in candidates if each.is_component and each.name == names.component_behind(client)]
 
 
 def processes(site: Site, request: Request) -> list[Process]:
@@ -56,6 +79,8 @@ def processes(site: Site, request: Request) -> list[Process]:
     where = list(dict.fromkeys(each.machine for each in found))
     if lacking := [machine for machine in named if machine not in where]:
         raise names.ChaosError(f"{request.target} does not run on {', '.join(lacking)}")
+    if not found and request.target.startswith((names.PROGRAM, names.SERVICE_ACCOUNT)):
+        raise names.ChaosError(f"no process of {request.client} runs")
     if not found:
         inside = (
             f' in namespace "{request.namespace}"' if request.target.startswith("po") and "/" in request.target else ""

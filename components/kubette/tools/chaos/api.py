@@ -5,25 +5,38 @@ import socket
 import subprocess
 import sys
 from collections.abc import Iterable, Sequence
-from typing import Any, Self
+from typing import Any, Protocol, Self
 
 from kubette.cluster import fault_journal
 from kubette.cluster.fault_journal import Record
 from kubette.machines import layout, spec
 from kubette.machines.spec import DEFAULT_NAME
-from kubette.tools.chaos import names, targets
+from kubette.stdx import polling
+from kubette.tools.chaos import daemon_client, names
 from kubette.tools.chaos.names import ChaosError
 
 __all__ = ["Chaos", "ChaosError", "Fault"]
 
 Machines = str | Iterable[str]  # "cp1", "cp2,cp3", ["node01", "node02"]
 Amount = float | str | None
-START_TIMEOUT_S = 60.0
-ANSWER_TIMEOUT_S = 600.0  # the daemon's own limits are lower
+IN_FLIGHT_S = 5.0  # how long the end of a block waits for a request or an event that is still on its way
+START_TIMEOUT_S = daemon_client.START_TIMEOUT_S
+ANSWER_TIMEOUT_S = daemon_client.ANSWER_TIMEOUT_S
+
+
+class _Spawned(Protocol):
+    @property
+    def target(self) -> str: ...
+
+
+Target = str | _Spawned
 
 
 class Fault:
-    """A fault that has hit. As a context manager, it is healed at the end of the block.
+    """A fault that is in force. As a context manager, it is healed at the end of the block.
+
+    A fault on a client's requests is only armed at first. If it has not hit by the end of its block, that raises
+    `ChaosError`.
 
     `id` is its number, `time` the Unix time of the hit, `machines` and `component` say what it hit, and `proof`
     says how the hit was verified. `record` is its line in the fault journal.
@@ -31,6 +44,9 @@ class Fault:
 
     def __init__(self, chaos: "Chaos", record: Record) -> None:
         self._chaos = chaos
+        self._update(record)
+
+    def _update(self, record: Record) -> None:
         self.record = record
         self.id: int = record["id"]
         self.time: float = record["time"]
@@ -43,6 +59,13 @@ class Fault:
         """The first of `machines`, which is usually the only one."""
         return self.machines[0] if self.machines else ""
 
+    def wait(self, timeout: float = 60.0) -> str:
+        """Wait until the fault has hit, and return its proof. After `timeout` seconds, raise `ChaosError`."""
+        __tracebackhide__ = True
+        if self.record["event"] == fault_journal.ARMED:
+            self._update(self._chaos.wait(self.id, timeout))
+        return self.proof
+
     def heal(self) -> None:
         """Undo the fault, as `Chaos.heal` does."""
         self._chaos.heal([self.id])
@@ -50,8 +73,13 @@ class Fault:
     def __enter__(self) -> Self:
         return self
 
-    def __exit__(self, *_: object) -> None:
-        self.heal()
+    def __exit__(self, failure: object = None, *_: object) -> None:
+        __tracebackhide__ = True
+        try:
+            if failure is None:
+                self.wait(IN_FLIGHT_S)
+        finally:
+            self.heal()
 
     def __repr__(self) -> str:
         return f"<fault {self.id}: {self.proof}>"
@@ -61,6 +89,8 @@ class Chaos:
     """Injects faults into one running cluster. Use `Cluster.chaos`, or `Chaos("NAME")` with the cluster's name.
 
     A method returns when its fault has hit, and raises `ChaosError` otherwise. Any thread may call it.
+    A fault on the requests of a client returns when it is armed. A client is `serviceaccount/NAME` or `pod/NAME` in
+    `namespace`, or a program that `spawn` has started with a name.
 
     Times are seconds or strings such as `"500ms"`. Shares are numbers up to 1 or strings such as `"30%"`. Sizes are
     bytes or strings such as `"64Mi"`. Machines are a name, a list of names, or names separated by commas.
@@ -75,45 +105,60 @@ class Chaos:
 
     def kill(
         self,
-        component: str,
+        component: Target,
         *,
         machine: Machines | None = None,
         leader: bool = False,
         all: bool = False,
         namespace: str | None = None,
         signal: str | None = None,
+        before_write: int | None = None,
+        after_write: int | None = None,
+        verb: str | None = None,
+        resource: str | None = None,
+        object: str | None = None,
         for_: Amount = None,
     ) -> Fault:
         """Kill a process or cut a machine's power. The fault lasts until the target is back.
 
         `component` is a component such as `etcd`, another program's name, `pod/NAME` in `namespace`, or a machine.
         If it runs on several machines, choose with `machine`, `leader` or `all`. `signal` defaults to `KILL`.
+
+        With `before_write=N` or `after_write=N`, a client is killed at its Nth write. `verb`, `resource` and `object`
+        choose which writes count.
         """
+        moment = _flags(before_write=before_write, after_write=after_write, verb=verb, resource=resource, object=object)
         return self._at(
             "kill",
             component,
             machine,
-            _flags(leader=leader, all=all, namespace=namespace, signal=signal, for_=_time(for_)),
+            _flags(leader=leader, all=all, namespace=namespace, signal=signal, for_=_time(for_)) + moment,
         )
 
     def pause(
         self,
-        component: str,
+        component: Target,
         *,
         machine: Machines | None = None,
         leader: bool = False,
         all: bool = False,
         namespace: str | None = None,
+        before_write: int | None = None,
+        after_write: int | None = None,
+        verb: str | None = None,
+        resource: str | None = None,
+        object: str | None = None,
         for_: Amount = None,
     ) -> Fault:
-        """Freeze a process or a machine until the fault is healed. The target is chosen as for `kill`."""
+        """Freeze a process or a machine until the fault is healed. The target and the moment are as for `kill`."""
+        moment = _flags(before_write=before_write, after_write=after_write, verb=verb, resource=resource, object=object)
         return self._at(
-            "pause", component, machine, _flags(leader=leader, all=all, namespace=namespace, for_=_time(for_))
+            "pause", component, machine, _flags(leader=leader, all=all, namespace=namespace, for_=_time(for_)) + moment
         )
 
     def resume(
         self,
-        component: str,
+        component: Target,
         *,
         machine: Machines | None = None,
         leader: bool = False,
@@ -125,7 +170,7 @@ class Chaos:
 
     def restart(
         self,
-        component: str,
+        component: Target,
         *,
         machine: Machines | None = None,
         leader: bool = False,
@@ -137,7 +182,7 @@ class Chaos:
 
     def limit(
         self,
-        component: str,
+        component: Target,
         *,
         machine: Machines | None = None,
         leader: bool = False,
@@ -154,6 +199,36 @@ class Chaos:
         """
         limits = _flags(cpu=_share(cpu), memory=memory, descriptors=descriptors, for_=_time(for_))
         return self._at("limit", component, machine, [*_flags(leader=leader, all=all, namespace=namespace), *limits])
+
+    def fail(self, client: Target, failure: int | str, *, namespace: str | None = None, nth: int | None = None,
+        verb: str | None = None,
+        resource: str | None = None,
+        object: str | None = None,
+        delay: Amount = None) -> Fault:
+        """Fail one request of a client with 409, 429, 500, `"timeout"` or `"lost-response"`.
+
+        It is the next write, or the `nth` request that matches `verb`, `resource` and `object`. A timeout comes after
+        `delay`. Only a request whose response is lost is carried out.
+        """
+        filters = _flags(namespace=namespace, nth=nth, verb=verb, resource=resource, object=object)
+        return self._at("fail", client, None, [str(failure), *filters, *_flags(delay=_time(delay))])
+
+    def delay(self, client: Target, delay: Amount = None, *, namespace: str | None = None, resource: str | None = None, object: str | None = None, for_: Amount = None) -> Fault:
+        """Delay each watch event of a client by `delay`, or else until the fault is healed. Their order stays."""
+        filters = _flags(namespace=namespace, resource=resource, object=object)
+        return self._at("delay", client, None, filters + _flags(delay=_time(delay), for_=_time(for_)))
+
+    def hide(self, client: Target, *, namespace: str | None = None, resource: str | None = None, object: str | None = None, for_: Amount = None) -> Fault:
+        """Drop a client's watch events. Healing ends those watches with 410, so that the client lists again."""
+        return self._at("hide", client, None, _flags(namespace=namespace, resource=resource, object=object, for_=_time(for_)))
+
+    def stale(self, client: Target, revision: int | str, *, namespace: str | None = None, resource: str | None = None, for_: Amount = None) -> Fault:
+        """Restart a client against a watch cache that stands at an earlier `Cluster.revision`.
+
+        Only reads that allow an old state get one. The cache catches up when the fault is healed.
+        """
+        flags = _flags(namespace=namespace, resource=resource, for_=_time(for_))
+        return self._at("stale", client, None, [str(revision), *flags])
 
     def partition(self, a: Machines, b: Machines | None = None, one_way: bool = False, *, for_: Amount = None) -> Fault:
         """Drop all packets between the machines `a` and `b`, or between `a` and everything else.
@@ -255,6 +330,20 @@ class Chaos:
             if record["event"] == fault_journal.HEALED and record["id"] in wanted
         ]
 
+    def wait(self, id: int, timeout: float = 60.0) -> Record:
+        """Wait until the fault with this id has hit, and return the record of the hit."""
+        __tracebackhide__ = True
+        for _ in polling.Attempts(timeout):
+            records = {record["event"]: record for record in fault_journal.read(self.cluster_dir) if record["id"] == id}
+            if fault_journal.HIT in records:
+                return records[fault_journal.HIT]
+            if not records:
+                raise ChaosError(f"there is no fault {id}; kubette chaos list shows those in force")
+            if healed := records.get(fault_journal.HEALED):
+                raise ChaosError(f'"{healed["command"]}" is over: {healed["proof"]}')
+        armed = records[fault_journal.ARMED]
+        raise ChaosError(f'"{armed["command"]}" did not hit: {armed["proof"]}')
+
     def leader(self, component: str = names.ETCD) -> str:
         """Return the name of the machine on which etcd, kube-controller-manager or kube-scheduler leads."""
         return str(self._call("Leader", component=names.component(component)))
@@ -263,42 +352,12 @@ class Chaos:
         """Return the records of the faults that have not been healed."""
         return fault_journal.in_force(self.cluster_dir)
 
-    def _at(self, verb: str, component: str, machine: Machines | None, flags: list[str]) -> Fault:
-        return self.inject([verb, component, *([] if machine is None else [_joined(machine)]), *flags])
+    def _at(self, verb: str, component: Target, machine: Machines | None, flags: list[str]) -> Fault:
+        target = component if isinstance(component, str) else component.target
+        return self.inject([verb, target, *([] if machine is None else [_joined(machine)]), *flags])
 
     def _call(self, method: str, **params: Any) -> Any:
-        with self._connect() or self._start_daemon() as daemon, daemon.makefile("rb") as lines:
-            try:
-                daemon.sendall(json.dumps({"method": method, "params": params}).encode() + b"\n")
-                answer = json.loads(lines.readline())
-            except TimeoutError:
-                raise ChaosError("the chaos daemon does not respond") from None
-            except (OSError, ValueError):
-                raise ChaosError("the chaos daemon went away: the cluster went down, or it was killed") from None
-        if "error" in answer:
-            raise ChaosError(answer["error"])
-        return answer["result"]
-
-    def _connect(self) -> socket.socket | None:
-        daemon = socket.socket(socket.AF_UNIX, socket.SOCK_STREAM)
-        try:
-            with layout.in_directory_of(fault_journal.daemon_socket(self.cluster_dir)) as name:
-                daemon.connect(name)
-        except OSError:
-            daemon.close()
-            return None
-        daemon.settimeout(ANSWER_TIMEOUT_S)
-        return daemon
-
-    def _start_daemon(self) -> socket.socket:
-        command = [sys.executable, "-P", "-m", "kubette.tools.chaos.daemon", str(self.cluster_dir.root)]
-        started = subprocess.run(
-            command, stdin=subprocess.DEVNULL, capture_output=True, text=True, start_new_session=True, check=False
-        )
-        daemon = None if started.returncode else targets.wait_for(self._connect, START_TIMEOUT_S)
-        if daemon is None:
-            raise ChaosError(started.stderr.strip().rpartition("\n")[2] or "the chaos daemon did not start")
-        return daemon
+        return daemon_client.call(self.cluster_dir, method, **params)
 
     @property
     def place(self) -> layout.Layout:

@@ -19,7 +19,7 @@ import traceback
 from collections.abc import Callable, Iterable, Sequence
 from dataclasses import dataclass
 from pathlib import Path
-from typing import Any
+from typing import TYPE_CHECKING, Any
 
 from kubette.cluster import causes, fault_journal
 from kubette.cluster.errors import CommandError
@@ -34,6 +34,7 @@ from kubette.stdx.clock import SYSTEM_CLOCK
 from kubette.tools import host_view
 from kubette.tools.chaos import (
     aiming,
+    client_faults,
     clock_faults,
     disk_faults,
     limit_faults,
@@ -43,9 +44,14 @@ from kubette.tools.chaos import (
     questions,
     recovery,
     request,
+    targets,
 )
+from kubette.tools.chaos.clients import redirect
 from kubette.tools.chaos.fault import Fault
 from kubette.tools.chaos.targets import Site
+
+if TYPE_CHECKING:
+    from kubette.tools.chaos.clients.service import Service
 
 REQUEST_BYTES_MAX = 64 << 10
 LOOK_S = 0.5  # how often a fault is asked whether it has ended by itself
@@ -83,12 +89,42 @@ class Daemon:
         self._in_force: dict[int, InForce] = {}
         self._last_id = max((record["id"] for record in fault_journal.read(cluster_dir)), default=0)
         self._before: set[recovery.Post] = set()  # what ran before the faults that are in force
-        self._unwritten: list[Record] = []  # healings for which the disk had no room
+        self._unwritten: list[Record] = []  # for which the disk had no room
+        self._service: Service | None = None
+        self._service_lock = threading.Lock()
         self._methods: dict[str, Callable[..., Any]] = {
             "Inject": self._inject,
             "Heal": self._heal_on_request,
             "Leader": lambda component: questions.leader(self._site, component),
+            "Listen": lambda client: self._clients().listen(client),
+            "Record": lambda **params: self._clients().record(**params),
+            "Fetch": lambda: self._clients().fetch(),
+            "Resume": lambda: self._clients().resume(),
+            "EndRecording": lambda: self._clients().end_recording(),
         }
+
+    def _clients(self) -> "Service":
+        """Return the proxy for clients, which starts when it is first needed."""
+        from kubette.tools.chaos.clients.service import Service
+
+        with self._service_lock:
+            self._service = self._service or Service(self._site)
+            return self._service
+
+    def look_after_clients(self) -> None:
+        if self._service is not None:
+            with contextlib.suppress(*_TOLD):  # A machine may be booting, and the next look tries again.
+                self._service.look_after()
+
+    def _note_hits(self) -> None:
+        """Write the journal's line for each armed fault that has hit."""
+        with self._lock:
+            for held in self._in_force.values():
+                fault = held.fault
+                if isinstance(fault, client_faults.ClientFault) and fault.proof and _is_armed(held):
+                    held.record.update(event=fault_journal.HIT, time=fault.time, proof=fault.proof, machines=fault.machines)
+                    self._unwritten.append(dict(held.record))
+        self.write_healings()
 
     def answer(self, connection: socket.socket) -> None:
         with connection, connection.makefile("rb") as lines:
@@ -109,6 +145,8 @@ class Daemon:
                         self._heal([record["id"] for record in answer["result"]])
 
     def _make(self, asked: request.Request) -> Fault:
+        if asked.is_on_requests:
+            return client_faults.ClientFault(self._site, asked, self._clients, self._note_hits)
         is_power = asked.verb in process_faults.Power.SWITCHES and aiming.is_machine(self._site, asked)
         return (process_faults.Power if is_power else KINDS.get(asked.mode) or KINDS[asked.verb])(self._site, asked)
 
@@ -123,7 +161,7 @@ class Daemon:
         fault = self._make(asked)
         try:
             fault.aim()
-            if not self._in_force:
+            if not asked.is_on_requests and not self._disturbs_components():
                 self._before = recovery.census(self._site)
             try:
                 proof = fault.hit()
@@ -137,7 +175,7 @@ class Daemon:
             record: Record = {
                 "id": self._last_id,
                 "time": fault.time,
-                "event": fault_journal.HIT,
+                "event": fault_journal.ARMED if asked.is_on_requests else fault_journal.HIT,
                 "fault": asked.verb,
                 "machines": fault.machines,
                 "component": fault.component,
@@ -157,8 +195,12 @@ class Daemon:
             self._in_force[self._last_id] = held = InForce(fault, dict(record), threading.Lock())
         if asked.verb == "restart":
             return [record, *self._heal([record["id"]])]
+        self._note_hits()
         threading.Thread(target=self._attend, args=(held,), daemon=True).start()
         return [record]
+
+    def _disturbs_components(self) -> bool:
+        return any(not held.fault.request.is_on_requests for held in list(self._in_force.values()))
 
     def _paused(self, asked: request.Request) -> list[int]:
         is_machine = aiming.is_machine(self._site, asked)
@@ -182,6 +224,7 @@ class Daemon:
 
     def _attend(self, held: InForce) -> None:
         fault = held.fault
+        targets.wait_for(lambda: not _is_armed(held) or fault.ended(), float("inf"))  # `--for` counts from the hit.
         deadline = SYSTEM_CLOCK.monotonic() + (fault.request.for_s or float("inf"))
         try:
             while not fault.over.wait(min(LOOK_S, max(0.0, deadline - SYSTEM_CLOCK.monotonic()))):
@@ -268,6 +311,8 @@ class Daemon:
 
     def heal_leftovers(self) -> None:
         """Heal the faults that a killed daemon has left."""
+        with contextlib.suppress(*_TOLD):
+            redirect.remove(self._site)
         for record in reversed(fault_journal.in_force(self._site.cluster_dir)):
             fault = self._make(request.parse(shlex.split(record["command"])[2:]))
             fault.machines, fault.peers, fault.component, fault.memo = (
@@ -289,6 +334,10 @@ class Daemon:
             with contextlib.suppress(*_TOLD):
                 self._undo(held, WENT_DOWN)
             self._note_healed(held, WENT_DOWN)
+
+
+def _is_armed(held: InForce) -> bool:
+    return bool(held.record["event"] == fault_journal.ARMED)
 
 
 def _take_back(fault: Fault) -> None:
@@ -342,6 +391,8 @@ def main(cluster_dir: layout.Layout) -> int:
         daemon.write_healings()
         if ready:
             threading.Thread(target=daemon.answer, args=(listener.accept()[0],), daemon=True).start()
+        else:
+            daemon.look_after_clients()
     daemon.close()
     os._exit(0)  # without waiting for threads that wait for the cluster
 

@@ -13,6 +13,14 @@ ETCD = "etcd"
 API_SERVER = "kube-apiserver"
 ELECTED = ("kube-controller-manager", "kube-scheduler")  # by a Lease of the same name
 COMPONENTS = ("containerd", "kubelet", ETCD, API_SERVER, *ELECTED, "kube-proxy", "coredns")
+# the beginnings of targets that are clients of the API
+PROGRAM = "program/"
+POD = "pod/"
+SERVICE_ACCOUNT = "serviceaccount/"
+WRITES = ("create", "update", "patch", "delete", "deletecollection")
+READS = ("get", "list", "watch")
+_KINDS = {"po/": POD, "pods/": POD, "sa/": SERVICE_ACCOUNT, "serviceaccounts/": SERVICE_ACCOUNT}
+_CLIENT = re.compile(rf"({PROGRAM}|({POD}|{SERVICE_ACCOUNT})[a-z0-9-]+/)\w[\w.-]*", re.ASCII)
 
 
 class ChaosError(CommandError):
@@ -22,6 +30,32 @@ class ChaosError(CommandError):
 def component(word: str) -> str:
     """Expand a short name, such as `scheduler` to kube-scheduler."""
     return f"kube-{word}" if f"kube-{word}" in COMPONENTS else word
+
+
+def split_client(word: str, namespace: str = "default") -> tuple[str, str]:
+    """Return the namespace and the rest of a target. `sa/shop/operator` gives `shop` and `serviceaccount/operator`."""
+    head, slash, name = word.partition("/")
+    kind = _KINDS.get(head + slash, head + slash)
+    if kind in (POD, SERVICE_ACCOUNT) and "/" in name:
+        namespace, _, name = name.partition("/")
+    return namespace, component(kind + name)
+
+
+def client(word: str, namespace: str = "default") -> str:
+    """Return the full name of a client, such as `pod/default/web`. Raises ValueError."""
+    namespace, name = split_client(word, namespace)
+    if name.startswith((POD, SERVICE_ACCOUNT)):
+        name = name.replace("/", f"/{namespace}/", 1)
+    if name not in ELECTED and not _CLIENT.fullmatch(name):
+        raise ValueError(f'"{word}" is not a client; write serviceaccount/NAME, pod/NAME, program/NAME, {" or ".join(ELECTED)}')
+    return name
+
+
+def component_behind(full_name: str) -> str:
+    """Return the component that may send a client's requests. Each built-in controller has a service account."""
+    if re.fullmatch(rf"{SERVICE_ACCOUNT}kube-system/.*-(controller|collector|binder)", full_name):
+        return ELECTED[0]
+    return full_name if full_name in ELECTED else ""
 
 
 def maybe_machine(cluster: spec.Cluster, word: str) -> str:

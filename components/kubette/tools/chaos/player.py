@@ -58,12 +58,14 @@ def play(chaos: Chaos, made: plan.Plan, tell: Callable[[list[Record]], None] = l
     """Raises ChaosError at the first fault that does not hit. However it ends, its faults are healed."""
     began = SYSTEM_CLOCK.monotonic()
     held: dict[int, tuple[int, float]] = {}  # by step: the fault's id, and when its time is up
+    healed: list[Record] = []
 
     def heal(indexes: Sequence[int]) -> None:
         records = chaos.heal([held[index][0] for index in indexes])
         for index in indexes:
             del held[index]
         tell(records)
+        healed.extend(records)
 
     try:
         for at_s, is_hit, indexes in plan.timeline(made):
@@ -80,9 +82,11 @@ def play(chaos: Chaos, made: plan.Plan, tell: Callable[[list[Record]], None] = l
                 records = chaos.records_of(step.words)
             except names.ChaosError as error:
                 raise names.ChaosError(f"{shlex.join(step.words)}: {error}") from error
-            if records[-1]["event"] == fault_journal.HIT:
+            if records[-1]["event"] != fault_journal.HEALED:
                 held[indexes[0]] = records[-1]["id"], SYSTEM_CLOCK.monotonic() + step.for_s
             tell(records)
     finally:
         if held and chaos.cluster_dir.is_running():
             heal(list(held))
+    for record in healed:
+        chaos.wait(record["id"], timeout=0)  # A fault on requests may have been healed before it could hit.

@@ -3,7 +3,7 @@
 import dataclasses
 import signal
 
-from kubette.tools.chaos import aiming, names, recovery, targets
+from kubette.tools.chaos import aiming, names, programs, recovery, targets
 from kubette.tools.chaos.fault import Fault
 from kubette.tools.chaos.targets import Process
 
@@ -23,7 +23,9 @@ class ProcessFault(Fault):
 
     def send(self, which: signal.Signals) -> None:
         self.mark_time()
-        if missed := [each for each in self.victims if not each.maybe_signal(which)]:
+        missed = [each for each in self.victims if not each.maybe_signal(which)]
+        # On the host, the children of a program may go with it before their turn comes.
+        if missed == self.victims or any(each.machine for each in missed):
             raise names.ChaosError(f"{missed[0]} had ended already")
 
     @property
@@ -43,6 +45,8 @@ class Kill(ProcessFault):
     def hit(self) -> str:
         is_restart = self.request.verb == "restart"
         which = signal.SIGTERM if is_restart else signal.Signals[f"SIG{self.request.signal}"]
+        for name in {each.name for each in self.victims if each.name.startswith(names.PROGRAM)}:
+            programs.request_restart(self.site.cluster_dir, name)
         self.send(which)
         if not self._wait_for_end(GRACE_S) and is_restart:
             which = signal.SIGKILL

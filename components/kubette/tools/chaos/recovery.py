@@ -94,7 +94,7 @@ def census(site: Site) -> set[Post]:
 
 def holders(site: Site, posts: Iterable[Post]) -> dict[Post, Process | None]:
     wanted = list(posts)
-    present = [*site.processes({post.machine for post in wanted}), *site.gateway()]
+    present = [*site.processes({post.machine for post in wanted}), *site.gateway(), *site.spawned()]
     return {post: next((each for each in present if post.is_held_by(each)), None) for post in wanted}
 
 
@@ -117,6 +117,8 @@ def bring_back(
         if is_in_vain():
             return True
         running = site.running()
+        stopped = {post.name for post in waiting if post.name.startswith(names.PROGRAM)} - set(site.program_entries())
+        waiting[:] = [post for post in waiting if post.name not in stopped]
         held.update(holders(site, waiting))
         # In order: an API server is neither asked nor hastened before etcd serves. On a machine that boots, most are
         # there by their turn.

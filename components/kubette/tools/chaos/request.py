@@ -29,15 +29,24 @@ DISK_MODES = {
     "flip": ("path", "offset", "seed"),
     "cut": ("path", "bytes"),
 }
+FAILURES = ("409", "429", "500", "timeout", "lost-response")
 SIGNALS = ("KILL", "TERM", "INT", "HUP", "QUIT", "ABRT", "SEGV")
 DELAY_S_MAX = 10.0  # of a packet or a sync: the proof waits that long
 SHARE_MIN = 0.001  # a rarer effect could not be shown to hit
 
 _CHOICE = ("machine", "leader", "all", "namespace")
+_FILTERS = ("verb", "resource", "object")
+_MOMENTS = ("before-write", "after-write")
 # Verb to its arguments, and the flags that mean something to it.
+ON_CLIENTS = {
+    "fail": (f"CLIENT {'|'.join(FAILURES)}", ("namespace", *_FILTERS, "nth", "delay")),
+    "delay": ("CLIENT", ("namespace", "resource", "object", "delay", "for")),
+    "hide": ("CLIENT", ("namespace", "resource", "object", "for")),
+    "stale": ("CLIENT REVISION", ("namespace", "resource", "for")),
+}
 FAULTS = {
-    "kill": ("TARGET [MACHINES]", (*_CHOICE, "signal", "for")),
-    "pause": ("TARGET [MACHINES]", (*_CHOICE, "for")),
+    "kill": ("TARGET [MACHINES]", (*_CHOICE, *_MOMENTS, *_FILTERS, "signal", "for")),
+    "pause": ("TARGET [MACHINES]", (*_CHOICE, *_MOMENTS, *_FILTERS, "for")),
     "resume": ("TARGET [MACHINES]", _CHOICE),
     "restart": ("TARGET [MACHINES]", _CHOICE),
     "partition": ("MACHINES [/ MACHINES]", ("one-way", "for")),
@@ -45,10 +54,12 @@ FAULTS = {
     "disk": (f"MACHINE {'|'.join(DISK_MODES)}", ("path", "delay", "offset", "bytes", "seed", "for")),
     "clock": ("[MACHINES] [+DURATION|-DURATION]", ("drift", "for")),
     "limit": ("TARGET [MACHINES]", (*_CHOICE, *LIMITS, "for")),
+    **ON_CLIENTS,
 }
 VERBS = {
     **FAULTS,
     "heal": ("[ID...]", ()),
+    "wait": ("ID", ("timeout",)),
     "list": ("", ("all",)),
     "run": ("FILE", ("seed", "dry-run")),
     "storm": ("", ("seed", "for", "faults", "lose-quorum", "dry-run")),
@@ -88,6 +99,25 @@ class Request:
     memory: int = 0
     descriptors: int = 0
     seed: int | None = None
+    resource: str = ""
+    object: str = ""
+    nth: int = 1
+    # Of a fault on a client's requests:
+    verbs: tuple[str, ...] = ()
+    revision: int = 0
+
+    @property
+    def client(self) -> str:
+        return names.client(self.target, self.namespace)
+
+    @property
+    def is_on_requests(self) -> bool:
+        return self.verb in ON_CLIENTS or self.mode in _MOMENTS
+
+    @property
+    def acts_afterwards(self) -> bool:
+        """Return whether the request is carried out before the fault hits."""
+        return self.mode in ("after-write", "lost-response")
 
 
 class Options(BaseOptions):
@@ -107,6 +137,11 @@ class Options(BaseOptions):
     faults: list[str]
     lose_quorum: bool
     dry_run: bool
+    namespace: str
+    verbs: tuple[str, ...]
+    before_write: int
+    after_write: int
+    timeout: float
 
     @property
     def for_s(self) -> float:
@@ -131,9 +166,10 @@ def flags() -> FlagSet:
         *(f"  {usage(verb)}" for verb in VERBS),
         "",
         (
-            "A TARGET is a component (etcd, kubelet, ...), any other program, pod/NAME, pid/NUMBER, a "
+            "A TARGET is a component (etcd, kubelet, ...), any other program, a CLIENT, pid/NUMBER, a "
             "machine, or the gateway."
         ),
+        "A CLIENT is serviceaccount/NAME, pod/NAME, program/NAME from spawn(), or the controller manager or scheduler.",
         "MACHINES are names with commas between them; cp1 is the first control plane, w1 the first worker.",
     ]
     made = FlagSet("kubette chaos", "\n".join(lines), positional=True, options_type=Options)
@@ -157,7 +193,7 @@ def flags() -> FlagSet:
         ),
     )
     made.bool("all", False, "Target every machine that runs the target. With list, also show healed faults.")
-    made.string("namespace", "default", "The namespace of pod/NAME.", shorthand="n")
+    made.string("namespace", "default", "The namespace of pod/NAME or serviceaccount/NAME.", shorthand="n")
     made.custom("signal", "KILL", _signal, f"What kill sends: {', '.join(SIGNALS)}.", "string")
     made.bool("one-way", False, "Affect only the packets from the machines before the slash to those after it.")
     made.custom("loss", 0.0, _share, "The share of packets that a link loses.", "percent")
@@ -165,7 +201,7 @@ def flags() -> FlagSet:
         "delay",
         0.0,
         _delay,
-        ("The delay of each packet on a link, or of each sync on a slow disk. For a disk, the default is 500ms."),
+        "The delay of each packet on a link, each watch event, each sync on a slow disk (500ms) or a timeout (1s).",
         "duration",
     )
     made.custom("jitter", 0.0, _delay, "The largest random delay that a link adds to each packet.", "duration")
@@ -196,7 +232,18 @@ def flags() -> FlagSet:
     made.bool(
         "dry-run", False, "Print the plan of a storm or a file with all random choices made, but inject no fault."
     )
+    _add_client_flags(made)
     return made
+
+
+def _add_client_flags(made: FlagSet) -> None:
+    made.custom("before-write", 0, _ordinal, "Kill or pause a client just before its Nth matching write.", "N")
+    made.custom("after-write", 0, _ordinal, "Kill or pause a client just after its Nth matching write.", "N")
+    made.custom("nth", 1, _ordinal, "Which of the matching requests fails.", "N")
+    made.custom("verb", "", _verbs, "Match only these verbs, such as create,update. The default is all writes.", "strings")
+    made.custom("resource", "", _resource, "Match only this resource, such as secrets or widgets/status.", "string")
+    made.string("object", "", "Match only objects with this name. It may contain * and ?.")
+    made.custom("timeout", 60.0, _positive_duration, "How long wait waits for a fault to hit.", "duration")
 
 
 def parse_options(words: Sequence[str]) -> Options:
@@ -206,6 +253,7 @@ def parse_options(words: Sequence[str]) -> Options:
     options = flags().parse_as(Options, [word for word in words if word not in steps])
     if not options.args:
         raise FlagError(f"expected 'kubette chaos {'|'.join(VERBS)}'")
+    options.verbs = _list([options.verb])  # The flag --verb and the command's own verb share an attribute.
     options.verb, options.args = options.args[0], options.args[1:] + steps
     options.words = _of_the_fault(words)
     if options.verb not in VERBS:
@@ -227,11 +275,13 @@ def parse(words: Sequence[str]) -> Request:
         field.name: getattr(options, field.name) for field in dataclasses.fields(Request) if field.name in vars(options)
     }
     read = {"partition": _sides, "link": _sides, "disk": _disk, "clock": _clock}.get(options.verb, _target)
+    if options.verb in ON_CLIENTS or options.changed & {*_MOMENTS, *_FILTERS}:
+        read = _client
     needed = {"link": EFFECTS, "limit": LIMITS}.get(options.verb)
     arguments = read(options)
     if needed and not any(given[name] for name in needed):
         raise FlagError(f"{options.verb} needs at least one of {', '.join(f'--{name}' for name in needed)}")
-    return Request(**given, **arguments, for_s=options.for_s)
+    return Request(**(given | arguments), for_s=options.for_s)
 
 
 def _of_the_fault(words: Sequence[str]) -> tuple[str, ...]:
@@ -255,14 +305,65 @@ def _target(options: Options) -> dict[str, Any]:
     machines = _list([*rest, *options.machine])
     if bool(machines) + options.leader + options.all > 1:
         raise FlagError("machines, --leader and --all exclude each other")
-    target = names.component(target)
+    namespace, target = names.split_client(target, options.namespace)
+    if target.startswith((names.PROGRAM, names.SERVICE_ACCOUNT)):
+        _check_client(target, namespace)
     if options.leader and target not in (names.ETCD, *names.ELECTED, names.MACHINE):
         raise FlagError(f"{target} has no leader: only {names.ETCD}, {' and '.join(names.ELECTED)} elect one")
-    if "namespace" in options.changed and not target.startswith("pod/"):
-        raise FlagError("--namespace has a meaning for pod/NAME only")
+    _check_namespace(options, target)
     if options.cpu == 1:
         raise FlagError("--cpu=100% is no limit")
-    return {"target": target, "machines": machines}
+    return {"target": target, "machines": machines, "namespace": namespace}
+
+
+def _check_client(target: str, namespace: str) -> None:
+    try:
+        names.client(target, namespace)
+    except ValueError as error:
+        raise FlagError(str(error)) from None
+
+
+def _check_namespace(options: Options, target: str) -> None:
+    if "namespace" in options.changed and not target.startswith((names.POD, names.SERVICE_ACCOUNT)):
+        raise FlagError("--namespace has a meaning for pod/NAME and serviceaccount/NAME only")
+
+
+def _client(options: Options) -> dict[str, Any]:
+    count = 2 if options.verb in ("fail", "stale") else 1
+    word, *rest = options.arguments(usage(options.verb).replace("TARGET [MACHINES]", "CLIENT"), count, count)
+    namespace, target = names.split_client(word, options.namespace)
+    _check_client(target, namespace)
+    _check_namespace(options, target)
+    found: dict[str, Any] = {"target": target, "namespace": namespace}
+    if options.verb == "fail":
+        return found | _failure(options, rest[0])
+    if options.verb == "stale":
+        try:
+            return found | {"revision": _ordinal(rest[0])}
+        except ValueError as error:
+            raise FlagError(f'invalid revision "{rest[0]}": {error}') from None
+    return found if options.verb in ON_CLIENTS else found | _moment(options)
+
+
+def _failure(options: Options, mode: str) -> dict[str, Any]:
+    if mode not in FAILURES:
+        raise FlagError(f'unknown failure "{mode}" of a request: there are {", ".join(FAILURES)}')
+    if "delay" in options.changed and mode != "timeout":
+        raise FlagError(f"--delay has no meaning for {mode}")
+    if mode == "409" and set(options.verbs) - {"update", "patch", "delete"}:
+        raise FlagError("only an update, a patch or a delete can meet a conflict")
+    return {"mode": mode}
+
+
+def _moment(options: Options) -> dict[str, Any]:
+    _only(options, (*_MOMENTS, *_FILTERS, "namespace", "signal", "for"), "a fault at a write")
+    if options.before_write and options.after_write:
+        raise FlagError("--before-write and --after-write exclude each other")
+    if set(options.verbs) & set(names.READS):
+        raise FlagError(f"{options.verb} waits for a write, so --verb must be among {', '.join(names.WRITES)}")
+    if options.before_write:
+        return {"mode": "before-write", "nth": options.before_write}
+    return {"mode": "after-write", "nth": options.after_write or 1}
 
 
 def _sides(options: Options) -> dict[str, Any]:
@@ -329,6 +430,24 @@ def _natural(text: str) -> int:
     if not re.fullmatch(r"[0-9]{1,19}", text):
         raise ValueError("must be a whole number that is not negative")
     return int(text)
+
+
+def _ordinal(text: str) -> int:
+    if not re.fullmatch(r"[1-9][0-9]{0,17}", text):
+        raise ValueError("must be a whole number from 1")
+    return int(text)
+
+
+def _verbs(text: str) -> str:
+    if not set(text.split(",")) <= {*names.WRITES, *names.READS}:
+        raise ValueError(f"must be among {', '.join((*names.WRITES, *names.READS))}")
+    return text
+
+
+def _resource(text: str) -> str:
+    if not re.fullmatch(r"[a-z0-9-]+(/[a-z-]+)?(\.[a-z0-9.-]+)?", text):
+        raise ValueError("must be a plural in lower case, as in RBAC rules")
+    return text
 
 
 def _size(text: str) -> int:

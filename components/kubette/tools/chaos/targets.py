@@ -5,10 +5,12 @@ import contextlib
 import os
 import re
 import signal
-from collections.abc import Callable, Iterable
+from collections.abc import Callable, Collection, Iterable, Iterator
 from dataclasses import dataclass
 from pathlib import Path
 from typing import Any, TypeVar
+
+import psutil
 
 from kubette.machines import client, layout, spec
 from kubette.machines.isolation import namespaces, processes
@@ -17,7 +19,7 @@ from kubette.stdx.polling import POLL_S_MAX as POLL_S_MAX
 from kubette.stdx.polling import POLL_S_MIN as POLL_S_MIN
 from kubette.stdx.polling import wait_for as wait_for
 from kubette.tools import host_view
-from kubette.tools.chaos import names, sides
+from kubette.tools.chaos import names, programs, sides
 from kubette.tools.host_view import read_text
 
 T = TypeVar("T")
@@ -46,6 +48,8 @@ class Process:
     container: str = ""
 
     def __str__(self) -> str:
+        if self.name.startswith(names.PROGRAM):
+            return f"{self.name} (pid {self.pid})"
         return (
             f"{self.name} (pid {self.inner_pid}) on {self.machine}"
             if self.machine
@@ -106,6 +110,12 @@ def topmost(found: Iterable[Process]) -> list[Process]:
     among = list(found)
     pids = {each.pid for each in among}
     return [each for each in among if each.parent not in pids]
+
+
+def with_descendants(pids: Collection[int]) -> Iterator[int]:
+    for pid in pids:
+        with contextlib.suppress(psutil.NoSuchProcess):
+            yield from [pid, *(child.pid for child in psutil.Process(pid).children(recursive=True))]
 
 
 def network_of(pid: int) -> str:
@@ -175,6 +185,19 @@ class Site:
     def gateway(self) -> list[Process]:
         pid = self.call("Status")["gateway"]["pid"]
         return [Process("", names.GATEWAY, pid, started_at(pid), pid)] if pid else []
+
+    def program_entries(self) -> dict[str, programs.Entry]:
+        """Return the programs from `spawn` that run or are about to be restarted."""
+        entries = programs.registered(self.cluster_dir).items()
+        return {target: entry for target, entry in entries if started_at(entry.owner) == entry.owner_started}
+
+    def spawned(self) -> list[Process]:
+        """Return the processes of those programs. Their children count too, since many are started by a script."""
+        found = []
+        for target, entry in self.program_entries().items():
+            if started_at(entry.pid) == entry.started:
+                found += [Process("", target, pid, started_at(pid), pid) for pid in with_descendants([entry.pid])]
+        return [process for process in found if process.state]
 
     def processes(self, machines: Iterable[str] | None = None) -> list[Process]:
         """Return all processes of these machines, or of every running one."""

@@ -12,7 +12,7 @@ import signal
 import socket
 import traceback
 from collections.abc import Awaitable, Callable, Iterator
-from dataclasses import dataclass, replace
+from dataclasses import dataclass, field, replace
 
 from kubette.client import kubeconfig
 from kubette.cluster.access import admin_kubeconfig
@@ -31,13 +31,17 @@ ETCD_PORT = 2379
 
 @dataclass(frozen=True, slots=True)
 class Site:
-    """`members` and `servers` are by machine; `balanced` is the API where the nodes reach it."""
+    """`members` and `servers` are by machine; `balanced` is the API where the nodes reach it.
+
+    `server_files` has the host's path for each flag of an API server that names a file.
+    """
 
     cluster_dir: layout.Layout
     members: dict[str, Access]
     servers: dict[str, kubeconfig.ClientConfig]
     balanced: kubeconfig.ClientConfig
     etcd_prefix: str
+    server_files: dict[str, str] = field(default_factory=dict)
 
     @property
     def etcd(self) -> Access:
@@ -79,10 +83,9 @@ def of(cluster_dir: layout.Layout) -> Site:
             f'cluster "{cluster.name}" has no API server: no control plane has a manifest or a unit of it'
         )
     first, told = next(iter(flags.items()))
-    files = [
-        str(cluster_dir.machine_root(first.name)) + told[name] if name in told else ""
-        for name in ("etcd-cafile", "etcd-certfile", "etcd-keyfile")
-    ]
+    disk = cluster_dir.machine_root(first.name)
+    server_files = {name: f"{disk}{value}" for name, value in told.items() if name.endswith("file")}
+    files = [server_files.get(name, "") for name in ("etcd-cafile", "etcd-certfile", "etcd-keyfile")]
     scheme = "http" if told.get("etcd-servers", "").startswith("http://") else "https"
     servers = list(flags) if cluster.by_hand else cluster.servers
     members = cluster.etcd_members if cluster.external_etcd else servers
@@ -92,6 +95,7 @@ def of(cluster_dir: layout.Layout) -> Site:
         {each.name: replace(admin, server=f"https://{each.address}:{spec.API_PORT}") for each in servers},
         replace(admin, server=f"https://{cluster.endpoint}"),
         told.get("etcd-prefix", "/registry"),
+        server_files,
     )
 
 

@@ -16,7 +16,9 @@ def obstacle(records: Sequence[Record], now: float) -> str:
     """Return why healing would not be enough. Other lasting effects show in the machines' facts."""
     for hit in _hits(records):
         is_damage = hit["fault"] == "disk" and not _DAMAGING.isdisjoint(shlex.split(hit["command"]))
-        if is_damage or hit["fault"] in ("kill", "restart"):
+        # A killed pod matters only if it is older than the checkpoint, and then the facts show it.
+        is_users = hit.get("component", "").startswith(("program/", "pod/", "serviceaccount/"))
+        if is_damage or (hit["fault"] in ("kill", "restart") and not is_users):
             return f'"{hit["command"]}" cannot be undone'
         if hit["fault"] in _OF_NETWORK and _ended(hit, records, now) - hit["time"] > NETWORK_FAULT_S_MAX:
             return f'"{hit["command"]}" lasted longer than {NETWORK_FAULT_S_MAX:g} s'

@@ -11,6 +11,7 @@ from kubette.cluster import child_process
 from kubette.machines import layout
 from kubette.stdx.clock import SYSTEM_CLOCK
 from kubette.tools import host_view
+from kubette.tools.chaos.targets import with_descendants as with_descendants
 from kubette.tools.check import site
 from kubette.tools.checkpoints import processes, survey
 from kubette.tools.checkpoints.mirror import Mirror
@@ -53,12 +54,6 @@ class LiveCluster:
         gateway = host_view.status(self.cluster_dir)["gateway"]
         ports = [*gateway.get("nodePorts", ()), *gateway.get("ports", ())]
         return {f"the host's port {port['port']}/{port['protocol']}": "" for port in ports}
-
-
-def with_descendants(pids: Collection[int]) -> Iterator[int]:
-    for pid in pids:
-        with contextlib.suppress(psutil.NoSuchProcess):
-            yield from [pid, *(child.pid for child in psutil.Process(pid).children(recursive=True))]
 
 
 class IdleTimer:

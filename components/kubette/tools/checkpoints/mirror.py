@@ -3,7 +3,7 @@
 import asyncio
 import contextlib
 import signal
-from collections.abc import AsyncIterator, Iterator, Sequence
+from collections.abc import AsyncIterator, Callable, Iterator, Sequence
 
 from kubette.etcd_api import kv_pb2
 from kubette.etcd_api.errors import LEASE_NOT_FOUND
@@ -20,29 +20,31 @@ _EVERYTHING = (b"\0", b"\0")
 class Mirror:
     """`changes` counts the changes that were more than a heartbeat. Every method may raise EtcdError."""
 
-    def __init__(self, client: Client, space: KeySpace) -> None:
+    def __init__(self, client: Client, space: KeySpace, on_event: Callable[[kv_pb2.Event], None] = lambda _: None) -> None:
+        self._on_event = on_event
         self.entries: dict[bytes, Entry] = {}
         self.changes = 0
         self._client = client
         self._space = space
-        self._revision = 0
+        self.revision = 0
         self._advanced = asyncio.Event()
 
     async def load(self) -> None:
         start, end = _EVERYTHING
         while True:
-            page = await self._client.range(start, end, limit=PAGE_KEYS, revision=self._revision)
-            self._revision = self._revision or page.header.revision
+            page = await self._client.range(start, end, limit=PAGE_KEYS, revision=self.revision)
+            self.revision = self.revision or page.header.revision
             self.entries.update((pair.key, _entry(pair)) for pair in page.kvs)
             if not page.more:
                 return
             start = page.kvs[-1].key + b"\0"
 
     async def follow(self) -> None:
-        async with self._client.watch(*_EVERYTHING, start_revision=self._revision + 1) as watcher:
+        async with self._client.watch(*_EVERYTHING, start_revision=self.revision + 1) as watcher:
             async for response in watcher:
                 for event in response.events:
                     self._apply(event)
+                    self._on_event(event)
                 self._advanced.set()
 
     def _apply(self, event: kv_pb2.Event) -> None:
@@ -51,12 +53,12 @@ class Mirror:
         if event.type == kv_pb2.Event.PUT:
             self.entries[key] = _entry(event.kv)
         self.changes += self._space.differs(key, old, self.entries.get(key))
-        self._revision = event.kv.mod_revision
+        self.revision = event.kv.mod_revision
 
     async def catch_up(self) -> None:
         """Wait until the copy has every write that etcd had acknowledged before this call."""
         newest = await self._client.range(b"\0", keys_only=True)
-        while self._revision < newest.header.revision:
+        while self.revision < newest.header.revision:
             self._advanced.clear()
             await self._advanced.wait()
 

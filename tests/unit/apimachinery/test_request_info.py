@@ -2,7 +2,7 @@
 
 import pytest
 
-from kubette.kube_apiserver import request_info
+from kubette.apimachinery import request_info
 
 
 @pytest.mark.parametrize(

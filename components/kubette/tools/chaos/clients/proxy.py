@@ -1,0 +1,148 @@
+"""Serves the API to clients, and passes each request and each watch event through the interceptors in force."""
+
+import asyncio
+import contextlib
+import functools
+import json
+from collections.abc import Awaitable, Callable
+from typing import NamedTuple
+
+from aiohttp import web
+
+from kubette.apimachinery.objects import Object
+from kubette.apimachinery.status import ApiError
+from kubette.component_base.http import http1, tunnel
+from kubette.etcd_client import EtcdError
+from kubette.stdx.clock import SYSTEM_CLOCK
+from kubette.stdx.tasks import Scope
+from kubette.tools.chaos.clients import calls
+from kubette.tools.chaos.clients.backend import Backend, Reply
+from kubette.tools.chaos.clients.calls import Call
+
+BODY_BYTES_MAX = 64 << 20
+# When a watch has this many events waiting, the API server sees a slow watcher and deals with it.
+HELD_EVENTS_MAX = 10_000
+TUNNEL_TIMEOUT_S = 24 * 3600.0
+_BROKEN = (OSError, http1.ProtocolError, EtcdError)
+
+Send = Callable[[Call], Awaitable[Reply]]
+
+
+class Event(NamedTuple):
+    """A watch event. For a client that accepts only Protobuf, it is any piece of the stream and has no object."""
+
+    data: bytes
+    type: str
+    object: Object
+    arrived_at: float
+
+
+class Interceptor:
+    """Sees the traffic of all clients. Its methods run in the proxy's event loop, and by default change nothing."""
+
+    def __init__(self) -> None:
+        self.over = asyncio.Event()
+
+    async def exchange(self, call: Call, send: Send) -> Reply:
+        """Return the response to a request. An OSError breaks the client's connection."""
+        return await send(call)
+
+    async def admit(self, watch: Call, event: Event) -> None:
+        """Return when the event may reach the client. Later events wait behind it. An ApiError ends the watch."""
+
+
+class Proxy:
+    """`revision` is the newest one that has been seen, and `watches` are those that are open."""
+
+    def __init__(self, backend: Backend) -> None:
+        self.backend = backend
+        self.interceptors: list[Interceptor] = []
+        self.watches: list[Call] = []
+        self.revision = 0
+
+    async def handle(self, owner: str, request: web.BaseRequest) -> web.StreamResponse:
+        """Serve one request. `owner` is the client for which the port was opened, if it is for a single one."""
+        try:
+            call = await self._read(owner, request)
+            send: Send = self.backend.send
+            for interceptor in self.interceptors:
+                send = functools.partial(interceptor.exchange, send=send)
+            with contextlib.closing(await send(call)) as reply:
+                return await self._respond(request, call, reply)
+        except _BROKEN:
+            # A client that has lost its API server sees a broken connection, and not a gateway's error.
+            if request.transport is not None:
+                request.transport.abort()
+            raise asyncio.CancelledError from None
+
+    async def _read(self, owner: str, request: web.BaseRequest) -> Call:
+        certificate = request.get_extra_info("peercert") or {}
+        subject = [attribute for part in certificate.get("subject", ()) for attribute in part]
+        user_agent = "" if owner else request.headers.get("User-Agent", "")
+        senders = calls.senders(request.headers.get("Authorization", ""), user_agent)
+        return Call(
+            request.method,
+            request.raw_path,
+            list(request.headers.items()),
+            await request.clone(client_max_size=BODY_BYTES_MAX).read(),
+            clients=(owner, *senders) if owner else senders,
+            user=dict(subject).get("commonName", ""),
+            groups=tuple(value for name, value in subject if name == "organizationName"),
+            since=self.revision,
+        )
+
+    async def _respond(self, request: web.BaseRequest, call: Call, reply: Reply) -> web.StreamResponse:
+        if reply.stream is None:
+            if call.info.is_resource:
+                self.notice(calls.revision_of(reply.object))
+            return web.Response(status=reply.code, headers=reply.headers, body=reply.body)
+        if reply.upgrade is not None:
+            await tunnel.join(request, reply.stream, reply.upgrade, TUNNEL_TIMEOUT_S)
+        response = web.StreamResponse(status=reply.code, headers=reply.headers)
+        await response.prepare(request)
+        await response.write(reply.body)
+        if call.info.verb == "watch":
+            await self._relay_events(call, reply.stream, response)
+        else:
+            while piece := await reply.stream.read():
+                await response.write(piece)
+        return response
+
+    def notice(self, revision: int) -> None:
+        self.revision = max(self.revision, revision)
+
+    async def _relay_events(self, watch: Call, stream: http1.Asking, response: web.StreamResponse) -> None:
+        is_json = "json" in response.content_type
+        waiting = asyncio.Queue[Event | None](HELD_EVENTS_MAX)
+        self.watches.append(watch)
+        try:
+            async with Scope() as scope:
+                scope.start(self._read_events(stream, is_json, waiting))
+                while event := await waiting.get():
+                    for interceptor in list(self.interceptors):
+                        await interceptor.admit(watch, event)
+                    await response.write(event.data)
+        except ApiError as error:
+            await response.write(event_line("ERROR", error.to_status()))
+        finally:
+            self.watches.remove(watch)
+
+    async def _read_events(self, stream: http1.Asking, is_json: bool, waiting: asyncio.Queue[Event | None]) -> None:
+        """Read ahead of the client, so that each event is delayed from its own arrival and delays do not add up."""
+        rest = b""
+        while piece := await stream.read():
+            now = SYSTEM_CLOCK.monotonic()
+            if not is_json:
+                await waiting.put(Event(piece, "", {}, now))
+                continue
+            *lines, rest = (rest + piece).split(b"\n")
+            for line in lines:
+                content = calls.decoded(line)
+                event = Event(line + b"\n", content.get("type", ""), content.get("object") or {}, now)
+                self.notice(calls.revision_of(event.object))
+                await waiting.put(event)
+        await waiting.put(None)
+
+
+def event_line(kind: str, obj: Object) -> bytes:
+    return json.dumps({"type": kind, "object": obj}, separators=(",", ":")).encode() + b"\n"

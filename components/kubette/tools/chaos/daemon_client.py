@@ -1,0 +1,52 @@
+"""The client of a cluster's chaos daemon."""
+
+import json
+import socket
+import subprocess
+import sys
+from typing import Any
+
+from kubette.cluster import fault_journal
+from kubette.machines import layout
+from kubette.stdx import polling
+from kubette.tools.chaos.names import ChaosError
+
+START_TIMEOUT_S = 60.0
+ANSWER_TIMEOUT_S = 600.0  # the daemon's own limits are lower
+
+
+def call(cluster_dir: layout.Layout, method: str, **params: Any) -> Any:
+    """Call a method of the daemon, and start the daemon first if it does not run. Raises ChaosError."""
+    with _connect(cluster_dir) or _start_daemon(cluster_dir) as daemon, daemon.makefile("rb") as lines:
+        try:
+            daemon.sendall(json.dumps({"method": method, "params": params}).encode() + b"\n")
+            answer = json.loads(lines.readline())
+        except TimeoutError:
+            raise ChaosError("the chaos daemon does not respond") from None
+        except (OSError, ValueError):
+            raise ChaosError("the chaos daemon went away: the cluster went down, or it was killed") from None
+    if "error" in answer:
+        raise ChaosError(answer["error"])
+    return answer["result"]
+
+def _connect(cluster_dir: layout.Layout) -> socket.socket | None:
+    daemon = socket.socket(socket.AF_UNIX, socket.SOCK_STREAM)
+    try:
+        with layout.in_directory_of(fault_journal.daemon_socket(cluster_dir)) as name:
+            daemon.connect(name)
+    except OSError:
+        daemon.close()
+        return None
+    daemon.settimeout(ANSWER_TIMEOUT_S)
+    return daemon
+
+def _start_daemon(cluster_dir: layout.Layout) -> socket.socket:
+    command = [sys.executable, "-P", "-m", "kubette.tools.chaos.daemon", str(cluster_dir.root)]
+    started = subprocess.run(
+        command, stdin=subprocess.DEVNULL, capture_output=True, text=True, start_new_session=True, check=False
+    )
+    daemon = None if started.returncode else polling.wait_for(lambda: _connect(cluster_dir), START_TIMEOUT_S)
+    if daemon is None:
+        raise ChaosError(started.stderr.strip().rpartition("\n")[2] or "the chaos daemon did not start")
+    return daemon
+
