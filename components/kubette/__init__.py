@@ -19,6 +19,11 @@ _EXPORTS = {
     "Chaos": "kubette.tools.chaos.api",
     "Fault": "kubette.tools.chaos.api",
     "Clock": "kubette.cluster.clock.api",
+    "Program": "kubette.library.programs",
+    "Kubectl": "kubette.library.programs",
+    "Started": "kubette.library.programs",
+    "Events": "kubette.library.events",
+    "Event": "kubette.library.events",
     "ClusterError": "kubette.cluster.errors",
     "ConfigError": "kubette.cluster.errors",
     "PhaseError": "kubette.cluster.errors",
@@ -36,11 +41,16 @@ __all__ = [
     "ClusterConfig",
     "ClusterError",
     "ConfigError",
+    "Event",
+    "Events",
     "Fault",
+    "Kubectl",
     "Machine",
     "MachineConfig",
     "PhaseError",
+    "Program",
     "ProgramError",
+    "Started",
 ]
 
 TYPE_CHECKING = False  # Type checkers treat this name as true, and importing `typing` would slow every start.
@@ -52,7 +62,9 @@ if TYPE_CHECKING:
     from kubette.cluster.machine_config import MachineConfig
     from kubette.library.checkpoint import Checkpoint
     from kubette.library.cluster import Cluster
+    from kubette.library.events import Event, Events
     from kubette.library.machine import Machine
+    from kubette.library.programs import Kubectl, Program, Started
     from kubette.tools.chaos.api import Chaos, Fault
     from kubette.tools.chaos.names import ChaosError
 

@@ -13,7 +13,7 @@ from pathlib import Path
 import pytest
 
 import kubette
-from harness import log_check
+from harness import gadgets, log_check
 from harness.documentation import blocks
 from harness.eventually import eventually
 
@@ -65,6 +65,8 @@ async def test_a_cluster_is_made_in_a_thread_and_used_inside_an_event_loop(monke
             cluster.get("configmap", "coredns")
         with cluster.watch("configmaps", "coredns") as events:
             assert events.until(bool).namespace == "kube-system"
+        check_objects(cluster)
+        check_a_kind_that_changes(cluster)
         added = cluster.add_machine()
         assert cluster.get("node", added.name)
         cluster.remove_machine(added.name, force=True)
@@ -76,6 +78,40 @@ async def test_a_cluster_is_made_in_a_thread_and_used_inside_an_event_loop(monke
         assert cluster.config.host_ports == (5432,)
         assert cluster.get("configmap", "settings")["data"] == SETTINGS["data"]
     assert [signal.getsignal(number) for number in (signal.SIGINT, signal.SIGTERM)] == handlers
+
+
+def check_objects(cluster: kubette.Cluster) -> None:
+    held = {**SETTINGS, "metadata": {"name": "held", "labels": {"a": "b"}, "finalizers": ["example.com/hold"]}}
+    cluster.apply(held)
+    assert cluster.list("cm", selector="a=b") == [cluster.wait("cm", "held")]
+    assert cluster.list("deploy") == []
+    assert cluster.list("deploy", namespace="")[0]["kind"] == "Deployment"
+    assert cluster.wait("node", "controlplane", "Ready")["kind"] == "Node"
+    with pytest.raises(TimeoutError, match='condition "PIDPressure"'):
+        cluster.wait("node", "controlplane", "PIDPressure", timeout=0)
+    with pytest.raises(TimeoutError, match=r"KeyError\('status'\).*safe"):
+        cluster.wait("cm", "held", lambda one: one["status"], timeout=0)
+    for mistake in (["cm", ""], ["cm", None], [None, "held"], ["cm", "held", ""]):
+        with pytest.raises(kubette.ClusterError, match="expected"):
+            cluster.delete(*mistake)
+    cluster.delete("cm", "held")
+    assert cluster.exists("cm", "held")
+    with pytest.raises(TimeoutError, match=r"to be deleted.*example.com/hold"):
+        cluster.wait("cm", "held", deleted=True, timeout=0.1)
+    with cluster.spawn("kubectl", "patch", "cm", "held", "--type=merge", '--patch={"metadata":{"finalizers":null}}'):
+        cluster.wait("cm", "held", deleted=True)
+    assert not cluster.exists("cm", "held")
+    cluster.delete("cm", "held", missing_ok=True)
+    with pytest.raises(kubette.ApiError, match="not found"):
+        cluster.delete("cm", "held")
+
+
+def check_a_kind_that_changes(cluster: kubette.Cluster) -> None:
+    for scope, version in (("Namespaced", "v1"), ("Cluster", "v2")):
+        cluster.apply(gadgets.definition(scope, version))
+        assert cluster.list("gadgets") == []
+        cluster.delete("crd", "gadgets.example.com")
+        cluster.wait("crd", "gadgets.example.com", deleted=True)
 
 
 def check_commands(machine: kubette.Machine) -> None:

@@ -16,7 +16,7 @@ import secrets
 from collections import ChainMap
 from collections.abc import Mapping, MutableMapping
 from pathlib import Path
-from typing import TYPE_CHECKING, Any, Self, TextIO, Unpack, overload
+from typing import TYPE_CHECKING, Any, Literal, Self, TextIO, Unpack, overload
 
 from kubette.cluster import causes, status
 from kubette.cluster import config as cluster_config
@@ -35,13 +35,13 @@ if TYPE_CHECKING:
     from kubette.library.api import Api
     from kubette.library.events import Events
     from kubette.library.machine import Machine
+    from kubette.library.objects import Cascade, Condition
     from kubette.library.programs import Kubectl, Program, Started, Word
     from kubette.tools.chaos.api import Chaos
 
 StrPath = str | os.PathLike[str]
 Manifest = StrPath | Mapping[str, Any]
 
-_DEFINITIONS = "/apis/apiextensions.k8s.io/v1/customresourcedefinitions"
 # Helm prefers these to KUBECONFIG, so the user's values would lead it to another cluster.
 _HELM_OVERRIDES = ("HELM_KUBECONTEXT", "HELM_KUBEAPISERVER", "HELM_KUBETOKEN", "HELM_KUBECAFILE")
 
@@ -128,9 +128,23 @@ class Cluster:
         report.load(cluster_dir)
         return Cluster(cluster_dir, output)
 
-    @staticmethod
-    def list(*, home: StrPath | None = None) -> builtins.list[Cluster]:
-        """Return all clusters, running or stopped, sorted by name."""
+    @overload
+    def list(self: Cluster | None = None, *, home: StrPath | None = None) -> builtins.list[Cluster]: ...
+
+    @overload
+    def list(self, resource: str, *, namespace: str = "default", selector: str = "") -> builtins.list[Object]: ...
+
+    def list(self: Cluster | None = None, *args: Any, home: StrPath | None = None, **keywords: Any) -> Any:
+        """Return the objects of a resource as dicts. `namespace=""` means all, and `selector` is a label selector.
+
+        Without a resource, as in `Cluster.list()`, return all clusters, running or stopped, sorted by name.
+        """
+        if args or keywords or not isinstance(self, Cluster | None):
+            from kubette.library import objects
+
+            if not isinstance(self, Cluster) or home is not None:
+                raise TypeError('expected Cluster.list(home=...) for clusters, or cluster.list("pods") for objects')
+            return objects.listed(self._api, *args, **keywords)
         causes.check_readable(_home(home))
         return [Cluster(cluster_dir) for cluster_dir in layout.clusters(_home(home))]
 
@@ -169,11 +183,34 @@ class Cluster:
         self.cluster_dir.load()
         worker.call(functools.partial(jobs.stop, self.cluster_dir), self._home, self._output)
 
-    def delete(self) -> None:
-        """Cut the power of all machines and remove the cluster's data. Deleting it again does nothing.
+    @overload
+    def delete(self) -> None: ...
 
-        If `kubette up` added a context for it to the user's kubeconfig, that is removed too.
+    @overload
+    def delete(
+        self,
+        resource: str,
+        name: str,
+        namespace: str = "default",
+        *,
+        missing_ok: bool = False,
+        cascade: Cascade = "background",
+        grace_period: int | None = None,
+    ) -> None: ...
+
+    def delete(self, *args: Any, **keywords: Any) -> None:
+        """Delete one object, and do not wait until it is gone. A missing one raises `ApiError` unless `missing_ok`.
+
+        As in kubectl, `cascade` is `background`, `foreground` or `orphan`, and `grace_period` is in seconds.
+
+        Without any argument, cut the power of all machines and remove the cluster's data. Deleting it again does
+        nothing. If `kubette up` added a context for it to the user's kubeconfig, that is removed too.
         """
+        if args or keywords:  # Their values must not matter, or a name that is None by mistake would cost the cluster.
+            from kubette.library import objects
+
+            objects.delete(self._api, *args, **keywords)
+            return
         from kubette.library import jobs, worker
 
         self.close()
@@ -396,7 +433,7 @@ class Cluster:
             done = apply()
             definitions = [line for line in done.stdout.splitlines() if line.startswith("customresourcedefinition.")]
             for line in definitions:
-                self._wait_established(line.partition("/")[2])
+                self.wait("customresourcedefinitions.apiextensions.k8s.io", line.partition("/")[2], _is_established)
             if done.returncode and definitions:  # The file may also have objects of the kinds that it defines.
                 done = apply()
             if done.returncode:
@@ -408,15 +445,53 @@ class Cluster:
         `resource` is any name that kubectl accepts, such as `pods`, `deploy` or `Widget`. A missing object raises
         `ApiError`. If the API is unavailable, this retries for a minute and then raises `TimeoutError`.
         """
-        from kubette.apimachinery.status import ApiError
+        from kubette.library import objects
 
-        found = self._api.resource(resource)
-        try:
-            return self._api.get(found.path(namespace, name))
-        except ApiError as error:
-            if error.code == 404 and found.namespaced:
-                error.add_note(f'get() looked in the namespace "{namespace}" only; namespace=... selects another.')
-            raise
+        return objects.get(self._api, resource, name, namespace)
+
+    def exists(self, resource: str, name: str, namespace: str = "default") -> bool:
+        """Return whether `get` would find the object. An unknown resource type raises `ClusterError`."""
+        from kubette.library import objects
+
+        return objects.exists(self._api, resource, name, namespace)
+
+    @overload
+    def wait(
+        self,
+        resource: str,
+        name: str,
+        condition: Condition | None = None,
+        *,
+        namespace: str = "default",
+        timeout: float = 60,
+        deleted: Literal[False] = False,
+    ) -> Object: ...
+
+    @overload
+    def wait(
+        self, resource: str, name: str, *, namespace: str = "default", timeout: float = 60, deleted: bool
+    ) -> Object | None: ...
+
+    def wait(
+        self,
+        resource: str,
+        name: str,
+        condition: Condition | None = None,
+        *,
+        namespace: str = "default",
+        timeout: float = 60,
+        deleted: bool = False,
+    ) -> Object | None:
+        """Wait until an object exists and meets the condition, and return it. With `deleted`, wait until it is gone.
+
+        `condition` is a condition type such as `"Ready"`, or a function that gets the object after each change.
+        A `KeyError` or `IndexError` in the function means "not yet". After `timeout` seconds, a `TimeoutError` says
+        what was last seen.
+        """
+        __tracebackhide__ = True
+        from kubette.library import objects
+
+        return objects.wait(self._api, resource, name, condition, namespace, timeout, deleted)
 
     def watch(self, resource: str, name: str = "", *, namespace: str = "", selector: str = "") -> Events:
         """Return a context manager that reports the existing objects of a resource, and then every change.
@@ -520,13 +595,6 @@ class Cluster:
 
         return Api(self.kubeconfig)
 
-    def _wait_established(self, definition: str) -> None:
-        from kubette.apimachinery import meta
-        from kubette.library.events import Events
-
-        with Events(self._api, _DEFINITIONS, {"fieldSelector": f"metadata.name={definition}"}) as events:
-            events.until(lambda event: meta.is_condition_true(event.object, "Established"))
-
     def _source(self, manifest: Manifest) -> tuple[str, str]:
         """Return kubectl's `--filename` and its standard input."""
         if isinstance(manifest, Mapping):
@@ -543,6 +611,12 @@ class Cluster:
     def place(self) -> layout.Layout:
         """The former name of `cluster_dir`."""
         return self.cluster_dir
+
+
+def _is_established(definition: Object) -> bool:
+    from kubette.apimachinery import meta
+
+    return meta.is_condition_true(definition, "Established")
 
 
 def _pids(programs: list[Started]) -> list[int]:

@@ -8,7 +8,7 @@ from typing import NamedTuple, Self
 
 from kubette.apimachinery import status
 from kubette.apimachinery.objects import Object
-from kubette.library.api import LOST, PAUSE_S, SILENCE_S, TIMEOUT_S, Answer, Api, is_passing
+from kubette.library.api import LOST, PAUSE_S, SILENCE_S, TIMEOUT_S, Answer, Api, is_passing, items_of
 from kubette.stdx.clock import SYSTEM_CLOCK
 
 SHOWN_MAX = 10
@@ -60,8 +60,9 @@ class Events:
     new lists.
     """
 
-    def __init__(self, api: Api, path: str, selectors: Mapping[str, str]) -> None:
+    def __init__(self, api: Api, path: str, selectors: Mapping[str, str], enter_timeout_s: float = TIMEOUT_S) -> None:
         self._api = api
+        self._enter_timeout_s = enter_timeout_s
         self._path = path
         self._selectors = {key: value for key, value in selectors.items() if value}
         self._stream: Answer | None = None
@@ -72,7 +73,7 @@ class Events:
         self.relists = 0
 
     def __enter__(self) -> Self:
-        self._list(TIMEOUT_S)
+        self._list(self._enter_timeout_s)
         return self
 
     def __exit__(self, *_: object) -> None:
@@ -138,8 +139,7 @@ class Events:
 
     def _list(self, timeout_s: float) -> None:
         listed = self._api.get(self._path, self._selectors, timeout_s)
-        kind = {"apiVersion": listed["apiVersion"], "kind": listed["kind"].removesuffix("List")}
-        objects = {item["metadata"]["uid"]: {**kind, **item} for item in listed["items"]}
+        objects = {item["metadata"]["uid"]: item for item in items_of(listed)}
         self._waiting.extend(differences(self.objects, objects))
         self.objects, self._revision = objects, listed["metadata"]["resourceVersion"]
 

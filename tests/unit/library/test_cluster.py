@@ -94,6 +94,21 @@ def test_every_refusal_is_a_cluster_error_that_names_its_cause():
     assert cluster.config.workers == 0
 
 
+def test_no_mistaken_call_of_delete_or_list_is_taken_for_the_cluster(tmp_path):
+    cluster = stopped("a")
+    for method in (cluster.delete, cluster.list):
+        for args in ([None], [""], [None, None], ["", ""], ["pods"]):
+            with pytest.raises(kubette.ClusterError):
+                method(*args)
+        for keywords in ({"resource": None}, {"name": ""}, {"namespace": "default"}, {"missing_ok": False}):
+            with pytest.raises(kubette.ClusterError):
+                method(**keywords)
+    with pytest.raises(TypeError, match="for objects"):
+        kubette.Cluster.list("pods")
+    assert [each.name for each in cluster.list()] == ["a"]
+    assert cluster.list(home=tmp_path / "other") == kubette.Cluster.list(home=tmp_path / "other") == []
+
+
 def test_errors_cross_the_boundary_of_the_worker_whole(tmp_path):
     copy = pickle.loads(pickle.dumps(kubette.PhaseError("etcd", "it failed", ["last words"], killed=True)))
     assert (copy.component, str(copy), copy.tail, copy.killed) == ("etcd", "it failed", ["last words"], True)

@@ -3,17 +3,14 @@
 import ast
 import dataclasses
 import inspect
+import re
 from collections.abc import Iterator
 from pathlib import Path
 
 import kubette
-from kubette.library.events import Event, Events
-from kubette.library.programs import Kubectl, Program, Started
 
 PAGE = Path(__file__).parents[3] / "docs/python-reference.md"
 HEAD = "# Python reference\n\nThis page is generated from the docstrings. [The Python API](python.md) has examples."
-# Methods return these classes, so users need no name for them.
-RETURNED = (Program, Kubectl, Started, Events, Event)
 
 
 def prose(owner: ast.ClassDef | ast.FunctionDef) -> str:
@@ -24,7 +21,7 @@ def prose(owner: ast.ClassDef | ast.FunctionDef) -> str:
 
 
 def signature(method: ast.FunctionDef) -> str:
-    parameters = ast.unparse(method.args).removeprefix("self").removeprefix("cls").removeprefix(", ")
+    parameters = re.sub(r"^(self|cls)\b[^,]*(, )?", "", ast.unparse(method.args))
     returns = ast.unparse(method.returns).strip("'")
     if any("property" in ast.unparse(decorator) for decorator in method.decorator_list):
         text = f"{method.name}: {returns}"
@@ -58,7 +55,7 @@ def settings(public: type) -> str:
 
 def section(public: type) -> Iterator[str]:
     (source,) = ast.parse(inspect.getsource(public)).body
-    yield f"## {'' if public in RETURNED else 'kubette.'}{public.__name__}\n{prose(source)}"
+    yield f"## kubette.{public.__name__}\n{prose(source)}"
     if public in (kubette.ClusterConfig, kubette.MachineConfig):
         yield settings(public)
     if not issubclass(public, Exception):
@@ -68,7 +65,7 @@ def section(public: type) -> Iterator[str]:
 def test_the_reference_has_every_public_name(request):
     assert sorted(kubette._EXPORTS) == sorted(kubette.__all__)
     parts = [HEAD]
-    for public in [*(getattr(kubette, name) for name in kubette._EXPORTS), *RETURNED]:
+    for public in (getattr(kubette, name) for name in kubette._EXPORTS):
         parts += section(public)
     text = "\n\n".join(parts) + "\n"
     if request.config.getoption("--rewrite"):
