@@ -32,6 +32,7 @@ from kubette.apimachinery import (
     protobuf,
     protobuf_encoding,
     quantity,
+    request_info,
     selectors,
     timestamps,
 )
@@ -47,7 +48,6 @@ from kubette.etcdctl import golang, txn
 from kubette.etcdctl.errors import CommandError
 from kubette.init.output import journal_text
 from kubette.init.unit_files import calendar_events, unit_file
-from kubette.apimachinery import request_info
 from kubette.kube_apiserver.auth import authorization_config
 from kubette.kube_apiserver.auth.oidc import configuration as oidc_configuration
 from kubette.kube_apiserver.auth.oidc import id_token

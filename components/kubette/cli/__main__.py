@@ -36,6 +36,7 @@ COMMANDS = {
     "scale-test": "Put load on a cluster in steps, and measure its service levels: scale-test FILE",
     "ui": "Show the cluster live in a browser",
     "chaos": "Inject a fault and confirm its effect: chaos kill|partition|disk|storm|heal ...",
+    "explore": "Find an operator's bugs by repeating a script with faults: explore -- COMMAND...",
     "check": "Check a cluster or a saved history for lost writes, watch gaps and duplicate processes",
     "clock": "Show, step or speed up the cluster's time: clock [+5m]",
     "fork": "Copy a running cluster: fork NAME",

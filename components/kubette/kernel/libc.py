@@ -8,7 +8,14 @@ import os
 Argument = int | bytes | ctypes.Array[ctypes.c_char] | None
 
 # Not every C library has a function for these calls. Those since Linux 5.1 have one number on all architectures.
-_NUMBERS = {"pidfd_send_signal": 424, "open_tree": 428, "move_mount": 429, "pidfd_open": 434, "pidfd_getfd": 438, "mount_setattr": 442}
+_NUMBERS = {
+    "pidfd_send_signal": 424,
+    "open_tree": 428,
+    "move_mount": 429,
+    "pidfd_open": 434,
+    "pidfd_getfd": 438,
+    "mount_setattr": 442,
+}
 _NUMBERS_BY_ARCHITECTURE = {
     "bpf": {"x86_64": 321, "aarch64": 280, "riscv64": 280, "ppc64le": 361, "s390x": 351},
     "pivot_root": {"x86_64": 155, "aarch64": 41, "riscv64": 41, "ppc64le": 203, "s390x": 217, "armv7l": 218},

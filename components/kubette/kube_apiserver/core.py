@@ -12,6 +12,7 @@ from aiohttp import web
 
 from kubette.apimachinery import timestamps
 from kubette.apimachinery.protobuf import Decoder
+from kubette.apimachinery.request_info import RequestInfo
 from kubette.component_base.feature_gates import FeatureGates
 from kubette.component_base.monitoring.metrics import Registry
 from kubette.kube_apiserver.admission.interfaces import Chain
@@ -28,7 +29,6 @@ from kubette.kube_apiserver.identity import Identity
 from kubette.kube_apiserver.kinds.strategy import Context
 from kubette.kube_apiserver.lister import Lister
 from kubette.kube_apiserver.proxying.node_proxy import Dialer
-from kubette.apimachinery.request_info import RequestInfo
 from kubette.kube_apiserver.storage.feed import Feed
 from kubette.stdx.clock import Clock
 

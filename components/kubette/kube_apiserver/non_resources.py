@@ -7,6 +7,7 @@ import orjson
 from aiohttp import web
 
 from kubette.apimachinery import status
+from kubette.apimachinery.request_info import RequestInfo
 from kubette.component_base import version
 from kubette.component_base.monitoring import slis
 from kubette.kube_apiserver.auth.interfaces import UserInfo
@@ -14,7 +15,6 @@ from kubette.kube_apiserver.core import Core
 from kubette.kube_apiserver.filters import answer
 from kubette.kube_apiserver.filters.answer import Answer
 from kubette.kube_apiserver.healthz import Health
-from kubette.apimachinery.request_info import RequestInfo
 
 Page = Callable[[web.BaseRequest], Awaitable[Answer]]
 NO_PAGE = "404 page not found\n"  # the words of Go's own handler, as plain text

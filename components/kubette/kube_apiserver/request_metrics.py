@@ -6,9 +6,9 @@ from collections.abc import Iterator, Mapping
 
 from aiohttp import web
 
+from kubette.apimachinery.request_info import RequestInfo
 from kubette.component_base.monitoring.metrics import Histogram, Registry, Table
 from kubette.kube_apiserver.catalogue.live import Catalogue
-from kubette.apimachinery.request_info import RequestInfo
 from kubette.stdx.mappings import get_in
 
 _BUCKETS = (0.005, 0.025, 0.05, 0.1, 0.2, 0.4, 0.6, 0.8, 1.0, 1.25, 1.5, 2, 3, 4, 5, 6, 8, 10, 15, 20, 30, 45, 60)

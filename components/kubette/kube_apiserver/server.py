@@ -13,12 +13,12 @@ from dataclasses import dataclass, field
 
 from aiohttp import web
 
-from kubette.apimachinery import status
+from kubette.apimachinery import request_info, status
+from kubette.apimachinery.request_info import RequestInfo
 from kubette.apimachinery.status import ApiError
 from kubette.component_base import logs
 from kubette.component_base.cli import flags
 from kubette.etcd_client import EtcdError
-from kubette.apimachinery import request_info
 from kubette.kube_apiserver.audit import auditor as audit
 from kubette.kube_apiserver.audit.trail import UNRECORDED, Trail
 from kubette.kube_apiserver.auth import request_selectors
@@ -32,7 +32,6 @@ from kubette.kube_apiserver.filters.in_flight import RETRY_AFTER_S, InFlight
 from kubette.kube_apiserver.filters.long_running import LongRunning
 from kubette.kube_apiserver.flow_control.gate import Class, Gate
 from kubette.kube_apiserver.non_resources import NonResources
-from kubette.apimachinery.request_info import RequestInfo
 from kubette.kube_apiserver.request_metrics import RequestMetrics
 from kubette.kube_apiserver.storage import store
 from kubette.kube_apiserver.storage.record import Unreadable

@@ -14,7 +14,7 @@ import json
 import os
 import secrets
 from collections import ChainMap
-from collections.abc import Mapping, MutableMapping
+from collections.abc import Iterator, Mapping, MutableMapping
 from pathlib import Path
 from typing import TYPE_CHECKING, Any, Literal, Self, TextIO, Unpack, overload
 
@@ -59,6 +59,7 @@ class Cluster:
         self._spawned_before: dict[Checkpoint, builtins.list[Started]] = {}
         self._output = output
         self._is_owned = False
+        self._scenario_kubeconfig: Path | None = None
         self._closing = contextlib.ExitStack()
         self._variables = {
             "KUBECONFIG": str(place.kubeconfig),
@@ -169,6 +170,8 @@ class Cluster:
             raise TypeError("start() takes either a command or settings of the cluster")
         worker.call(functools.partial(jobs.start, self.cluster_dir, changes), self._home, self._output)
         self._forget_clients()
+        for started in self.started:
+            started._reconnect()
         return None
 
     def _forget_clients(self) -> None:
@@ -341,7 +344,7 @@ class Cluster:
         """The path of the administrator's kubeconfig. With `machines_only`, it exists only after `kubeadm init`."""
         from kubette.cluster.access import admin_kubeconfig
 
-        return admin_kubeconfig.of_cluster(self.cluster_dir, self.cluster_dir.load())
+        return self._scenario_kubeconfig or admin_kubeconfig.of_cluster(self.cluster_dir, self.cluster_dir.load())
 
     @property
     def env(self) -> MutableMapping[str, str]:
@@ -552,18 +555,47 @@ class Cluster:
 
         return Program(os.fspath(name), [name], self._variables)
 
-    def spawn(self, *command: Word, env: Mapping[str, str] | None = None) -> Started:
-        """Start a program on the host in the background, set up for this cluster. `env` adds variables.
+    def spawn(
+        self,
+        *command: Word,
+        env: Mapping[str, str] | None = None,
+        cwd: StrPath | None = None,
+        name: str = "",
+        service_account: str = "",
+    ) -> Started:
+        """Start a program on the host in the background, set up for this cluster.
 
+        `env` adds variables, and `cwd` is its working directory. It is the administrator, or the `service_account`
+        (`NAME` or `NAMESPACE/NAME`). With that or a `name`, faults can target its requests.
         It is stopped when the cluster is closed or deleted, or when this process ends.
         """
-        from kubette.library.programs import Started
+        __tracebackhide__ = True
+        from kubette.library.identity import Identity
+        from kubette.library.programs import Kubectl, Started
 
         logs = (self.cluster_dir.root / "logs" / f"program-{number}.log" for number in itertools.count(1))
         log = next(log for log in logs if not log.exists())
-        started = Started(command, {**self._variables, **(env or {})}, log)
+        identity = Identity(self.cluster_dir, name, service_account, Kubectl(self._variables))
+        identity.is_proxied |= self._scenario_kubeconfig is not None
+        started = Started(command, {**self._variables, **(env or {})}, log, cwd and self._path(cwd), identity)
+        if self._scenario_kubeconfig:
+            started._supervise()
         self.started.append(self._closing.enter_context(started))
         return started
+
+    @contextlib.contextmanager
+    def _explored(self, kubeconfig: Path) -> Iterator[None]:
+        """Let the caller's requests pass the explorer's proxy, which records them as the scenario's."""
+        before = self._variables["KUBECONFIG"]
+        self._variables["KUBECONFIG"] = str(kubeconfig)
+        self._scenario_kubeconfig = kubeconfig
+        self._forget_clients()
+        try:
+            yield
+        finally:
+            self._variables["KUBECONFIG"] = before
+            self._scenario_kubeconfig = None
+            self._forget_clients()
 
     @functools.cached_property
     def api_client(self) -> Any:

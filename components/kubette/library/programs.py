@@ -1,22 +1,28 @@
 """Programs that run on the host against a cluster."""
 
+import contextlib
 import functools
 import json
 import os
 import shlex
 import signal
 import subprocess
+import threading
 from collections.abc import Mapping, Sequence
 from pathlib import Path
-from typing import Any
+from typing import TYPE_CHECKING, Any
 
 from kubette.cluster.errors import ClusterError, ProgramError
 from kubette.component_base.installation import interpreter
+
+if TYPE_CHECKING:
+    from kubette.library.identity import Identity
 
 Word = str | int | os.PathLike[str]
 
 TIMEOUT_S = 300.0
 GRACE_S = 5.0
+CRASH_PAUSE_S = 0.5
 # It stays in the program's process group, and kills the group when its input closes because this process has ended.
 _WATCHDOG = "trap '' TERM; read _; kill -KILL 0"
 
@@ -109,15 +115,35 @@ class Started:
     """A background program from `Cluster.spawn`. As a context manager, it is stopped at the end of the block.
 
     `process` is its `subprocess.Popen`, and `log` is the path of the file that receives its output.
+    When a fault has killed it, it is started again, as the kubelet would restart a container.
     """
 
-    def __init__(self, command: Sequence[Word], variables: Mapping[str, str], log: Path) -> None:
+    def __init__(
+        self,
+        command: Sequence[Word],
+        variables: Mapping[str, str],
+        log: Path,
+        cwd: str | os.PathLike[str] | None = None,
+        identity: "Identity | None" = None,
+    ) -> None:
         self.command = [str(word) for word in command]
         self.log = log
         self._variables = variables
+        self._cwd = Path(cwd or ".").expanduser().absolute()
+        self._identity = identity
+        self._own_variables = identity.variables() if identity else {}
+        self._is_supervised = False
+        self._lock = threading.RLock()
         self._start()
 
+    @property
+    def target(self) -> str:
+        """What faults call the program, such as `program/operator`. The methods of `Chaos` also take this object."""
+        return self._identity.target if self._identity else ""
+
     def _start(self) -> None:
+        if not self._cwd.is_dir():
+            raise ClusterError(f"cannot start {self.command[0]}: {self._cwd} is not a directory")
         self._group = Group()
         try:
             with open(self.log, "ab") as out:
@@ -126,12 +152,45 @@ class Started:
                     stdin=subprocess.DEVNULL,
                     stdout=out,
                     stderr=out,
-                    env={**host_environment(), **self._variables},
+                    cwd=self._cwd,
+                    env={**host_environment(), **self._variables, **self._own_variables},
                     process_group=self._group.id,
                 )
+            self._stopped = threading.Event()
+            if self._identity:
+                self._identity.register(self.process.pid)
+                threading.Thread(
+                    target=self._attend, args=(self._identity, self.process, self._stopped), daemon=True
+                ).start()
         except OSError as error:
             self._group.end()
             raise ClusterError(f"cannot start {self.command[0]}: {error.strerror}") from None
+
+    def _attend(self, identity: "Identity", process: subprocess.Popen[bytes], stopped: threading.Event) -> None:
+        """Wait for the end of one process, and replace it if that is due."""
+        with contextlib.suppress(ChildProcessError):  # `Popen.wait` would hold a lock that makes `poll` lag behind.
+            os.waitid(os.P_PID, process.pid, os.WEXITED | os.WNOWAIT)
+        is_due = not stopped.is_set() and identity.maybe_take_restart()
+        if not is_due and self._is_supervised and process.wait():
+            is_due = not stopped.wait(CRASH_PAUSE_S)
+        with self._lock:
+            if is_due and not stopped.is_set():
+                process.wait()
+                self._group.end()
+                with contextlib.suppress(ClusterError):  # It stays away, which its exit code shows.
+                    self._start()
+            identity.unregister(process.pid)
+
+    def _supervise(self, is_on: bool = True) -> None:
+        """Treat the program as the explorer needs it: proxied, restarted after any crash, and stopped at once."""
+        self._is_supervised = is_on
+        if self._identity:
+            self._identity.is_proxied = True
+
+    def _reconnect(self) -> None:
+        """After a boot, the proxy has another port. A program can learn that only by a restart."""
+        if self._own_variables and self.process.poll() is None:
+            self.restart()
 
     def __enter__(self) -> "Started":
         return self
@@ -141,15 +200,19 @@ class Started:
 
     def restart(self) -> None:
         """Stop the program if it runs, and start it again. `process` is then a new one."""
-        self.stop()
-        self._start()
+        with self._lock:
+            self.stop()
+            self._own_variables = self._identity.variables() if self._identity else {}
+            self._start()
 
     def stop(self) -> None:
         """Send SIGTERM, and SIGKILL after five seconds at most. Its children are killed too."""
-        self.process.terminate()
-        try:
-            self.process.wait(GRACE_S)
-        except subprocess.TimeoutExpired:
-            pass
-        self._group.end()
-        self.process.wait()
+        with self._lock:
+            self._stopped.set()
+            self.process.terminate()
+            with contextlib.suppress(subprocess.TimeoutExpired):
+                self.process.wait(0 if self._is_supervised else GRACE_S)
+            self._group.end()
+            self.process.wait()
+            if self._identity:
+                self._identity.unregister(self.process.pid)

@@ -38,6 +38,17 @@ class Position(Protocol):
     item: pytest.Item
 
 
+class Explorer(Protocol):
+    @property
+    def is_trial(self) -> bool: ...
+
+    def adopt(self, cluster: Cluster, is_shared: bool) -> None: ...
+
+
+EXPLORER = pytest.StashKey[Explorer]()  # of a test while it is being explored
+HAS_VERDICT = pytest.StashKey[bool]()  # of a test whose function has been replaced by the explorer's verdict
+
+
 class _Following:
     """Stands for what is looked up at each use: a test gets its fixtures before it has said what cluster it wants."""
 
@@ -106,6 +117,16 @@ class Clusters:
         names = getattr(self._position.item, "fixturenames", ())
         return (self._of_test(names) or [self()])[-1]
 
+    @property
+    def _explorer(self) -> Explorer | None:
+        return self._position.item.stash.get(EXPLORER, None)
+
+    def offer_shared(self) -> None:
+        """Hand the explorer the cluster of the test's wider fixtures, if they have one."""
+        for cluster in self._of_test(getattr(self._position.item, "fixturenames", ())):
+            if self._explorer and cluster not in self._owned:
+                self._explorer.adopt(cluster, is_shared=True)
+
     def following(self, part: Callable[[Cluster], T]) -> T:
         return cast(T, _Following(lambda: part(self.current())))
 
@@ -162,7 +183,7 @@ class Clusters:
             self._ahead = None
             cluster_dir = order.wait()
         is_boot_due = is_again and self._expects_boot and not self._idle and is_wanted_after
-        if self._boots_ahead and is_boot_due and self._ahead is None:
+        if self._boots_ahead and is_boot_due and not self._explorer and self._ahead is None:
             self._ahead = self._daemon().start(config, self._rolls_back)
         cluster = self._made(cluster_dir)
         self._configs[cluster] = config
@@ -180,6 +201,8 @@ class Clusters:
     def _is_wanted_after(self, owner: Node) -> bool:
         """Return whether a test outside of the owner is to come that may ask for a cluster."""
         current = self._position.item
+        if self._explorer and owner is current:
+            return True
         to_come = itertools.dropwhile(lambda item: item is not current, current.session.items)
         return any(
             "kubette_cluster" in getattr(item, "fixturenames", ()) and owner not in item.listchain() for item in to_come
@@ -217,6 +240,8 @@ class Clusters:
             self._of_fixtures.append((self._setting_up[-1].fixturename, cluster))
         else:
             self._asked.append(cluster)
+            if self._explorer:
+                self._explorer.adopt(cluster, is_shared=cluster not in self._owned)
         return cluster
 
     def _of_test(self, fixtures: Collection[str]) -> list[Cluster]:
@@ -276,12 +301,14 @@ class Clusters:
             self._asked.clear()
             while self._owned:
                 self._release(self._owned.pop())
-            self._return_to_checkpoints(used)
+            if not self._explorer:  # It has a checkpoint of its own.
+                self._return_to_checkpoints(used)
 
     @pytest.hookimpl(wrapper=True)
     def pytest_runtest_makereport(self, item: pytest.Item) -> Generator[None, pytest.TestReport, pytest.TestReport]:
         made = yield
-        if made.failed:
+        is_explained = HAS_VERDICT in item.stash or (self._explorer and self._explorer.is_trial)
+        if made.failed and not is_explained:
             for cluster in dict.fromkeys(self._of_test(getattr(item, "fixturenames", ()))):
                 made.sections += report.sections(cluster)
         return made

@@ -1,4 +1,4 @@
-"""The fixtures. Nothing else of kubette is imported, and nothing is done, until a test asks for one."""
+"""The fixtures and options. The rest of kubette is imported only when a test asks for one."""
 
 from __future__ import annotations
 
@@ -6,6 +6,8 @@ from collections.abc import Iterator
 from typing import TYPE_CHECKING, Any, cast
 
 import pytest
+
+from kubette.tools.explore import options as explorer_options
 
 if TYPE_CHECKING:
     from kubette.library.programs import Kubectl, Program
@@ -44,10 +46,32 @@ def pytest_addoption(parser: pytest.Parser) -> None:
         action="store_true",
         help="Boot a cluster for each test, and never use one again.",
     )
+    group = parser.getgroup("kubette")
+    group.addoption(
+        "--kubette-explore",
+        action="store_true",
+        help="Repeat each test that has an operator with faults, and report the operator's bugs.",
+    )
+    group.addoption(
+        "--kubette-report-dir", default="explore-report", metavar="DIR", help="Where the explorer's reports go."
+    )
+    for name, text in explorer_options.HELP.items():
+        action = "append" if name in explorer_options.REPEATABLE else "store"
+        group.addoption(f"--kubette-{name}", action=action, metavar="VALUE", help=f"When exploring: {text}")
 
 
 def pytest_configure(config: pytest.Config) -> None:
     config.pluginmanager.register(_Position(), "kubette-position")
+    config.addinivalue_line("markers", "kubette_explore(**settings): repeat the test with faults on its operator")
+
+
+def pytest_runtest_protocol(item: pytest.Item) -> None:
+    marker = item.get_closest_marker("kubette_explore")
+    is_asked = item.config.getoption("kubette_explore") or item.config.getoption("kubette_replay")
+    if marker or (is_asked and "kubette_cluster" in getattr(item, "fixturenames", ())):
+        from kubette.testing.exploring import Exploration
+
+        Exploration(item, marker).explore()
 
 
 def _upstream(config: pytest.Config) -> str:

@@ -79,7 +79,9 @@ async def accepting(listener: socket.socket, new_protocol: NewProtocol, context:
     """Accept on a listening socket while the block runs."""
     listener.setblocking(False)
     async with Scope(lambda error: log.error("http: TLS handshake error", err=error)) as greetings, Scope() as scope:
-        scope.start(_accept(listener, Handshakes(greetings), new_protocol, context), f"port {listener.getsockname()[1]}")
+        scope.start(
+            _accept(listener, Handshakes(greetings), new_protocol, context), f"port {listener.getsockname()[1]}"
+        )
         yield
 
 

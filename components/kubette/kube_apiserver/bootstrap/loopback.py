@@ -5,11 +5,11 @@ from typing import Any, cast
 
 from kubette.apimachinery import meta, status
 from kubette.apimachinery.objects import Kind, Object
+from kubette.apimachinery.request_info import RequestInfo
 from kubette.apimachinery.validation import copy
 from kubette.kube_apiserver.auth.interfaces import PRIVILEGED_GROUP, UserInfo
 from kubette.kube_apiserver.catalogue.definition import Definition
 from kubette.kube_apiserver.core import Call, Core
-from kubette.apimachinery.request_info import RequestInfo
 from kubette.kube_apiserver.storage import keys
 from kubette.kube_apiserver.storage.store import Remove
 from kubette.kube_apiserver.verbs import create, delete, options, persist, write

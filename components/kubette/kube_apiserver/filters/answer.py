@@ -7,9 +7,9 @@ import orjson
 from aiohttp import web
 
 from kubette.apimachinery import protobuf_encoding
+from kubette.apimachinery.request_info import is_true
 from kubette.apimachinery.status import ApiError
 from kubette.kube_apiserver.filters import in_flight, negotiation
-from kubette.apimachinery.request_info import is_true
 
 JSON = "application/json"
 TEXT = "text/plain; charset=utf-8"

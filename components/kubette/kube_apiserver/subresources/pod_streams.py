@@ -6,12 +6,12 @@ from aiohttp import web
 
 from kubette.apimachinery import k8s, meta, status
 from kubette.apimachinery.objects import Object
+from kubette.apimachinery.request_info import is_true
 from kubette.kube_apiserver.admission.interfaces import Operation
 from kubette.kube_apiserver.core import Call
 from kubette.kube_apiserver.filters.answer import Answer
 from kubette.kube_apiserver.proxying import kubelet_location, node_proxy, websocket_log
 from kubette.kube_apiserver.proxying.kubelet_location import Location
-from kubette.apimachinery.request_info import is_true
 from kubette.kube_apiserver.verbs import write
 from kubette.stdx.mappings import get_in
 

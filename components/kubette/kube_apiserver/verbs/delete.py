@@ -13,13 +13,13 @@ from typing import cast
 
 from kubette.apimachinery import codec, field_errors, k8s, meta, protobuf, status, timestamps, validation
 from kubette.apimachinery.objects import Object
+from kubette.apimachinery.request_info import is_true
 from kubette.kube_apiserver.admission.interfaces import Operation
 from kubette.kube_apiserver.auth.interfaces import AuthzAttributes
 from kubette.kube_apiserver.core import Call
 from kubette.kube_apiserver.filters import bodies
 from kubette.kube_apiserver.filters.answer import Answer
 from kubette.kube_apiserver.kinds.apiextensions import conditions
-from kubette.apimachinery.request_info import is_true
 from kubette.kube_apiserver.storage.store import Remove
 from kubette.kube_apiserver.verbs import body, options, persist, render, write
 from kubette.stdx.mappings import get_in

@@ -44,7 +44,9 @@ def matching(site: Site, request: Request, among: tuple[str, ...] | None) -> lis
         )
     if kind == "pid":
         return [each for each in everything if str(each.inner_pid) == name]
-    raise names.ChaosError(f'unknown kind of target "{kind}": there are pod/NAME, serviceaccount/NAME, program/NAME and pid/NUMBER')
+    raise names.ChaosError(
+        f'unknown kind of target "{kind}": there are pod/NAME, serviceaccount/NAME, program/NAME and pid/NUMBER'
+    )
 
 
 def of_client(site: Site, client: str, among: Iterable[Process] | None = None) -> list[Process]:

@@ -1,9 +1,5 @@
 """Fault injection from Python. Each method sends the words of `kubette chaos` to the cluster's chaos daemon."""
 
-import json
-import socket
-import subprocess
-import sys
 from collections.abc import Iterable, Sequence
 from typing import Any, Protocol, Self
 
@@ -200,11 +196,18 @@ class Chaos:
         limits = _flags(cpu=_share(cpu), memory=memory, descriptors=descriptors, for_=_time(for_))
         return self._at("limit", component, machine, [*_flags(leader=leader, all=all, namespace=namespace), *limits])
 
-    def fail(self, client: Target, failure: int | str, *, namespace: str | None = None, nth: int | None = None,
+    def fail(
+        self,
+        client: Target,
+        failure: int | str,
+        *,
+        namespace: str | None = None,
+        nth: int | None = None,
         verb: str | None = None,
         resource: str | None = None,
         object: str | None = None,
-        delay: Amount = None) -> Fault:
+        delay: Amount = None,
+    ) -> Fault:
         """Fail one request of a client with 409, 429, 500, `"timeout"` or `"lost-response"`.
 
         It is the next write, or the `nth` request that matches `verb`, `resource` and `object`. A timeout comes after
@@ -213,16 +216,43 @@ class Chaos:
         filters = _flags(namespace=namespace, nth=nth, verb=verb, resource=resource, object=object)
         return self._at("fail", client, None, [str(failure), *filters, *_flags(delay=_time(delay))])
 
-    def delay(self, client: Target, delay: Amount = None, *, namespace: str | None = None, resource: str | None = None, object: str | None = None, for_: Amount = None) -> Fault:
+    def delay(
+        self,
+        client: Target,
+        delay: Amount = None,
+        *,
+        namespace: str | None = None,
+        resource: str | None = None,
+        object: str | None = None,
+        for_: Amount = None,
+    ) -> Fault:
         """Delay each watch event of a client by `delay`, or else until the fault is healed. Their order stays."""
         filters = _flags(namespace=namespace, resource=resource, object=object)
         return self._at("delay", client, None, filters + _flags(delay=_time(delay), for_=_time(for_)))
 
-    def hide(self, client: Target, *, namespace: str | None = None, resource: str | None = None, object: str | None = None, for_: Amount = None) -> Fault:
+    def hide(
+        self,
+        client: Target,
+        *,
+        namespace: str | None = None,
+        resource: str | None = None,
+        object: str | None = None,
+        for_: Amount = None,
+    ) -> Fault:
         """Drop a client's watch events. Healing ends those watches with 410, so that the client lists again."""
-        return self._at("hide", client, None, _flags(namespace=namespace, resource=resource, object=object, for_=_time(for_)))
+        return self._at(
+            "hide", client, None, _flags(namespace=namespace, resource=resource, object=object, for_=_time(for_))
+        )
 
-    def stale(self, client: Target, revision: int | str, *, namespace: str | None = None, resource: str | None = None, for_: Amount = None) -> Fault:
+    def stale(
+        self,
+        client: Target,
+        revision: int | str,
+        *,
+        namespace: str | None = None,
+        resource: str | None = None,
+        for_: Amount = None,
+    ) -> Fault:
         """Restart a client against a watch cache that stands at an earlier `Cluster.revision`.
 
         Only reads that allow an old state get one. The cache catches up when the fault is healed.

@@ -10,7 +10,6 @@ from typing import TYPE_CHECKING
 
 from kubette.machines import client
 from kubette.tools.chaos import aiming, names, process_faults, questions, recovery
-from kubette.tools.chaos.clients import redirect
 from kubette.tools.chaos.fault import Fault
 from kubette.tools.chaos.request import Request
 from kubette.tools.chaos.targets import Site
@@ -26,7 +25,9 @@ _FAILURES = (names.ChaosError, client.ControlError, OSError)
 class ClientFault(Fault):
     """`proof` is empty until the fault has hit, and `on_hit` is called then."""
 
-    def __init__(self, site: Site, request: Request, service: Callable[[], Service], on_hit: Callable[[], None]) -> None:
+    def __init__(
+        self, site: Site, request: Request, service: Callable[[], Service], on_hit: Callable[[], None]
+    ) -> None:
         super().__init__(site, request)
         self.proof = ""
         self._service = service
@@ -62,10 +63,10 @@ class ClientFault(Fault):
 
     def prove(self, proof: str) -> None:
         if not self.proof and not self.over.is_set():
+            self.mark_time()
             self._note(proof)
 
     def _note(self, proof: str) -> None:
-        self.mark_time()
         self.proof = proof
         self._on_hit()
 
@@ -90,6 +91,7 @@ class ClientFault(Fault):
         self.memo.update(stop.memo)
         proof = stop.hit()
         self._stop = stop
+        self.time = stop.time
         if verb == "kill":
             threading.Thread(target=self._bring_back, daemon=True).start()
         return proof

@@ -122,7 +122,9 @@ class Daemon:
             for held in self._in_force.values():
                 fault = held.fault
                 if isinstance(fault, client_faults.ClientFault) and fault.proof and _is_armed(held):
-                    held.record.update(event=fault_journal.HIT, time=fault.time, proof=fault.proof, machines=fault.machines)
+                    held.record.update(
+                        event=fault_journal.HIT, time=fault.time, proof=fault.proof, machines=fault.machines
+                    )
                     self._unwritten.append(dict(held.record))
         self.write_healings()
 

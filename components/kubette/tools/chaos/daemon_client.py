@@ -29,6 +29,7 @@ def call(cluster_dir: layout.Layout, method: str, **params: Any) -> Any:
         raise ChaosError(answer["error"])
     return answer["result"]
 
+
 def _connect(cluster_dir: layout.Layout) -> socket.socket | None:
     daemon = socket.socket(socket.AF_UNIX, socket.SOCK_STREAM)
     try:
@@ -40,6 +41,7 @@ def _connect(cluster_dir: layout.Layout) -> socket.socket | None:
     daemon.settimeout(ANSWER_TIMEOUT_S)
     return daemon
 
+
 def _start_daemon(cluster_dir: layout.Layout) -> socket.socket:
     command = [sys.executable, "-P", "-m", "kubette.tools.chaos.daemon", str(cluster_dir.root)]
     started = subprocess.run(
@@ -49,4 +51,3 @@ def _start_daemon(cluster_dir: layout.Layout) -> socket.socket:
     if daemon is None:
         raise ChaosError(started.stderr.strip().rpartition("\n")[2] or "the chaos daemon did not start")
     return daemon
-

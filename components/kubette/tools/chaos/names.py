@@ -47,7 +47,9 @@ def client(word: str, namespace: str = "default") -> str:
     if name.startswith((POD, SERVICE_ACCOUNT)):
         name = name.replace("/", f"/{namespace}/", 1)
     if name not in ELECTED and not _CLIENT.fullmatch(name):
-        raise ValueError(f'"{word}" is not a client; write serviceaccount/NAME, pod/NAME, program/NAME, {" or ".join(ELECTED)}')
+        raise ValueError(
+            f'"{word}" is not a client; write serviceaccount/NAME, pod/NAME, program/NAME, {" or ".join(ELECTED)}'
+        )
     return name
 
 

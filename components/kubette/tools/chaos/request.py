@@ -240,7 +240,9 @@ def _add_client_flags(made: FlagSet) -> None:
     made.custom("before-write", 0, _ordinal, "Kill or pause a client just before its Nth matching write.", "N")
     made.custom("after-write", 0, _ordinal, "Kill or pause a client just after its Nth matching write.", "N")
     made.custom("nth", 1, _ordinal, "Which of the matching requests fails.", "N")
-    made.custom("verb", "", _verbs, "Match only these verbs, such as create,update. The default is all writes.", "strings")
+    made.custom(
+        "verb", "", _verbs, "Match only these verbs, such as create,update. The default is all writes.", "strings"
+    )
     made.custom("resource", "", _resource, "Match only this resource, such as secrets or widgets/status.", "string")
     made.string("object", "", "Match only objects with this name. It may contain * and ?.")
     made.custom("timeout", 60.0, _positive_duration, "How long wait waits for a fault to hit.", "duration")

@@ -1,11 +1,8 @@
 """Observes a running cluster, for the child process that records a baseline or rolls back in place."""
 
 import asyncio
-import contextlib
 import os
-from collections.abc import Callable, Collection, Coroutine, Iterator
-
-import psutil
+from collections.abc import Callable, Collection, Coroutine
 
 from kubette.cluster import child_process
 from kubette.machines import layout

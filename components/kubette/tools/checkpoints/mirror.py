@@ -20,7 +20,9 @@ _EVERYTHING = (b"\0", b"\0")
 class Mirror:
     """`changes` counts the changes that were more than a heartbeat. Every method may raise EtcdError."""
 
-    def __init__(self, client: Client, space: KeySpace, on_event: Callable[[kv_pb2.Event], None] = lambda _: None) -> None:
+    def __init__(
+        self, client: Client, space: KeySpace, on_event: Callable[[kv_pb2.Event], None] = lambda _: None
+    ) -> None:
         self._on_event = on_event
         self.entries: dict[bytes, Entry] = {}
         self.changes = 0

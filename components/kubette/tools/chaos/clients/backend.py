@@ -64,7 +64,9 @@ class Backend:
         trusted = site.balanced.ca_data
         front_proxy = (file("proxy-client-cert-file"), file("proxy-client-key-file"))
         try:
-            self.serving = tls.server_context(file("tls-cert-file"), file("tls-private-key-file"), file("client-ca-file"))
+            self.serving = tls.server_context(
+                file("tls-cert-file"), file("tls-private-key-file"), file("client-ca-file")
+            )
             self._plain = tls.client_context(ca_data=trusted)
             self._vouching = tls.client_context("", *front_proxy, ca_data=trusted)
         except StartupError as error:

@@ -224,11 +224,18 @@ class Stale(OnClient):
 
 
 def _list_at(read: Call, revision: int) -> Call:
-    query = {name: read.query[name] for name in ("labelSelector", "fieldSelector") if name in read.query}
+    query = {name: value for name, value in read.query.items() if name in ("labelSelector", "fieldSelector")}
     query |= {"resourceVersion": str(revision), "resourceVersionMatch": "Exact"}
     if read.info.name:
         return read.redirected(read.path.rpartition("/")[0], {**query, "fieldSelector": f"metadata.name={read.name}"})
     return read.redirected(read.path, query)
 
 
-KINDS: dict[str, type[OnClient]] = {"kill": Stop, "pause": Stop, "fail": Fail, "delay": Delay, "hide": Hide, "stale": Stale}
+KINDS: dict[str, type[OnClient]] = {
+    "kill": Stop,
+    "pause": Stop,
+    "fail": Fail,
+    "delay": Delay,
+    "hide": Hide,
+    "stale": Stale,
+}

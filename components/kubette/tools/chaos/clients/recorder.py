@@ -8,6 +8,7 @@ from kubette.apimachinery import meta
 from kubette.etcd_api import kv_pb2
 from kubette.etcd_client import EtcdError
 from kubette.stdx import polling
+from kubette.stdx.clock import SYSTEM_CLOCK
 from kubette.tools.chaos import names
 from kubette.tools.chaos.clients import calls
 from kubette.tools.chaos.clients.backend import Reply
@@ -70,7 +71,7 @@ class Recorder(Interceptor):
 
     def _add(self, kind: str, **content: object) -> None:
         if len(self._entries) < ENTRIES_MAX:
-            self._entries.append((kind, content))
+            self._entries.append((kind, {**content, "at": SYSTEM_CLOCK.host_wall()}))
         else:
             self._failure = "the recording has overflowed"
 

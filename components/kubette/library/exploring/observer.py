@@ -1,0 +1,108 @@
+"""Keeps a run's recording up to date, and measures for how long the cluster has been quiet."""
+
+import contextlib
+import json
+import math
+import threading
+from collections.abc import Callable, Sequence
+
+from kubette.apimachinery.status import ApiError
+from kubette.client import resources
+from kubette.library.api import LOST, Api
+from kubette.machines import layout
+from kubette.stdx import polling
+from kubette.stdx.clock import SYSTEM_CLOCK
+from kubette.tools.chaos import daemon_client
+from kubette.tools.explore.recording import Recording, Request
+from kubette.tools.explore.reference import Reference
+
+LOOK_S = 0.1
+
+
+class Observer:
+    """Once `cancelled` is set, every wait raises InterruptedError."""
+
+    def __init__(self, cluster_dir: layout.Layout, clients: Sequence[str], reference: Reference | None) -> None:
+        self.recording = Recording(clients, began_at=SYSTEM_CLOCK.host_wall())
+        self.api = Api(cluster_dir.kubeconfig)
+        self.watches: set[tuple[str, str]] = set()  # clients and resources
+        self.cancelled = threading.Event()
+        self._cluster_dir = cluster_dir
+        self._reference = reference
+        self._active_at = self._changed_at = self.recording.began_at
+        self._known_requests: set[tuple[str, str]] = set()
+        self._restarted_at: dict[str, float] = {}
+        self._candidates: set[str] = set()  # restarted clients, which may be waiting for their own old lease
+
+    def until(self, condition: Callable[[], object], timeout_s: float = math.inf) -> bool:
+        for _ in polling.Attempts(timeout_s, LOOK_S):
+            if self.cancelled.is_set():
+                raise InterruptedError
+            self._fetch()
+            if condition():
+                return True
+        return False
+
+    def _fetch(self) -> None:
+        run = self.recording
+        requests = len(run.requests)
+        changes = len(run.changes)
+        fetched = daemon_client.call(self._cluster_dir, "Fetch")
+        run.ended_at = SYSTEM_CLOCK.host_wall()
+        self.watches = {(client, resource) for client, resource in fetched["watches"]}
+        for kind, entry in fetched["entries"]:
+            run.add(kind, entry)
+        for change in run.changes[changes:]:
+            if not self._reference or self._reference.pattern(change.label) not in self._reference.restless:
+                self._active_at = run.ended_at
+            if not change.is_trivial:
+                self._changed_at = run.ended_at
+        for request in run.requests[requests:]:
+            self._notice(request)
+
+    def _notice(self, request: Request) -> None:
+        # A periodic reconciliation repeats its requests. Only a new one shows that the operator is getting somewhere.
+        if not request.is_routine and (request.client, str(request)) not in self._known_requests:
+            self._known_requests.add((request.client, str(request)))
+            self.stir()
+        if request.client in self._candidates and (request.verb, request.resource) == ("get", "leases"):
+            self._candidates.remove(request.client)
+            if request.code == 200 and request.namespace != "kube-node-lease":
+                self._release(request)
+
+    def _release(self, lease: Request) -> None:
+        """Free the lease of a leader that was killed. It would expire anyway, but each run would wait for that."""
+        patch = {"metadata": {"resourceVersion": str(lease.revision)}, "spec": {"holderIdentity": ""}}
+        path = resources.LEASES.path(lease.namespace, lease.name)
+        with contextlib.suppress(ApiError, *LOST):
+            self.api.write("PATCH", path, json.dumps(patch).encode(), "application/merge-patch+json")
+
+    def stir(self) -> None:
+        """Begin the quiet time anew, because the cluster has something to react to."""
+        self._active_at = self._changed_at = SYSTEM_CLOCK.host_wall()
+
+    def quiet_s(self) -> float:
+        return self.recording.ended_at - self._active_at
+
+    def unchanged_s(self) -> float:
+        """Return the quiet time if trivial changes, such as a heartbeat in a status, do not count."""
+        return self.recording.ended_at - self._changed_at
+
+    def note_restart(self, client: str, at: float) -> None:
+        self._restarted_at[client] = at
+        self._candidates.add(client)
+        self._known_requests.clear()
+        self.stir()
+
+    def absent(self) -> list[str]:
+        """Return the restarted clients that are not at work yet."""
+        for client, at in list(self._restarted_at.items()):
+            requests = [each for each in self.recording.requests if each.client == client and not each.is_routine]
+            usual = self._reference.runs[0].requests if self._reference else ()
+            is_watcher = any(each.client == client and each.verb == "watch" for each in usual)
+            if any(each.at > at and (each.verb == "watch" or not is_watcher) for each in requests):
+                del self._restarted_at[client]
+        return list(self._restarted_at)
+
+    def forget_absent(self) -> None:
+        self._restarted_at.clear()

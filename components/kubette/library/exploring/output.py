@@ -1,0 +1,59 @@
+"""The explorer's progress bar and the files of its report."""
+
+import shutil
+from collections.abc import Callable
+from pathlib import Path
+
+from kubette.cluster.errors import CommandError
+from kubette.component_base.cli.flags import format_duration
+from kubette.machines.host import ownership
+from kubette.stdx import files
+from kubette.tools.explore import documents
+from kubette.tools.explore.results import Report
+
+BAR_WIDTH = 16
+PAGE = "report.html"
+_DOCUMENTS = {PAGE: documents.as_html, "report.json": documents.as_json, "junit.xml": documents.as_junit}
+_CLEAR_LINE = "\r\x1b[K"
+
+
+class ProgressBar:
+    """A terminal has one line that is redrawn. Any other output gets a line for each run."""
+
+    def __init__(self, write: Callable[[str], object], is_terminal: bool) -> None:
+        self._write = write
+        self._is_terminal = is_terminal
+
+    def show(self, report: Report, elapsed_s: float, activity: str) -> None:
+        done = len(report.results)
+        bar = ("#" * (BAR_WIDTH * done // (report.planned or 1))).ljust(BAR_WIDTH, "-")
+        elapsed = format_duration(round(elapsed_s))
+        line = f"[{bar}] {done}/{report.planned or '?'}, {len(report.findings)} found, {elapsed}: {activity}"
+        self._write(_CLEAR_LINE + line[: shutil.get_terminal_size().columns - 1] if self._is_terminal else f"{line}\n")
+
+    def say(self, text: str) -> None:
+        self.close()
+        self._write(f"{text}\n")
+
+    def close(self) -> None:
+        if self._is_terminal:
+            self._write(_CLEAR_LINE)
+
+
+def prepare(directory: Path) -> None:
+    """Make the report's directory, and refuse to overwrite a file that is not an earlier report."""
+    try:
+        directory.mkdir(parents=True, exist_ok=True)
+        for name in _DOCUMENTS:
+            ownership.check_output(directory / name, b'(?s).{0,80}[">]' + documents.SIGNATURE.encode())
+    except OSError as error:
+        raise CommandError(f"cannot write the report to {directory}: {error.strerror or error}") from None
+
+
+def write(report: Report, directory: Path) -> None:
+    prepare(directory)
+    try:
+        for name, render in _DOCUMENTS.items():
+            files.write_atomic(directory / name, render(report).encode(errors="replace"))
+    except OSError as error:
+        raise CommandError(f"cannot write the report to {directory}: {error.strerror}") from None

@@ -1,0 +1,46 @@
+"""Returns a cluster that outlives the runs to the same state before each of them."""
+
+from kubette.library.cluster import Cluster
+from kubette.library.exploring.run import Run
+from kubette.library.programs import Started
+
+
+class Stage:
+    """The cluster's programs from `spawn` start anew in each run, so that none remembers the run before."""
+
+    def __init__(self, cluster: Cluster, programs: list[Started]) -> None:
+        self._cluster = cluster
+        self._programs = programs
+        self._servers: list[Started] = []  # those that have turned out not to use the API, such as a mock
+        self._last: Run | None = None
+        for program in self._programs:
+            program.stop()
+            program._supervise()
+        self._checkpoint = cluster.checkpoint()
+
+    def enter(self, run: Run) -> None:
+        self._reset()
+        self._last = run
+        run.attach(self._cluster, self._programs)
+
+    def _reset(self) -> None:
+        if self._last is None:
+            return
+        recording = self._last.recording
+        if self._last.order is None and not recording.clients:
+            clients = {request.client for request in recording.requests}
+            self._servers += [program for program in self._programs if program.target not in clients]
+            self._programs = [program for program in self._programs if program.target in clients]
+        started = self._cluster.started
+        started[:] = [program for program in started if program not in self._servers]
+        self._cluster.rollback(self._checkpoint)
+        started += [*self._servers, *self._programs]
+
+    def close(self) -> None:
+        """Leave the cluster as it was before the first run."""
+        self._reset()
+        self._checkpoint.delete()
+        for program in self._programs:
+            program.restart()
+        for program in (*self._servers, *self._programs):
+            program._supervise(False)

@@ -1,0 +1,175 @@
+"""Explores one test. Each run is a pass through the test's setup, call and teardown, which pytest does not report.
+
+The verdict then takes the place of the test's function in one last, ordinary pass.
+"""
+
+import hashlib
+import os
+import re
+import shlex
+import warnings
+from collections.abc import Generator
+from pathlib import Path
+from typing import cast
+
+import pytest
+from _pytest.runner import runtestprotocol  # Plugins that repeat tests all use it, since pytest has no public one.
+
+from kubette.cluster.errors import ClusterError
+from kubette.library.exploring import output
+from kubette.library.exploring.run import Run
+from kubette.library.exploring.search import NoOperatorError, Search
+from kubette.library.exploring.stage import Stage
+from kubette.testing.cluster import Cluster
+from kubette.testing.clusters import EXPLORER, HAS_VERDICT, Clusters
+from kubette.tools.explore import options, settings
+from kubette.tools.explore.results import Report
+from kubette.tools.explore.trial import Trial
+
+FAILURE_CHARACTERS_MAX = 300
+
+
+class Exploration:
+    """It is a plugin while it runs."""
+
+    def __init__(self, item: pytest.Item, marker: pytest.Mark | None) -> None:
+        self._item = item
+        self._config = item.config
+        self._marker = marker
+        self._given = options.given(lambda name: self._config.getoption(f"kubette_{name}"))
+        self._report = Report(item.nodeid, self._replay_command)
+        self._run: Run | None = None
+        self._stages: dict[Cluster, Stage] = {}
+        self._failed: pytest.TestReport | None = None  # of an undisturbed run
+
+    def explore(self) -> None:
+        """Replace the test's function by the verdict, unless the test is to run as usual."""
+        if cancel_timer := getattr(self._config.hook, "pytest_timeout_cancel_timer", None):
+            cancel_timer(item=self._item)  # The limit of pytest-timeout is meant for a single run.
+        problem = ""
+        try:
+            self._search(self._settings())
+        except ClusterError as error:
+            if self._failed is not None and self._failed.skipped:
+                return
+            if isinstance(error, NoOperatorError) and self._marker is None and "replay" not in self._given:
+                warnings.warn(pytest.PytestWarning(f"{self._item.nodeid} was not explored: {error}"), stacklevel=1)
+                return
+            problem = f"kubette: {error}"
+        self._item.stash[HAS_VERDICT] = True
+        vars(self._item)["runtest"] = lambda: self._conclude(problem)
+
+    def _conclude(self, problem: str) -> None:
+        parts = [problem]
+        if self._failed is not None:
+            parts.append(self._failed.longreprtext)
+            for title, text in self._failed.sections:
+                self._item.add_report_section("call", title, text)
+        if self._report.planned:
+            parts.append(f"{self._report.text()}\nReport: {self._directory() / output.PAGE}")
+            self._item.user_properties.append(("kubette_explore", self._report.summary()))
+        if problem or self._report.findings:
+            pytest.fail("\n\n".join(filter(None, parts)), pytrace=False)
+
+    def _settings(self) -> settings.Settings:
+        if self._marker and self._marker.args:
+            raise ClusterError("the marker kubette_explore takes only keywords")
+        marked = dict(self._marker.kwargs) if self._marker else {}
+        defaults = {"max_findings": self._config.getoption("maxfail") or 0}
+        try:
+            accepted = settings.read(marked).accept + settings.read(self._given).accept
+            return settings.read({**defaults, **marked, **self._given, "accept": accepted})
+        except ValueError as error:
+            raise ClusterError(str(error)) from None
+
+    def _search(self, wanted: settings.Settings) -> None:
+        output.prepare(self._directory())
+        bar = self._bar()
+        self._config.pluginmanager.register(self)
+        self._item.stash[EXPLORER] = self
+        try:
+            Search(self._perform, wanted, self._report, bar).explore()
+        except KeyboardInterrupt:
+            self._stages.clear()  # Their clusters are about to be removed.
+            raise
+        finally:
+            del self._item.stash[EXPLORER]
+            self._config.pluginmanager.unregister(self)
+            if self._report.planned:
+                bar.say(self._report.summary())
+                output.write(self._report, self._directory())
+            for stage in self._stages.values():
+                stage.close()
+
+    def _bar(self) -> output.ProgressBar:
+        terminal = self._config.pluginmanager.get_plugin("terminalreporter")
+        if not isinstance(terminal, pytest.TerminalReporter):
+            return output.ProgressBar(lambda _: None, is_terminal=False)
+        terminal.write(f"\nExploring {self._item.nodeid}\n")
+        return output.ProgressBar(lambda text: terminal.write(text, flush=True), bool(terminal.isatty))
+
+    def _directory(self) -> Path:
+        base = Path(self._config.getoption("kubette_report_dir")).expanduser()
+        digest = hashlib.sha256(self._item.nodeid.encode()).hexdigest()[:6]
+        name = re.sub(r"\W+", "-", self._item.name, flags=re.ASCII)[:100].strip("-")
+        return self._config.invocation_params.dir / base / f"{name}-{digest}"
+
+    def _replay_command(self, trial: Trial) -> str:
+        file = os.path.relpath(self._item.path, self._config.invocation_params.dir)
+        words = ["pytest", f"{file}::{self._item.nodeid.partition('::')[2]}"]
+        if upstream := self._config.getoption("kubette_upstream"):
+            words.append(f"--kubette-upstream={upstream}")
+        return f"{shlex.join(words)} {options.replaying('--kubette-', self._given, str(trial))}"
+
+    def _perform(self, run: Run) -> None:
+        self._run = run
+        # With its parent as the next item, only the test's own fixtures are torn down.
+        runtestprotocol(self._item, log=False, nextitem=cast(pytest.Item, self._item.parent))
+        self._item._report_sections.clear()
+
+    @property
+    def is_trial(self) -> bool:
+        return self._run is not None and self._run.order is not None
+
+    def adopt(self, cluster: Cluster, is_shared: bool) -> None:
+        """Begin the run in the test's cluster. One that outlives the test is rolled back first."""
+        assert self._run is not None, "only a run asks for clusters"
+        if self._run.cluster is cluster:
+            return
+        if self._run.cluster is not None:
+            self._run.error = ClusterError("the test uses more than one cluster")
+            raise self._run.error
+        if not is_shared:
+            self._run.attach(cluster)
+            return
+        if cluster not in self._stages:
+            self._stages[cluster] = Stage(cluster, [each for each in cluster.started if each.process.poll() is None])
+        self._stages[cluster].enter(self._run)
+
+    def _adopt_shared(self) -> None:
+        for plugin in self._config.pluginmanager.get_plugins():
+            if isinstance(plugin, Clusters):
+                plugin.offer_shared()
+
+    @pytest.hookimpl(wrapper=True)
+    def pytest_fixture_setup(self, request: pytest.FixtureRequest) -> Generator[None, object, object]:
+        if request.scope == "function":  # Wider fixtures come first, so they have done their work.
+            self._adopt_shared()
+        return (yield)
+
+    @pytest.hookimpl(tryfirst=True)
+    def pytest_runtest_call(self) -> None:
+        self._adopt_shared()
+
+    @pytest.hookimpl(wrapper=True, tryfirst=True)
+    def pytest_runtest_makereport(
+        self, call: pytest.CallInfo[None]
+    ) -> Generator[None, pytest.TestReport, pytest.TestReport]:
+        assert self._run is not None, "only a run makes reports"
+        is_end = call.when == "call" or (call.when == "setup" and call.excinfo is not None)
+        if is_end:
+            self._run.finish(call.excinfo.exconly().partition("\n")[0][:FAILURE_CHARACTERS_MAX] if call.excinfo else "")
+        report = yield
+        if is_end and call.excinfo and not self.is_trial and not self._run.error:
+            self._failed = report
+        return report

@@ -1,0 +1,81 @@
+"""Pure: the settings of an exploration. The marker, pytest's options and `kubette explore` all end here."""
+
+import dataclasses
+import math
+from collections.abc import Callable, Mapping
+from typing import Any
+
+from kubette.cluster.clock import spans
+from kubette.tools.chaos import names
+from kubette.tools.explore import trial
+from kubette.tools.explore.trial import Trial
+
+
+@dataclasses.dataclass(frozen=True, slots=True)
+class Settings:
+    """Times are in seconds. `options.HELP` describes each field."""
+
+    budget: float = 900.0
+    seed: int = 0
+    accept: tuple[str, ...] = ()
+    replay: tuple[Trial, ...] = ()
+    client: tuple[str, ...] = ()
+    faults: tuple[str, ...] = trial.FAULTS
+    max_findings: int = 0
+    runs: int = 3
+    settle: float = 6.0
+    patience: float = 70.0  # kopf tries a failed handler again after a minute.
+
+
+def read(given: Mapping[str, object]) -> Settings:
+    """Take the values as Python's or as the text of flags. Raises ValueError."""
+    values = {}
+    for name, value in given.items():
+        if name not in _READERS:
+            raise ValueError(f'unknown setting "{name}": there are {", ".join(_READERS)}')
+        try:
+            values[name] = _READERS[name](value)
+        except ValueError as error:
+            raise ValueError(f"invalid {name.replace('_', '-')}: {error}") from None
+    settings = Settings(**values)
+    if settings.replay and not settings.client:
+        settings = dataclasses.replace(settings, client=tuple({each.fault.client for each in settings.replay}))
+    return dataclasses.replace(settings, patience=max(settings.patience, settings.settle))
+
+
+def _seconds(value: object) -> float:
+    seconds = value if isinstance(value, int | float) else spans.parse(str(value))
+    if not 0 < seconds < math.inf:
+        raise ValueError("it must be more than 0")
+    return seconds
+
+
+def _number(value: object, minimum: int = 0) -> int:
+    if not str(value).isdecimal() or int(str(value)) < minimum:
+        raise ValueError(f'"{value}" is not a whole number from {minimum}')
+    return int(str(value))
+
+
+def _texts(value: object) -> tuple[str, ...]:
+    return tuple(map(str, value)) if isinstance(value, list | tuple | set) else (str(value),)
+
+
+def _faults(value: object) -> tuple[str, ...]:
+    faults = tuple(",".join(_texts(value)).split(","))
+    if unknown := [fault for fault in faults if fault not in trial.FAULTS]:
+        raise ValueError(f'"{unknown[0]}" is none of {", ".join(trial.FAULTS)}')
+    return faults
+
+
+_READERS: dict[str, Callable[[object], Any]] = {
+    "budget": _seconds,
+    "seed": _number,
+    "accept": _texts,
+    "replay": lambda value: tuple(map(trial.parse, _texts(value))),
+    "client": lambda value: tuple(map(names.client, _texts(value))),
+    "faults": _faults,
+    "max_findings": _number,
+    "runs": lambda value: _number(value, 2),
+    "settle": _seconds,
+    "patience": _seconds,
+}

@@ -1,0 +1,51 @@
+"""Pure: says in a sentence what a trial does."""
+
+import fnmatch
+
+from kubette.tools.explore.recording import Recording
+from kubette.tools.explore.trial import Trial
+
+_FAILURES = {"lost-response": "was carried out, but its response was lost", "timeout": "timed out"}
+
+
+def tell(trial: Trial, undisturbed: Recording) -> str:
+    def step(number: int) -> str:
+        return f"step {number} ({undisturbed.steps[number - 1]})"
+
+    fault = trial.fault
+    client = fault.client
+    resource = fault.resource or "all resources"
+    moment = f"from {step(trial.at)} on" if trial.at else "from the start"
+    if fault.verb == "stale":
+        when = f"before {step(trial.at)}" if trial.at else "at the end"
+        return f"{client} was restarted {when}, and at first saw {resource} as they were after {step(trial.back_to)}."
+    if trial.through:
+        return f"{client} never saw the state between {step(trial.at)} and {step(trial.through)}."
+    if fault.verb == "hide":
+        return f"{client} missed some events of {resource} {moment}, and had to list them again."
+    if fault.verb == "delay":
+        return f"{client} got its events of {resource} late, {moment}."
+    write, following = _writes(trial, undisturbed)
+    if fault.verb == "fail":
+        return f"The request {write} of {client} {_FAILURES.get(fault.mode, f'failed with {fault.mode}')}."
+    if not fault.acts_afterwards:
+        return f"{client} was killed just before {write}."
+    return f"{client} was killed after {write}{following and f', before {following}'}."
+
+
+def _writes(trial: Trial, undisturbed: Recording) -> tuple[str, str]:
+    """Return the write at which the fault hits, and the one that would have followed."""
+    fault = trial.fault
+    writes = undisturbed.writes(fault.client)
+    matching = [
+        index
+        for index, write in enumerate(writes)
+        if (not fault.verbs or write.verb in fault.verbs)
+        and fault.resource in ("", write.resource)
+        and fnmatch.fnmatchcase(write.name, fault.object or "*")
+    ]
+    if len(matching) < fault.nth:
+        return f"match number {fault.nth}", ""
+    index = matching[fault.nth - 1]
+    ordinal = f" (number {fault.nth} of {len(matching)})" if len(matching) > 1 else ""
+    return f'"{writes[index]}"{ordinal}', "".join(f'"{write}"' for write in writes[index + 1 : index + 2])
