@@ -296,3 +296,18 @@ async def test_a_shorter_grace_period_never_ends_in_the_past(api: Api, monkeypat
         marked = (await api("DELETE", f"{pods}/a", {"gracePeriodSeconds": asked_s})).body["metadata"]
         assert marked["deletionGracePeriodSeconds"] == stored_s
         assert timestamps.parse_time(marked["deletionTimestamp"]) == began + end_s
+
+
+async def test_a_service_port_without_a_number_gets_the_target_port_zero(api: Api) -> None:
+    service = {"apiVersion": "v1", "kind": "Service", "metadata": {"name": "a"}, "spec": {"ports": [{"name": "web"}]}}
+    refused = await api("POST", "/api/v1/namespaces/default/services", service)
+    assert "spec.ports[0].targetPort: Invalid value: 0:" in refused.body["message"]
+    api.app.core.resources.find("", "v1", "services").strategy.default(service)
+    assert service["spec"]["ports"][0]["targetPort"] == 0
+
+
+async def test_a_port_in_the_host_network_without_a_number_gets_the_host_port_zero(api: Api) -> None:
+    """Validation refuses such a pod, but mutating webhooks see its defaults first."""
+    pod = {"spec": {"hostNetwork": True, "containers": [{"name": "c", "image": "i", "ports": [{"name": "web"}]}]}}
+    api.app.core.resources.find("", "v1", "pods").strategy.default(pod)
+    assert pod["spec"]["containers"][0]["ports"][0]["hostPort"] == 0
