@@ -69,7 +69,7 @@ async def test_a_cluster_is_made_in_a_thread_and_used_inside_an_event_loop(monke
         check_a_kind_that_changes(cluster)
         added = cluster.add_machine()
         assert cluster.get("node", added.name)
-        cluster.remove_machine(added.name, force=True)
+        cluster.remove_machine("w1", force=True)
         assert list(cluster.machines) == ["controlplane"]
         cluster.stop()
         with cluster.fork() as copy:

@@ -18,6 +18,7 @@ from kubette.client.transport import Transport
 from kubette.cluster.errors import ClusterError
 from kubette.component_base.http import http_client
 from kubette.stdx import polling
+from kubette.stdx.mappings import get_in
 
 TIMEOUT_S = 60.0
 SILENCE_S = 10.0  # after which another connection is tried: the server behind this one may be paused
@@ -55,7 +56,7 @@ def _resources_of(group: Object) -> Iterator[tuple[str, str, k8s.APIResource]]:
     """Yield the resources of a group in aggregated discovery, which has the preferred version first."""
     for version in group.get("versions") or ():
         for one in version.get("resources") or ():
-            if kind := (one.get("responseKind") or {}).get("kind"):
+            if kind := get_in(one, "responseKind", "kind"):
                 found: k8s.APIResource = {
                     "name": one["resource"],
                     "singularName": one.get("singularResource", ""),

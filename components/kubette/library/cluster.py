@@ -128,23 +128,25 @@ class Cluster:
         report.load(cluster_dir)
         return Cluster(cluster_dir, output)
 
+    # The star lets mypy accept this form both on the class and on a cluster.
     @overload
-    def list(self: Cluster | None = None, *, home: StrPath | None = None) -> builtins.list[Cluster]: ...
+    def list(*self: Cluster, home: StrPath | None = None) -> builtins.list[Cluster]: ...
 
     @overload
-    def list(self, resource: str, *, namespace: str = "default", selector: str = "") -> builtins.list[Object]: ...
+    def list(self, /, resource: str, *, namespace: str = "default", selector: str = "") -> builtins.list[Object]: ...
 
-    def list(self: Cluster | None = None, *args: Any, home: StrPath | None = None, **keywords: Any) -> Any:
+    def list(*args: Any, home: StrPath | None = None, **keywords: Any) -> Any:
         """Return the objects of a resource as dicts. `namespace=""` means all, and `selector` is a label selector.
 
         Without a resource, as in `Cluster.list()`, return all clusters, running or stopped, sorted by name.
         """
-        if args or keywords or not isinstance(self, Cluster | None):
+        cluster = args[0] if args else None
+        if args[1:] or keywords or not isinstance(cluster, Cluster | None):
             from kubette.library import objects
 
-            if not isinstance(self, Cluster) or home is not None:
+            if not isinstance(cluster, Cluster) or home is not None:
                 raise TypeError('expected Cluster.list(home=...) for clusters, or cluster.list("pods") for objects')
-            return objects.listed(self._api, *args, **keywords)
+            return objects.listed(cluster._api, *args[1:], **keywords)
         causes.check_readable(_home(home))
         return [Cluster(cluster_dir) for cluster_dir in layout.clusters(_home(home))]
 
@@ -360,10 +362,10 @@ class Cluster:
 
     @property
     def machines(self) -> Mapping[str, Machine]:
-        """The machines by name: `controlplane`, `controlplane02`, `node01`, `node02` and so on."""
-        from kubette.library.machine import Machine
+        """The machines by name: `controlplane`, `controlplane02`, `node01` and so on. `cp1` and `w1` work too."""
+        from kubette.library.machine import Machines
 
-        return {machine.name: Machine(self.cluster_dir, machine) for machine in self.cluster_dir.load().machines}
+        return Machines(self.cluster_dir)
 
     def add_machine(self, config: MachineConfig | None = None) -> Machine:
         """Add a machine to the running cluster, and return it when its node is Ready. The default is a plain worker."""
@@ -383,6 +385,7 @@ class Cluster:
         __tracebackhide__ = True
         from kubette.library import jobs, worker
 
+        name = self.cluster_dir.load().full_name(name)
         job = functools.partial(jobs.remove_machine, self.cluster_dir, name, timeout_s, force)
         worker.call(job, self._home, self._output)
 

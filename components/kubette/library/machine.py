@@ -3,6 +3,7 @@
 import functools
 import shlex
 import subprocess
+from collections.abc import Iterator, Mapping
 from pathlib import Path
 
 from kubette.cluster import status
@@ -114,3 +115,23 @@ class Machine:
     def _switch(self, verb: str, timeout_s: float = power.STOP_TIMEOUT_S, force: bool = False) -> None:
         job = functools.partial(jobs.switch, self._cluster_dir, verb, self.name, timeout_s, force)
         worker.call(job, self._cluster_dir.root.parent)
+
+
+class Machines(Mapping[str, Machine]):
+    """A cluster's machines by their full names. A lookup also accepts a short name, such as `cp1`."""
+
+    def __init__(self, cluster_dir: layout.Layout) -> None:
+        self._cluster = cluster_dir.load()
+        self._by_name = {machine.name: Machine(cluster_dir, machine) for machine in self._cluster.machines}
+
+    def __getitem__(self, name: str) -> Machine:
+        return self._by_name[self._cluster.full_name(name) if isinstance(name, str) else name]
+
+    def __iter__(self) -> Iterator[str]:
+        return iter(self._by_name)
+
+    def __len__(self) -> int:
+        return len(self._by_name)
+
+    def __repr__(self) -> str:
+        return repr(self._by_name)

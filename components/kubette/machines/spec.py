@@ -251,6 +251,22 @@ class Cluster:
             return self.context_name
         return self.name if self.name == "kubette" else f"kubette-{self.name}"
 
+    def full_name(self, word: str) -> str:
+        """Expand `cp2` to the second control plane, and `w1` or `node1` to the first worker. Other words stay.
+
+        The name of a removed machine must not come to mean its neighbour. So `node01` is never a short name, and
+        neither is `w1` in a cluster that has a machine named `w2`.
+        """
+        short = re.fullmatch(r"(cp|w)[0-9]{1,4}|(controlplane|node)[0-9]", word)
+        if short is None:
+            return word
+        prefix = short[1] or short[2]
+        if any(m.name.startswith(prefix) and short.re.fullmatch(m.name) for m in self.machines):
+            return word
+        among = self.control_planes if prefix in ("cp", "controlplane") else self.workers
+        number = int(word.removeprefix(prefix))
+        return among[number - 1].name if 1 <= number <= len(among) else word
+
     def machine(self, name: str) -> Machine:
         """Return the machine of this name. Raises SpecError if there is none."""
         for machine in self.machines:

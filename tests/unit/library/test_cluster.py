@@ -1,5 +1,6 @@
 """What `kubette.Cluster` does without a running cluster: its environment, its errors, and temporary images."""
 
+import dataclasses
 import os
 import pickle
 import subprocess
@@ -107,6 +108,25 @@ def test_no_mistaken_call_of_delete_or_list_is_taken_for_the_cluster(tmp_path):
         kubette.Cluster.list("pods")
     assert [each.name for each in cluster.list()] == ["a"]
     assert cluster.list(home=tmp_path / "other") == kubette.Cluster.list(home=tmp_path / "other") == []
+
+
+def test_a_short_name_finds_a_machine_but_the_name_of_a_removed_one_does_not():
+    cluster = stopped("a")
+    planned = config.plan(kubette.ClusterConfig(name="a", workers=2))
+    cluster.cluster_dir.save(dataclasses.replace(planned, machines=planned.machines[::2]))
+    machines = cluster.machines
+    assert list(machines) == [machines["cp1"].name, machines.get("w1").name] == ["controlplane", "node02"]
+    assert [name for name in ("node1", "node01", "w0", "w2", None) if name in machines] == ["node1"]
+
+
+def test_the_clock_takes_durations_and_short_names():
+    clock = stopped("a").clock
+    clock.step("5m")
+    clock.step("+1d")
+    clock.skew("cp1", "-24h")
+    assert clock.offset("cp1") == clock.offset("controlplane") == pytest.approx(300)
+    with pytest.raises(kubette.ClusterError, match='invalid duration "soon"'):
+        clock.step("soon")
 
 
 def test_errors_cross_the_boundary_of_the_worker_whole(tmp_path):

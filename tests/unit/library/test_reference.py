@@ -21,7 +21,7 @@ def prose(owner: ast.ClassDef | ast.FunctionDef) -> str:
 
 
 def signature(method: ast.FunctionDef) -> str:
-    parameters = re.sub(r"^(self|cls)\b[^,]*(, )?", "", ast.unparse(method.args))
+    parameters = re.sub(r"^(self|cls)\b(, /)?(, )?", "", ast.unparse(method.args)).replace("*self: Cluster", "*")
     returns = ast.unparse(method.returns).strip("'")
     if any("property" in ast.unparse(decorator) for decorator in method.decorator_list):
         text = f"{method.name}: {returns}"

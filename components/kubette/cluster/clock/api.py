@@ -4,7 +4,7 @@ import contextlib
 import math
 from collections.abc import Iterator
 
-from kubette.cluster.clock import rotations
+from kubette.cluster.clock import rotations, spans
 from kubette.cluster.clock.spans import YEAR_S
 from kubette.cluster.errors import CommandError
 from kubette.cluster.upstream import clock_refusal
@@ -23,6 +23,7 @@ class Clock:
     """The clock of one cluster. Use `Cluster.clock`, or `Clock("NAME")` with the cluster's name.
 
     It works whether the cluster is running or not, and only moves forward. An invalid value raises `ClusterError`.
+    A duration is a number of seconds or a string such as `"5m"` or `"7d"`. A machine may be named `cp1` or `w1`.
     """
 
     def __init__(self, cluster_dir: layout.Layout | str = DEFAULT_NAME) -> None:
@@ -44,11 +45,12 @@ class Clock:
     def setting(self, machine: str = "") -> Setting:
         """Return the current lead, speed, skew and drift of the cluster, or of one machine."""
         if machine:
-            self._check(machine)
+            machine = self._full_name(machine)
         return clocks.read(self._cluster_dir, machine).at(SYSTEM_CLOCK.host_wall())
 
-    def check_step(self, seconds: float) -> None:
-        """Raise `ClusterError` if `step` would refuse this many seconds."""
+    def check_step(self, seconds: float | str) -> None:
+        """Raise `ClusterError` if `step` would refuse this duration."""
+        seconds = _seconds(seconds)
         clock_refusal.check(self._cluster_dir.load(), "step the clock")
         if not seconds > 0:
             raise CommandError("cannot step the clock: a cluster's time only goes forward")
@@ -57,12 +59,13 @@ class Clock:
                 f"cannot step the clock: it may be at most {LEAD_S_MAX / YEAR_S:.0f} years ahead of the host's"
             )
 
-    def step(self, seconds: float) -> list[str]:
-        """Advance the clock by this many seconds at once.
+    def step(self, seconds: float | str) -> list[str]:
+        """Advance the clock by this duration at once.
 
         A long step pauses wherever kubelets need to renew their certificates. The result lists the machines whose
         kubelet failed to do so.
         """
+        seconds = _seconds(seconds)
         self.check_step(seconds)
         failed: list[str] = []
         while due := rotations.next_due(self._cluster_dir, self.now() + seconds, self.now(), but=failed):
@@ -82,12 +85,13 @@ class Clock:
         with self._changing():
             clocks.set_speed(self._cluster_dir, speed)
 
-    def skew(self, machine: str, seconds: float = 0.0, drift: float = 0.0) -> None:
+    def skew(self, machine: str, seconds: float | str = 0.0, drift: float = 0.0) -> None:
         """Make one machine's time of day wrong by `seconds`, and by `drift` more each second.
 
         With neither, its time is right again. As on a real machine, measured durations are not affected.
         """
-        self._check(machine)
+        machine = self._full_name(machine)
+        seconds = _seconds(seconds)
         if seconds or drift:
             clock_refusal.check(self._cluster_dir.load(), f"skew the clock of {machine}")
         if not abs(seconds) <= SKEW_S_MAX:
@@ -106,9 +110,14 @@ class Clock:
             setting = self.setting()
             clocks.set_cluster(self._cluster_dir, setting._replace(lead_s=setting.lead_s + seconds))
 
-    def _check(self, machine: str) -> None:
-        if machine not in self.machines:
+    def _full_name(self, machine: str) -> str:
+        if machine in self.machines:
+            return machine
+        cluster = self._cluster_dir.load()  # The machine may have been added since.
+        name = cluster.full_name(machine)
+        if all(each.name != name for each in cluster.machines):
             raise CommandError(f'machine "{machine}" not found')
+        return name
 
     @contextlib.contextmanager
     def _changing(self) -> Iterator[None]:
@@ -117,6 +126,13 @@ class Clock:
                 yield
         except OSError as error:
             raise CommandError(f"cannot set the clock: {error}") from error
+
+
+def _seconds(duration: float | str) -> float:
+    try:
+        return spans.parse(duration) if isinstance(duration, str) else duration
+    except ValueError as error:
+        raise CommandError(str(error)) from None
 
 
 ClusterClock = Clock  # the former name
