@@ -15,7 +15,7 @@ from pathlib import Path
 import psutil
 import pytest
 
-from harness import judges, log_check, oci_images
+from harness import gadgets, judges, log_check, oci_images
 from harness.documentation import ROOT, blocks
 from harness.eventually import eventually
 
@@ -30,12 +30,32 @@ def test_it(kubette_cluster, chaos):
     pathlib.Path("ready").write_text(cluster.name)
     signal.pause()
 """
+OPERATOR = """
+import os, ssl, urllib.request
+
+if "KUBECONFIG" in os.environ:
+    import kubernetes
+    api = kubernetes.client.CustomObjectsApi(kubernetes.config.new_client_from_config())
+    api.patch_namespaced_custom_object("example.com", "v1", "default", "gadgets", "one", {"status": {"phase": "Stuck"}})
+else:
+    account = "/var/run/secrets/kubernetes.io/serviceaccount/"
+    url = f"https://{os.environ['KUBERNETES_SERVICE_HOST']}/apis/example.com/v1/namespaces/default/gadgets/one"
+    request = urllib.request.Request(url, headers={"Authorization": "Bearer " + open(account + "token").read()})
+    urllib.request.urlopen(request, context=ssl.create_default_context(cafile=account + "ca.crt"))
+"""
 FAILS = """
+import pathlib, sys
+
 def test_fails(kubette_cluster, kubectl, chaos):
     cluster = kubette_cluster(scope="session")
     cluster.start("sh", "-c", "echo on the $0; exit 3", "host").process.wait()
+    gadget = {"apiVersion": "example.com/v1", "kind": "Gadget", "metadata": {"name": "one"}, "spec": {"size": 3}}
+    cluster.apply("gadgets.yaml", gadget)
+    cluster.spawn(sys.executable, "gadget_operator.py").process.wait()
+    code = pathlib.Path("gadget_operator.py").read_text()
+    command = ["sh", "-c", 'kubette-python -c "$1"; echo last $0', "words", code]
     with cluster.watch("pods", "talker") as events:
-        kubectl("run", "talker", "--image=busybox", "--restart=Never", "--", "sh", "-c", "echo last $0", "words")
+        kubectl("run", "talker", "--image=busybox", "--restart=Never", "--", *command)
         events.until(lambda event: event.status.get("phase") == "Succeeded")
     with cluster.watch("events", namespace="default") as events:  # after a boot they may wait ten seconds behind one \
 that found no server
@@ -151,6 +171,8 @@ def test_the_manuals_tests_pass_and_one_that_fails_tells_of_its_cluster(tmp_path
     for number, text in enumerate(text for language, text in blocks("docs/operators.md") if language == "python"):
         (tmp_path / f"test_manual_{number}.py").write_text(text)
     (tmp_path / "test_report.py").write_text(FAILS)
+    (tmp_path / "gadgets.yaml").write_text(gadgets.definition())
+    (tmp_path / "gadget_operator.py").write_text(OPERATOR)
     printed = run_pytest(tmp_path, home, "--numprocesses=2", "--dist=loadfile")
     assert "1 failed, 4 passed" in printed, printed
     for told in (
@@ -158,12 +180,19 @@ def test_the_manuals_tests_pass_and_one_that_fails_tells_of_its_cluster(tmp_path
         "pod/talker",  # among the events
         "hit: kubette chaos pause kube-scheduler",
         "last words",
+        "spec:\n  size: 3",
+        "status:\n  phase: Stuck",
+        "200 patch gadgets default/one",
+        "as system:serviceaccount:default:default",
+        "403 get gadgets default/one",
         "on the host\n(exit code 3)",
         "kube-apiserver: ",
         "a fault in kubette, and not in your test",
         "gateway on the host logged a warning of Python: Task exception was never retrieved",
     ):
         assert told in printed, printed
+    assert printed.count("last requests of") == 2, printed
+    assert "managedFields" not in printed
 
 
 @pytest.mark.needs("helm")

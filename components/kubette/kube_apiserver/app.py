@@ -23,7 +23,15 @@ from kubette.component_base.monitoring import metrics, process_metrics
 from kubette.component_base.run import StartupError
 from kubette.etcd_client import Client, EtcdError
 from kubette.kernel import openssl_library
-from kubette.kube_apiserver import admission_plugins, compactor, config, identity, request_metrics, serving_cert
+from kubette.kube_apiserver import (
+    admission_plugins,
+    compactor,
+    config,
+    identity,
+    recent_requests,
+    request_metrics,
+    serving_cert,
+)
 from kubette.kube_apiserver.allocators.addresses import Addresses
 from kubette.kube_apiserver.allocators.node_ports import NodePorts
 from kubette.kube_apiserver.allocators.ranges import ServiceRanges
@@ -121,7 +129,12 @@ class App:
         self.custom_resources = controller.Controller(self.core, custom) if custom else None
         self.post_start = PostStart(self.core, self.client, cfg)
         self._stopping = False
-        pages = {"/.well-known/openid-configuration": self._openid, "/openid/v1/jwks": self._jwks}
+        recent = recent_requests.RecentRequests()
+        pages = {
+            "/.well-known/openid-configuration": self._openid,
+            "/openid/v1/jwks": self._jwks,
+            recent_requests.PATH: recent.page,
+        }
         backends = Backends(resolver, options.proxy_client_cert_file, options.proxy_client_key_file)
         self.aggregator = Aggregator(self.core, backends)
         proxy = Proxy(
@@ -130,7 +143,9 @@ class App:
         others = NonResources(self.core, self._health(custom), pages, proxy)
         seats = options.max_requests_inflight + options.max_mutating_requests_inflight
         self.gate = Gate(seats, registry) if options.enable_priority_and_fairness and seats else None
-        self.server = Server(self.core, self.identity.authenticator, subresources.build(), others, custom, self.gate)
+        self.server = Server(
+            self.core, self.identity.authenticator, subresources.build(), others, custom, self.gate, recent
+        )
 
     def _catalogue(self) -> Catalogue:
         cfg = self.config

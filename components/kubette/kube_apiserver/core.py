@@ -28,6 +28,7 @@ from kubette.kube_apiserver.identity import Identity
 from kubette.kube_apiserver.kinds.strategy import Context
 from kubette.kube_apiserver.lister import Lister
 from kubette.kube_apiserver.proxying.node_proxy import Dialer
+from kubette.kube_apiserver.recent_requests import Entry
 from kubette.kube_apiserver.request_info import RequestInfo
 from kubette.kube_apiserver.storage.feed import Feed
 from kubette.stdx.clock import Clock
@@ -104,6 +105,7 @@ class Call:
     form: Form = PLAIN
     warnings: list[str] = field(default_factory=list)
     trail: Trail = UNRECORDED
+    recorded: Entry | None = None
     spelling: str = ""  # of the field that is kept verbatim (`verbs/verbatim.py`)
     reservation: Reservation | None = None  # of the write of a Service (`verbs/allocating.py`)
 

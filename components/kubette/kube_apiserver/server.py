@@ -32,6 +32,7 @@ from kubette.kube_apiserver.filters.in_flight import RETRY_AFTER_S, InFlight
 from kubette.kube_apiserver.filters.long_running import LongRunning
 from kubette.kube_apiserver.flow_control.gate import Class, Gate
 from kubette.kube_apiserver.non_resources import NonResources
+from kubette.kube_apiserver.recent_requests import Entry, RecentRequests
 from kubette.kube_apiserver.request_info import RequestInfo
 from kubette.kube_apiserver.request_metrics import RequestMetrics
 from kubette.kube_apiserver.storage import store
@@ -72,6 +73,7 @@ class _Progress:
     classified: Mapping[str, str] | None = None  # the headers that name its FlowSchema and priority level
     queued_s: float = 0.0
     is_refused: bool = False
+    recorded: Entry | None = None
 
     def refuse(self, retry_after_s: int) -> Answer:
         self.is_refused = True
@@ -89,7 +91,9 @@ class Server:
         others: NonResources,
         custom: Serving | None,
         gate: Gate | None,
+        recent: RecentRequests,
     ) -> None:
+        self._recent = recent
         self._custom = custom
         self._gate = gate
         self._core = core
@@ -145,6 +149,8 @@ class Server:
             )
             audit.of(request).panicked(error)
         code = result.status
+        if progress.recorded is not None:
+            progress.recorded.code = code
         trail = audit.of(request)
         if isinstance(result, Answer):
             trail.answered(result)
@@ -187,6 +193,7 @@ class Server:
         if authentication.is_impersonating(request):
             attrs = attributes(request, info, await authentication.impersonate(core.authorizer, request, user))
             trail.impersonated(attrs.user)
+        progress.recorded = self._recent.begin(attrs, request.headers.get("User-Agent", ""))
         if long_running:
             self._long_running.enter(user.name)  # not whom it impersonates: it could be any number of those
             try:
@@ -284,7 +291,17 @@ class Server:
             request.headers.get("Accept", ""), transforms, resource.kind.is_custom, has_table(info, resource)
         )
         call = Call(
-            core, request, info, user, resource, progress.audit_id, request.query, form, progress.warnings, trail
+            core,
+            request,
+            info,
+            user,
+            resource,
+            progress.audit_id,
+            request.query,
+            form,
+            progress.warnings,
+            trail,
+            progress.recorded,
         )
         return await handler(call)
 

@@ -13,6 +13,7 @@ from kubette.cluster import diagnosis
 from kubette.cluster import fault_journal as faults
 from kubette.cluster.access import journal
 from kubette.cluster.access.machine_commands import tail
+from kubette.testing import operator_report
 from kubette.testing.cluster import Cluster
 from kubette.tools.log_check import reader
 
@@ -29,9 +30,12 @@ _LOOKS = (
 )
 
 
-def sections(cluster: Cluster) -> list[tuple[str, str]]:
+def sections(cluster: Cluster, test_started_at: float = 0.0) -> list[tuple[str, str]]:
     """Titles and texts; what most likely explains the failure comes last, next to the summary."""
-    found = [*_system_logs(cluster), *_looks(cluster), ("faults", _faults(cluster)), *_own_logs(cluster)]
+    found = [*_system_logs(cluster), *_looks(cluster), *operator_report.custom_resources(cluster)]
+    found.append(("faults", _faults(cluster)))
+    found += operator_report.last_requests(cluster, max(test_started_at, cluster.handed_out_at))
+    found += _own_logs(cluster)
     found.append(("a fault in kubette, and not in your test", _own_faults(cluster)))
     return [(f"kubette {cluster.name}: {title}", "\n".join(lines)) for title, lines in found if lines]
 
