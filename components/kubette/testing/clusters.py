@@ -36,6 +36,7 @@ _NODES: dict[str, type[Node]] = {
 
 class Position(Protocol):
     item: pytest.Item
+    started_at: float
 
 
 class Explorer(Protocol):
@@ -310,7 +311,7 @@ class Clusters:
         is_explained = HAS_VERDICT in item.stash or (self._explorer and self._explorer.is_trial)
         if made.failed and not is_explained:
             for cluster in dict.fromkeys(self._of_test(getattr(item, "fixturenames", ()))):
-                made.sections += report.sections(cluster)
+                made.sections += report.sections(cluster, self._position.started_at)
         return made
 
 

@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterator
+from collections.abc import Generator, Iterator
 from typing import TYPE_CHECKING, Any, cast
 
 import pytest
@@ -19,10 +19,17 @@ class _Position:
     """Which test runs: a fixture of the session is not told."""
 
     item: pytest.Item
+    started_at: float
 
     @pytest.hookimpl(tryfirst=True)
     def pytest_runtest_protocol(self, item: pytest.Item) -> None:
         self.item = item
+
+    @pytest.hookimpl(wrapper=True, tryfirst=True)
+    def pytest_runtest_makereport(self, call: pytest.CallInfo[None]) -> Generator[None, object, object]:
+        if call.when == "setup":
+            self.started_at = call.start
+        return (yield)
 
 
 def pytest_addoption(parser: pytest.Parser) -> None:

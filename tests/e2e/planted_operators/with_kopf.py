@@ -2,11 +2,12 @@
 
 import sys
 
+import databases
+
 # kopf imports whichever of these is installed, which would double the time of each start.
 sys.modules.update(dict.fromkeys(["kubernetes", "kubernetes_asyncio"]))
 
-import databases
-import kopf
+import kopf  # noqa: E402
 
 
 @kopf.on.startup()

@@ -62,13 +62,8 @@ def component_behind(full_name: str) -> str:
 
 def maybe_machine(cluster: spec.Cluster, word: str) -> str:
     """Resolve a machine's name, or return "". `cp2` is the second control plane, `node1` or `w1` the first worker."""
-    if any(each.name == word for each in cluster.machines):
-        return word
-    if short := re.fullmatch(r"(cp|controlplane|w|node)([0-9]{1,4})", word):
-        among = cluster.control_planes if short[1] in ("cp", "controlplane") else cluster.workers
-        if 1 <= int(short[2]) <= len(among):
-            return among[int(short[2]) - 1].name
-    return ""
+    name = cluster.full_name(word)
+    return name if any(each.name == name for each in cluster.machines) else ""
 
 
 def machines(cluster: spec.Cluster, words: Iterable[str]) -> tuple[str, ...]:
