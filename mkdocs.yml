@@ -22,6 +22,7 @@ nav:
   - docs/helm.md
 - Test your software:
   - docs/operators.md
+  - docs/explore.md
   - docs/python.md
   - docs/ci.md
   - docs/chaos.md

@@ -1,6 +1,6 @@
 """The work of both operators. A Database has two Secrets, an optional backup, and an entry in another namespace.
 
-The variable BUG plants one bug: `crash`, `stale` or `missed`. With any other value, the operators are correct.
+The variable BUGS plants any of the bugs `crash`, `stale` and `missed`. Without it, the operators are correct.
 """
 
 import base64
@@ -15,7 +15,7 @@ from pathlib import Path
 
 import yaml
 
-BUG = os.environ.get("BUG")
+BUGS = os.environ.get("BUGS", "").split(",")
 DATABASES = "/apis/shop.example/v1/namespaces/default/databases"
 SECRETS = "/api/v1/namespaces/default/secrets"
 BACKUPS = "/api/v1/namespaces/default/configmaps"
@@ -51,7 +51,7 @@ def call(method, path, body=None):
 
 def reconcile(name):
     # A cache is cheaper to ask, but its answer may be older than what this operator did before its restart.
-    database = call("GET", f"{DATABASES}/{name}{'?resourceVersion=0' if BUG == 'stale' else ''}")
+    database = call("GET", f"{DATABASES}/{name}{'?resourceVersion=0' if 'stale' in BUGS else ''}")
     if database is None or "deletionTimestamp" in database["metadata"]:
         return
     owner = {"apiVersion": "shop.example/v1", "kind": "Database", "name": name, "uid": database["metadata"]["uid"]}
@@ -59,7 +59,7 @@ def reconcile(name):
     def owned(part):
         return {"metadata": {"name": f"{name}-{part}", "ownerReferences": [owner]}}
 
-    if BUG != "crash" or not call("GET", f"{SECRETS}/{name}-admin"):  # The first Secret is no proof of the second.
+    if "crash" not in BUGS or not call("GET", f"{SECRETS}/{name}-admin"):  # The first Secret is no proof of the second.
         for part in ("admin", "replication"):
             call("POST", SECRETS, {**owned(part), "stringData": {"password": secrets.token_hex()}})
     if database["spec"]["backup"]:

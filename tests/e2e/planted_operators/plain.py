@@ -10,7 +10,7 @@ def follow(query):
     listed = databases.call("GET", databases.DATABASES + query)
     for database in listed["items"]:
         databases.reconcile(database["metadata"]["name"])
-    if databases.BUG != "missed":  # No event tells of a deletion that happened while nobody watched.
+    if "missed" not in databases.BUGS:  # No event tells of a deletion that happened while nobody watched.
         for entry in databases.call("GET", f"{databases.ENTRIES}?labelSelector=entry")["items"]:
             databases.remove_entry(entry["metadata"]["name"])
     version = listed["metadata"]["resourceVersion"]

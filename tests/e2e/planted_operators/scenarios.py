@@ -1,4 +1,4 @@
-"""Ordinary tests of the operators, which all pass in spite of the bugs. OPERATOR and BUG choose the operator."""
+"""Ordinary tests of the operators, which all pass in spite of the bugs. OPERATOR and BUGS choose the operator."""
 
 import os
 import sys

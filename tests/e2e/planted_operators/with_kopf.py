@@ -23,7 +23,7 @@ def reconcile(name, **_):
     databases.reconcile(name)
 
 
-if databases.BUG == "missed":
+if "missed" in databases.BUGS:
 
     @kopf.on.event("databases")
     def clean_up(type, name, **_):

@@ -48,7 +48,7 @@ class Order:
 def wait_for_rest(observer: Observer, settings: Settings) -> None:
     """Wait until nothing changes, or until it is clear that something always will."""
     observer.stir()
-    settle_s = settings.settle
+    settle_s = settings.settle_after([observer.recording])
     observer.until(
         lambda: observer.quiet_s() >= settle_s or observer.unchanged_s() >= 2 * settle_s, settings.patience + settle_s
     )

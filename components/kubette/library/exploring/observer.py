@@ -57,6 +57,8 @@ class Observer:
                 self._active_at = run.ended_at
             if not change.is_trivial:
                 self._changed_at = run.ended_at
+        if any(due_at > run.ended_at for due_at in run.due_at.values()):
+            self.stir()
         for request in run.requests[requests:]:
             self._notice(request)
 

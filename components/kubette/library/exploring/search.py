@@ -2,7 +2,7 @@
 
 import dataclasses
 import random
-from collections.abc import Callable
+from collections.abc import Callable, Sequence
 
 from kubette.cluster.errors import CommandError
 from kubette.library.exploring.director import Order
@@ -76,9 +76,10 @@ class Search:
         planned = planning.plan(self._reference, random.Random(settings.seed))
         return list(settings.replay) or [trial for trial in planned if trial.words[0] in settings.faults]
 
-    def _run(self, activity: str, order: Order | None) -> Run:
+    def _run(self, activity: str, order: Order | None, slow: Sequence[Recording] = ()) -> Run:
         self._bar.show(self._report, self._elapsed_s(), activity)
-        with Run(self._settings, order) as run:
+        settings = dataclasses.replace(self._settings, settle=self._settings.settle_after([*self._undisturbed, *slow]))
+        with Run(settings, order) as run:
             self._perform(run)
         if run.error:
             raise CommandError(f"cannot explore: {run.error}")
@@ -86,8 +87,8 @@ class Search:
             raise CommandError(f"the scenario fails without any fault: {run.scenario.failure}")
         return run
 
-    def _learn(self, activity: str) -> None:
-        self._undisturbed.append(self._run(activity, None).recording)
+    def _learn(self, activity: str, slow: Sequence[Recording] = ()) -> None:
+        self._undisturbed.append(self._run(activity, None, slow).recording)
         self._report.reference = Reference(list(self._undisturbed), self._settings.settle)
 
     def _try(self, trial: Trial) -> Result:
@@ -117,7 +118,8 @@ class Search:
             control = self._run("checking without the fault", dataclasses.replace(order, has_fault=False))
             differences = [each for each in differences if each.place not in _places(control.differences)]
         elif is_new:
-            self._learn("checking without the fault")
+            # The trial was watched for longer, and may have seen a slow timer that every run has.
+            self._learn("checking without the fault", [run.recording])
             noise = _places(order.reference.differences(run.recording)) - _places(
                 self._reference.differences(run.recording)
             )

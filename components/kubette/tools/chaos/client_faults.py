@@ -43,6 +43,10 @@ class ClientFault(Fault):
         entry = self.site.program_entries().get(asked.client)
         if entry is not None and not entry.is_proxied:
             raise names.ChaosError(f"{asked.client} talks to the API directly; start it with spawn(..., name=NAME)")
+        if asked.client in names.ELECTED and self.site.cluster.style != "kubeadm":
+            raise names.ChaosError(
+                f"{asked.client} reaches the API over loopback in this style, where no proxy fits in"
+            )
         exact = f"/api/v1/namespaces?limit=1&resourceVersionMatch=Exact&resourceVersion={asked.revision}"
         if asked.verb == "stale" and not questions.read_object(self.site, exact):
             raise names.ChaosError(f"the API cannot show revision {asked.revision}: it is compacted or in the future")
@@ -69,6 +73,9 @@ class ClientFault(Fault):
     def _note(self, proof: str) -> None:
         self.proof = proof
         self._on_hit()
+
+    def has_stopped(self) -> bool:
+        return self._stop is not None
 
     def stop_sender(self, call: Call, moment: str) -> None:
         # Of the replicas that share a service account, only the one that has sent the request is stopped.

@@ -79,7 +79,10 @@ class _Planner:
             rank = 1 if (later[0].verb, later[0].resource) == (write.verb, write.resource) else 2
         else:
             rank = 3 if later[0].object != write.object else 4
-        return rank + 2 * is_undone
+        # If the operator asks for the next object again anyway, it would probably notice that the object is missing.
+        requests = (each for each in self._run.requests if each.at > later[0].at and each.object == later[0].object)
+        is_revisited = any(each.client == self._client and not each.has_written for each in requests)
+        return rank + 2 * is_undone + is_revisited
 
     def stale(self) -> Ranked:
         # A scenario that ends by deleting everything would also remove the damage, so the fault comes before that.

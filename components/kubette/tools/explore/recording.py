@@ -3,6 +3,7 @@
 A *step* is a write of the scenario itself. Steps are numbered from 1, and whatever follows one belongs to it.
 """
 
+import bisect
 from collections.abc import Mapping, Sequence
 from dataclasses import dataclass, field
 from typing import Any, NamedTuple
@@ -81,6 +82,7 @@ class Recording:
     changes: list[Change] = field(default_factory=list)
     events: list[Event] = field(default_factory=list)
     objects: dict[str, Summary] = field(default_factory=dict)
+    due_at: dict[str, float] = field(default_factory=dict)  # when each pending pod will have changed by itself
     is_paused: bool = False
     began_at: float = 0.0
     ended_at: float = 0.0
@@ -106,6 +108,9 @@ class Recording:
         new = None if content is None else state.summarize(key, content)
         if new is not None:
             self.objects[key] = new
+        self.due_at.pop(key, None)
+        if revision and content and (pending_s := state.pending_s(content)):
+            self.due_at[key] = at + pending_s
         latest = new or old
         if not revision or latest is None or (latest.is_ignored and (old or latest).is_ignored):
             return
@@ -125,6 +130,15 @@ class Recording:
         return [
             each for each in self.requests if each.has_written and not each.is_routine and client in ("", each.client)
         ]
+
+    def slowest_reaction_s(self) -> float:
+        """Return the longest time for which nothing had changed when a client wrote, as after a timer or a timeout."""
+        revisions = [change.revision for change in self.changes]
+        slowest_s = 0.0
+        for write in self.writes()[1:]:  # The first one has also waited for the operator's start.
+            if earlier := bisect.bisect_right(revisions, write.since):
+                slowest_s = max(slowest_s, write.at - self.changes[earlier - 1].at)
+        return slowest_s
 
     def step_of(self, revision: int) -> int:
         return sum(step.since < revision for step in self.steps)

@@ -2,13 +2,16 @@
 
 import dataclasses
 import math
-from collections.abc import Callable, Mapping
+from collections.abc import Callable, Iterable, Mapping
 from typing import Any
 
 from kubette.cluster.clock import spans
 from kubette.tools.chaos import names
 from kubette.tools.explore import trial
+from kubette.tools.explore.recording import Recording
 from kubette.tools.explore.trial import Trial
+
+_MARGIN = 1.2
 
 
 @dataclasses.dataclass(frozen=True, slots=True)
@@ -25,6 +28,11 @@ class Settings:
     runs: int = 3
     settle: float = 6.0
     patience: float = 70.0  # kopf tries a failed handler again after a minute.
+
+    def settle_after(self, runs: Iterable[Recording]) -> float:
+        """Return `settle`, or more if the operator has shown in these runs that it may pause for longer."""
+        slowest_s = max((run.slowest_reaction_s() for run in runs), default=0.0)
+        return max(self.settle, min(slowest_s * _MARGIN, self.patience))
 
 
 def read(given: Mapping[str, object]) -> Settings:

@@ -28,6 +28,7 @@ _ARBITRARY = (
     (re.compile(r"[0-9a-f]{8}(-[0-9a-f]{4}){3}-[0-9a-f]{12}"), "<uid>"),
     (re.compile(r"kube-api-access-\w{5}"), "kube-api-access"),
 )
+PENDING_S_MAX = 60
 CONDITIONS = ".conditions."
 
 
@@ -60,6 +61,19 @@ def summarize(key: str, obj: Object) -> Summary:
     }
     owners = tuple(owner["uid"] for owner in meta.owner_references(obj))
     return Summary(_label(obj), meta.uid(obj), owners, fields, is_replaceable, _is_ignored(obj, is_replaceable))
+
+
+def pending_s(obj: Object) -> float:
+    """Return how long a pod may stay silent before it turns ready or is gone. The cluster is not at rest meanwhile."""
+    if obj.get("kind") != "Pod" or not get_in(obj, "spec", "nodeName"):
+        return 0.0
+    if meta.is_being_deleted(obj):
+        return float(min(obj["metadata"].get("deletionGracePeriodSeconds", 0), PENDING_S_MAX))
+    if get_in(obj, "status", "phase") != "Running" or meta.is_condition_true(obj, "Ready"):
+        return 0.0
+    probes = [each.get(kind) or {} for each in obj["spec"]["containers"] for kind in ("startupProbe", "readinessProbe")]
+    longest_s = max(probe.get("initialDelaySeconds", 0) + probe.get("periodSeconds", 0) for probe in probes)
+    return float(min(longest_s, PENDING_S_MAX))
 
 
 def _label(obj: Object) -> str:

@@ -26,7 +26,10 @@ def decoded(body: bytes) -> Object:
         found = protobuf.Decoder.load().decode(body) if body.startswith(protobuf.MAGIC) else json.loads(body)
     except (ValueError, RecursionError):
         return {}
-    return found if isinstance(found, dict) and isinstance(found.get("metadata", {}), dict) else {}
+    if not isinstance(found, dict) or not isinstance(found.get("metadata"), dict | None):
+        return {}
+    maps = (get_in(found, "metadata", "annotations"), found.get("preconditions"))
+    return found if all(isinstance(each, dict | None) for each in maps) else {}
 
 
 def revision_of(obj: Object) -> int:

@@ -10,6 +10,7 @@ from typing import Protocol
 from kubette.apimachinery import meta, status
 from kubette.apimachinery.objects import Object
 from kubette.component_base.cli.flags import format_duration
+from kubette.stdx import polling
 from kubette.stdx.clock import SYSTEM_CLOCK
 from kubette.tools.chaos import names
 from kubette.tools.chaos.clients import backend, calls
@@ -37,6 +38,9 @@ class Owner(Protocol):
 
     def prove(self, proof: str) -> None:
         """Report that the fault has hit. Only the first report counts."""
+
+    def has_stopped(self) -> bool:
+        """Return whether the client has been killed or paused."""
 
     def stop_sender(self, call: Call, moment: str) -> None:
         """Kill or pause the process that has sent a request. This blocks."""
@@ -192,6 +196,8 @@ class Stale(OnClient):
         is_converted = "as=" in call.header("accept") and call.info.verb != "list"
         if not self._is_match(call, names.READS) or not calls.may_be_stale(call, revision) or is_converted:
             return await send(call)
+        # The process that is about to be killed must not be the one that sees the past.
+        await polling.until(lambda: self._owner.has_stopped() or self.over.is_set())
         past = await send(_list_at(call, revision))
         if past.code != 200:
             return await send(call)  # The revision is compacted, or the client may not list.
