@@ -59,6 +59,7 @@ class Cluster:
         self._spawned_before: dict[Checkpoint, builtins.list[Started]] = {}
         self._output = output
         self._is_owned = False
+        self._api_clients: builtins.list[Any] = []
         self._scenario_kubeconfig: Path | None = None
         self._closing = contextlib.ExitStack()
         self._variables = {
@@ -578,9 +579,13 @@ class Cluster:
 
         logs = (self.cluster_dir.root / "logs" / f"program-{number}.log" for number in itertools.count(1))
         log = next(log for log in logs if not log.exists())
-        identity = Identity(self.cluster_dir, name, service_account, Kubectl(self._variables))
-        identity.is_proxied |= self._scenario_kubeconfig is not None
-        started = Started(command, {**self._variables, **(env or {})}, log, cwd and self._path(cwd), identity)
+        variables = {**self._variables, **(env or {})}
+        siblings = [started.target for started in self.started]
+        identity = Identity(
+            self.cluster_dir, name, service_account, str(variables["KUBECONFIG"]), Kubectl(self._variables), siblings
+        )
+        identity.is_explored = self._scenario_kubeconfig is not None
+        started = Started(command, variables, log, cwd and self._path(cwd), identity)
         if self._scenario_kubeconfig:
             started._supervise()
         self.started.append(self._closing.enter_context(started))
@@ -589,16 +594,20 @@ class Cluster:
     @contextlib.contextmanager
     def _explored(self, kubeconfig: Path) -> Iterator[None]:
         """Let the caller's requests pass the explorer's proxy, which records them as the scenario's."""
-        before = self._variables["KUBECONFIG"]
-        self._variables["KUBECONFIG"] = str(kubeconfig)
-        self._scenario_kubeconfig = kubeconfig
-        self._forget_clients()
+        self._use(kubeconfig)
         try:
             yield
         finally:
-            self._variables["KUBECONFIG"] = before
-            self._scenario_kubeconfig = None
-            self._forget_clients()
+            self._use(None)
+
+    def _use(self, scenario_kubeconfig: Path | None) -> None:
+        from kubette.library.api import Api
+
+        self._scenario_kubeconfig = scenario_kubeconfig
+        self._variables["KUBECONFIG"] = str(self.kubeconfig)
+        self._connection = Api(self.kubeconfig)
+        for client in self._api_clients:  # A fixture may have built other objects on them.
+            client.configuration.host = self._connection.server
 
     @functools.cached_property
     def api_client(self) -> Any:
@@ -612,7 +621,8 @@ class Cluster:
             client_configuration=configuration,
             temp_file_path=str(self.cluster_dir.root),
         )
-        return self._closing.enter_context(client.ApiClient(configuration))
+        self._api_clients.append(self._closing.enter_context(client.ApiClient(configuration)))
+        return self._api_clients[-1]
 
     @property
     def _home(self) -> Path:

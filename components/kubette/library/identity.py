@@ -1,11 +1,12 @@
 """Who a program from `spawn` is: to the API server, and to the faults that target it."""
 
+import itertools
 import json
 import os
-from collections.abc import Callable
+from collections.abc import Callable, Collection
 from pathlib import Path
 
-from kubette.cluster.access import admin_kubeconfig, kubeconfig_file
+from kubette.cluster.access import kubeconfig_file
 from kubette.cluster.errors import ClusterError
 from kubette.machines import layout
 from kubette.stdx import files
@@ -15,16 +16,27 @@ TOKEN_LIFETIME = "8760h"
 
 
 class Identity:
-    """The requests of a program that `is_proxied` pass the chaos daemon. Without a name, it gets a free number."""
+    """Without a name, a program gets the first number that neither a running program nor one of `siblings` has.
+
+    `kubeconfig` is the one that the program would use without the proxy.
+    """
 
     def __init__(
-        self, cluster_dir: layout.Layout, name: str, service_account: str, kubectl: Callable[..., str]
+        self,
+        cluster_dir: layout.Layout,
+        name: str,
+        service_account: str,
+        kubeconfig: str,
+        kubectl: Callable[..., str],
+        siblings: Collection[str],
     ) -> None:
+        self.is_explored = False
         self._cluster_dir = cluster_dir
+        self._kubeconfig = kubeconfig
         self._kubectl = kubectl
-        self.is_proxied = bool(name or service_account)
+        self._is_named = bool(name or service_account)
         taken = targets.Site(cluster_dir).program_entries()
-        free = next(number for number in range(1, len(taken) + 2) if f"{names.PROGRAM}{number}" not in taken)
+        free = next(number for number in itertools.count(1) if f"{names.PROGRAM}{number}" not in (*taken, *siblings))
         try:
             self.target = names.client(f"{names.PROGRAM}{name or free}")
             self._account = service_account and names.client(names.SERVICE_ACCOUNT + service_account)
@@ -36,6 +48,20 @@ class Identity:
         if self.target in taken:
             raise ClusterError(f'a program with the name "{name}" already runs')
 
+    @property
+    def is_proxied(self) -> bool:
+        return self._is_named or self.is_explored
+
+    @property
+    def _own_kubeconfig(self) -> Path:
+        return programs.file_of(self._cluster_dir, self.target, "kubeconfig")
+
+    def adapted(self, command: list[str]) -> list[str]:
+        """Put the program's own kubeconfig where its arguments name the other one, as in `--kubeconfig=PATH`."""
+        if not self.is_proxied:
+            return command
+        return [word.replace(self._kubeconfig, str(self._own_kubeconfig)) for word in command]
+
     def variables(self) -> dict[str, str]:
         """Write the program's own kubeconfig if it needs one, and return the variable that selects it."""
         if not self.is_proxied:
@@ -46,8 +72,8 @@ class Identity:
             token = self._kubectl(
                 "create", "token", account, f"--namespace={namespace}", f"--duration={TOKEN_LIFETIME}"
             )
-        path = programs.file_of(self._cluster_dir, self.target, "kubeconfig")
-        write_kubeconfig(self._cluster_dir, self.target, path, namespace, token.strip())
+        path = self._own_kubeconfig
+        write_kubeconfig(self._cluster_dir, self.target, Path(self._kubeconfig), path, namespace, token.strip())
         return {"KUBECONFIG": str(path)}
 
     def register(self, pid: int) -> None:
@@ -64,11 +90,16 @@ class Identity:
         return programs.maybe_take_restart(self._cluster_dir, self.target)
 
 
-def write_kubeconfig(cluster_dir: layout.Layout, client: str, path: Path, namespace: str = "", token: str = "") -> None:
-    """Write a kubeconfig for the client's port of the proxy, with a token or else the administrator's certificate."""
+def write_kubeconfig(
+    cluster_dir: layout.Layout, client: str, source: Path, path: Path, namespace: str = "", token: str = ""
+) -> None:
+    """Copy a kubeconfig, with the client's port of the proxy as its server. A token replaces its credentials."""
     port = daemon_client.call(cluster_dir, "Listen", client=client)
-    config = kubeconfig_file.read(admin_kubeconfig.of_cluster(cluster_dir, cluster_dir.load()))
-    context = next(each["context"] for each in config["contexts"] if each["name"] == config["current-context"])
+    config = kubeconfig_file.read(source)
+    contexts = {each["name"]: each["context"] for each in config.get("contexts") or ()}
+    context = contexts.get(config.get("current-context"))
+    if context is None:
+        raise ClusterError(f"cannot give {client} a kubeconfig of its own: {source} has no current context")
     for each in config["clusters"]:
         if each["name"] == context["cluster"]:
             each["cluster"]["server"] = f"https://127.0.0.1:{port}"

@@ -148,7 +148,7 @@ class Started:
         try:
             with open(self.log, "ab") as out:
                 self.process = subprocess.Popen(
-                    self.command,
+                    self._identity.adapted(self.command) if self._identity else self.command,
                     stdin=subprocess.DEVNULL,
                     stdout=out,
                     stderr=out,
@@ -182,10 +182,10 @@ class Started:
             identity.unregister(process.pid)
 
     def _supervise(self, is_on: bool = True) -> None:
-        """Treat the program as the explorer needs it: proxied, restarted after any crash, and stopped at once."""
+        """Treat the program as the explorer needs it: proxied, and restarted after any crash."""
         self._is_supervised = is_on
         if self._identity:
-            self._identity.is_proxied = True
+            self._identity.is_explored = is_on
 
     def _reconnect(self) -> None:
         """After a boot, the proxy has another port. A program can learn that only by a restart."""
@@ -205,13 +205,13 @@ class Started:
             self._own_variables = self._identity.variables() if self._identity else {}
             self._start()
 
-    def stop(self) -> None:
-        """Send SIGTERM, and SIGKILL after five seconds at most. Its children are killed too."""
+    def stop(self, grace_s: float = GRACE_S) -> None:
+        """Send SIGTERM, and SIGKILL after `grace_s` at most. Its children are killed too."""
         with self._lock:
             self._stopped.set()
             self.process.terminate()
             with contextlib.suppress(subprocess.TimeoutExpired):
-                self.process.wait(0 if self._is_supervised else GRACE_S)
+                self.process.wait(grace_s)
             self._group.end()
             self.process.wait()
             if self._identity:

@@ -1,6 +1,6 @@
 """Explores one test. Each run is a pass through the test's setup, call and teardown, which pytest does not report.
 
-The verdict then takes the place of the test's function in one last, ordinary pass.
+The verdict then takes the place of the test's fixtures and function in one last pass.
 """
 
 import hashlib
@@ -57,7 +57,7 @@ class Exploration:
                 return
             problem = f"kubette: {error}"
         self._item.stash[HAS_VERDICT] = True
-        vars(self._item)["runtest"] = lambda: self._conclude(problem)
+        vars(self._item).update(setup=lambda: None, runtest=lambda: self._conclude(problem))
 
     def _conclude(self, problem: str) -> None:
         parts = [problem]
@@ -96,7 +96,7 @@ class Exploration:
             del self._item.stash[EXPLORER]
             self._config.pluginmanager.unregister(self)
             if self._report.planned:
-                bar.say(self._report.summary())
+                bar.say("\n".join([*self._report.notes, self._report.summary()]))
                 output.write(self._report, self._directory())
             for stage in self._stages.values():
                 stage.close()
@@ -123,6 +123,7 @@ class Exploration:
 
     def _perform(self, run: Run) -> None:
         self._run = run
+        run.interruption = pytest.fail.Exception  # pytest cannot clean up a fixture after another BaseException.
         # With its parent as the next item, only the test's own fixtures are torn down.
         runtestprotocol(self._item, log=False, nextitem=cast(pytest.Item, self._item.parent))
         self._item._report_sections.clear()
@@ -148,8 +149,11 @@ class Exploration:
 
     def _adopt_shared(self) -> None:
         for plugin in self._config.pluginmanager.get_plugins():
-            if isinstance(plugin, Clusters):
-                plugin.offer_shared()
+            if isinstance(plugin, Clusters) and self._run and not self._run.error:
+                try:
+                    plugin.offer_shared()
+                except ClusterError as error:  # Raised from a fixture's hook, it would break that fixture for good.
+                    self._run.error = error
 
     @pytest.hookimpl(wrapper=True)
     def pytest_fixture_setup(self, request: pytest.FixtureRequest) -> Generator[None, object, object]:
@@ -160,16 +164,23 @@ class Exploration:
     @pytest.hookimpl(tryfirst=True)
     def pytest_runtest_call(self) -> None:
         self._adopt_shared()
+        if self._run and self._run.error:
+            raise self._run.error
 
     @pytest.hookimpl(wrapper=True, tryfirst=True)
     def pytest_runtest_makereport(
         self, call: pytest.CallInfo[None]
     ) -> Generator[None, pytest.TestReport, pytest.TestReport]:
         assert self._run is not None, "only a run makes reports"
-        is_end = call.when == "call" or (call.when == "setup" and call.excinfo is not None)
-        if is_end:
-            self._run.finish(call.excinfo.exconly().partition("\n")[0][:FAILURE_CHARACTERS_MAX] if call.excinfo else "")
+        if call.excinfo and call.excinfo.errisinstance(KeyboardInterrupt):  # With --pdb, pytest catches it.
+            raise KeyboardInterrupt
+        failure = call.excinfo.exconly().partition("\n")[0][:FAILURE_CHARACTERS_MAX] if call.excinfo else ""
+        if call.when == "call" or (call.when == "setup" and failure):
+            self._run.finish(failure)
         report = yield
-        if is_end and call.excinfo and not self.is_trial and not self._run.error:
+        if self.is_trial:
+            call.excinfo = None  # The debugger is not to open for it.
+        elif failure and not self._failed and not self._run.error:
             self._failed = report
+            self._run.scenario.failure = failure
         return report

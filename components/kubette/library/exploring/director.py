@@ -55,10 +55,14 @@ def wait_for_rest(observer: Observer, settings: Settings) -> None:
 
 
 class Director:
-    """`hit_at` is 0 as long as the fault has not hit."""
+    """`hit_at` is 0 as long as the fault has not hit.
+
+    A trial `was_too_slow` if the scenario gave up waiting, and the operator went on with its work after that.
+    """
 
     def __init__(self, order: Order, settings: Settings, chaos: Chaos, observer: Observer, scenario: Progress) -> None:
         self.hit_at = 0.0
+        self.was_too_slow = False
         self._order = order
         self._trial = order.trial
         self._usual = order.reference.runs[0]
@@ -94,8 +98,24 @@ class Director:
             self.heal()
         if not self._maybe_wait_for_scenario(self._scenario.over.is_set):
             return self._judge([Difference(SCENARIO, "", "does not finish", is_final=True)])
+        if trial.fault.verb == "delay":
+            self.heal()
         failure = self._scenario.failure
+        if failure and self.hit_at and self._resumes_later():
+            self.was_too_slow = True
+            return []
         return self._judge([Difference(SCENARIO, "", f"fails: {failure}", is_final=True)] if failure else [])
+
+    def _resumes_later(self) -> bool:
+        observer = self._observer
+        if observer.quiet_s() < self._glance_s:
+            return False  # The scenario was not waiting.
+        run = observer.recording
+        writes = len(run.writes())
+        return self._until(
+            lambda: len(run.writes()) > writes and observer.quiet_s() < self._glance_s,
+            self._settings.patience - observer.quiet_s(),
+        )
 
     def heal(self) -> None:
         if self._fault is not None:
@@ -150,7 +170,10 @@ class Director:
         client = self._trial.fault.client
         settings = self._settings
         self._wait_quiet(self._glance_s, settings.settle)
-        self._inject(str(self._observer.recording.past_of(self._trial.back_to, client)))
+        try:
+            self._inject(str(self._observer.recording.past_of(self._trial.back_to, client)))
+        except ChaosError:  # The scenario has stopped the client, or has lasted until a compaction.
+            return
         assert self._fault is not None, self._order
         self._observer.note_restart(client, self._fault.time)
         self._until(lambda: not self._observer.absent(), self._return_s)
@@ -197,6 +220,8 @@ class Director:
             content["preconditions" if method == "DELETE" else "metadata"].update(
                 uid=present["uid"], resourceVersion=present["resourceVersion"]
             )
+            if method == "PUT":  # So is what the operator has noted in the object.
+                content["metadata"].update(annotations=present.get("annotations"), finalizers=present.get("finalizers"))
             body = json.dumps(content).encode()
             content_type = content_type if method == "PATCH" else "application/json"
         since = calls.revision_of(api.get("/api/v1/namespaces", {"limit": "1"}))
@@ -225,6 +250,10 @@ class Director:
         }
         problem = f"never comes to rest: it still changes after {format_duration(round(limit_s))}"
         restless = [Difference(label, "", problem, is_final=True) for label in sorted(late - reference.restless)]
+        recent = [each for each in run.requests if each.at > run.ended_at - self._settings.settle]
+        if request := next(filter(self._observer.is_unusual, recent), None):
+            problem = f'never comes to rest: "{request}" keeps failing with {request.code}'
+            restless.append(Difference(request.client, "", problem, is_final=True))
         return failures + self._unaccepted(restless) + self._differences()
 
     def _is_decided(self, failures: list[Difference]) -> bool:
@@ -236,7 +265,7 @@ class Director:
         if self._observer.absent():
             return quiet_s >= self._return_s
         differences = failures + self._differences()
-        is_lasting = any(each.is_final for each in differences) or all(
-            each.place in self._order.known for each in differences
+        is_lasting = any(each.is_final for each in differences) or self._order.reference.places(differences).issubset(
+            self._order.known
         )
         return not differences or quiet_s >= (self._settings.settle if is_lasting else self._settings.patience)

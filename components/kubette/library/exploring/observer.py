@@ -67,10 +67,28 @@ class Observer:
         if not request.is_routine and (request.client, str(request)) not in self._known_requests:
             self._known_requests.add((request.client, str(request)))
             self.stir()
+        if self.is_unusual(request):
+            self.stir()
         if request.client in self._candidates and (request.verb, request.resource) == ("get", "leases"):
             self._candidates.remove(request.client)
-            if request.code == 200 and request.namespace != "kube-node-lease":
+            if (
+                request.code == 200
+                and request.namespace != "kube-node-lease"
+                and not self._has_successor(request.client)
+            ):
                 self._release(request)
+
+    def is_unusual(self, request: Request) -> bool:
+        """Return whether a request has failed in a way that no undisturbed run has shown."""
+        usual = self._reference.refusals if self._reference else None
+        return request.is_refused and usual is not None and (request.verb, request.resource, request.code) not in usual
+
+    def _has_successor(self, client: str) -> bool:
+        """Return whether another replica has written a lease that the client has asked for since its restart."""
+        since = self._restarted_at.get(client, math.inf)
+        leases = [each for each in self.recording.requests if each.resource == "leases" and each.at > since]
+        wanted = {each.object for each in leases if each.client == client}
+        return any(each.has_written and each.client != client and each.object in wanted for each in leases)
 
     def _release(self, lease: Request) -> None:
         """Free the lease of a leader that was killed. It would expire anyway, but each run would wait for that."""
@@ -102,7 +120,9 @@ class Observer:
             requests = [each for each in self.recording.requests if each.client == client and not each.is_routine]
             usual = self._reference.runs[0].requests if self._reference else ()
             is_watcher = any(each.client == client and each.verb == "watch" for each in usual)
-            if any(each.at > at and (each.verb == "watch" or not is_watcher) for each in requests):
+            if any(
+                each.at > at and (each.verb == "watch" or not is_watcher) for each in requests
+            ) or self._has_successor(client):
                 del self._restarted_at[client]
         return list(self._restarted_at)
 

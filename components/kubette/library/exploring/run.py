@@ -44,6 +44,8 @@ class Run:
         self.recording = Recording()
         self.differences: list[Difference] = []
         self.hit_at = 0.0
+        self.was_too_slow = False
+        self.interruption: type[BaseException] = Abandoned
         self.error: Exception | None = None  # of the explorer, and not of the scenario
         self._settings = settings
         self._stack = contextlib.ExitStack()
@@ -84,7 +86,7 @@ class Run:
     def _record(self, cluster: Cluster) -> None:
         cluster_dir = cluster.cluster_dir
         kubeconfig = fault_journal.folder(cluster_dir) / "scenario.kubeconfig"
-        identity.write_kubeconfig(cluster_dir, calls.SCENARIO, kubeconfig)
+        identity.write_kubeconfig(cluster_dir, calls.SCENARIO, cluster.kubeconfig, kubeconfig)
         self._stack.enter_context(cluster._explored(kubeconfig))
         self._stack.callback(daemon_client.call, cluster_dir, "EndRecording")
         pause_at = self.order.trial.at if self.order else 0
@@ -95,11 +97,13 @@ class Run:
             if not self._settings.client or program.target in self._settings.client:
                 observer.note_restart(program.target, SYSTEM_CLOCK.host_wall())
             program.restart()
+
+        def have_started() -> bool:
+            have_called = observer.recording.senders.issuperset(program.target for program in programs)
+            return have_called and not observer.absent() and observer.quiet_s() >= STARTED_QUIET_S
+
         if programs:
-            observer.until(
-                lambda: not observer.absent() and observer.quiet_s() >= STARTED_QUIET_S,
-                max(START_WAIT_S, self._settings.settle),
-            )
+            observer.until(have_started, max(START_WAIT_S, self._settings.settle))
             observer.forget_absent()  # Not every program is a client of the API.
 
     def _watch(self, observer: Observer, director: Director | None) -> None:
@@ -107,10 +111,13 @@ class Run:
             if director:
                 self.differences = director.direct()
                 self.hit_at = director.hit_at
-            else:
-                observer.until(self.scenario.over.is_set)
-                if not self.scenario.failure:
-                    wait_for_rest(observer, self._settings)
+                self.was_too_slow = director.was_too_slow
+            elif not observer.until(
+                self.scenario.over.is_set, limit_s := max(self._settings.budget, Settings().budget)
+            ):
+                raise ClusterError(f"the scenario does not finish within {limit_s:.0f} s, even without a fault")
+            elif not self.scenario.failure:
+                wait_for_rest(observer, self._settings)
         finally:
             if not self.scenario.over.is_set():
                 signal.pthread_kill(threading.main_thread().ident or 0, _INTERRUPT)
@@ -120,7 +127,7 @@ class Run:
             assert self.cluster is not None, "only an attached run is interrupted"
             with contextlib.suppress(ClusterError):  # The scenario may clean up, and those writes must not be held.
                 daemon_client.call(self.cluster.cluster_dir, "EndRecording")
-            raise Abandoned
+            raise self.interruption
 
     def finish(self, failure: str) -> None:
         """Wait for the verdict. `failure` says why the scenario has failed, if it has."""

@@ -44,6 +44,9 @@ class Search:
                 is_over = self._elapsed_s() >= settings.budget or 0 < settings.max_findings <= len(report.findings)
                 if is_over and report.results:
                     break
+                if self._is_futile(trial):
+                    report.planned -= 1
+                    continue
                 report.results.append(result := self._try(trial))
                 if result.verdict == results.FOUND:
                     self._bar.say(f"Finding {len(report.findings)}: {report.explained(result)}")
@@ -53,6 +56,11 @@ class Search:
         missed = [result.trial for result in report.results if result.verdict == results.MISSED]
         if missed and (settings.replay or len(missed) == len(report.results)):
             raise CommandError(f'the fault "{missed[0]}" did not hit, so nothing was tested by it')
+
+    def _is_futile(self, trial: Trial) -> bool:
+        """A client that has not read from a stale cache once will not do so at another moment."""
+        missed = [each.trial for each in self._report.results if each.verdict == results.MISSED]
+        return bool(trial.back_to) and any((each.words, each.at) == (trial.words, trial.at) for each in missed)
 
     def _elapsed_s(self) -> float:
         return SYSTEM_CLOCK.monotonic() - self._began_at
@@ -66,14 +74,19 @@ class Search:
         settings = self._settings
         for number in range(1, settings.runs + 1):
             self._learn(f"undisturbed run {number} of {settings.runs}")
+            if not settings.client and (patterns := planning.varying_operators(self._reference)):
+                self._settings = dataclasses.replace(settings, client=patterns)
+                self._undisturbed.clear()
+                return self._plan()
             if not planning.operators(self._reference):
                 who = " or ".join(settings.client) or "a pod or a spawned program"
-                raise NoOperatorError(f"there is no operator to disturb: nothing was written by {who}")
+                raise NoOperatorError(f"there is no operator to disturb: nothing was written in every run by {who}")
         steps = len(self._reference.runs[0].steps)
         for trial in settings.replay:
             if max(trial.at, trial.through, trial.back_to) > steps:
                 raise CommandError(f'cannot replay "{trial}": the scenario has only {steps} steps')
         planned = planning.plan(self._reference, random.Random(settings.seed))
+        self._report.notes += [] if settings.replay else planning.gaps(self._reference, planned)
         return list(settings.replay) or [trial for trial in planned if trial.words[0] in settings.faults]
 
     def _run(self, activity: str, order: Order | None, slow: Sequence[Recording] = ()) -> Run:
@@ -93,15 +106,16 @@ class Search:
 
     def _try(self, trial: Trial) -> Result:
         began_s = self._elapsed_s()
-        findings = self._report.findings
-        known = {difference.place for finding in findings for difference in finding.differences}
+        alike = [finding for finding in self._report.findings if finding.trial.fault.verb == trial.fault.verb]
+        known = self._reference.places(difference for finding in alike for difference in finding.differences)
         order = Order(trial, self._reference, known)
         run = self._run(str(trial), order)
         differences = run.differences if run.hit_at else []
-        alike = [finding for finding in findings if finding.trial.fault.verb == trial.fault.verb]
-        if not differences:
+        if run.was_too_slow:
+            verdict = results.TOO_SLOW
+        elif not differences:
             verdict = results.PASSED if run.hit_at else results.MISSED
-        elif any(_symptom(finding.differences) == _symptom(differences) for finding in alike):
+        elif any(self._symptom(finding.differences) == self._symptom(differences) for finding in alike):
             verdict = results.AGAIN
         else:
             verdict, differences = self._confirm(order, run)
@@ -109,34 +123,34 @@ class Search:
         recording = run.recording if verdict == results.FOUND else None
         return Result(trial, verdict, told, self._elapsed_s() - began_s, differences, recording, run.hit_at)
 
+    def _symptom(self, differences: list[Difference]) -> set[str]:
+        """Where whole objects differ, the fields of others usually just follow from that."""
+        return self._reference.places([difference for difference in differences if not difference.path] or differences)
+
+    def _among(self, differences: list[Difference], others: list[Difference]) -> list[Difference]:
+        places = self._reference.places(others)
+        return [each for each in differences if self._reference.places([each]) <= places]
+
     def _confirm(self, order: Order, run: Run) -> tuple[str, list[Difference]]:
         """Keep the differences that another run without the fault lacks, and that another run with it has."""
-        differences = run.differences
-        is_new = not _places(differences) <= set(order.known)
-        order = dataclasses.replace(order, known=_places(differences))
-        if order.trial.through:  # The scenario may do more than its steps, and the explorer has sent only those.
-            control = self._run("checking without the fault", dataclasses.replace(order, has_fault=False))
-            differences = [each for each in differences if each.place not in _places(control.differences)]
-        elif is_new:
-            # The trial was watched for longer, and may have seen a slow timer that every run has.
-            self._learn("checking without the fault", [run.recording])
-            noise = _places(order.reference.differences(run.recording)) - _places(
-                self._reference.differences(run.recording)
-            )
-            differences = [each for each in differences if each.place not in noise]
+        noise = self._noise(order, run)
+        differences = [each for each in run.differences if each not in noise]
         if not differences:
             return results.PASSED, []
         if self._settings.replay:
             return results.FOUND, differences
-        again = self._run(f"repeating {order.trial}", dataclasses.replace(order, reference=self._reference))
-        repeated = [each for each in differences if again.hit_at and each.place in _places(again.differences)]
+        places = self._reference.places(differences)
+        known = set() if places.issubset(order.known) else places  # One of the two runs gets all the patience.
+        again = self._run(f"repeating {order.trial}", Order(order.trial, self._reference, known))
+        repeated = self._among(differences, again.differences) if again.hit_at else []
         return (results.FOUND, repeated) if repeated else (results.UNCONFIRMED, differences)
 
-
-def _places(differences: list[Difference]) -> set[str]:
-    return {difference.place for difference in differences}
-
-
-def _symptom(differences: list[Difference]) -> set[str]:
-    """Where whole objects differ, the fields of others usually just follow from that."""
-    return _places([difference for difference in differences if not difference.path] or differences)
+    def _noise(self, order: Order, run: Run) -> list[Difference]:
+        if order.trial.through:  # The scenario may do more than its steps, and the explorer has sent only those.
+            control = Order(order.trial, self._reference, self._reference.places(run.differences), has_fault=False)
+            return self._among(run.differences, self._run("checking without the fault", control).differences)
+        # The trial was watched for longer, and may have seen a slow timer that every run has.
+        self._learn("checking without the fault", [run.recording])
+        before = order.reference.differences(run.recording)
+        remaining = self._among(before, self._reference.differences(run.recording))
+        return [each for each in before if each not in remaining]

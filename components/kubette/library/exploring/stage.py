@@ -26,13 +26,14 @@ class Stage:
     def _reset(self) -> None:
         if self._last is None:
             return
-        recording = self._last.recording
-        if self._last.order is None and not recording.clients:
-            clients = {request.client for request in recording.requests}
+        if self._last.order is None:
+            clients = self._last.recording.senders
             self._servers += [program for program in self._programs if program.target not in clients]
             self._programs = [program for program in self._programs if program.target in clients]
         started = self._cluster.started
         started[:] = [program for program in started if program not in self._servers]
+        for program in started:
+            program.stop(grace_s=0)
         self._cluster.rollback(self._checkpoint)
         started += [*self._servers, *self._programs]
 
@@ -40,7 +41,7 @@ class Stage:
         """Leave the cluster as it was before the first run."""
         self._reset()
         self._checkpoint.delete()
-        for program in self._programs:
-            program.restart()
         for program in (*self._servers, *self._programs):
             program._supervise(False)
+        for program in self._programs:
+            program.restart()

@@ -1,7 +1,9 @@
 """Resolves the TARGET of a command line to machines and processes."""
 
+import fnmatch
 from collections.abc import Iterable
 
+from kubette.apimachinery import meta
 from kubette.tools.chaos import names, questions, targets
 from kubette.tools.chaos.request import Request
 from kubette.tools.chaos.targets import Process, Site
@@ -32,8 +34,8 @@ def matching(site: Site, request: Request, among: tuple[str, ...] | None) -> lis
         return site.gateway()
     if request.target in names.COMPONENTS:
         return site.components(request.target, among)
-    if request.target.startswith((names.PROGRAM, names.SERVICE_ACCOUNT)):
-        return targets.topmost(of_client(site, request.client, [*site.processes(among), *site.spawned()]))
+    if request.target.startswith((names.PROGRAM, names.SERVICE_ACCOUNT)) or request.is_on_requests:
+        return targets.topmost(of_client(site, request.client, site.processes(among)))
     kind, slash, name = request.target.partition("/")
     everything = site.processes(among)
     if not slash:
@@ -51,21 +53,29 @@ def matching(site: Site, request: Request, among: tuple[str, ...] | None) -> lis
 
 def of_client(site: Site, client: str, among: Iterable[Process] | None = None) -> list[Process]:
     """Return the processes that may send the requests of a client, which is given by its full name."""
-    namespace, target = names.split_client(client)
-    name = target.partition("/")[2]
-    if target.startswith(names.PROGRAM):
-        return [each for each in site.spawned() if each.name == target]
-    candidates = [*site.processes(), *site.spawned()] if among is None else list(among)
-    in_pods = {each: each.pod.name for each in candidates if each.pod and each.pod.namespace == namespace}
-    if target.startswith(names.POD):
-        return [each for each, pod in in_pods.items() if pod == name]
-    spawned = [program for program, entry in site.program_entries().items() if entry.service_account == client]
-    found = [each for each in candidates if each.name in spawned]
-    if in_pods and name:
-        path = f"/api/v1/namespaces/{namespace}/pods?fieldSelector=spec.serviceAccountName%3D{name}"
-        users = [pod["metadata"]["name"] for pod in questions.read_object(site, path).get("items", ())]
-        found += [each for each, pod in in_pods.items() if pod in users]
+    entries = site.program_entries().items()
+    spawned = [target for target, entry in entries if fnmatch.filter([target, entry.service_account], client)]
+    found = [each for each in site.spawned() if each.name in spawned]
+    if client.startswith(names.PROGRAM):
+        return found
+    candidates = site.processes() if among is None else list(among)
+    in_pods = {each: f"{each.pod.namespace}/{each.pod.name}" for each in candidates if each.pod}
+    if client.startswith(names.SERVICE_ACCOUNT):
+        users = _pods_of_account(site, client) if in_pods else []
+    else:
+        users = fnmatch.filter(in_pods.values(), client.removeprefix(names.POD))
+    found += [each for each, pod in in_pods.items() if pod in users]
     return found or [each for each in candidates if each.is_component and each.name == names.component_behind(client)]
+
+
+def _pods_of_account(site: Site, client: str) -> list[str]:
+    namespace, _ = names.split_client(client)
+    path = "/api/v1/pods" if "*" in namespace else f"/api/v1/namespaces/{namespace}/pods"
+    accounts = {
+        meta.key(pod): f"{names.SERVICE_ACCOUNT}{meta.namespace(pod)}/{pod['spec'].get('serviceAccountName')}"
+        for pod in questions.read_object(site, path).get("items", ())
+    }
+    return [key for key, account in accounts.items() if fnmatch.fnmatchcase(account, client)]
 
 
 def processes(site: Site, request: Request) -> list[Process]:

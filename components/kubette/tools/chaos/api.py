@@ -349,7 +349,7 @@ class Chaos:
 
         When no fault is left, this also waits until the components that ran before the faults serve again.
         """
-        if ids is None and not fault_journal.path(self.cluster_dir).exists() and self.cluster_dir.is_running():
+        if ids is None and not fault_journal.daemon_lock(self.cluster_dir).exists() and self.cluster_dir.is_running():
             return []  # a cluster that never had a fault gets no daemon
         wanted = [record["id"] for record in self.in_force()] if ids is None else list(ids)
         self._call("Heal", ids=wanted)

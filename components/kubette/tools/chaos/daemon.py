@@ -111,11 +111,6 @@ class Daemon:
             self._service = self._service or Service(self._site)
             return self._service
 
-    def look_after_clients(self) -> None:
-        if self._service is not None:
-            with contextlib.suppress(*_TOLD):  # A machine may be booting, and the next look tries again.
-                self._service.look_after()
-
     def _note_hits(self) -> None:
         """Write the journal's line for each armed fault that has hit."""
         with self._lock:
@@ -393,8 +388,6 @@ def main(cluster_dir: layout.Layout) -> int:
         daemon.write_healings()
         if ready:
             threading.Thread(target=daemon.answer, args=(listener.accept()[0],), daemon=True).start()
-        else:
-            daemon.look_after_clients()
     daemon.close()
     os._exit(0)  # without waiting for threads that wait for the cluster
 

@@ -20,7 +20,7 @@ SERVICE_ACCOUNT = "serviceaccount/"
 WRITES = ("create", "update", "patch", "delete", "deletecollection")
 READS = ("get", "list", "watch")
 _KINDS = {"po/": POD, "pods/": POD, "sa/": SERVICE_ACCOUNT, "serviceaccounts/": SERVICE_ACCOUNT}
-_CLIENT = re.compile(rf"({PROGRAM}|({POD}|{SERVICE_ACCOUNT})[a-z0-9-]+/)\w[\w.-]*", re.ASCII)
+_CLIENT = re.compile(rf"({PROGRAM}|({POD}|{SERVICE_ACCOUNT})[a-z0-9*-]+/)[\w*][\w.*-]*", re.ASCII)
 
 
 class ChaosError(CommandError):
@@ -42,7 +42,7 @@ def split_client(word: str, namespace: str = "default") -> tuple[str, str]:
 
 
 def client(word: str, namespace: str = "default") -> str:
-    """Return the full name of a client, such as `pod/default/web`. Raises ValueError."""
+    """Return the full name of a client, such as `pod/default/web`. It may have stars. Raises ValueError."""
     namespace, name = split_client(word, namespace)
     if name.startswith((POD, SERVICE_ACCOUNT)):
         name = name.replace("/", f"/{namespace}/", 1)

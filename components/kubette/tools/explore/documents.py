@@ -41,7 +41,10 @@ def as_json(report: Report) -> str:
         for result in report.results
     ]
     head = {"tool": SIGNATURE, "scenario": report.scenario, "seed": report.seed, "seconds": round(report.seconds, 1)}
-    return json.dumps({**head, "planned": report.planned, "findings": len(report.findings), "trials": trials}, indent=2)
+    return json.dumps(
+        {**head, "planned": report.planned, "findings": len(report.findings), "notes": report.notes, "trials": trials},
+        indent=2,
+    )
 
 
 def as_junit(report: Report) -> str:
@@ -64,6 +67,7 @@ def as_html(report: Report) -> str:
     parts = [
         f'<!doctype html><html lang="en"><meta charset="utf-8"><title>{SIGNATURE}</title><style>{_STYLE}</style>',
         f"<main>{_tag('h1', report.scenario)}{_tag('p', report.summary())}",
+        *(_tag("p", note) for note in report.notes),
     ]
     for number, finding in enumerate(report.findings, 1):
         parts += [_tag("h2", f"Finding {number}"), _tag("p", finding.story)]
@@ -95,7 +99,7 @@ def _comparison(reference: Reference, finding: Result, disturbed: Recording) -> 
 def _timeline(run: Recording, hit_at: float) -> list[str]:
     lines = [(step.at, f"Step {number}: {step}") for number, step in enumerate(run.steps, 1)]
     lines += [(write.at, f"  {write.client}: {write}") for write in run.writes()]
-    refused = [each for each in run.requests if each.code >= 400 and each.code != 404 and not each.is_routine]
+    refused = [each for each in run.requests if each.is_refused]
     first_refusals = {f"  {each.client}: {each} failed with {each.code}": each.at for each in reversed(refused)}
     lines += [(at, text) for text, at in first_refusals.items()]
     lines += [(hit_at, "▶ The fault hits.")] if hit_at else []

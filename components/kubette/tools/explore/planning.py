@@ -8,6 +8,7 @@ import collections
 import random
 from collections.abc import Iterator
 
+from kubette.tools.chaos.names import SERVICE_ACCOUNT
 from kubette.tools.explore.recording import Request
 from kubette.tools.explore.reference import Reference
 from kubette.tools.explore.trial import Trial
@@ -23,12 +24,24 @@ def operators(reference: Reference) -> list[str]:
     return sorted(set.intersection(*writers))
 
 
+def varying_operators(reference: Reference) -> tuple[str, ...]:
+    """Return a pattern for each writing client, if some have another name in each run, as in a random namespace."""
+    writers = {write.client for run in reference.runs for write in run.writes()}
+    stable = set(operators(reference))
+    accounts = [
+        client.removeprefix(SERVICE_ACCOUNT) for client in writers - stable if client.startswith(SERVICE_ACCOUNT)
+    ]
+    patterns = {SERVICE_ACCOUNT + reference.masked(account) for account in accounts} - writers
+    return tuple(sorted(stable | patterns)) if patterns else ()
+
+
 def plan(reference: Reference, dice: random.Random) -> list[Trial]:
     """The dice order the trials of equal rank."""
     ranked = []
     for client in operators(reference):
         planner = _Planner(reference, client)
         ranked += [*planner.at_writes(), *planner.stale(), *planner.unseen_steps(), *planner.late_events()]
+        ranked += planner.lagging_caches()
     ranked.sort(key=lambda each: str(each[1]))
     dice.shuffle(ranked)
     ranked.sort(key=lambda each: each[0])
@@ -72,10 +85,8 @@ class _Planner:
         later = self._writes[index + 1 :]
         if not later or self._run.step_of(later[0].since) != self._run.step_of(write.since):
             return 5
-        is_undone = "*" not in write.name and any(
-            each.verb == "create" and each.object == write.object for each in later
-        )
-        if write.verb == "create":
+        is_undone = "*" not in write.name and any(each.is_creation and each.object == write.object for each in later)
+        if write.is_creation:
             rank = 1 if (later[0].verb, later[0].resource) == (write.verb, write.resource) else 2
         else:
             rank = 3 if later[0].object != write.object else 4
@@ -100,10 +111,11 @@ class _Planner:
     def _reads_from_cache(self, resource: str) -> bool:
         """If the client has started before the recording, only a trial can tell."""
         reads = [each for each in self._run.requests if (each.client, each.resource) == (self._client, resource)]
-        has_started = self._client.startswith("program/") or any(
-            step.base == "serviceaccounts" for step in self._run.steps
-        )
+        has_started = self._client.startswith("program/") or any(self._is_own_account(step) for step in self._run.steps)
         return not has_started or any(read.may_be_stale for read in reads)
+
+    def _is_own_account(self, step: Request) -> bool:
+        return step.base == "serviceaccounts" and self._client.endswith(f"/{step.name}")
 
     def _deletes_what_returns(self, number: int) -> bool:
         names = tuple(
@@ -127,8 +139,17 @@ class _Planner:
         for number, step in self._steps.items():
             through = self._next_on_object(number)
             if through and step.base in self._watched and not step.is_pending:
-                rank = (3 if step.verb == "create" else 1) + (0 if self._run.writes_in(number, self._client) else 3)
+                rank = (3 if step.is_creation else 1) + (0 if self._run.writes_in(number, self._client) else 3)
                 yield rank, Trial(("hide", self._client, f"--resource={step.base}"), number, through)
+
+    def lagging_caches(self) -> Ranked:
+        """Yield a constant lag of each watch that reports the client's own writes, so that it acts on their past."""
+        for resource in self._watched & {write.base for write in self._writes}:
+            has_generated_names = any("*" in self._reference.masked(write.name) for write in self._writes)
+            yield (
+                1 if has_generated_names else 3,
+                Trial(("delay", self._client, f"--resource={resource}", "--delay=1s")),
+            )
 
     def late_events(self) -> Ranked:
         """Yield a stall of each watch that has had events in a step to which the client reacted."""
@@ -138,10 +159,20 @@ class _Planner:
             if not number or not writes:
                 continue
             words = (self._client, f"--resource={resource}")
-            is_own = any(write.verb == "create" and write.resource == resource for write in writes)
+            is_own = any(write.is_creation and write.resource == resource for write in writes)
             yield 3 if is_own else 6, Trial(("delay", *words), number)
             is_cause = resource == self._steps[number].base
             if is_cause and self._steps[number].verb == "delete":
                 yield 2, Trial(("hide", *words), number)
             else:
                 yield 4 if count > 1 and not is_cause else 6, Trial(("hide", *words), number)
+
+
+def gaps(reference: Reference, trials: list[Trial]) -> Iterator[str]:
+    """Yield what a user should know about the limits of this plan."""
+    if reference.restless:
+        yield f"These keep changing even without a fault: {', '.join(sorted(reference.restless))}."
+    if not reference.runs[0].steps:
+        yield "No write of the scenario was seen, so no state is hidden or stale. Create its API client in the test."
+    elif not any(trial.back_to for trial in trials):
+        yield "No stale cache is tried: the scenario changes nothing twice, or the operator starts with quorum reads."

@@ -4,6 +4,7 @@ A *step* is a write of the scenario itself. Steps are numbered from 1, and whate
 """
 
 import bisect
+import fnmatch
 from collections.abc import Mapping, Sequence
 from dataclasses import dataclass, field
 from typing import Any, NamedTuple
@@ -42,6 +43,14 @@ class Request:
     def base(self) -> str:
         """Return the resource without its subresource."""
         return self.resource.partition("/")[0]
+
+    @property
+    def is_creation(self) -> bool:
+        return self.verb == "create" or self.code == 201  # A server-side apply creates with a patch.
+
+    @property
+    def is_refused(self) -> bool:
+        return self.code >= 400 and self.code != 404 and not self.is_routine
 
     @property
     def object(self) -> tuple[str, str, str]:
@@ -83,6 +92,7 @@ class Recording:
     events: list[Event] = field(default_factory=list)
     objects: dict[str, Summary] = field(default_factory=dict)
     due_at: dict[str, float] = field(default_factory=dict)  # when each pending pod will have changed by itself
+    senders: set[str] = field(default_factory=set)  # also those that are not among the `clients`
     is_paused: bool = False
     began_at: float = 0.0
     ended_at: float = 0.0
@@ -101,7 +111,10 @@ class Recording:
                 (self.steps if client == SCENARIO else self.requests).append(Request(client, **content))
 
     def _chosen(self, names: Sequence[str]) -> str:
-        return next((name for name in names if name in (SCENARIO, *self.clients) or not self.clients), "")
+        self.senders.update(names)
+        if SCENARIO in names or not self.clients:
+            return names[0]
+        return next((client for client in self.clients if fnmatch.filter(names, client)), "")
 
     def _add_object(self, key: str, content: Object | None, revision: int, at: float) -> None:
         old = self.objects.pop(key, None)

@@ -56,6 +56,9 @@ class Reference:
         self._states = [self.end_state(run) for run in runs]
         late = [change for run in runs for change in run.changes if change.at > run.ended_at - settle_s]
         self.restless = {self.pattern(change.label) for change in late}
+        self.refusals = {
+            (each.verb, each.resource, each.code) for run in runs for each in run.requests if each.is_refused
+        }
         self._unsettled = {self.pattern(change.label) for change in late if not change.is_trivial}
 
     def masked(self, name: str) -> str:
@@ -65,6 +68,11 @@ class Reference:
     def pattern(self, label: str) -> str:
         """Return what an object is called in every run."""
         return label if label in self._stable or self.masked(label) not in self._random else self.masked(label)
+
+    def places(self, differences: Iterable[Difference]) -> set[str]:
+        """Return where the differences are, in terms that hold for the next run too."""
+        parts = [(*difference.subject.partition(" "), difference.path) for difference in differences]
+        return {f"{kind} {self.masked(name)} {path}" for kind, _, name, path in parts}
 
     def end_state(self, run: Recording) -> dict[str, Group]:
         members = collections.defaultdict(list)
@@ -150,7 +158,7 @@ def _field_differences(label: str, expected: Sequence[Group], actual: Group) -> 
         value = actual.fields.get(path)
         if value in values or (value is not None and len(values) > 1):
             continue
-        if None in (value, *values) and state.CONDITIONS in path:
+        if None in (value, *values) and state.CONDITIONS in path and not path.endswith((".Ready", ".Available")):
             continue  # Many controllers keep a condition for everything that has ever happened.
         if path in always or not path.startswith(open_ended):
             yield Difference(label, path, f"is {_shown(value)} instead of {_shown(expected[0].fields.get(path))}")

@@ -14,6 +14,7 @@ MISSED = "did not hit"
 FOUND = "found"
 AGAIN = "found again"
 UNCONFIRMED = "did not repeat"
+TOO_SLOW = "outlasted the scenario's timeout"
 DIFFERENCES_SHOWN = 6
 
 
@@ -40,6 +41,7 @@ class Report:
     planned: int = 0
     seconds: float = 0.0
     results: list[Result] = field(default_factory=list)
+    notes: list[str] = field(default_factory=list)
     reference: Reference | None = None
 
     @property
@@ -63,6 +65,4 @@ class Report:
 
     def text(self) -> str:
         parts = [f"Finding {number}: {self.explained(each)}" for number, each in enumerate(self.findings, 1)]
-        if self.reference and self.reference.restless:
-            parts.append(f"These keep changing even without a fault: {', '.join(sorted(self.reference.restless))}.")
-        return "\n\n".join([*parts, self.summary()])
+        return "\n\n".join([*parts, *self.notes, self.summary()])

@@ -99,6 +99,7 @@ def _essence(obj: Object) -> Object:
             essence["status"] = {"phase": get_in(obj, "status", "phase"), "ready": meta.is_condition_true(obj, "Ready")}
         case "v1", "Secret":  # Reports are shared, so they hold only digests.
             essence["data"] = {name: _digest(value) for name, value in (obj.get("data") or {}).items()}
+            metadata["annotations"] = {name: _digest(_masked(value)) for name, value in meta.annotations(obj).items()}
     return essence
 
 

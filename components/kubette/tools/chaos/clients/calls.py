@@ -106,6 +106,9 @@ class Call:
             return revision_of({"metadata": self.object.get("preconditions")})
         return revision_of(self.object) if self.info.verb in ("update", "patch") else 0
 
+    def is_from(self, client: str) -> bool:
+        return bool(fnmatch.filter(self.clients, client))
+
     def header(self, name: str) -> str:
         return next((value for key, value in self.headers if key.lower() == name), "")
 

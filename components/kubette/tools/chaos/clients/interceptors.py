@@ -54,7 +54,7 @@ class OnClient(Interceptor):
         self._asked = owner.request
 
     def _is_match(self, call: Call, verbs: tuple[str, ...], name: str = "") -> bool:
-        is_clients = self._asked.client in call.clients and not self.over.is_set()
+        is_clients = call.is_from(self._asked.client) and not self.over.is_set()
         return is_clients and calls.is_match(call, verbs, self._asked.resource, name)
 
     async def _hold(self, seconds: float | None) -> None:
@@ -101,7 +101,7 @@ class Stop(_Once):
         self._stopped = asyncio.Event()
 
     async def exchange(self, call: Call, send: Send) -> Reply:
-        if self._has_acted and self._asked.client in call.clients and not self._stopped.is_set():
+        if self._has_acted and call.is_from(self._asked.client) and not self._stopped.is_set():
             await self._stopped.wait()  # Its other threads get no further while we look for its process.
         return await super().exchange(call, send)
 

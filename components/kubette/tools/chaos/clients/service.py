@@ -5,6 +5,7 @@ The methods are called by the daemon's other threads, and block.
 
 import asyncio
 import concurrent.futures
+import contextlib
 import functools
 import socket
 import threading
@@ -14,9 +15,11 @@ from typing import Any, TypeVar
 
 from aiohttp import web
 
+from kubette.cluster.errors import ClusterError
 from kubette.component_base.crypto import tls_port
 from kubette.component_base.http import http_server
 from kubette.machines import spec
+from kubette.machines.client import ControlError
 from kubette.stdx import polling
 from kubette.stdx.tasks import Scope
 from kubette.tools.chaos import aiming, names, targets
@@ -29,6 +32,7 @@ from kubette.tools.check import site as servers
 
 T = TypeVar("T")
 START_TIMEOUT_S = 30.0
+LOOK_S = 1.0
 RECONNECT_WAIT_S = 3.0
 _ALL_PODS = "pod/*"
 
@@ -49,6 +53,7 @@ class Service:
         self._loop, self._scope = started.result(START_TIMEOUT_S)
         listener = self._in_loop(lambda: socket.create_server((spec.SWITCH_ADDRESS, 0)))
         self._switch_port = self._accept(listener, "")
+        threading.Thread(target=self._keep_looking, daemon=True).start()
 
     def _run(self, work: Coroutine[Any, Any, T]) -> T:
         return asyncio.run_coroutine_threadsafe(work, self._loop).result()
@@ -126,7 +131,7 @@ class Service:
         if client == _ALL_PODS:
             processes = {each for each in self._direct if each.pod and not each.is_component}
         else:
-            processes = set(aiming.of_client(self._site, client, self._direct))
+            processes = self._direct.intersection(aiming.of_client(self._site, client, self._direct))
         self._direct -= processes
         before = list(self.proxy.watches)
         addresses = self._addresses()
@@ -137,7 +142,12 @@ class Service:
 
         polling.wait_for(has_reconnected, RECONNECT_WAIT_S)
 
-    def look_after(self) -> None:
+    def _keep_looking(self) -> None:
+        for _ in polling.Attempts(pause=LOOK_S):
+            with contextlib.suppress(ClusterError, ControlError, OSError):  # A machine may be booting.
+                self._look_after()
+
+    def _look_after(self) -> None:
         """Give the rule to machines that have booted, and end a recording whose explorer has died."""
         with self._lock:
             self._update_rules()
@@ -147,7 +157,7 @@ class Service:
     def record(self, pid: int, clients: Sequence[str], pause_at: int) -> None:
         """Begin to record these clients, or all, for the explorer in the process `pid`."""
         with self._lock:
-            self.look_after()
+            self._look_after()
             if self._recording:
                 raise names.ChaosError("this cluster is already being explored")
             recorder = Recorder(self.proxy, pause_at)
