@@ -96,6 +96,8 @@ class Director:
             self._until(lambda: self.hit_at or self._is_done_and_quiet(), self._usual_s + self._settings.patience)
             self._wait_quiet(self._glance_s, self._settings.settle)
             self.heal()
+            if self.hit_at:
+                self._wait_for_watch((trial.fault.client, trial.fault.resource))
         if not self._maybe_wait_for_scenario(self._scenario.over.is_set):
             return self._judge([Difference(SCENARIO, "", "does not finish", is_final=True)])
         if trial.fault.verb == "delay":
@@ -207,7 +209,7 @@ class Director:
 
     def _wait_for_watch(self, watch: tuple[str, str]) -> None:
         """A client backs off before it lists again, and is quiet meanwhile."""
-        self._until(lambda: watch in self._observer.watches or not watch[1], self._settings.patience)
+        self._until(lambda: watch in self._observer.watches or not watch[1], self._settings.settle)
         self._observer.stir()
 
     def _send(self, step: Request) -> None:

@@ -49,7 +49,7 @@ class Observer:
         changes = len(run.changes)
         fetched = daemon_client.call(self._cluster_dir, "Fetch")
         run.ended_at = SYSTEM_CLOCK.host_wall()
-        self.watches = {(client, resource) for client, resource in fetched["watches"]}
+        self.watches = {(run.client_among(names), resource) for names, resource in fetched["watches"]}
         for kind, entry in fetched["entries"]:
             run.add(kind, entry)
         for change in run.changes[changes:]:

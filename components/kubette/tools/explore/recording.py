@@ -104,14 +104,17 @@ class Recording:
             self.is_paused = True
         elif kind == "object":
             self._add_object(**content)
-        elif client := self._chosen(content.pop("clients")):
-            if kind == "event":
+        else:
+            names = content.pop("clients")
+            self.senders.update(names)
+            client = self.client_among(names)
+            if client and kind == "event":
                 self.events.append(Event(client, content["resource"], content["revision"]))
-            else:
+            elif client:
                 (self.steps if client == SCENARIO else self.requests).append(Request(client, **content))
 
-    def _chosen(self, names: Sequence[str]) -> str:
-        self.senders.update(names)
+    def client_among(self, names: Sequence[str]) -> str:
+        """Return what this recording calls the sender with these names, or nothing if it is not recorded."""
         if SCENARIO in names or not self.clients:
             return names[0]
         return next((client for client in self.clients if fnmatch.filter(names, client)), "")

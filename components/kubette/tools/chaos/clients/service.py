@@ -173,7 +173,7 @@ class Service:
 
     def fetch(self) -> dict[str, object]:
         entries = self._run(self._recorder().fetch())
-        watches = [(client, watch.resource) for watch in list(self.proxy.watches) for client in watch.clients]
+        watches = [(watch.clients, watch.resource) for watch in list(self.proxy.watches) if watch.clients]
         return {"entries": entries, "watches": watches}
 
     def resume(self) -> None:
