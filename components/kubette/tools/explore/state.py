@@ -87,7 +87,11 @@ def _label(obj: Object) -> str:
 def _is_ignored(obj: Object, is_replaceable: bool) -> bool:
     is_old_revision = obj.get("kind") == "ReplicaSet" and is_replaceable and not get_in(obj, "spec", "replicas")
     follows_claim = "pv.kubernetes.io/provisioned-by" in meta.annotations(obj)
-    return is_old_revision or follows_claim or calls.is_lock(obj)
+    # The controller manager creates the account of each controller when that first needs it.
+    is_controllers = (obj.get("kind"), meta.namespace(obj)) == ("ServiceAccount", "kube-system") and not meta.labels(
+        obj
+    )
+    return is_controllers or is_old_revision or follows_claim or calls.is_lock(obj)
 
 
 def _essence(obj: Object) -> Object:

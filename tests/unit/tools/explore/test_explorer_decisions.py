@@ -72,6 +72,11 @@ def test_random_names_keys_and_values_are_no_differences():
     assert differences(toggled()) == []
 
 
+def test_the_account_of_a_built_in_controller_may_appear_at_any_time():
+    run = toggled().operator("create", "ServiceAccount", "job-controller", metadata={"namespace": "kube-system"})
+    assert differences(run) == []
+
+
 def test_a_duplicate_is_found_in_spite_of_its_random_name():
     run = toggled().operator("create", "Job", "job-twin")
     assert differences(run) == ["Job default/job-* matches 2 objects instead of 1"]
