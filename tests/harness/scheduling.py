@@ -34,6 +34,7 @@ LONGEST = (
     f"{SHARED_CLUSTER}-systemd",
     f"{COURSE}test_upgrade_ha.py",
     f"{E2E}test_upstream.py",
+    f"{E2E}test_explore.py",
     f"{E2E}test_ha.py",
     f"{E2E}test_pytest_plugin.py",
     f"{E2E}test_rootless.py",

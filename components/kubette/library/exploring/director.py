@@ -13,6 +13,7 @@ from kubette.stdx.clock import SYSTEM_CLOCK
 from kubette.tools.chaos import daemon_client
 from kubette.tools.chaos.api import Chaos, ChaosError, Fault
 from kubette.tools.chaos.clients import calls
+from kubette.tools.explore import results
 from kubette.tools.explore.recording import Request
 from kubette.tools.explore.reference import Difference, Reference
 from kubette.tools.explore.settings import Settings
@@ -57,12 +58,12 @@ def wait_for_rest(observer: Observer, settings: Settings) -> None:
 class Director:
     """`hit_at` is 0 as long as the fault has not hit.
 
-    A trial `was_too_slow` if the scenario gave up waiting, and the operator went on with its work after that.
+    `verdict` is that of the trial if it has hit and shows no difference.
     """
 
     def __init__(self, order: Order, settings: Settings, chaos: Chaos, observer: Observer, scenario: Progress) -> None:
         self.hit_at = 0.0
-        self.was_too_slow = False
+        self.verdict = results.PASSED
         self._order = order
         self._trial = order.trial
         self._usual = order.reference.runs[0]
@@ -104,11 +105,12 @@ class Director:
             self.heal()
         failure = self._scenario.failure
         if failure and self.hit_at and self._resumes_later():
-            self.was_too_slow = True
+            self.verdict = results.TOO_SLOW
             return []
         return self._judge([Difference(SCENARIO, "", f"fails: {failure}", is_final=True)] if failure else [])
 
     def _resumes_later(self) -> bool:
+        """Return whether the scenario has merely given up before the operator's next attempt."""
         observer = self._observer
         if observer.quiet_s() < self._glance_s:
             return False  # The scenario was not waiting.
@@ -177,10 +179,14 @@ class Director:
         except ChaosError:  # The scenario has stopped the client, or has lasted until a compaction.
             return
         assert self._fault is not None, self._order
-        self._observer.note_restart(client, self._fault.time)
+        restarted_at = self._fault.time
+        self._observer.note_restart(client, restarted_at)
         self._until(lambda: not self._observer.absent(), self._return_s)
         self._wait_quiet(settings.settle, 3 * settings.settle)
         self.heal()
+        if not self.hit_at:  # To use only quorum reads is one way to repair such a bug.
+            self.hit_at = restarted_at
+            self.verdict = results.NOT_STALE
 
     def _maybe_take_over(self) -> bool:
         """Send the remaining steps in the scenario's place. Return false if the API refuses one.

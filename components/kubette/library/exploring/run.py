@@ -18,6 +18,7 @@ from kubette.library.programs import Started
 from kubette.stdx.clock import SYSTEM_CLOCK
 from kubette.tools.chaos import daemon_client
 from kubette.tools.chaos.clients import calls
+from kubette.tools.explore import results
 from kubette.tools.explore.recording import Recording
 from kubette.tools.explore.reference import Difference
 from kubette.tools.explore.settings import Settings
@@ -44,7 +45,7 @@ class Run:
         self.recording = Recording()
         self.differences: list[Difference] = []
         self.hit_at = 0.0
-        self.was_too_slow = False
+        self.verdict = results.PASSED
         self.interruption: type[BaseException] = Abandoned
         self.error: Exception | None = None  # of the explorer, and not of the scenario
         self._settings = settings
@@ -111,7 +112,7 @@ class Run:
             if director:
                 self.differences = director.direct()
                 self.hit_at = director.hit_at
-                self.was_too_slow = director.was_too_slow
+                self.verdict = director.verdict
             elif not observer.until(
                 self.scenario.over.is_set, limit_s := max(self._settings.budget, Settings().budget)
             ):

@@ -53,14 +53,15 @@ class Search:
         finally:
             report.seconds = self._elapsed_s()
             self._bar.close()
-        missed = [result.trial for result in report.results if result.verdict == results.MISSED]
-        if missed and (settings.replay or len(missed) == len(report.results)):
-            raise CommandError(f'the fault "{missed[0]}" did not hit, so nothing was tested by it')
+        void = [result for result in report.results if result.verdict in (results.MISSED, results.TOO_SLOW)]
+        if void and (settings.replay or len(void) == len(report.results)):
+            raise CommandError(f'the fault "{void[0].trial}" {void[0].verdict}, so nothing was tested by it')
 
     def _is_futile(self, trial: Trial) -> bool:
         """A client that has not read from a stale cache once will not do so at another moment."""
-        missed = [each.trial for each in self._report.results if each.verdict == results.MISSED]
-        return bool(trial.back_to) and any((each.words, each.at) == (trial.words, trial.at) for each in missed)
+        return any(
+            each.verdict == results.NOT_STALE and each.trial.words == trial.words for each in self._report.results
+        )
 
     def _elapsed_s(self) -> float:
         return SYSTEM_CLOCK.monotonic() - self._began_at
@@ -111,10 +112,8 @@ class Search:
         order = Order(trial, self._reference, known)
         run = self._run(str(trial), order)
         differences = run.differences if run.hit_at else []
-        if run.was_too_slow:
-            verdict = results.TOO_SLOW
-        elif not differences:
-            verdict = results.PASSED if run.hit_at else results.MISSED
+        if not differences:
+            verdict = run.verdict if run.hit_at else results.MISSED
         elif any(self._symptom(finding.differences) == self._symptom(differences) for finding in alike):
             verdict = results.AGAIN
         else:

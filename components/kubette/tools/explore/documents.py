@@ -56,7 +56,7 @@ def as_junit(report: Report) -> str:
         case = ElementTree.SubElement(suite, "testcase", names)
         if result.verdict in (results.FOUND, results.AGAIN):
             ElementTree.SubElement(case, "failure", message=result.story).text = report.explained(result)
-        elif result.verdict != results.PASSED:
+        elif result.verdict not in (results.PASSED, results.NOT_STALE):
             ElementTree.SubElement(case, "skipped", message=f"The fault {result.verdict}.")
     suite.set("failures", str(len(suite.findall("*/failure"))))
     suite.set("skipped", str(len(suite.findall("*/skipped"))))

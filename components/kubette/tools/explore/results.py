@@ -10,6 +10,7 @@ from kubette.tools.explore.reference import Difference, Reference
 from kubette.tools.explore.trial import Trial
 
 PASSED = "passed"
+NOT_STALE = "passed without a stale read"
 MISSED = "did not hit"
 FOUND = "found"
 AGAIN = "found again"
