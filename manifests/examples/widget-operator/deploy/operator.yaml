@@ -38,6 +38,7 @@ data:
 
     kubernetes.config.load_incluster_config()
     core = kubernetes.client.CoreV1Api()
+    custom = kubernetes.client.CustomObjectsApi()
 
 
     @kopf.on.startup()
@@ -47,7 +48,7 @@ data:
 
     @kopf.on.create("widgets", backoff=1)
     @kopf.on.update("widgets", backoff=1)
-    def paint(name, namespace, spec, patch, **_):
+    def paint(name, namespace, spec, **_):
         paint = {"metadata": {"name": name}, "data": {"colour": spec["colour"]}}
         kopf.adopt(paint)  # it goes when its widget goes
         try:
@@ -56,7 +57,9 @@ data:
             if error.status != 409:
                 raise
             core.replace_namespaced_config_map(name, namespace, paint)
-        patch.status["painted"] = spec["colour"]
+        # kopf marks a change as handled before it sends `patch.status`, so a crash in between would lose the status.
+        status = {"status": {"painted": spec["colour"]}}
+        custom.patch_namespaced_custom_object_status("shop.example", "v1", namespace, "widgets", name, status)
 ---
 apiVersion: v1
 kind: ServiceAccount
