@@ -251,6 +251,10 @@ def test_faults_need_no_rights(mine: Cluster) -> None:
     """They are left in force: the next test's `down` ends them, and their chaos daemon."""
     assert "the leader, ended by SIGKILL" in mine("chaos", "kill", "etcd", "--leader")
     mine("chaos", "heal")
+    number = mine("chaos", "delay", "pod/kube-system/coredns-*", "--resource=services").split()[1]
+    mine.kubectl("label", "service", "kubernetes", "seen=late")
+    assert "is held back" in mine("chaos", "wait", number)
+    mine("chaos", "heal")
     mine("chaos", "partition", "w1", "/", "w2")
     assert mine.run("ssh", "node01", "--", "curl", "-sk", "-m", "0.3", "https://192.168.56.13:10250").returncode == 28
     assert "the median took" in mine("chaos", "link", "cp1", "/", "w2", "--delay=10ms")

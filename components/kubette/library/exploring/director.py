@@ -259,7 +259,7 @@ class Director:
         problem = f"never comes to rest: it still changes after {format_duration(round(limit_s))}"
         restless = [Difference(label, "", problem, is_final=True) for label in sorted(late - reference.restless)]
         recent = [each for each in run.requests if each.at > run.ended_at - self._settings.settle]
-        if request := next(filter(self._observer.is_unusual, recent), None):
+        if request := next(filter(reference.is_unusual, recent), None):
             problem = f'never comes to rest: "{request}" keeps failing with {request.code}'
             restless.append(Difference(request.client, "", problem, is_final=True))
         return failures + self._unaccepted(restless) + self._differences()

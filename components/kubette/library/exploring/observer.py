@@ -67,7 +67,7 @@ class Observer:
         if not request.is_routine and (request.client, str(request)) not in self._known_requests:
             self._known_requests.add((request.client, str(request)))
             self.stir()
-        if self.is_unusual(request):
+        if self._reference and self._reference.is_unusual(request):
             self.stir()
         if request.client in self._candidates and (request.verb, request.resource) == ("get", "leases"):
             self._candidates.remove(request.client)
@@ -77,11 +77,6 @@ class Observer:
                 and not self._has_successor(request.client)
             ):
                 self._release(request)
-
-    def is_unusual(self, request: Request) -> bool:
-        """Return whether a request has failed in a way that no undisturbed run has shown."""
-        usual = self._reference.refusals if self._reference else None
-        return request.is_refused and usual is not None and (request.verb, request.resource, request.code) not in usual
 
     def _has_successor(self, client: str) -> bool:
         """Return whether another replica has written a lease that the client has asked for since its restart."""

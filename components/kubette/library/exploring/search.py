@@ -5,7 +5,7 @@ import random
 from collections.abc import Callable, Sequence
 
 from kubette.cluster.errors import CommandError
-from kubette.library.exploring.director import Order
+from kubette.library.exploring.director import SCENARIO, Order
 from kubette.library.exploring.output import ProgressBar
 from kubette.library.exploring.run import Run
 from kubette.stdx.clock import SYSTEM_CLOCK
@@ -148,6 +148,8 @@ class Search:
         if order.trial.through:  # The scenario may do more than its steps, and the explorer has sent only those.
             control = Order(order.trial, self._reference, self._reference.places(run.differences), has_fault=False)
             return self._among(run.differences, self._run("checking without the fault", control).differences)
+        if all(each.is_final and each.subject != SCENARIO for each in run.differences):
+            return []  # No field that varies explains a deletion.
         # The trial was watched for longer, and may have seen a slow timer that every run has.
         self._learn("checking without the fault", [run.recording])
         before = order.reference.differences(run.recording)

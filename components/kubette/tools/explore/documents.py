@@ -9,7 +9,7 @@ from collections.abc import Sequence
 from xml.etree import ElementTree
 
 from kubette.tools.explore import results
-from kubette.tools.explore.recording import Recording
+from kubette.tools.explore.recording import Recording, Request
 from kubette.tools.explore.reference import Group, Reference
 from kubette.tools.explore.results import Report, Result
 
@@ -86,7 +86,10 @@ def _tag(name: str, text: str) -> str:
 
 def _comparison(reference: Reference, finding: Result, disturbed: Recording) -> list[str]:
     undisturbed = reference.runs[0]
-    parts = ["<h3>Writes</h3>", _side_by_side(_timeline(undisturbed, 0.0), _timeline(disturbed, finding.hit_at))]
+    parts = [
+        "<h3>Writes</h3>",
+        _side_by_side(_timeline(reference, undisturbed, 0.0), _timeline(reference, disturbed, finding.hit_at)),
+    ]
     before = reference.end_state(undisturbed)
     after = reference.end_state(disturbed)
     for label in dict.fromkeys(difference.subject for difference in finding.differences):
@@ -96,11 +99,16 @@ def _comparison(reference: Reference, finding: Result, disturbed: Recording) -> 
     return parts
 
 
-def _timeline(run: Recording, hit_at: float) -> list[str]:
+def _timeline(reference: Reference, run: Recording, hit_at: float) -> list[str]:
+    has_several = len({write.client for write in run.writes()}) > 1
+
+    def shown(request: Request) -> str:
+        return f"  {request} (by {request.client})" if has_several else f"  {request}"
+
     lines = [(step.at, f"Step {number}: {step}") for number, step in enumerate(run.steps, 1)]
-    lines += [(write.at, f"  {write.client}: {write}") for write in run.writes()]
-    refused = [each for each in run.requests if each.is_refused]
-    first_refusals = {f"  {each.client}: {each} failed with {each.code}": each.at for each in reversed(refused)}
+    lines += [(write.at, shown(write)) for write in run.writes()]
+    refused = filter(reference.is_unusual, reversed(run.requests))
+    first_refusals = {f"{shown(each)} failed with {each.code}": each.at for each in refused}
     lines += [(at, text) for text, at in first_refusals.items()]
     lines += [(hit_at, "▶ The fault hits.")] if hit_at else []
     return [text for _, text in sorted(lines)]

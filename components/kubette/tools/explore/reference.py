@@ -7,7 +7,7 @@ from collections.abc import Iterable, Iterator, Sequence
 from typing import NamedTuple
 
 from kubette.tools.explore import state
-from kubette.tools.explore.recording import Change, Recording
+from kubette.tools.explore.recording import Change, Recording, Request
 
 VALUE_CHARACTERS_MAX = 80
 _WORD = re.compile(r"[a-z0-9]+")
@@ -56,7 +56,7 @@ class Reference:
         self._states = [self.end_state(run) for run in runs]
         late = [change for run in runs for change in run.changes if change.at > run.ended_at - settle_s]
         self.restless = {self.pattern(change.label) for change in late}
-        self.refusals = {
+        self._refusals = {
             (each.verb, each.resource, each.code) for run in runs for each in run.requests if each.is_refused
         }
         self._unsettled = {self.pattern(change.label) for change in late if not change.is_trivial}
@@ -68,6 +68,10 @@ class Reference:
     def pattern(self, label: str) -> str:
         """Return what an object is called in every run."""
         return label if label in self._stable or self.masked(label) not in self._random else self.masked(label)
+
+    def is_unusual(self, request: Request) -> bool:
+        """Return whether a request has failed in a way that no undisturbed run has shown."""
+        return request.is_refused and (request.verb, request.resource, request.code) not in self._refusals
 
     def places(self, differences: Iterable[Difference]) -> set[str]:
         """Return where the differences are, in terms that hold for the next run too."""
