@@ -139,8 +139,9 @@ def kubectl(): return "mine"
 
 def test_it(kubectl):
     assert kubectl == "mine"
-    assert sorted(name for name in sys.modules if name.startswith("kubette")) == ["kubette", "kubette.testing", \
-"kubette.testing.plugin"]
+    for_help = {"kubette.tools", "kubette.tools.explore", "kubette.tools.explore.options"}  # the text of the options
+    imported = {name for name in sys.modules if name.startswith("kubette")}
+    assert imported == {"kubette", "kubette.testing", "kubette.testing.plugin", *for_help}
 """
     assert "1 passed" in run_pytest(tmp_path, {"test_it.py": test})
     assert not (tmp_path / "home").exists()
