@@ -20,7 +20,7 @@ from kubette.tools.explore.settings import Settings
 from kubette.tools.explore.trial import Trial
 
 # A run that has reached the expected state needs only this much quiet.
-GLANCE_S = 1.0
+SHORT_QUIET_S = 1.0
 RETURN_S_MIN = 30.0  # for a client to start again, however little patience there is with its work
 SCENARIO = "The scenario"
 
@@ -73,7 +73,7 @@ class Director:
         self._scenario = scenario
         self._fault: Fault | None = None
         self._return_s = max(RETURN_S_MIN, settings.patience)
-        self._glance_s = min(GLANCE_S, settings.settle)
+        self._short_quiet_s = min(SHORT_QUIET_S, settings.settle)
         self._usual_s = max(run.ended_at - run.began_at for run in order.reference.runs)
         self._compared: tuple[int, list[Difference]] = (-1, [])
 
@@ -95,7 +95,7 @@ class Director:
         daemon_client.call(self._chaos.cluster_dir, "Resume")
         if trial.fault.verb in ("delay", "hide") and not trial.fault.delay and not trial.fault.for_s:
             self._until(lambda: self.hit_at or self._is_done_and_quiet(), self._usual_s + self._settings.patience)
-            self._wait_quiet(self._glance_s, self._settings.settle)
+            self._wait_quiet(self._short_quiet_s, self._settings.settle)
             self.heal()
             if self.hit_at:
                 self._wait_for_watch((trial.fault.client, trial.fault.resource))
@@ -112,12 +112,12 @@ class Director:
     def _resumes_later(self) -> bool:
         """Return whether the scenario has merely given up before the operator's next attempt."""
         observer = self._observer
-        if observer.quiet_s() < self._glance_s:
+        if observer.quiet_s() < self._short_quiet_s:
             return False  # The scenario was not waiting.
         run = observer.recording
         writes = len(run.writes())
         return self._until(
-            lambda: len(run.writes()) > writes and observer.quiet_s() < self._glance_s,
+            lambda: len(run.writes()) > writes and observer.quiet_s() < self._short_quiet_s,
             self._settings.patience - observer.quiet_s(),
         )
 
@@ -173,7 +173,7 @@ class Director:
     def _show_past(self) -> None:
         client = self._trial.fault.client
         settings = self._settings
-        self._wait_quiet(self._glance_s, settings.settle)
+        self._wait_quiet(self._short_quiet_s, settings.settle)
         try:
             self._inject(str(self._observer.recording.past_of(self._trial.back_to, client)))
         except ChaosError:  # The scenario has stopped the client, or has lasted until a compaction.
@@ -228,7 +228,7 @@ class Director:
             content["preconditions" if method == "DELETE" else "metadata"].update(
                 uid=present["uid"], resourceVersion=present["resourceVersion"]
             )
-            if method == "PUT":  # So is what the operator has noted in the object.
+            if method == "PUT":  # The operator's annotations and finalizers must be this run's too.
                 content["metadata"].update(annotations=present.get("annotations"), finalizers=present.get("finalizers"))
             body = json.dumps(content).encode()
             content_type = content_type if method == "PATCH" else "application/json"
@@ -266,14 +266,13 @@ class Director:
 
     def _is_decided(self, failures: list[Difference]) -> bool:
         quiet_s = self._observer.quiet_s()
-        if quiet_s < self._glance_s:
+        if quiet_s < self._short_quiet_s:
             return False
         if self._order.has_fault and not self.hit_at:
             return quiet_s >= self._settings.settle
         if self._observer.absent():
             return quiet_s >= self._return_s
         differences = failures + self._differences()
-        is_lasting = any(each.is_final for each in differences) or self._order.reference.places(differences).issubset(
-            self._order.known
-        )
+        is_known = self._order.reference.places(differences).issubset(self._order.known)
+        is_lasting = is_known or any(each.is_final for each in differences)
         return not differences or quiet_s >= (self._settings.settle if is_lasting else self._settings.patience)

@@ -167,7 +167,7 @@ def preferring_json(accept: str) -> str:
 def may_be_stale(call: Call, revision: int) -> bool:
     """Return whether a watch cache that stands at `revision` may respond to this read.
 
-    See "Semantics for get and list" in upstream's API concepts. A read without a resource version is a quorum read.
+    Upstream decides this in `ShouldDelegateList`. A read without a resource version is a quorum read.
     """
     version = call.query.get("resourceVersion", "")
     if not version.isdecimal() or int(version) > revision or "continue" in call.query:
