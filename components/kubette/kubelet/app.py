@@ -3,7 +3,7 @@
 import contextlib
 from pathlib import Path
 
-from kubette.client import kubeconfig, resources
+from kubette.client import resources
 from kubette.client.events import Recorder
 from kubette.client.informer import Informer
 from kubette.client.request_metrics import RequestMetrics
@@ -12,6 +12,7 @@ from kubette.component_base import logs, version
 from kubette.component_base.monitoring import process_metrics
 from kubette.component_base.monitoring.metrics import Registry
 from kubette.component_base.run import StartupError
+from kubette.kubelet import startup
 from kubette.kubelet.agent import Agent
 from kubette.kubelet.configuration import config
 from kubette.kubelet.containers.backoff import INITIAL_S, MAX_S, REDUCED, KeyedBackoff
@@ -22,7 +23,7 @@ from kubette.kubelet.containers.object_cache import ObjectCache
 from kubette.kubelet.containers.pod_groups import PodGroups
 from kubette.kubelet.containers.pod_runner import PodRunner
 from kubette.kubelet.containers.runtime_classes import RuntimeClasses
-from kubette.kubelet.cri.cri_client import CriClient, CriError
+from kubette.kubelet.cri.cri_client import CriClient
 from kubette.kubelet.cri.pleg import Pleg
 from kubette.kubelet.csi.support import CsiSupport
 from kubette.kubelet.devices.manager import DeviceManager
@@ -34,7 +35,6 @@ from kubette.kubelet.node.node_state import NodeState
 from kubette.kubelet.plugins.manager import PluginManager
 from kubette.kubelet.pods.pod_manager import PodManager
 from kubette.kubelet.pods.recorder import EventRecorder
-from kubette.kubelet.serving.certificates import ClientCertificates
 from kubette.kubelet.sources import static_pods
 from kubette.kubelet.sources.mirror_pods import MirrorPods
 from kubette.kubelet.sources.pod_sources import ApiSource, FileSource
@@ -46,7 +46,6 @@ from kubette.kubelet.upkeep.node_shutdown import NodeShutdown
 from kubette.kubelet.volumes.claims import ClaimReader
 from kubette.kubelet.volumes.manager import VolumeManager
 from kubette.kubelet.volumes.tokens import TokenManager
-from kubette.stdx import polling
 from kubette.stdx.clock import SYSTEM_CLOCK
 from kubette.stdx.cluster_time import ClusterClock
 from kubette.stdx.control_groups import Tree
@@ -54,8 +53,6 @@ from kubette.stdx.tasks import Scope
 from kubette.stdx.token_bucket import TokenBucket
 
 log = logs.logger(__name__)
-
-RUNTIME_WAIT_S = 0.05
 
 
 async def serve(options: config.Options) -> None:
@@ -66,33 +63,12 @@ async def serve(options: config.Options) -> None:
         Path(directory).mkdir(parents=True, exist_ok=True)
     log.info("Kubelet version", kubeletVersion=version.git_version())
     async with contextlib.AsyncExitStack() as stack:
-        client = await _client(settings, stack)
-        cri = await stack.enter_async_context(CriClient(settings.runtime_endpoint, settings.runtime_timeout_s))
+        client = await startup.connect_to_api(settings, stack)
+        cri = await startup.connect_to_runtime(settings, stack)
         scope = await stack.enter_async_context(Scope())
         if settings.make_iptables_util_chains:
             scope.start(iptables_chains.keep(), name="iptables chains")
         await _run(settings, client, cri, scope, stack)
-
-
-async def _client(settings: config.Config, stack: contextlib.AsyncExitStack) -> Client | None:
-    """Return an API client with the node's credentials, bootstrapping them if needed, or None in standalone mode."""
-    if not settings.kubeconfig:
-        log.info("Standalone mode, no API client")
-        return None
-    certificates = ClientCertificates(settings, SYSTEM_CLOCK)
-    if settings.bootstrap_kubeconfig:
-        await certificates.bootstrap()
-    try:
-        found = certificates.client_config()
-    except kubeconfig.KubeconfigError as error:
-        raise StartupError(f"failed to run Kubelet: unable to load kubeconfig: {error}") from error
-    client = await stack.enter_async_context(
-        Client(found, f"kubelet/{version.git_version()} ({version.go_platform()}) kubernetes", "kubelet")
-    )
-    if settings.rotate_certificates:
-        scope = await stack.enter_async_context(Scope())
-        scope.start(certificates.rotate(client), name="certificate rotation")
-    return client
 
 
 def _provided_credentials(
@@ -129,7 +105,7 @@ async def _run(
     tokens = TokenManager(client, SYSTEM_CLOCK)
     # A wrong configuration of the providers must end the kubelet at once, and not after the wait for the runtime.
     provided = _provided_credentials(settings, client, tokens, metrics)
-    cgroup_driver = await _cgroup_driver(cri, settings)
+    cgroup_driver = await startup.cgroup_driver(cri, settings)
     kubelet = _Kubelet(settings, client, cri, scope, metrics, measures, node, tokens, provided, cgroup_driver)
     kubelet.start()
     from kubette.kubelet.serving import server
@@ -378,17 +354,3 @@ async def _api_pods(
         evictions.poke()
         agent.housekeeping_wake.set()
         await scope.wait()
-
-
-async def _cgroup_driver(cri: CriClient, settings: config.Config) -> str:
-    """Return the runtime's cgroup driver, or else the configured one. There is none without cgroupsPerQOS."""
-    if not settings.cgroups_per_qos:
-        return ""
-    async for failures in polling.Attempts(pause=RUNTIME_WAIT_S):
-        try:
-            driver = await cri.cgroup_driver()
-            break
-        except CriError as error:
-            if not failures:
-                log.info("Waiting for the container runtime", endpoint=settings.runtime_endpoint, err=str(error))
-    return driver or settings.cgroup_driver
