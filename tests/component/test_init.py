@@ -5,6 +5,7 @@ import json
 import os
 import shutil
 import signal
+import socket
 import subprocess
 import sys
 import time
@@ -635,3 +636,70 @@ def test_a_cursor_finds_its_place_also_after_rotation_and_vacuum(box: Box) -> No
     box.run("journalctl", "--vacuum-files=1")
     assert read() == read("--after-cursor", cursor) == ["three"]
     assert box.run("journalctl", "--cursor=nonsense").stderr == "Failed to seek to cursor: Invalid argument\n"
+
+
+_ACTIVATED = """
+import os, socket
+assert os.environ["LISTEN_PID"] == str(os.getpid())
+listener = socket.socket(fileno=2 + int(os.environ["LISTEN_FDS"]))
+while True:
+    with listener.accept()[0] as client:
+        client.sendall(f"{os.getpid()} {os.environ['LISTEN_FDNAMES']}".encode())
+"""
+
+
+def exchange(box, path, text=b""):
+    with socket.socket(socket.AF_UNIX) as client:
+        client.settimeout(TIMEOUT_S)
+        client.connect(f"/proc/{box.pid}/root{path}")
+        client.sendall(text)
+        client.shutdown(socket.SHUT_WR)
+        return client.makefile().read()
+
+
+def test_a_socket_starts_its_service_for_a_client_and_again_after_a_stop(box):
+    (box.root / "serve.py").write_text(_ACTIVATED)
+    with socket.create_server(("127.0.0.1", 0)) as probe:
+        port = probe.getsockname()[1]
+    listens = f"ListenStream=127.0.0.1:{port}\nListenStream=%t/shim/shim.sock\nSocketMode=0660\n"
+    box.unit("shim.socket", f"[Socket]\n{listens}", wanted=True)
+    start = f"ExecStart={sys.executable} {box.root}/serve.py"
+    box.unit("shim.service", f"[Unit]\nRequires=shim.socket\nStartLimitBurst=0\n[Service]\n{start}\n")
+    box.boot()
+    assert box.get("shim.socket")["SubState"] == "listening"
+    assert box.get("shim.service")["ActiveState"] == "inactive"
+    assert box.run("stat", "-c", "%a", "/run/shim/shim.sock").stdout == "660\n"
+    responses = {exchange(box, "/run/shim/shim.sock")}
+    assert responses == {f"{box.get('shim.service')['MainPID']} shim.socket:shim.socket"}
+    assert "active (running)" in box.run("systemctl", "status", "shim.socket").stdout
+    assert "/run/shim/shim.sock shim.socket shim.service" in box.run("systemctl", "list-sockets").stdout
+    assert "it can still be activated by:\n  shim.socket" in box.run("systemctl", "stop", "shim").stderr
+    responses.add(exchange(box, "/run/shim/shim.sock"))
+    box.unit("shim.socket.d/part.conf", "[Unit]\nPartOf=shim.service\n")
+    box.call("Reload")
+    box.call("RestartUnit", name="shim.service")
+    responses.add(exchange(box, "/run/shim/shim.sock"))
+    assert len(responses) == 3
+    box.call("StopUnit", name="shim.service")
+    assert eventually(lambda: box.get("shim.socket")["ActiveState"] == "inactive")
+    with pytest.raises(ConnectionRefusedError):
+        exchange(box, "/run/shim/shim.sock")
+
+
+def test_an_accepting_socket_gives_each_client_an_instance_and_a_broken_socket_says_why(box):
+    box.unit("upper.socket", "[Socket]\nListenStream=/run/upper\nAccept=yes\n", wanted=True)
+    box.unit("upper@.service", "[Service]\nExecStart=tr a-z A-Z\nStandardInput=socket\n")
+    box.unit("lone.socket", "[Socket]\nListenStream=/run/lone\n", wanted=True)
+    box.unit("deaf.socket", "[Socket]\nListenStream=/run/deaf\n", wanted=True)
+    box.unit("deaf.service", "[Service]\nExecStart=/bin/true\n")
+    box.unit("odd.socket", "[Socket]\nListenStream=/run/odd\nSocketGroup=nobodys\nService=deaf.service\n")
+    box.boot()
+    assert [exchange(box, "/run/upper", word) for word in (b"one", b"two")] == ["ONE", "TWO"]
+    assert box.call("ListUnits", patterns=["upper@*"]) == []
+    assert box.run("systemctl", "start", "odd.socket").returncode == 1
+    with pytest.raises(ConnectionResetError):
+        exchange(box, "/run/deaf")
+    assert box.get("deaf.socket")["Result"] == "service-start-limit-hit"
+    journal = box.run("journalctl").stdout
+    assert "lone.socket: Socket service lone.service not loaded, refusing." in journal
+    assert "odd.socket: Failed to resolve group nobodys: No such process" in journal

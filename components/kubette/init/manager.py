@@ -24,6 +24,7 @@ from kubette.init.unit_files.timer_spec import TimerSpec
 from kubette.init.unit_files.unit_file import UnitFileError
 from kubette.init.units import conditions, unit_events, unit_graph, unit_state
 from kubette.init.units.service_runner import ServiceRunner
+from kubette.init.units.sockets import Socket
 from kubette.init.units.timers import Timer
 from kubette.init.units.unit import Unit
 from kubette.init.units.unit_graph import RELOAD, RESTART, START, STOP, TransactionError
@@ -83,6 +84,7 @@ class Manager:
         self.known_programs = known_programs
         self.base_environment: dict[str, str] = {}
         self.units: dict[str, Unit] = {}
+        self.sockets: dict[str, Socket] = {}
         self.listeners: list[Callable[[str, Unit], None]] = []
         self.going_down = ""
         self.inhibitors: list[Inhibitor] = []
@@ -117,7 +119,7 @@ class Manager:
 
     def _set_loaded(self, unit: Unit, loaded: LoadedUnit) -> None:
         unit.loaded = loaded
-        own = loaded.service or loaded.timer
+        own = loaded.service or loaded.timer or loaded.socket
         warnings = [*loaded.unit.warnings, *(own.warnings if own else ())]
         for warning in dict.fromkeys(warnings):
             self.journal.manager(unit_events.WARNING, warning, unit.name)
@@ -125,6 +127,9 @@ class Manager:
             self.journal.manager(unit_events.ERR, loaded.error, unit.name)
         if loaded.timer is not None:
             self._set_timer(unit, loaded.timer)
+        if loaded.socket is not None:
+            unit.socket = self.sockets.setdefault(unit.name, Socket(self, unit.name, loaded.socket))
+            unit.socket.spec = loaded.socket
         if loaded.service is None:
             return
         if unit.runner is None:
@@ -147,10 +152,19 @@ class Manager:
         unit = self.unit(name)
         return unit.times.inactive_exit, unit.times.inactive_enter, self.is_up(name)
 
+    def activate(self, name: str, finished: Callable[[], None]) -> None:
+        self.enqueue(name, START).finished.append(finished)
+
+    def sockets_of(self, name: str) -> list[tuple[int, str]]:
+        found = []
+        for socket in self.sockets.values():
+            found += socket.descriptors_for(name)
+        return found
+
     def _trigger(self, name: str) -> None:
         """Start the unit of a timer that is due."""
         try:
-            self.enqueue(name, START).finished.append(lambda: self._refresh_timers(name))
+            self.activate(name, lambda: self._refresh_timers(name))
         except MethodError as error:
             self.journal.manager(unit_events.WARNING, f"Failed to queue unit startup job of {name}: {error}")
             self._refresh_timers(name)
@@ -294,6 +308,8 @@ class Manager:
             return
         if job.type == RELOAD and unit.runner is not None:
             unit.runner.handle(unit_events.ReloadRequested())
+        elif job.type == RESTART and unit.socket is not None and unit.socket.spec.service in self._jobs:
+            self._listen(unit, unit.socket, job)  # The service restarts next, and holds the ports until then.
         elif job.type == STOP or (job.type == RESTART and unit.active_state not in ("inactive", "failed")):
             job.stopping = job.type == RESTART
             self._stop(unit)
@@ -306,6 +322,10 @@ class Manager:
     def _stop(self, unit: Unit) -> None:
         if unit.runner is not None:
             unit.runner.handle(unit_events.StopRequested())
+        elif unit.socket is not None and unit.is_up:
+            unit.socket.stop()
+            self.journal.manager(unit_events.INFO, f"Closed {unit.name} - {unit.loaded.unit.description}.", unit.name)
+            self.changed(unit.name)
         elif unit.reached:
             unit.reached = False
             if unit.timer is not None:
@@ -337,6 +357,8 @@ class Manager:
             self._finish(job, "failed" if unmet.is_assert else "skipped")
         elif unit.runner is not None:
             unit.runner.handle(unit_events.StartRequested(job.automatic))
+        elif unit.socket is not None:
+            self._listen(unit, unit.socket, job)
         else:
             unit.reached = True
             if unit.name.endswith(".target"):
@@ -345,6 +367,27 @@ class Manager:
                 unit.timer.start()
                 self.journal.manager(unit_events.INFO, f"Started {title}.", unit.name)
             self.changed(unit.name)
+
+    def _listen(self, unit: Unit, socket: Socket, job: Job) -> None:
+        title = f"{unit.name} - {unit.loaded.unit.description}"
+        if refusal := "" if socket.spec.accepts else self._socket_refusal(socket.spec.service):
+            self.journal.manager(unit_events.ERR, f"{unit.name}: {refusal}", unit.name)
+        else:
+            socket.start()
+        if unit.is_up:
+            self.journal.manager(unit_events.INFO, f"Listening on {title}.", unit.name)
+            self.changed(unit.name)
+        else:
+            self.journal.manager(unit_events.ERR, f"Failed to listen on {title}.", unit.name)
+            self._finish(job, "failed")
+
+    def _socket_refusal(self, name: str) -> str:
+        service = self.unit(name)
+        if service.loaded.load_state != "loaded":
+            return f"Socket service {name} not loaded, refusing."
+        if service.active_state == "active" and name not in self._jobs:
+            return f"Socket service {name} already active, refusing."
+        return ""
 
     def _judge(self, job: Job) -> None:
         """Finish a running job if its unit's state says so."""
@@ -392,8 +435,16 @@ class Manager:
             self._judge(job)
         for listener in list(self.listeners):
             listener("UnitChanged", unit)
+        if unit.runner is not None and not self._in_step(unit):
+            self._tell_sockets(unit, unit.runner)
         if self.going_down:
             self._check_down()
+
+    def _tell_sockets(self, unit: Unit, runner: ServiceRunner) -> None:
+        for socket in list(self.sockets.values()):
+            if unit.name in socket.connections and unit.active_state == "inactive":
+                del self.units[unit.name]  # Each connection has a unit of its own, which is never used again.
+            socket.service_changed(unit.name, runner.machine.result)
 
     @staticmethod
     def _in_step(unit: Unit) -> bool:
@@ -543,6 +594,8 @@ class Manager:
             raise MethodError("NoSuchUnit", f"Unit {name} not loaded.")
         if unit.runner is not None:
             unit.runner.machine.reset_failed()
+        if unit.socket is not None:
+            unit.socket.result = "success"
         if unit.transient and unit.active_state in ("inactive", "failed"):
             if unit.runner is not None:
                 unit.runner.close()

@@ -33,6 +33,9 @@ class Unit(TypedDict, total=False):
     InactiveExitTimestamp: float
     NextElapseUSecRealtime: float
     Unit: str
+    Listen: list[str]
+    Triggers: list[str]
+    TriggeredBy: list[str]
     MainPID: int
     ControlPID: int
     ExecMainPID: int
@@ -124,13 +127,19 @@ def status(
         lines += [f"    Trigger: {left}", f"   Triggers: ● {unit['Unit']}"]
     if not unit["ConditionResult"] and state == "inactive":
         lines.append("  Condition: start condition failed")
-    lines += [f"       Docs: {unit['Documentation'][0]}"] if unit["Documentation"] else []
-    lines += [f"             {other}" for other in unit["Documentation"][1:]]
+    lines += _field("TriggeredBy", [f"● {name}" for name in unit.get("TriggeredBy", ())])
+    lines += _field("Triggers", [f"● {name}" for name in unit.get("Triggers", ())])
+    lines += _field("Docs", unit["Documentation"])
+    lines += _field("Listen", unit.get("Listen", ()))
     if "MainPID" in unit:
         lines += _service_lines(unit, full)
     if logs:
         lines += ["", *logs]
     return "\n".join(lines)
+
+
+def _field(name: str, values: Sequence[str]) -> list[str]:
+    return [f"{'' if index else name + ':':>12} {value}" for index, value in enumerate(values)]
 
 
 def _loaded(unit: Unit) -> str:
@@ -249,11 +258,24 @@ def list_timers(
         left = format_ago(due - now).replace(" ago", " left") if due else "n/a"
         passed = format_ago(now - last) if last else "n/a"
         rows.append((format_time(due or 0.0, zone), left, format_time(last, zone), passed, each["name"], each["unit"]))
-    lines = table(rows, ("NEXT", "LEFT", "LAST", "PASSED", "UNIT", "ACTIVATES")) if rows else [""]
+    return _listing("timers", rows, ("NEXT", "LEFT", "LAST", "PASSED", "UNIT", "ACTIVATES"), show_all, legend)
+
+
+def list_sockets(units: Sequence[Unit], show_all: bool, legend: bool) -> str:
+    """Format `systemctl list-sockets`."""
+    rows = []
+    for unit in units:
+        services = ", ".join(unit.get("Triggers", ()))
+        rows += [(listen.rpartition(" ")[0], unit["Id"], services) for listen in unit.get("Listen", ())]
+    return _listing("sockets", sorted(rows), ("LISTEN", "UNIT", "ACTIVATES"), show_all, legend)
+
+
+def _listing(kind: str, rows: Sequence[Sequence[str]], headings: Sequence[str], show_all: bool, legend: bool) -> str:
+    lines = table(rows, headings) if rows else [""]
     if not legend:
         return "\n".join(lines[1:])
-    hint = [] if show_all else ["Pass --all to see loaded but inactive timers, too."]
-    return "\n".join([*lines, "", f"{len(rows)} timers listed.", *hint]).lstrip("\n")
+    hint = [] if show_all else [f"Pass --all to see loaded but inactive {kind}, too."]
+    return "\n".join([*lines, "", f"{len(rows)} {kind} listed.", *hint]).lstrip("\n")
 
 
 def list_units(units: Sequence[Unit], show_all: bool, legend: bool, plain: bool, by_state: bool = False) -> str:

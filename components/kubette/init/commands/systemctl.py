@@ -106,9 +106,17 @@ def _job(method: str, verb: str, **more: str) -> Callable[[Bus, list[str], Optio
                     text = f"Failed to {verb} {name}: {error.message}"
                 print(text, file=sys.stderr)
                 code = 5 if error.name == "NoSuchUnit" else 1
+        if verb == "stop" and not code and not options.has("quiet"):
+            _warn_of_sockets(bus, _expand(bus, need(names)))
         return code
 
     return run
+
+
+def _warn_of_sockets(bus: Bus, stopped: list[str]) -> None:
+    for name in stopped:
+        if sockets := bus.call("GetUnit", name=name).get("TriggeredBy"):
+            print(f"Warning: Stopping {name}, but it can still be activated by:", *sockets, sep="\n  ", file=sys.stderr)
 
 
 def _isolate(bus: Bus, names: list[str], options: Options) -> int:
@@ -375,6 +383,13 @@ def _list_timers(bus: Bus, names: list[str], options: Options) -> int:
     return 0
 
 
+def _list_sockets(bus: Bus, names: list[str], options: Options) -> int:
+    units = bus.call("ListUnits", patterns=names or ["*.socket"])
+    shown = [unit for unit in units if unit["ActiveState"] != "inactive" or options.has("all")]
+    print(status_text.list_sockets(shown, options.has("all"), not options.has("no_legend")))
+    return 0
+
+
 def _list_jobs(bus: Bus, names: list[str], options: Options) -> int:
     jobs = [(str(number), job["unit"], job["type"], job["state"]) for number, job in enumerate(bus.call("ListJobs"), 1)]
     if not jobs:
@@ -522,7 +537,7 @@ COMMANDS: dict[str, Callable[[Bus, list[str], Options], int]] = {
     "try-reload-or-restart": _job("TryReloadOrRestartUnit", "reload or restart"),
     "list-jobs": _list_jobs,
     "list-timers": _list_timers,
-    "list-sockets": _list_none("socket"),
+    "list-sockets": _list_sockets,
     "list-automounts": _list_none("automount"),
     "daemon-reexec": _daemon_reload,
     "set-environment": _set_environment,

@@ -10,6 +10,7 @@ by systemd's exit statuses 200-242; an end of file without a report means that t
 """
 
 import contextlib
+import fcntl
 import gc
 import io
 import json
@@ -17,7 +18,7 @@ import os
 import signal
 import sys
 from collections.abc import Iterator, Mapping
-from dataclasses import dataclass, field
+from dataclasses import dataclass, field, replace
 from typing import NoReturn
 
 from kubette.init.execution import accounts, sandbox
@@ -28,6 +29,7 @@ from kubette.stdx import forking, interpreter_signals
 
 DEFAULT_PATH = "/usr/local/sbin:/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bin"
 _TIOCSCTTY = 0x540E
+_FIRST_SOCKET = 3  # sd_listen_fds(3)
 
 
 @dataclass(frozen=True, slots=True)
@@ -56,6 +58,7 @@ class Request:
     sandbox: Sandbox = sandbox_settings.NONE
     private_directory: str = ""
     cgroup_procs: tuple[str, ...] = ()
+    sockets: tuple[tuple[int, str], ...] = ()  # descriptors to inherit, with their names
 
 
 class _StepFailed(Exception):
@@ -99,6 +102,9 @@ def _child(request: Request, report: int) -> NoReturn:
         # Nothing of the parent's may ever be finalised here: a socket object that dies would close a descriptor that is
         # ours by then.
         gc.freeze()
+        if request.sockets:
+            report = _copy_above_sockets(report, request)
+            request = replace(request, environment={**request.environment, **_socket_variables(request)})
         try:
             _prepare(request, report)
             if request.entry_point:
@@ -125,10 +131,9 @@ def _prepare(request: Request, report: int) -> None:
             file.write("0")
     forking.set_streams(request.stdin, request.stdout, request.stderr)
     if request.terminal:
-        import fcntl
-
         fcntl.ioctl(0, _TIOCSCTTY, 0)
-    forking.close_all_but({0, 1, 2, report})
+    _place_sockets(request)
+    forking.close_all_but({*range(_FIRST_SOCKET + len(request.sockets)), report})
     signal.pthread_sigmask(signal.SIG_SETMASK, set())
     os.umask(request.umask)
     _set_limits(request)
@@ -148,6 +153,23 @@ def _prepare(request: Request, report: int) -> None:
                 "CHDIR", 200, f"Changing to the requested working directory failed: {error.strerror}"
             ) from None
         os.chdir("/")
+
+
+def _copy_above_sockets(descriptor: int, request: Request) -> int:
+    """Copy a descriptor to a number that no inherited socket needs."""
+    return fcntl.fcntl(descriptor, fcntl.F_DUPFD_CLOEXEC, _FIRST_SOCKET + len(request.sockets))
+
+
+def _socket_variables(request: Request) -> dict[str, str]:
+    names = [name for _, name in request.sockets]
+    return {"LISTEN_PID": str(os.getpid()), "LISTEN_FDS": str(len(names)), "LISTEN_FDNAMES": ":".join(names)}
+
+
+def _place_sockets(request: Request) -> None:
+    copies = [_copy_above_sockets(descriptor, request) for descriptor, _ in request.sockets]
+    for number, copy in enumerate(copies, _FIRST_SOCKET):
+        os.dup2(copy, number)
+        os.set_blocking(number, True)
 
 
 def _set_limits(request: Request) -> None:

@@ -12,7 +12,7 @@ from collections.abc import Sequence
 from dataclasses import dataclass, replace
 from pathlib import Path
 
-from kubette.init.unit_files import builtin_units, service_spec, timer_spec, unit_file
+from kubette.init.unit_files import builtin_units, service_spec, socket_spec, timer_spec, unit_file
 from kubette.init.unit_files.service_spec import ServiceSpec, UnitSpec
 from kubette.init.unit_files.timer_spec import TimerSpec
 from kubette.stdx import boot_id, saved_text
@@ -23,7 +23,7 @@ SEARCH_PATH = ("/etc/systemd/system", "/run/systemd/system", "/usr/local/lib/sys
 VENDOR_DIRECTORY = "/usr/lib/systemd/system"
 # Where `systemctl enable` links to, and transient units would be.
 CONFIG_DIRECTORY, RUNTIME_DIRECTORY = SEARCH_PATH[:2]
-UNIT_SUFFIXES = ("service", "target", "scope", "slice", "timer")
+UNIT_SUFFIXES = ("service", "target", "scope", "slice", "timer", "socket")
 NAME_PATTERN = re.compile(
     r"[A-Za-z0-9:_.\\@-]{1,250}\.(service|target|scope|slice|socket|timer|mount|path|device|swap|automount)"
 )
@@ -52,6 +52,7 @@ class LoadedUnit:
     error: str = ""
     # (path, mtime) of all files read: a later difference is "changed on disk".
     stamps: tuple[tuple[str, int], ...] = ()
+    socket: socket_spec.SocketSpec | None = None
 
 
 @dataclass(frozen=True, slots=True)
@@ -161,15 +162,18 @@ class Loader:
                     dependencies["After"] = tuple(dict.fromkeys((*dependencies["After"], *linked)))
         spec = replace(spec, dependencies=dependencies)
         path = str(fragment) if fragment else ""
-        service = timer = None
+        service = timer = socket = None
         try:
             if name.endswith(".service"):
                 service = service_spec.service_spec(parsed, values)
             elif name.endswith(".timer"):
                 timer = timer_spec.read(name, parsed, values)
+            elif name.endswith(".socket"):
+                socket = socket_spec.read(name, parsed, values)
+                spec = replace(spec, dependencies={**dependencies, "Before": (*spec.of("Before"), socket.service)})
         except ValueError as error:
             return LoadedUnit(name, "bad-setting", spec, None, None, path, drop_ins, f"{name}: {error}", stamps)
-        return LoadedUnit(name, "loaded", spec, service, timer, path, drop_ins, stamps=stamps)
+        return LoadedUnit(name, "loaded", spec, service, timer, path, drop_ins, stamps=stamps, socket=socket)
 
     def changed_on_disk(self, loaded: LoadedUnit) -> bool:
         """Return whether reading the unit again could give something else."""

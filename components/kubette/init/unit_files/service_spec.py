@@ -273,7 +273,7 @@ def _add_default_dependencies(name: str, suffix: str, dependencies: dict[str, tu
         add("After", "sysinit.target", "basic.target")
         add("Conflicts", "shutdown.target")
         add("Before", "shutdown.target")
-    elif suffix == "timer":
+    elif suffix in ("timer", "socket"):
         add("Requires", "sysinit.target")
         add("After", "sysinit.target")
         add("Conflicts", "shutdown.target")
@@ -361,6 +361,9 @@ def service_spec(unit: unit_file.UnitFile, specifiers: Mapping[str, str]) -> Ser
     reader.note_unknown(_SERVICE_KEYS | set(LIMIT_KEYS) | sandbox_settings.KEYS, without_effect.SERVICE)
     watchdog_s = reader.span("WatchdogSec", 0.0)
     access = reader.choice("NotifyAccess", ("none", "main", "exec", "all"), "none", "notify access specifier")
+    stdin = reader.value(
+        "StandardInput", _stream(_INPUTS, specifiers), "null", "Failed to parse input specifier, ignoring: {}"
+    )
     return ServiceSpec(
         type=kind,
         commands=commands,
@@ -400,10 +403,8 @@ def service_spec(unit: unit_file.UnitFile, specifiers: Mapping[str, str]) -> Ser
             "Failed to parse the OOM score adjust value '{}', ignoring: Invalid argument",
         ),
         limits=_limits(reader),
-        standard_input=reader.value(
-            "StandardInput", _stream(_INPUTS, specifiers), "null", "Failed to parse input specifier, ignoring: {}"
-        ),
-        standard_output=_output(reader, specifiers, "StandardOutput", "journal"),
+        standard_input=stdin,
+        standard_output=_output(reader, specifiers, "StandardOutput", "socket" if stdin == "socket" else "journal"),
         standard_error=_output(reader, specifiers, "StandardError", "inherit"),
         syslog_identifier=expanded("SyslogIdentifier"),
         syslog_level=reader.value("SyslogLevel", _SYSLOG_LEVELS.index, 6, "Failed to parse log level, ignoring: {}"),
@@ -432,8 +433,8 @@ def _resources(reader: Reader) -> dict[str, Amount]:
 
 _SYSLOG_LEVELS = ("emerg", "alert", "crit", "err", "warning", "notice", "info", "debug")
 # What a stream may be, and words whose place is another's here: there is one journal, and no console but it.
-_INPUTS = {each: each for each in ("null", "pipe", "pty")}
-_OUTPUTS = {each: each for each in ("null", "journal", "inherit")} | dict.fromkeys(
+_INPUTS = {each: each for each in ("null", "pipe", "pty", "socket")}
+_OUTPUTS = {each: each for each in ("null", "journal", "inherit", "socket")} | dict.fromkeys(
     ("syslog", "kmsg", "journal+console", "syslog+console", "kmsg+console", "tty"), "journal"
 )
 

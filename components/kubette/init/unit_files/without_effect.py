@@ -77,3 +77,12 @@ SERVICE = frozenset({
     "StartupAllowedCPUs", "StartupAllowedMemoryNodes", "StartupCPUWeight", "StartupIOWeight", "CPUShares",
     "BlockIOWeight", "BlockIOAccounting",
 })  # fmt: skip
+
+SOCKET = frozenset({
+    "BindToDevice", "DeferAcceptSec", "ExecStartPost", "ExecStartPre", "ExecStopPost", "ExecStopPre", "FlushPending",
+    "IPTOS", "IPTTL", "KeepAliveIntervalSec", "KeepAliveProbes", "KeepAliveTimeSec", "ListenMessageQueue",
+    "ListenNetlink", "ListenSpecial", "ListenUSBFunction", "Mark", "MaxConnectionsPerSource", "MessageQueueMaxMessages",
+    "MessageQueueMessageSize", "PassPacketInfo", "PassSecurity", "PipeSize", "Priority", "ReceiveBuffer",
+    "SELinuxContextFromNet", "SendBuffer", "SmackLabel", "SmackLabelIPIn", "SmackLabelIPOut", "SocketProtocol",
+    "Symlinks", "TCPCongestion", "TimeoutSec", "Timestamping", "Transparent", "Writable",
+})  # fmt: skip

@@ -60,6 +60,16 @@ def of_unit(manager: Manager, unit: Unit) -> dict[str, object]:
             "NextElapseUSecRealtime": unit.timer.next or 0.0,
             "LastTriggerUSec": unit.timer.last,
         }
+    if unit.socket is not None:
+        spec = unit.socket.spec
+        properties |= {
+            "Listen": [f"{listen} ({listen.kind})" for listen in spec.listens],
+            "Triggers": [*unit.socket.connections] if spec.accepts else [spec.service],
+            "Accept": spec.accepts,
+            "NAccepted": unit.socket.accepted,
+            "NConnections": len(unit.socket.connections),
+            "Result": unit.socket.result,
+        }
     return properties
 
 
@@ -78,6 +88,7 @@ def details(manager: Manager, unit: Unit) -> dict[str, object]:
     limits = cgroup.limits(service.resources)
     pids = unit.runner.members()[:PROCESSES_MAX] if unit.active_state not in ("inactive", "failed") else []
     properties |= {
+        "TriggeredBy": _active_sockets(manager, unit.name),
         "KillMode": service.kill_mode,
         "KillSignal": service.kill_signal,
         "PIDFile": service.pid_file,
@@ -109,6 +120,10 @@ def details(manager: Manager, unit: Unit) -> dict[str, object]:
             for command in commands
         ]
     return properties
+
+
+def _active_sockets(manager: Manager, service: str) -> list[str]:
+    return [name for name, socket in manager.sockets.items() if socket.descriptors_for(service)]
 
 
 def _quota(seconds: float) -> str:

@@ -72,6 +72,10 @@ class Host(Protocol):
 
     def restart_due(self, name: str) -> None: ...
 
+    def sockets_of(self, name: str) -> list[tuple[int, str]]:
+        """Return the descriptors that socket units hold for a service, each with its name."""
+        ...
+
 
 @dataclass(slots=True)
 class ExecInfo:
@@ -191,7 +195,7 @@ class ServiceRunner:
                 else list(command.argv)
             )
             program = self._resolve(command.path, environment)
-            request = self._request(which, program, tuple(words), environment, command.full_privileges, opened)
+            request = self._request(key, program, tuple(words), environment, command.full_privileges, opened)
             pid, report = spawn.spawn(request)
         except (OSError, ValueError) as error:
             self.handle(unit_events.SpawnFailed(which, f"Failed to spawn '{key[4:].lower()}' task: {error}"))
@@ -289,7 +293,7 @@ class ServiceRunner:
 
     def _request(
         self,
-        which: str,
+        key: str,
         program: str,
         argv: tuple[str, ...],
         environment: dict[str, str],
@@ -303,6 +307,7 @@ class ServiceRunner:
         directory = directory.removeprefix("-")
         if directory == "~":
             directory = _home_of(spec.user or "root").get("HOME", "/root")
+        inherits_sockets = key == "ExecStart" and "socket" not in (spec.standard_input, spec.standard_output)
         return spawn.Request(
             argv=argv,
             program=program,
@@ -326,6 +331,7 @@ class ServiceRunner:
             sandbox=sandbox_settings.NONE if full_privileges else spec.sandbox,
             private_directory=sandbox.private_directory(self.name, self.invocation_id),
             cgroup_procs=(self._group.procs_file, *self._limiter.procs_files) if self._group else (),
+            sockets=tuple(self._host.sockets_of(self.name)) if inherits_sockets else (),
         )
 
     # ---- streams
@@ -344,6 +350,8 @@ class ServiceRunner:
             if self.input is not None:
                 self.input.close()
             self.input = streams.Input(write_end)
+        elif kind == "socket":
+            stdin = self._only_socket()
         elif kind.startswith("file:"):
             stdin = os.open(kind.removeprefix("file:"), os.O_RDONLY | os.O_CLOEXEC)
             opened.append(stdin)
@@ -355,6 +363,14 @@ class ServiceRunner:
             "stderr", self.spec.standard_output if error_kind == "inherit" else error_kind, identifier, null, opened
         )
         return stdin, stdout, stderr
+
+    def _only_socket(self) -> int:
+        sockets = self._host.sockets_of(self.name)
+        if len(sockets) != 1:
+            raise ValueError("Got more than one socket." if sockets else "Got no socket.")
+        descriptor, _ = sockets[0]
+        os.set_blocking(descriptor, True)
+        return descriptor
 
     def _stdio_terminal(self, identifier: str, opened: list[int]) -> tuple[int, int, int]:
         master, slave = os.openpty()
@@ -368,6 +384,8 @@ class ServiceRunner:
     def _output(self, stream: str, kind: str, identifier: str, null: int, opened: list[int]) -> int:
         if kind == "null":
             return null
+        if kind == "socket" or (kind == "inherit" and self.spec.standard_input == "socket"):
+            return self._only_socket()
         for prefix, flags in (("file:", 0), ("append:", os.O_APPEND), ("truncate:", os.O_TRUNC)):
             if kind.startswith(prefix):
                 fd = os.open(kind.removeprefix(prefix), os.O_WRONLY | os.O_CREAT | os.O_CLOEXEC | flags, 0o644)

@@ -5,6 +5,7 @@ from dataclasses import dataclass, field
 from kubette.init.unit_files.loader import LoadedUnit
 from kubette.init.units import unit_state
 from kubette.init.units.service_runner import ServiceRunner
+from kubette.init.units.sockets import Socket
 from kubette.init.units.timers import Timer
 
 
@@ -21,7 +22,7 @@ class Timestamps:
 
 @dataclass(slots=True)
 class Unit:
-    """A service has a runner, and a timer unit has a timer. A target or slice is only active or inactive."""
+    """A unit has a runner, a timer or a socket, by its type. A target or slice is only active or inactive."""
 
     name: str
     loaded: LoadedUnit
@@ -32,17 +33,22 @@ class Unit:
     condition_result: bool = True
     times: Timestamps = field(default_factory=Timestamps)
     shown_active_state: str = "inactive"
+    socket: Socket | None = None
 
     @property
     def active_state(self) -> str:
         if self.runner is not None:
             return self.runner.machine.active_state
+        if self.socket is not None:
+            return self.socket.active_state
         return "active" if self.reached else "inactive"
 
     @property
     def sub_state(self) -> str:
         if self.runner is not None:
             return self.runner.machine.state.value
+        if self.socket is not None:
+            return self.socket.sub_state
         if self.reached and self.timer is not None:
             return self.timer.sub_state
         return "active" if self.reached else "dead"
