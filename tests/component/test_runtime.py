@@ -23,7 +23,8 @@ KillMode=process
 BOOT = """
 set -e
 mount --make-rprivate /
-for directory in /run /var/lib/containerd /var/lib/cni /var/lib/kubette /var/log /etc/cni /etc/systemd; do mkdir -p \
+for directory in /run /var/lib/containerd /var/lib/cni /var/lib/kubette /var/log /etc/cni /etc/systemd \
+/etc/containerd; do mkdir -p \
 $directory; mount -t tmpfs none $directory; done
 mkdir -p /etc/systemd/system/multi-user.target.wants
 mount -t proc proc /proc

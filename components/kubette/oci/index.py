@@ -44,11 +44,17 @@ class Index:
         self.images[image.id] = image
         self.names.update(dict.fromkeys(names, image.id))
         for machine in machines:
-            held = {
-                key: [name for name in known if name not in names]
-                for key, known in self.machines.get(machine, {}).items()
-            }
-            self.machines[machine] = {**held, image.id: [*held.get(image.id, []), *names]}
+            self.hold(image.id, names, machine)
+
+    def hold(self, image_id: str, names: list[str], machine: str) -> None:
+        """Give one machine an image under these names, which mean nothing to other machines."""
+        self.drop_names(names, machine)
+        self.machines.setdefault(machine, {}).setdefault(image_id, []).extend(names)
+
+    def drop_names(self, names: list[str], machine: str) -> None:
+        held = self.machines.get(machine, {})
+        for image_id, known in held.items():
+            held[image_id] = [name for name in known if name not in names]
 
     def remove(self, image_id: str) -> None:
         self.images.pop(image_id, None)

@@ -5,7 +5,7 @@ the stored copy if no registry can supply the image.
 import functools
 import os
 import time
-from collections.abc import Callable, Sequence
+from collections.abc import Callable, Mapping, Sequence
 from dataclasses import dataclass
 from pathlib import Path
 from typing import TypeVar
@@ -27,7 +27,11 @@ class Outcome:
 
 
 def repositories(
-    image: Reference, way: transport.Transport, known: Sequence[hosts.Host], given: Credentials
+    image: Reference,
+    way: transport.Transport,
+    known: Sequence[hosts.Host],
+    given: Credentials,
+    logins: Mapping[str, Credentials] | None = None,
 ) -> list[registry.Repository]:
     """Return the repositories to try. The machine's and the pod's settings take precedence over the host's."""
     places = known or _hosts_of_user(image) or [hosts.default(image.registry)]
@@ -36,7 +40,7 @@ def repositories(
         return docker_config.lookup(f"{host_name}/{image.path}")
 
     def credentials(host: hosts.Host) -> Credentials:
-        return given or login(host.name)
+        return given or (logins or {}).get(host.name) or login(host.name)
 
     return [registry.Repository(way, host, image, functools.partial(credentials, host), login) for host in places]
 

@@ -2,16 +2,21 @@
 
 At `SOCKET` one JSON object on a line is answered by one; who hangs up has called the work off.
 
-    {"method": "pull", "machine", "image", "credentials", "hosts", "names", "patience_s", "silence"}
+    {"method": "pull", "machine", "image", "credentials", "logins", "hosts", "names", "patience_s", "silence"}
         -> {"image_id", "source", "silent"}
     {"method": "remove", "machine", "image_id"}
+        -> {}
+    {"method": "load", "machine", "descriptor"}
+        -> {"names"}
+    {"method": "rename", "machine", "image_id", "added", "removed"}
         -> {}
     {"method": "why_stand_in", "image", "urls"}
         -> {"reason"}
     any
         -> {"error", "kind"}
 
-`hosts` is what the machine's certs.d says, `names` its /etc/hosts.
+`hosts` is what the machine's certs.d says, `names` its /etc/hosts, and `logins` its config.toml.
+`descriptor` is an archive that the client has open. Loading and renaming affect no other machine.
 With `silence`, a registry's recent failure, the store is looked at first.
 `urls` are the registry and the mirrors that the machine knows. An empty `reason` means that no stand-in may be used.
 `kind` is the name of a class of `errors`.

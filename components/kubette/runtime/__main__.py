@@ -1,5 +1,6 @@
 """The program `containerd`: kubette's embedded runtime under the name, socket and flags of the one it stands in for."""
 
+import dataclasses
 import sys
 from collections.abc import Sequence
 from pathlib import Path
@@ -8,11 +9,15 @@ from kubette.component_base import logs, run
 from kubette.component_base.cli import flags, option
 from kubette.component_base.node import init_client
 from kubette.runtime import config
+from kubette.runtime.config_toml import document, known, loading
+
+log = logs.logger(__name__)
 
 
 class Options(flags.Options):
     """The command line of containerd."""
 
+    config: str = option.string(loading.PATH, "Path to the configuration file", shorthand="c")
     address: str = option.string(
         "/run/containerd/containerd.sock", "Address for containerd's GRPC server", shorthand="a"
     )
@@ -31,33 +36,70 @@ class Options(flags.Options):
 
 
 FLAGS = option.flag_set(
-    Options, "containerd", "kubette's container runtime: CRI on containerd's socket, containers as units of init."
+    Options,
+    "containerd",
+    "kubette's container runtime: CRI on containerd's socket, containers as units of init.\n"
+    "The commands `config default`, `config dump` and `config migrate` print a configuration.",
+    positional=True,
 )
 
 _LEVELS = {"trace": 6, "debug": 4, "info": 0, "warn": 0, "error": 0, "fatal": 0, "panic": 0}
 VERSION_LINE = f"containerd (kubette) v{config.RUNTIME_VERSION}"
 
 
+def _configured(options: Options) -> document.Values:
+    if "config" not in options.changed and not Path(options.config).exists():
+        return known.OF_MACHINE
+    return loading.read(Path(options.config))
+
+
+def _command_output(options: Options) -> str:
+    match options.args:
+        case ["config", "default"]:
+            return document.text(known.DEFAULTS)
+        case ["config", "dump" | "migrate"]:
+            return document.text(known.DEFAULTS | _configured(options))
+    raise ValueError(f"No help topic for '{' '.join(options.args)}'")
+
+
+def _settings(options: Options, values: document.Values) -> config.Settings:
+    """A flag that was given wins over the file."""
+    of_file = loading.settings(values)
+    given = options.changed
+    cni_programs = (Path(options.cni_bin_dir), *config.CNI_PROGRAMS_OF_HOST)
+    return dataclasses.replace(
+        of_file,
+        address=options.address.removeprefix("unix://") if "address" in given else of_file.address,
+        root=Path(options.root),
+        state=Path(options.state) if "state" in given else of_file.state,
+        init_socket=options.init_socket,
+        cni_configuration=Path(options.cni_conf_dir) if "cni-conf-dir" in given else of_file.cni_configuration,
+        cni_state=Path(options.cni_state_dir),
+        network_namespaces=Path(options.netns_dir) if "netns-dir" in given else of_file.network_namespaces,
+        cni_programs=cni_programs if "cni-bin-dir" in given else of_file.cni_programs,
+        has_default_cni=options.default_cni,
+    )
+
+
 async def serve(options: Options) -> None:
-    """Validate once, then run."""
-    if options.log_level not in _LEVELS:
-        raise run.StartupError(f'not a valid logrus Level: "{options.log_level}"')
-    logs.set_verbosity(max(options.v, _LEVELS[options.log_level]))
+    """Check the flags and the file, and then run."""
+    try:
+        if options.args:
+            print(_command_output(options), end="")
+            return
+        values = _configured(options)
+        settings = _settings(options, values)
+    except ValueError as error:
+        raise run.StartupError(str(error)) from error
+    level = options.log_level if "log-level" in options.changed else str(values.get(("debug", "level")) or "info")
+    if level not in _LEVELS:
+        raise run.StartupError(f'not a valid logrus Level: "{level}"')
+    logs.set_verbosity(max(options.v, _LEVELS[level]))
+    for keys in known.unknown(values):
+        log.warning("Ignoring unknown key in TOML", file=options.config, key=document.dotted(keys))
     from kubette.runtime import app
 
-    await app.serve(
-        config.Settings(
-            address=options.address.removeprefix("unix://"),
-            root=Path(options.root),
-            state=Path(options.state),
-            init_socket=options.init_socket,
-            cni_configuration=Path(options.cni_conf_dir),
-            cni_state=Path(options.cni_state_dir),
-            network_namespaces=Path(options.netns_dir),
-            cni_programs=(Path(options.cni_bin_dir), *config.Settings().cni_programs[1:]),
-            has_default_cni=options.default_cni,
-        )
-    )
+    await app.serve(settings)
 
 
 def main(argv: Sequence[str] | None = None) -> int:

@@ -33,8 +33,7 @@ if TYPE_CHECKING:
 
 log = logs.logger(__name__)
 
-# As containerd: requests and answers up to 16 MiB.
-MESSAGE_BYTES_MAX = 16 << 20
+MESSAGE_BYTES_MAX = settings_module.MESSAGE_BYTES_MAX  # A former name.
 STOP_GRACE_S = 1.0
 
 
@@ -115,19 +114,30 @@ def _handler(grpc: ModuleType, method: services.Method, implementation: Callable
     return grpc.unary_unary_rpc_method_handler(unary, **options)
 
 
-def _grpc_server(implementations: dict[str, object]) -> "Server":
+def _disabled(grpc: ModuleType, service: str) -> object:
+    """Return a handler that responds as Go's gRPC does for a service that nobody has registered."""
+
+    async def refuse(request: bytes, context: "ServicerContext") -> None:
+        await context.abort(grpc.StatusCode.UNIMPLEMENTED, f"unknown service {service}")
+
+    return grpc.unary_unary_rpc_method_handler(refuse)
+
+
+def _grpc_server(settings: settings_module.Settings, implementations: dict[str, object]) -> "Server":
     # Children of this process execute at once; gRPC's fork handlers would only slow them and log.
     os.environ.setdefault("GRPC_ENABLE_FORK_SUPPORT", "false")
     import grpc
     import grpc.aio
 
     sizes = [
-        ("grpc.max_receive_message_length", MESSAGE_BYTES_MAX),
-        ("grpc.max_send_message_length", MESSAGE_BYTES_MAX),
+        ("grpc.max_receive_message_length", settings.request_bytes_max or -1),
+        ("grpc.max_send_message_length", settings.response_bytes_max or -1),
     ]
     server = grpc.aio.server(options=sizes)
     for service, implementation in implementations.items():
         handlers = {m.name: _handler(grpc, m, getattr(implementation, m.name)) for m in services.methods(service)}
+        if not settings.serves_cri:
+            handlers = dict.fromkeys(handlers, _disabled(grpc, service))
         server.add_generic_rpc_handlers((grpc.method_handlers_generic_handler(service, handlers),))
     return server
 
@@ -143,6 +153,22 @@ def _bind_socket(address: str) -> None:
     path.unlink(missing_ok=True)
 
 
+def _set_access(settings: settings_module.Settings) -> None:
+    os.chmod(settings.address, 0o660)
+    try:
+        if any(settings.socket_owner):
+            os.chown(settings.address, *settings.socket_owner)
+    except (OSError, OverflowError) as error:
+        raise StartupError(f"failed to get listener for main endpoint: chown {settings.address}: {error}") from error
+
+
+def _set_oom_score(score: int) -> None:
+    try:
+        Path("/proc/self/oom_score_adj").write_text(str(score))
+    except OSError as error:
+        log.warning("Failed to change the OOM score", score=score, err=error)
+
+
 async def serve(settings: settings_module.Settings) -> None:
     """Run until cancelled. The socket is there once everything behind it is."""
     now = clock.SYSTEM_CLOCK
@@ -152,17 +178,20 @@ async def serve(settings: settings_module.Settings) -> None:
         except OSError as error:
             raise StartupError(f"mkdir {directory}: {(error.strerror or str(error)).lower()}") from error
     _bind_socket(settings.address)
+    if settings.oom_score:
+        _set_oom_score(settings.oom_score)
     containers.repair_directory_modes(settings)
     network = pod_network.PodNetwork(
         settings.cni_configuration, settings.cni_state, settings.network_namespaces, settings.has_default_cni
     )
     catalogue = image_catalogue.entries(image_catalogue.Host(has=lambda program: shutil.which(program) is not None))
-    store = images.Images(settings.root / store_protocol.CATALOGUE_IMAGES, catalogue, host_store.HostStore(now))
+    host = host_store.HostStore(now, registries=settings.registries)
+    store = images.Images(settings.root / store_protocol.CATALOGUE_IMAGES, catalogue, host)
     broadcast = events.Broadcast()
     init = init_units.Units(
         settings.init_socket, lambda unit: service.unit_changed(unit), lambda units: service.units_listed(units)
     )
-    pods = sandboxes.Sandboxes(settings, network, init, now)
+    pods = sandboxes.Sandboxes(settings, network, init, now, store)
     groups = control_groups.Tree.of_machine()
     kept = containers.Containers(settings, pods, store, init, now, programs.PROGRAMS, groups)
     executor = executions.Executor()
@@ -179,15 +208,16 @@ async def serve(settings: settings_module.Settings) -> None:
         sorted(groups.controllers - {"io"}),
     )
     grpc_server = _grpc_server(
-        {services.RUNTIME_SERVICE: service, services.IMAGE_SERVICE: image_service.ImageService(store, settings, now)}
+        settings,
+        {services.RUNTIME_SERVICE: service, services.IMAGE_SERVICE: image_service.ImageService(store, settings, now)},
     )
-    async with tasks.Scope() as scope, server.serving():
+    async with tasks.Scope() as scope, server.serving(settings.streaming_port):
         scope.start(init.listen(), name="init")
         # What happened while nobody listened is taken over before anyone may ask.
         await init.connected.wait()
         grpc_server.add_insecure_port(f"unix://{settings.address}")
         await grpc_server.start()
-        os.chmod(settings.address, 0o660)
+        _set_access(settings)
         log.info("containerd successfully booted", address=settings.address, streaming=server.port)
         notify.ready()
         try:

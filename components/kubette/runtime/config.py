@@ -2,22 +2,29 @@
 
 import shutil
 import sys
-from dataclasses import dataclass
+from collections.abc import Mapping
+from dataclasses import dataclass, field
 from pathlib import Path
 
 from kubette.component_base.installation import interpreter, replacement
 from kubette.component_base.node import init_client
 from kubette.runtime.image import image_catalogue
+from kubette.runtime.image.registries import Registries
+from kubette.runtime.launch import launch_spec
 from kubette.stdx import clock
 
 RUNTIME_NAME = "containerd"
 RUNTIME_VERSION = "2.1.4+kubette"  # the containerd release whose behaviour is followed, marked as ours
 API_VERSION = "v1"
+HANDLERS = ("", "runc", "test-handler")
+MESSAGE_BYTES_MAX = 16 << 20
+# The host's packages put the reference plugins here.
+CNI_PROGRAMS_OF_HOST = (Path("/usr/lib/cni"), Path("/usr/libexec/cni"))
 
 
 @dataclass(frozen=True, slots=True)
 class Settings:
-    """The validated command line."""
+    """Holds the checked flags and config.toml."""
 
     address: str = "/run/containerd/containerd.sock"
     root: Path = Path("/var/lib/containerd")
@@ -26,9 +33,22 @@ class Settings:
     cni_configuration: Path = Path("/etc/cni/net.d")
     cni_state: Path = Path("/var/lib/cni/networks")
     network_namespaces: Path = Path("/run/netns")
-    # The machine's own directory, and those where the host's packages put the reference plugins.
-    cni_programs: tuple[Path, ...] = (Path("/opt/cni/bin"), Path("/usr/lib/cni"), Path("/usr/libexec/cni"))
+    cni_programs: tuple[Path, ...] = (Path("/opt/cni/bin"), *CNI_PROGRAMS_OF_HOST)
     has_default_cni: bool = True
+    serves_cri: bool = True
+    socket_owner: tuple[int, int] = (0, 0)
+    request_bytes_max: int = MESSAGE_BYTES_MAX
+    response_bytes_max: int = MESSAGE_BYTES_MAX
+    oom_score: int = 0
+    streaming_port: int = 0
+    # A handler's value says why its pods cannot run. Those without one all run a pod in the same way.
+    handlers: Mapping[str, str] = field(default_factory=lambda: dict.fromkeys(HANDLERS, ""))
+    uses_systemd_cgroups: bool = True
+    sandbox_image: str = ""  # It must be available, although the pause program is always ours.
+    pod_sysctls: dict[str, str] = field(default_factory=launch_spec.POD_SYSCTLS.copy)
+    has_cdi: bool = True
+    cdi_directories: tuple[Path, ...] | None = None
+    registries: Registries = field(default_factory=Registries)
 
     @property
     def cri_root(self) -> Path:

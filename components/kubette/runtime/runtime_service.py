@@ -70,11 +70,12 @@ class RuntimeService:
         if refusal:
             network.reason = "NetworkPluginNotReady"
             network.message = refusal
+        settings = self._sandboxes.settings
         users_refusal = user_namespaces.refusal()
         features = api_pb2.RuntimeHandlerFeatures(recursive_read_only_mounts=True, user_namespaces=not users_refusal)
         response = api_pb2.StatusResponse(
             status=api_pb2.RuntimeStatus(conditions=[runtime, network]),
-            runtime_handlers=[api_pb2.RuntimeHandler(name=name, features=features) for name in sandboxes.HANDLERS],
+            runtime_handlers=[api_pb2.RuntimeHandler(name=name, features=features) for name in settings.handlers],
             features=api_pb2.RuntimeFeatures(supplemental_groups_policy=True),
         )
         if request.verbose:
@@ -82,6 +83,9 @@ class RuntimeService:
             response.info["config"] = json.dumps(
                 {
                     "podCIDR": self._network.pod_cidr(),
+                    "sandboxImage": settings.sandbox_image,
+                    "SystemdCgroup": settings.uses_systemd_cgroups,
+                    "enableCDI": settings.has_cdi,
                     "enforcedLimits": self._enforced,
                     "seccomp": profiles,
                     "userNamespaceRefusal": users_refusal,
@@ -97,7 +101,8 @@ class RuntimeService:
         return api_pb2.UpdateRuntimeConfigResponse()
 
     async def RuntimeConfig(self, request: api_pb2.RuntimeConfigRequest) -> api_pb2.RuntimeConfigResponse:
-        return api_pb2.RuntimeConfigResponse(linux=api_pb2.LinuxRuntimeConfiguration(cgroup_driver=api_pb2.SYSTEMD))
+        driver = api_pb2.SYSTEMD if self._sandboxes.settings.uses_systemd_cgroups else api_pb2.CGROUPFS
+        return api_pb2.RuntimeConfigResponse(linux=api_pb2.LinuxRuntimeConfiguration(cgroup_driver=driver))
 
     # -- sandboxes
 

@@ -33,7 +33,8 @@ OF_INIT = {
     "service": "kubette.init.commands.service:main",
     "hostnamectl": "kubette.init.commands.hostnamectl:main",
 }
-PROGRAMS = COMPONENTS | OF_INIT
+# Our ctr works only with our runtime, so it must not hide the real one on a host.
+PROGRAMS = COMPONENTS | OF_INIT | {"ctr": "kubette.runtime.ctr:main"}
 
 SHEBANG_BYTES_MAX = 127  # of a kernel before 5.1; a longer one is cut off
 HEAD_BYTES = 4096

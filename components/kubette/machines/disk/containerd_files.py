@@ -1,4 +1,4 @@
-"""Pure: the files of a machine whose runtime is the host's containerd (`kubette up --runtime containerd`).
+"""Pure: the configuration of a machine's runtime, which is the embedded one or the host's containerd.
 
 They are written once, and are the user's then.
 """
@@ -8,6 +8,7 @@ import json
 from kubette.api import releases
 from kubette.component_base.node import load_balancer_network
 from kubette.machines import spec
+from kubette.runtime.config_toml import document, known
 
 CATALOGUE_PORT = 10270
 CNI_PLUGINS = ("ptp", "host-local", "tuning", "portmap", "loopback")
@@ -63,6 +64,10 @@ _DROP_IN = """[Unit]
 Wants=kubette-catalogue.service
 After=kubette-catalogue.service
 """
+_WITHOUT_DEFAULT_CNI = """[Service]
+ExecStart=
+ExecStart=/usr/bin/containerd --default-cni=false
+"""
 # ptp: every packet of a pod passes the machine's routing, where Services and network policies are.
 _NETWORK = {
     "cniVersion": "0.4.0",
@@ -83,6 +88,14 @@ _NETWORK = {
         {"type": "portmap", "capabilities": {"portMappings": True}},
     ],
 }
+
+
+def embedded_files(cluster: spec.Cluster) -> dict[str, tuple[str, int]]:
+    """Return the same as `files` for the embedded runtime."""
+    texts = {"etc/containerd/config.toml": document.text(known.OF_MACHINE)}
+    if not cluster.has_default_cni:
+        texts["etc/systemd/system/containerd.service.d/10-no-default-cni.conf"] = _WITHOUT_DEFAULT_CNI
+    return {path: (text, 0o644) for path, text in texts.items()}
 
 
 def files(cluster: spec.Cluster, snapshotter: str) -> dict[str, tuple[str, int]]:

@@ -114,10 +114,6 @@ CAPABILITIES_DROPPED = {
     "CAP_WAKE_ALARM": 35,
     "CAP_BLOCK_SUSPEND": 36,
 }
-_WITHOUT_DEFAULT_CNI = """[Service]
-ExecStart=
-ExecStart=/usr/bin/containerd --default-cni=false
-"""
 
 
 def seed(root: Path, machine: spec.Machine, cluster: spec.Cluster) -> None:
@@ -146,8 +142,8 @@ def seed(root: Path, machine: spec.Machine, cluster: spec.Cluster) -> None:
     if cluster.has_containerd:
         own_files |= containerd_files.files(cluster, real_node.snapshotter(root))
         real_node.install_plugins(root, is_complete=not cluster.has_default_cni)
-    elif not cluster.has_default_cni:
-        own_files["etc/systemd/system/containerd.service.d/10-no-default-cni.conf"] = (_WITHOUT_DEFAULT_CNI, 0o644)
+    else:
+        own_files |= containerd_files.embedded_files(cluster)
     for name, (text, mode) in own_files.items():
         if name == "etc/hosts" or not (root / name).exists():
             (root / name).parent.mkdir(parents=True, exist_ok=True)

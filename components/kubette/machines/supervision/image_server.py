@@ -19,7 +19,7 @@ from typing import Any
 from kubette.machines import layout, spec
 from kubette.machines.isolation import namespaces
 from kubette.machines.supervision import image_users
-from kubette.oci import errors, hosts, network, pull, reference, store, transport
+from kubette.oci import archive, errors, hosts, network, pull, reference, store, transport
 from kubette.oci.credentials import Credentials
 
 REQUEST_BYTES_MAX = 4 << 20
@@ -38,17 +38,51 @@ def answer(connection: socket.socket, cluster_dir: layout.Layout, cluster: spec.
     answered = threading.Event()
     threading.Thread(target=_end_with_client, args=(connection, answered), daemon=True).start()
     kept = store.Store(cluster_dir.image_store)
-    pulling = request["method"] == "pull"
+    is_adding = request["method"] != "remove"
     try:
-        result = asdict(_pull(kept, request, connection, cluster)) if pulling else _remove(kept, request)
+        result = _serve(kept, request, connection, cluster)
     except (errors.ImageError, OSError) as error:
         result = {"error": errors.cause(error), "kind": _kind(error)}
     except Exception as error:  # the pod's event is where someone looks
         result = {"error": repr(error), "kind": ""}
     answered.set()
     with futures.ThreadPoolExecutor(1) as afterwards:
-        futures.wait([afterwards.submit(kept.sync if pulling else kept.sweep)], 0 if pulling else SWEEP_WAIT_S)
+        futures.wait([afterwards.submit(kept.sync if is_adding else kept.sweep)], 0 if is_adding else SWEEP_WAIT_S)
         connection.sendall(json.dumps(result).encode() + b"\n")
+
+
+def _serve(kept: store.Store, request: dict[str, Any], connection: socket.socket, cluster: spec.Cluster) -> object:
+    pid, _, _ = struct.unpack("3i", connection.getsockopt(socket.SOL_SOCKET, socket.SO_PEERCRED, 12))
+    match request["method"]:
+        case "pull":
+            return asdict(_pull(kept, request, pid, cluster))
+        case "load":
+            return {"names": _load(kept, f"/proc/{pid}/fd/{int(request['descriptor'])}", request["machine"])}
+        case "rename":
+            return _rename(kept, request)
+    return _remove(kept, request)
+
+
+def _load(kept: store.Store, path: str, machine: str) -> list[str]:
+    loaded = []
+    with open(path, "rb") as file, kept.adding(), archive.opened(file, kept.root) as images:
+        for packed in images:
+            image = kept.unpack(packed.configuration, packed.sources)
+            names = [name.key for name in packed.names]
+            with kept.editing() as contents:
+                contents.add(image, [], [])
+                contents.hold(image.id, names, machine)
+            loaded += names or [image.id]
+    return loaded
+
+
+def _rename(kept: store.Store, request: dict[str, Any]) -> dict[str, Any]:
+    with kept.editing() as contents:
+        if request["image_id"] not in contents.images:
+            raise errors.ImageError("cannot name the image: it is made of this machine's programs, and has no layers")
+        contents.drop_names(request["removed"], request["machine"])
+        contents.hold(request["image_id"], request["added"], request["machine"])
+    return {}
 
 
 def _kind(error: Exception) -> str:
@@ -74,16 +108,16 @@ def _end_with_client(connection: socket.socket, answered: threading.Event) -> No
         os._exit(0)  # the store is made for being left at any moment
 
 
-def _pull(kept: store.Store, request: dict[str, Any], connection: socket.socket, cluster: spec.Cluster) -> pull.Outcome:
+def _pull(kept: store.Store, request: dict[str, Any], pid: int, cluster: spec.Cluster) -> pull.Outcome:
     image = reference.parse(request["image"])
     if request["silence"]:
         with contextlib.suppress(errors.Unreachable):  # Without a copy the registry is asked again.
             return pull.stored_copy(kept, image, request["machine"], errors.Unreachable(request["silence"]))
-    pid, _, _ = struct.unpack("3i", connection.getsockopt(socket.SOL_SOCKET, socket.SO_PEERCRED, 12))
+    logins = {name: Credentials(**login) for name, login in request.get("logins", {}).items()}
     inner = functools.partial(_inner, cluster, pid, request["names"])
     way = transport.Transport(cluster.offline, request["patience_s"], inner, functools.partial(_socket_of, pid))
     places = pull.repositories(
-        image, way, [hosts.Host(**host) for host in request["hosts"]], Credentials(**request["credentials"])
+        image, way, [hosts.Host(**host) for host in request["hosts"]], Credentials(**request["credentials"]), logins
     )
     return pull.pull(kept, image, places, request["machine"])
 

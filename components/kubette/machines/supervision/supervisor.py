@@ -157,7 +157,9 @@ class Supervisor:
         """Serve until `Shutdown` or a signal; `ready` is called when the control socket is open."""
         namespaces.adopt_orphans()
         self._layout.image_store.mkdir(mode=0o700, exist_ok=True)
-        programs.write_layer(self._layout.programs, hosts_own=["containerd"] if self._cluster.has_containerd else [])
+        programs.write_layer(
+            self._layout.programs, hosts_own=["containerd", "ctr"] if self._cluster.has_containerd else []
+        )
         root_tree.write_units(self._layout.units)
         self._cgroup = (cgroups.make_with_controllers if self._cluster.has_containerd else cgroups.make)(
             self._cluster.name

@@ -31,6 +31,7 @@ LIBRARIES = (
     "encodings.idna",
     "multiprocessing.connection",
     "ssl",
+    "tomllib",
     "uvloop",
     "aiohttp",
     "aiohttp.web",

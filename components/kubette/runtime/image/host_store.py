@@ -1,13 +1,15 @@
 """Reads the host's image store through a read-only mount, and changes it by requests to the supervisor."""
 
+from collections.abc import Sequence
 from dataclasses import asdict
 from pathlib import Path
 from typing import Any
 
 from kubette.component_base import logs
-from kubette.oci import errors, hosts, index, layers, store_client, store_protocol
+from kubette.oci import errors, index, layers, store_client, store_protocol
 from kubette.oci.credentials import Credentials
 from kubette.oci.reference import Reference
+from kubette.runtime.image.registries import Registries
 from kubette.stdx import clock, id_maps
 
 log = logs.logger(__name__)
@@ -21,10 +23,15 @@ class HostStore:
     """Outside of a kubette machine there is none: it is empty, and no registry can be reached."""
 
     def __init__(
-        self, now: clock.Clock, root: Path = Path(store_protocol.STORE), socket: str = store_protocol.SOCKET
+        self,
+        now: clock.Clock,
+        root: Path = Path(store_protocol.STORE),
+        socket: str = store_protocol.SOCKET,
+        registries: Registries | None = None,
     ) -> None:
         self._clock = now
         self._root = root
+        self._registries = registries or Registries()
         self._socket = socket
         self._machine = _text(store_protocol.MACHINE_ID).strip()
         self._version: object = None
@@ -73,7 +80,8 @@ class HostStore:
                 method="pull",
                 image=str(image),
                 credentials=asdict(credentials),
-                hosts=[asdict(host) for host in hosts.configured(image.registry, hosts.FOLDERS)],
+                hosts=[asdict(host) for host in self._registries.hosts_of(image.registry)],
+                logins={name: asdict(login) for name, login in self._registries.logins.items()},
                 names={name: words[0] for words in reversed(lines) for name in words[1:]},
                 patience_s=SECOND_PATIENCE_S if insisting else PATIENCE_S,
                 silence=f'failed to resolve reference "{image}": dial tcp {image.registry}: i/o timeout'
@@ -89,6 +97,13 @@ class HostStore:
 
     async def remove(self, image_id: str) -> None:
         await self._ask(method="remove", image_id=image_id)
+
+    async def load(self, descriptor: int) -> list[str]:
+        """Give this machine the images of an open archive, and return their names."""
+        return list((await self._ask(method="load", descriptor=descriptor))["names"])
+
+    async def rename(self, image_id: str, added: Sequence[str] = (), removed: Sequence[str] = ()) -> None:
+        await self._ask(method="rename", image_id=image_id, added=added, removed=removed)
 
     async def _ask(self, **request: Any) -> Any:
         try:

@@ -35,14 +35,18 @@ class _Definition:
 
 
 def inject(
-    config: api_pb2.ContainerConfig, names: list[str], node_directory: Path, has_own_users: bool = False
+    config: api_pb2.ContainerConfig,
+    names: list[str],
+    node_directory: Path,
+    has_own_users: bool = False,
+    directories: tuple[Path, ...] | None = None,
 ) -> list[specs.Hook]:
     """Edit `config` as the devices demand, and return their hooks.
 
     Nodes that the machine lacks are made in `node_directory`. Raises CriError.
     """
     known: dict[str, _Definition] = {}
-    for directory in DIRECTORIES:
+    for directory in DIRECTORIES if directories is None else directories:
         known |= _read_directory(directory)
     if unknown := [name for name in names if name not in known]:
         raise _failure(f"unresolvable CDI devices {', '.join(unknown)}")

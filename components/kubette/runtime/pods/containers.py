@@ -116,11 +116,13 @@ class Containers:
         user_namespaces.check_container(config, sandboxes.user_namespace(sandbox))
         launch_spec.argv(config, image.entry)
         device_hooks = []
-        if cdi_names := launch_spec.cdi_names(config):
+        if self._settings.has_cdi and (cdi_names := launch_spec.cdi_names(config)):
             from kubette.runtime.launch import cdi
 
             has_own_users = bool(sandboxes.user_namespace(sandbox))
-            device_hooks = cdi.inject(config, cdi_names, self._settings.cri_state / "cdi", has_own_users)
+            device_hooks = cdi.inject(
+                config, cdi_names, self._settings.cri_state / "cdi", has_own_users, self._settings.cdi_directories
+            )
         directory = sandbox_config.log_directory or sandbox.config.log_directory
         repository, _, tag = image.name_for(config.image.user_specified_image).rpartition(":")
         status = records.ContainerStatus(

@@ -18,6 +18,7 @@ from kubette.cri import api_pb2
 from kubette.kernel import syscalls
 from kubette.runtime import config as settings_module
 from kubette.runtime.errors import CriError
+from kubette.runtime.image.images import Images
 from kubette.runtime.launch import launch_spec, sysctls
 from kubette.runtime.network.network_choice import Networks
 from kubette.runtime.network.pod_network import PodNetwork
@@ -27,8 +28,7 @@ from kubette.stdx import clock, files, tree_removal
 
 log = logs.logger(__name__)
 
-# All of them run a pod in the same way. Upstream's tests of RuntimeClasses expect the last, which kind has too.
-HANDLERS = ("", "runc", "test-handler")
+HANDLERS = settings_module.HANDLERS  # A former name.
 
 SANDBOXES_MAX = 1000
 SHM_BYTES = 64 << 20  # docker's and containerd's default
@@ -55,24 +55,30 @@ class Sandboxes:
     """Makes, stops, removes and describes sandboxes."""
 
     def __init__(
-        self, settings: settings_module.Settings, network: PodNetwork, init: units.Units, now: clock.Clock
+        self,
+        settings: settings_module.Settings,
+        network: PodNetwork,
+        init: units.Units,
+        now: clock.Clock,
+        images: Images | None = None,
     ) -> None:
         self.store: records.Store[records.Sandbox] = records.Store(
             settings.cri_root / "sandboxes", records.Sandbox, api_pb2.PodSandboxConfig, records.SandboxStatus, "sandbox"
         )
-        self._settings = settings
+        self.settings = settings
         self._network = network
         self.networks = Networks(network, settings)
         self._init = init
+        self._images = images
         self._clock = now
 
     # -- files
 
     def state_directory(self, sandbox_id: str) -> Path:
-        return self._settings.cri_state / "sandboxes" / sandbox_id
+        return self.settings.cri_state / "sandboxes" / sandbox_id
 
     def user_namespace_path(self, sandbox: records.Sandbox) -> Path:
-        return self._settings.task(sandbox.id) / "userns"
+        return self.settings.task(sandbox.id) / "userns"
 
     def shm(self, sandbox: records.Sandbox) -> str:
         if sandbox.config.linux.security_context.namespace_options.ipc == api_pb2.NODE:
@@ -113,8 +119,9 @@ class Sandboxes:
 
     async def run(self, config: api_pb2.PodSandboxConfig, handler: str) -> str:
         """RunPodSandbox. On failure everything made so far is taken back."""
-        if handler not in HANDLERS:
-            raise CriError("UNKNOWN", f'failed to get sandbox runtime: no runtime for "{handler}" is configured')
+        if refusal := self.settings.handlers.get(handler, f'no runtime for "{handler}" is configured'):
+            raise CriError("UNKNOWN", f"failed to get sandbox runtime: {refusal}")
+        await self._ensure_image()
         user_namespaces.check(config.linux.security_context.namespace_options)
         meta = config.metadata
         if not meta.name or not meta.uid or not meta.namespace:
@@ -141,11 +148,21 @@ class Sandboxes:
         log.info("RunPodSandbox returned", pod=f"{meta.namespace}/{meta.name}", sandbox=sandbox.id[:12], ip=status.ip)
         return sandbox.id
 
+    async def _ensure_image(self) -> None:
+        name = self.settings.sandbox_image
+        if not name or self._images is None or self._images.find(name):
+            return
+        try:
+            await self._images.pull(name)
+        except CriError as error:
+            text = f'failed to get sandbox image "{name}": failed to pull image "{name}": {error.message}'
+            raise CriError(error.code, text) from error
+
     async def _start(self, sandbox: records.Sandbox) -> None:
         status = sandbox.status
         config = sandbox.config
         options = config.linux.security_context.namespace_options
-        bundle = self._settings.task(sandbox.id)
+        bundle = self.settings.task(sandbox.id)
         bundle.mkdir(parents=True, mode=0o711)
         users = user_namespace(sandbox)
         await self._make_namespaces(sandbox)
@@ -168,9 +185,11 @@ class Sandboxes:
             )
             if users:
                 os.chown(shm, users.uids[0].host_id, users.gids[0].host_id)
-        (bundle / "pause").symlink_to(pause_program(self._settings.cri_state))
+        (bundle / "pause").symlink_to(pause_program(self.settings.cri_state))
         places = {name: str(bundle / name) for name in ("pause", "pid_file", "error_file")}
         spec = launch_spec.sandbox(config, status.network_namespace or None, self.hostname(sandbox), places)
+        if spec["default_sysctls"]:
+            spec["default_sysctls"] = self.settings.pod_sysctls
         if users:
             spec["process"]["user_namespace"] = user_namespaces.describe(users, self.user_namespace_path(sandbox))
         for name in spec["sysctls"]:
@@ -227,7 +246,7 @@ class Sandboxes:
         if user_namespace(sandbox):
             with contextlib.suppress(OSError):  # It was never mounted, or a reboot took it.
                 syscalls.umount(str(self.user_namespace_path(sandbox)))
-        tree_removal.remove(self._settings.task(sandbox.id))
+        tree_removal.remove(self.settings.task(sandbox.id))
 
     async def remove(self, sandbox: records.Sandbox) -> None:
         """Stop it and forget it. Its containers are gone already."""

@@ -1,0 +1,1 @@
+"""Gives containerd's config.toml its meaning for the embedded runtime."""

@@ -1,0 +1,79 @@
+"""A setting in containerd's config.toml takes effect, or is refused."""
+
+import subprocess
+from pathlib import Path
+
+import pytest
+
+from harness import judges
+from kubette.runtime.config_toml import document, known, loading
+
+CRI = 'plugins."io.containerd.grpc.v1.cri"'
+
+
+def settings(text):
+    return loading.settings(document.parse(text))
+
+
+def test_the_printed_defaults_can_be_read_again_and_edited_as_guides_do():
+    text = document.text(known.DEFAULTS)
+    assert document.parse(text) == known.DEFAULTS
+    assert not settings(text).uses_systemd_cgroups
+    assert settings(text.replace("SystemdCgroup = false", "SystemdCgroup = true")).uses_systemd_cgroups
+
+
+@pytest.mark.needs("ctr")
+def test_the_defaults_of_the_real_containerd_are_accepted():
+    real = Path(judges.find("ctr")).with_name("containerd")
+    found = settings(subprocess.check_output([real, "config", "default"], text=True))
+    assert found.sandbox_image.startswith("registry.k8s.io/pause:")
+    assert found.handlers == {"": "", "runc": ""}
+
+
+@pytest.mark.parametrize("text", ['disabled_plugins = ["cri"]', f"version = 2\ndisabled_plugins = [{CRI[8:]}]"])
+def test_cri_can_be_disabled(text):
+    assert not settings(text).serves_cri
+
+
+def test_mirrors_come_before_their_registry_and_a_login_belongs_to_one_host():
+    registries = settings(f"""version = 2
+        [{CRI}.registry]
+        mirrors."docker.io".endpoint = ["http://near:5000", "https://far/v2/hub"]
+        mirrors."*".endpoint = ["any"]
+        configs.far.auth = {{username = "me", password = "secret"}}
+    """).registries
+    urls = [host.url for name in ("docker.io", "quay.io") for host in registries.hosts_of(name)]
+    assert urls[:3] == ["http://near:5000/v2", "https://far/v2/hub", "https://registry-1.docker.io/v2"]
+    assert urls[3:] == ["https://any/v2", "https://quay.io/v2"]
+    assert list(registries.logins) == ["far"]
+
+
+def test_a_foreign_handler_fails_only_its_own_pods():
+    handlers = settings(f'[{CRI}.containerd.runtimes.gvisor]\nruntime_type = "io.containerd.runsc.v1"').handlers
+    assert handlers["runc"] == ""
+    assert "'io.containerd.runsc.v1' is not supported" in handlers["gvisor"]
+
+
+@pytest.mark.parametrize(
+    ("text", "cause"),
+    [
+        ("version = 4", "less than `3`, got `4`"),
+        ("[grpc\n", "line 1"),
+        ('version = 2\ndisabled_plugins = ["cri"]', 'invalid disabled plugin URI "cri"'),
+        ('[metrics]\naddress = ":1338"', "metrics.address = ':1338' is not supported"),
+        (f'[{CRI}.containerd]\nsnapshotter = "zfs"', "snapshotter = 'zfs' is not supported"),
+        (f'[{CRI}.containerd]\ndefault_runtime_name = "crun"', "no corresponding runtime"),
+        (f'[{CRI}.containerd.runtimes.runc.options]\nSystemdCgroup = "true"', "SystemdCgroup must be a boolean"),
+        (f'[{CRI}.registry]\nconfig_path = "/a"\nmirrors.b.endpoint = []', "`mirrors` cannot be set"),
+    ],
+)
+def test_a_wrong_file_is_refused_with_the_cause(text, cause):
+    with pytest.raises(ValueError, match=cause):
+        settings(text)
+
+
+def test_an_imported_file_wins_and_a_circle_of_imports_ends(tmp_path):
+    (tmp_path / "conf.d").mkdir()
+    (tmp_path / "config.toml").write_bytes(b'\xef\xbb\xbfimports = ["conf.d/*.toml"]\r\noom_score = 1\r\n')
+    (tmp_path / "conf.d/more.toml").write_text('imports = ["../config.toml"]\noom_score = 2\n')
+    assert loading.settings(loading.read(tmp_path / "config.toml")).oom_score == 2
