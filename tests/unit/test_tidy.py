@@ -77,7 +77,8 @@ BANS = {
 PRINTERS = re.compile(
     r"^(cli|cluster/(progress|failure)|tools/(snapshots|ui/(app|calls)|lab/verbs|"
     r"doctor|audit/survey|check|chaos/(daemon|tracer))|etcdctl|kubeadm/"
-    r"cli|runtime/(crictl|launcher|stand_ins/.*)|init/(commands|__main__|execution/spawn)|component_base/run|"
+    r"cli|runtime/(__main__|crictl|ctr|launcher|stand_ins/.*)|"
+    r"init/(commands|__main__|execution/spawn)|component_base/run|"
     r"machines/(packages/apt|commands))(/|\.py$|$)"
 )
 DOCSTRING = re.compile(r'(#.*\n|\n)*r?"""\s*(?!""")\S')
