@@ -5,6 +5,7 @@ Relative paths inside a file are relative to the file. What we cannot honour (ex
 refused, not ignored.
 """
 
+from kubette.stdx import ip_family
 import base64
 import binascii
 import os
@@ -134,7 +135,7 @@ def in_cluster(directory: str = SERVICE_ACCOUNT_DIRECTORY, environ: dict[str, st
     if not token_file.exists():
         raise KubeconfigError(f"open {token_file}: no such file or directory")
     return ClientConfig(
-        server=f"https://[{host}]:{port}" if ":" in host else f"https://{host}:{port}",
+        server=f"https://{ip_family.host_port(host, port)}",
         ca_file=str(folder / "ca.crt"),
         token_file=str(token_file),
         namespace=namespace_file.read_text().strip() if namespace_file.exists() else "default",

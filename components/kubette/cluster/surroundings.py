@@ -1,5 +1,6 @@
 """Pure: describes a cluster's network and host ports, and what the host could not provide."""
 
+from kubette.stdx import ip_family
 from collections.abc import Iterator, Mapping
 from typing import Any
 
@@ -35,7 +36,7 @@ def ports(status: Mapping[str, Any]) -> Iterator[str]:
             target = f"port {port['port']} of Service {port['service']}"
         else:
             target = f"port {port['targetPort']} of {', '.join(port['machines'] or ['any node'])}"
-        yield f"{port['address']}:{port['openPort']}/{port['protocol']} leads to {target}"
+        yield f"{ip_family.host_port(port['address'], port['openPort'])}/{port['protocol']} leads to {target}"
 
 
 def complaints(status: Mapping[str, Any]) -> Iterator[str]:

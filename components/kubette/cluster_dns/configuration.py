@@ -1,5 +1,6 @@
 """Everything that one Corefile asks for, built but not started. A mistake anywhere is found before anything changes."""
 
+from kubette.stdx import ip_family
 import functools
 import glob
 import os
@@ -27,7 +28,7 @@ class Address:
     port: int
 
     def __str__(self) -> str:
-        return f"[{self.host}]:{self.port}" if ":" in self.host else f"{self.host}:{self.port}"
+        return ip_family.host_port(self.host, self.port)
 
 
 @dataclass(slots=True)

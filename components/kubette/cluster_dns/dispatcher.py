@@ -1,5 +1,6 @@
 """Parses a query, passes it to the server block whose zone is closest to the name, and encodes the response."""
 
+from kubette.stdx import ip_family
 from collections.abc import Mapping
 from dataclasses import dataclass
 
@@ -91,5 +92,5 @@ def _report(service: Service, query: Query, outcome: Outcome, packed: bytes, too
     if service.metrics:
         service.metrics.answered(query.kind, rcode, outcome.plugin, query.is_tcp, len(query.wire), len(packed), took_s)
     if line_format := query_log.format_for(service.log_rules, query.name, outcome.response):
-        client = f"{query.client_address}:{query.client_port}"
+        client = ip_family.host_port(query.client_address, query.client_port)
         query_log.write(query.message, client, query.is_tcp, len(query.wire), packed, rcode, took_s, line_format)

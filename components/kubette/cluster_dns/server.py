@@ -1,5 +1,6 @@
 """The sockets: DNS over UDP and TCP."""
 
+from kubette.stdx import ip_family
 import asyncio
 import contextlib
 from collections.abc import AsyncIterator
@@ -42,7 +43,7 @@ class _Udp(asyncio.DatagramProtocol):
 
 async def _serve_tcp(resolver: Resolver, reader: asyncio.StreamReader, writer: asyncio.StreamWriter) -> None:
     peer = writer.get_extra_info("peername") or ("", 0)
-    client = f"{peer[0]}:{peer[1]}"
+    client = ip_family.host_port(peer[0], peer[1])
     try:
         while True:
             async with asyncio.timeout(_TCP_IDLE_S):
@@ -72,5 +73,5 @@ async def serving(resolver: Resolver, scope: Scope, host: str, port: int) -> Asy
             server = await asyncio.start_server(lambda r, w: _serve_tcp(resolver, r, w), host, port, reuse_port=True)
             stack.callback(server.close)
         except OSError as error:
-            raise StartupError(f"listen tcp {host}:{port}: bind: {(error.strerror or str(error)).lower()}") from error
+            raise StartupError(f"listen tcp {ip_family.host_port(host, port)}: bind: {(error.strerror or str(error)).lower()}") from error
         yield

@@ -1,5 +1,6 @@
 """An exception in the words that Go would use, and whether it shows a bug in our code."""
 
+from kubette.stdx import ip_family
 import asyncio
 import os
 import re
@@ -98,5 +99,5 @@ def _of_dial(error: OSError, host: str, port: int | None) -> str:
     if not error.errno and not str(error):
         return "EOF"  # The connection was made, and closed during the TLS handshake.
     reason = os.strerror(error.errno).lower() if error.errno and error.errno > 0 else str(error)
-    address = f"[{host}]:{port}" if ":" in host else f"{host}:{port}"
+    address = ip_family.host_port(host, port)
     return f"dial tcp {address}: connect: {reason}"

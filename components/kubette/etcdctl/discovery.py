@@ -1,5 +1,6 @@
 """Endpoints from DNS: the SRV records `_etcd-client-ssl._tcp` and `_etcd-client._tcp` of a domain."""
 
+from kubette.stdx import ip_family
 import socket
 import sys
 from pathlib import Path
@@ -22,9 +23,9 @@ def endpoints(domain: str, service_name: str, insecure: bool) -> tuple[str, ...]
             continue
         for host, port in records:
             if scheme == "https" or insecure:
-                found.append(f"{scheme}://{host.rstrip('.')}:{port}")
+                found.append(f"{scheme}://{ip_family.host_port(host.rstrip('.'), port)}")
             else:
-                print(f'ignoring discovered insecure endpoint "{scheme}://{host}:{port}"', file=sys.stderr)
+                print(f'ignoring discovered insecure endpoint "{scheme}://{ip_family.host_port(host, port)}"', file=sys.stderr)
     if len(errors) == 2:
         raise CommandError(f"dns lookup errors: {errors[0]} and {errors[1]}")
     return tuple(found)
@@ -37,7 +38,7 @@ def _lookup(name: str) -> list[tuple[str, int]]:
     question = dnslib.DNSRecord.question(name, "SRV")
     problem = f"lookup {name}: no such host"
     for server in _servers():
-        problem = f"lookup {name} on {server}:53: no such host"
+        problem = f"lookup {name} on {ip_family.host_port(server, 53)}: no such host"
         with socket.socket(socket.AF_INET6 if ":" in server else socket.AF_INET, socket.SOCK_DGRAM) as udp:
             udp.settimeout(TIMEOUT_S)
             try:
@@ -45,7 +46,7 @@ def _lookup(name: str) -> list[tuple[str, int]]:
                 answer = dnslib.DNSRecord.parse(udp.recv(65535))
             except (OSError, dnslib.DNSError) as error:
                 problem = (
-                    f"lookup {name} on {server}:53: "
+                    f"lookup {name} on {ip_family.host_port(server, 53)}: "
                     f"{'i/o timeout' if isinstance(error, TimeoutError) else str(error).lower()}"
                 )
                 continue

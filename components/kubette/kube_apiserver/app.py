@@ -4,6 +4,7 @@ Order of a start: etcd's revision (a server without etcd does not start), listen
 stop: not ready, out of the endpoints of `kubernetes`, --shutdown-delay-duration, watches end, connections close.
 """
 
+from kubette.stdx import ip_family
 import asyncio
 import contextlib
 import random
@@ -152,7 +153,7 @@ class App:
         _, minor = version.major_minor()
         schemas = Schemas.load(f"v1.{minor}")
         definitions = built_in.definitions(kinds.KindTable(minor), schemas, self._store_of, cfg.disabled_group_versions)
-        return Catalogue(minor, schemas, f"{cfg.advertise_address}:{cfg.options.secure_port}", definitions)
+        return Catalogue(minor, schemas, ip_family.host_port(cfg.advertise_address, cfg.options.secure_port), definitions)
 
     def _store_of(self, kind: kinds.Kind) -> Store:
         resource = GroupResource(kind.group, kind.resource)
@@ -289,7 +290,7 @@ class App:
                 "service-repair",
             )
             self.post_start.start(scope, options.secure_port)
-            log.info("Serving securely", address=f"{options.bind_address}:{options.secure_port}")
+            log.info("Serving securely", address=ip_family.host_port(options.bind_address, options.secure_port))
             try:
                 await scope.wait()
             finally:

@@ -1,5 +1,12 @@
 """Wires the process: back-end by mode, the sync loop, health and metrics."""
 
+from kubette.stdx import ip_family
+from kubette.stdx import own_addresses
+from kubette.stdx.ip_family import Family
+from kubette.stdx.ip_family import IPV4
+from kubette.stdx.ip_family import IPV6
+from collections.abc import Sequence
+from collections.abc import Iterable
 import asyncio
 import contextlib
 import json
@@ -41,11 +48,14 @@ async def serve(options: config.Options) -> None:
     process_metrics.register_component(registry)
     async with contextlib.AsyncExitStack() as stack:
         scope = await stack.enter_async_context(Scope())
-        backend = await _backend(settings, scope, registry)
+        families = _families(settings)
+        mode = await _mode(settings, families)
+        backends = {family: await _backend(mode, family, settings, scope, registry) for family in families}
         if settings.cleanup:
-            await backend.cleanup()
+            for backend in backends.values():
+                await backend.cleanup()
             return
-        if not isinstance(backend, Userspace):
+        if mode != "userspace":
             conntrack.apply(settings.conntrack_timeouts_s)
         try:
             client_config = kubeconfig.load(settings.kubeconfig, master=settings.master)
@@ -54,18 +64,17 @@ async def serve(options: config.Options) -> None:
         client = await stack.enter_async_context(
             Client(client_config, "kube-proxy", field_manager="kube-proxy").measured(RequestMetrics(registry))
         )
-        proxier = Proxier(client, backend, settings, SYSTEM_CLOCK, registry)
-        mode = type(backend).__name__.lower()
+        proxier = Proxier(client, backends, settings, SYSTEM_CLOCK, registry)
         for failure, address, app in (
             ("Healthz server failed", settings.healthz_address, _health(proxier, settings, registry)),
-            ("Starting metrics server failed", settings.metrics_address, _metrics(registry, mode, backend)),
+            ("Starting metrics server failed", settings.metrics_address, _metrics(registry, mode, backends.values())),
         ):
             scope.start(_serve(app, *http_server.split_host_port(address), failure, settings.hard_fail))
-        log.info("Using proxier", mode=mode, node=settings.node)
+        log.info(f"Using {mode} Proxier", node=settings.node, ipFamilies=[family.name for family in families])
         scope.start(proxier.run(), "proxier")
-        if isinstance(backend, Iptables):
-            scope.start(monitor(iptables.CANARY, settings.sync_s, proxier.force_sync), "iptables canary")
-        scope.start(PolicyAgent(client, settings.node, PolicyFilter()).run(), "network policies")
+        for family in families if mode == "iptables" else ():
+            scope.start(monitor(iptables.CANARY, settings.sync_s, proxier.force_sync, family), "iptables canary")
+        scope.start(PolicyAgent(client, settings.node, *map(PolicyFilter, families)).run(), "network policies")
         await scope.wait()
 
 
@@ -85,23 +94,33 @@ async def _serve(app: web.Application, host: str, port: int, failure: str, hard_
                 raise
 
 
-async def _backend(settings: Config, scope: Scope, registry: metrics.Registry) -> Backend:
-    """Return the backend of the requested mode, or the first that works. An installed iptables may still not work."""
-    with_iptables = Iptables(settings.cluster_cidr, settings.masquerade_all, registry, settings.localhost_node_ports)
-    with_nftables = Nftables(settings.cluster_cidr, settings.masquerade_all)
-    chosen: Backend = Userspace(scope)
-    for mode, backend, refusal in (
-        ("iptables", with_iptables, iptables.refusal),
-        ("nftables", with_nftables, _nftables_refusal),
-    ):
-        if settings.mode in ("", mode):
-            reason = await refusal()
-            if not reason:
-                chosen = backend
-                break
-            if settings.mode == mode:
-                raise StartupError(f"can't use {mode} mode: {reason}")
-            log.info("This mode does not work here", mode=mode, reason=reason)
+def _families(settings: Config) -> list[Family]:
+    """Return the families of the pods. Upstream also writes the empty chains of a family that nobody uses."""
+    if networks := ip_family.listed(settings.cluster_cidr):
+        return list(dict.fromkeys(map(ip_family.of, networks)))
+    return [IPV4, IPV6] if own_addresses.has_ipv6() else [IPV4]
+
+
+async def _mode(settings: Config, families: Sequence[Family]) -> str:
+    """Return the requested mode, or the first that works. An installed iptables may still not work."""
+    for mode, refusal in (("iptables", iptables.refusal), ("nftables", _nftables_refusal)):
+        if settings.mode not in ("", mode):
+            continue
+        reason = max([await refusal(family) for family in families])
+        if not reason:
+            return mode
+        if settings.mode == mode:
+            raise StartupError(f"can't use {mode} mode: {reason}")
+        log.info("This mode does not work here", mode=mode, reason=reason)
+    return "userspace"
+
+
+async def _backend(mode: str, family: Family, settings: Config, scope: Scope, registry: metrics.Registry) -> Backend:
+    pods = family.first(ip_family.listed(settings.cluster_cidr))
+    with_iptables = Iptables(pods, settings.masquerade_all, registry, settings.localhost_node_ports, family)
+    with_nftables = Nftables(pods, settings.masquerade_all, family)
+    in_kernel: dict[str, Backend] = {"iptables": with_iptables, "nftables": with_nftables}
+    chosen = in_kernel.get(mode) or Userspace(scope, family)
     # What another mode has left would come first.
     for other in (with_iptables, with_nftables):
         if settings.cleanup or other is not chosen:
@@ -110,7 +129,7 @@ async def _backend(settings: Config, scope: Scope, registry: metrics.Registry) -
     return chosen
 
 
-async def _nftables_refusal() -> str:
+async def _nftables_refusal(_: Family) -> str:
     return await asyncio.to_thread(nftables.refusal)
 
 
@@ -144,7 +163,7 @@ def _health(proxier: Proxier, settings: Config, registry: metrics.Registry) -> w
     return app
 
 
-def _metrics(registry: metrics.Registry, mode: str, backend: Backend) -> web.Application:
+def _metrics(registry: metrics.Registry, mode: str, backends: Iterable[Backend]) -> web.Application:
     async def show(_: web.Request) -> web.Response:
         return web.Response(
             text=registry.render(), headers={"Content-Type": "text/plain; version=0.0.4; charset=utf-8"}
@@ -163,10 +182,14 @@ def _metrics(registry: metrics.Registry, mode: str, backend: Backend) -> web.App
     health.install_slis(app, slis)
     app.router.add_get("/proxyMode", proxy_mode)
     app.router.add_get("/version", show_version)
-    if isinstance(backend, Userspace):
+    if relaying := [backend for backend in backends if isinstance(backend, Userspace)]:
 
         async def relays(_: web.Request) -> web.Response:
-            return web.json_response(backend.relays())
+            found: dict[str, list[str]] = {}
+            for backend in relaying:
+                for where, endpoints in backend.relays().items():
+                    found.setdefault(where, []).extend(endpoints)
+            return web.json_response(found)
 
         app.router.add_get("/relays", relays)
     return app

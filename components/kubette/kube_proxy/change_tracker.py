@@ -1,5 +1,8 @@
 """Pure: turns Services and EndpointSlices into the ports to proxy (upstream's change trackers and topology.go)."""
 
+from kubette.stdx import ip_family
+from kubette.stdx.ip_family import Family
+from kubette.stdx.ip_family import IPV4
 import ipaddress
 from collections.abc import Iterable, Sequence
 from dataclasses import dataclass
@@ -23,6 +26,9 @@ class Endpoint:
     terminating: bool = False
     local: bool = False
     hints: tuple[tuple[str, ...], tuple[str, ...]] = ((), ())  # the nodes, and the zones, that should send to it
+
+    def __str__(self) -> str:
+        return ip_family.host_port(self.address, self.port)
 
 
 @dataclass(frozen=True, slots=True)
@@ -63,13 +69,13 @@ class ServicePort:
         return self.local_endpoints if self.external_local else self.cluster_endpoints
 
 
-def _source_ranges(service: k8s.Service) -> tuple[str, ...]:
+def _source_ranges(service: k8s.Service, family: Family) -> tuple[str, ...]:
     """Return the networks that may use a load balancer. The annotation is the older way to list them."""
     if service["spec"].get("type") != "LoadBalancer":
         return ()
     annotation = get_in(service["metadata"], "annotations", _SOURCE_RANGES, default="")
     found = service["spec"].get("loadBalancerSourceRanges") or annotation.split(",")
-    return tuple(network for each in found if (network := _ipv4_network(each)))
+    return tuple(network for each in family.among(found) if (network := _network(each)))
 
 
 def usable(endpoints: Iterable[Endpoint]) -> tuple[Endpoint, ...]:
@@ -96,25 +102,25 @@ def is_proxied(service: k8s.Service) -> bool:
 
 
 def service_ports(
-    services: Iterable[k8s.Service], slices: Sequence[k8s.EndpointSlice], node: str, here: tuple[str, str] = ("", "")
+    services: Iterable[k8s.Service], slices: Sequence[k8s.EndpointSlice], node: str, here: tuple[str, str] = ("", ""), family: Family = IPV4
 ) -> list[ServicePort]:
     """Return the ports to proxy, sorted so that the rules are stable. `here` is the node and zone whose hints count."""
     by_service: dict[tuple[str, str], list[k8s.EndpointSlice]] = {}
     for each in slices:
         name = get_in(each["metadata"], "labels", SERVICE_NAME)
-        if name and each.get("addressType", "IPv4") == "IPv4":
+        if name and each.get("addressType", "IPv4") == family.name:
             by_service.setdefault((each["metadata"]["namespace"], name), []).append(each)
     found = []
     for service in services:
-        if is_proxied(service):
+        if is_proxied(service) and _cluster_ip(service, family):
             metadata = service["metadata"]
             own = by_service.get((metadata["namespace"], metadata["name"]), [])
-            found += [_service_port(service, port, own, node, here) for port in service["spec"].get("ports") or ()]
+            found += [_service_port(service, port, own, node, here, family) for port in service["spec"].get("ports") or ()]
     return sorted(found, key=lambda p: (p.namespace, p.name, p.port_name, p.protocol))
 
 
 def _service_port(
-    service: k8s.Service, port: k8s.ServicePort, slices: Sequence[k8s.EndpointSlice], node: str, here: tuple[str, str]
+    service: k8s.Service, port: k8s.ServicePort, slices: Sequence[k8s.EndpointSlice], node: str, here: tuple[str, str], family: Family
 ) -> ServicePort:
     spec = service["spec"]
     metadata = service["metadata"]
@@ -129,17 +135,17 @@ def _service_port(
         metadata["name"],
         port.get("name") or "",
         (port.get("protocol") or "TCP").lower(),
-        spec["clusterIP"],
+        _cluster_ip(service, family),
         port["port"],
         (port.get("nodePort") or 0) if external else 0,
-        tuple(ip for ip in spec.get("externalIPs") or () if _is_ipv4(ip)),
-        tuple(i["ip"] for i in ingress if _is_ipv4(i.get("ip", "")) and i.get("ipMode", "VIP") == "VIP"),
+        tuple(ip for ip in spec.get("externalIPs") or () if _is_of(family, ip)),
+        tuple(i["ip"] for i in ingress if _is_of(family, i.get("ip", "")) and i.get("ipMode", "VIP") == "VIP"),
         spec.get("internalTrafficPolicy") == "Local",
         external and spec.get("externalTrafficPolicy") == "Local",
         affinity,
         usable(near(endpoints, here)),
         usable(e for e in endpoints if e.local),
-        _source_ranges(service),
+        _source_ranges(service, family),
         (spec.get("healthCheckNodePort") or 0) if external and spec.get("externalTrafficPolicy") == "Local" else 0,
         frozenset(e for e in endpoints if e.ready or e.serving) if _protocol(port) == "UDP" else frozenset(),
     )
@@ -175,17 +181,21 @@ def _protocol(port: k8s.ServicePort | k8s.EndpointPort) -> str:
     return port.get("protocol") or "TCP"
 
 
-def _is_ipv4(text: str) -> bool:
+def _cluster_ip(service: k8s.Service, family: Family) -> str:
+    return family.first(service["spec"].get("clusterIPs") or [service["spec"]["clusterIP"]])
+
+
+def _is_of(family: Family, text: str) -> bool:
     try:
-        return ipaddress.ip_address(text).version == 4
+        return len(ip_family.packed(text)) == family.size
     except ValueError:
         return False
 
 
-def _ipv4_network(text: str) -> str:
-    """Normalize an IPv4 network for iptables, or return "" for anything else."""
+def _network(text: str) -> str:
+    """Normalize a network for iptables, or return "" for anything else."""
     try:
         network = ipaddress.ip_network(text.strip(), strict=False)
     except ValueError:
         return ""
-    return str(network) if network.version == 4 else ""
+    return str(network)

@@ -27,7 +27,7 @@ log = logs.logger(__name__)
 _NOTHING = (None, "", 0, "0s", False)
 _IPVS = ("excludeCIDRs", "minSyncPeriod", "scheduler", "strictARP", "syncPeriod")
 _IDLE: dict[str, object] = {
-    "bindAddress": ("", "0.0.0.0"),
+    "bindAddress": ("", "0.0.0.0", "::"),
     "clientConnection": dict.fromkeys(("acceptContentTypes", "burst", "contentType", "qps"), _NOTHING),
     "configSyncPeriod": (*_NOTHING, "15m0s", "15m"),
     "conntrack": dict.fromkeys(("maxPerCore", "min", "tcpBeLiberal"), _NOTHING),

@@ -2,6 +2,7 @@
 has endpoints (upstream: pkg/proxy/healthcheck).
 """
 
+from kubette.stdx import ip_family
 import json
 from collections.abc import Callable, Sequence
 from contextlib import AsyncExitStack
@@ -52,8 +53,8 @@ class HealthChecks:
             self._servers[new] = stack
 
     def _app(self, name: Name) -> web.Application:
-        async def answer(_: web.Request) -> web.Response:
-            count = len(self._endpoints.get(name, ()))
+        async def answer(request: web.Request) -> web.Response:
+            count = len(ip_family.of(request.remote or "").among(self._endpoints.get(name, ())))
             is_healthy = self._is_healthy()
             body = {
                 "service": {"namespace": name[0], "name": name[1]},

@@ -6,6 +6,10 @@ not to its owner: the kernel marks the connection when it begins and the packets
 marked ones to this machine. Needs nf_tables; without it relays speak in their own name.
 """
 
+from kubette.stdx import ip_family
+from kubette.stdx.ip_family import Family
+from kubette.stdx.ip_family import IPV4
+from kubette.stdx.ip_family import IPV6
 import errno
 import socket
 import struct
@@ -17,13 +21,13 @@ TABLE = "kubette-relays"
 ANSWER_MARK = 0x10000
 ROUTES = 0x8000  # the number of the routing table
 _RULE_PRIORITY = 100  # before the main table, whose default route knows everybody
-_IP_TRANSPARENT = 19
+_TRANSPARENT = {IPV4: (socket.SOL_IP, 19), IPV6: (socket.IPPROTO_IPV6, 75)}
 _BEFORE_ROUTING = -150
 
 
-def prepare() -> None:
+def prepare(family: Family = IPV4) -> None:
     """Raises OSError when the kernel cannot do it; nothing has changed then."""
-    batch = nftables.Batch(TABLE)
+    batch = nftables.Batch(TABLE, family.number)
     batch.replace_table()
     batch.hooked_chain("output", nftables.OUTPUT, _BEFORE_ROUTING)
     relayed = nftables.mark() + nftables.masked(RELAYED_MARK) + nftables.differs(bytes(4))
@@ -32,31 +36,31 @@ def prepare() -> None:
     answer = nftables.connection_mark() + nftables.equals(struct.pack("=I", RELAYED_MARK))
     batch.rule("prerouting", answer, nftables.number(ANSWER_MARK), nftables.set_mark())
     batch.commit()
-    _route("add")
+    _route("add", family)
 
 
-def undo() -> None:
+def undo(family: Family = IPV4) -> None:
     """Take rules and routes away, as far as they are there."""
-    batch = nftables.Batch(TABLE)
+    batch = nftables.Batch(TABLE, family.number)
     batch.delete_table()
     try:
         batch.commit()
-        _route("del")
+        _route("del", family)
     except OSError:
         pass
 
 
-def _route(verb: str) -> None:
+def _route(verb: str, family: Family) -> None:
     from pyroute2 import IPRoute
     from pyroute2.netlink.exceptions import NetlinkError
 
     with IPRoute() as ip:
         for change, what in (
-            (ip.route, {"dst": "0.0.0.0/0", "oif": 1, "type": "local", "scope": "host", "table": ROUTES}),
+            (ip.route, {"dst": family.everything, "oif": 1, "type": "local", "scope": "host", "table": ROUTES}),
             (ip.rule, {"fwmark": ANSWER_MARK, "fwmask": ANSWER_MARK, "table": ROUTES, "priority": _RULE_PRIORITY}),
         ):
             try:
-                change(verb, **what)
+                change(verb, family=family.number, **what)
             except NetlinkError as error:
                 if error.code not in (errno.EEXIST, errno.ENOENT, errno.ESRCH):
                     raise OSError(error.code, str(error)) from error
@@ -64,9 +68,10 @@ def _route(verb: str) -> None:
 
 def open_socket(kind: int, client: str) -> socket.socket:
     """Return an unconnected socket that has `client` as its source address."""
-    made = socket.socket(socket.AF_INET, kind | socket.SOCK_NONBLOCK)
+    family = ip_family.of(client)
+    made = socket.socket(family.number, kind | socket.SOCK_NONBLOCK)
     try:
-        made.setsockopt(socket.SOL_IP, _IP_TRANSPARENT, 1)
+        made.setsockopt(*_TRANSPARENT[family], 1)
         made.setsockopt(socket.SOL_SOCKET, socket.SO_MARK, RELAYED_MARK)
         made.bind((client, 0))
     except OSError:

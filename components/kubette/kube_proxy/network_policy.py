@@ -5,6 +5,9 @@ asks for a pod who may reach it and whom it may reach. A pod that no policy sele
 one that is selected, what its policies allow adds up. Names of ports are those of the pod that is talked to.
 """
 
+from kubette.stdx import ip_family
+from kubette.stdx.ip_family import Family
+from kubette.stdx.ip_family import IPV4
 import ipaddress
 from collections.abc import Iterable, Sequence
 from dataclasses import dataclass, field
@@ -16,7 +19,12 @@ from kubette.stdx.mappings import get_in
 
 Range = tuple[int, int]  # of addresses as numbers, both ends included
 
-ANYONE: tuple[Range, ...] = ((0, 0xFFFFFFFF),)
+
+def anyone(family: Family) -> tuple[Range, ...]:
+    return ((0, (1 << family.bits) - 1),)
+
+
+ANYONE = anyone(IPV4)
 PORT_MAX = 65535
 _KEPT_METADATA = frozenset({"name", "namespace", "uid", "resourceVersion", "labels"})
 PROTOCOLS = ("TCP", "UDP", "SCTP")
@@ -54,7 +62,7 @@ class _Pod:
 
     @property
     def number(self) -> int:
-        return int(ipaddress.IPv4Address(self.address))
+        return int(ipaddress.ip_address(self.address))
 
 
 def slim_pod(pod: k8s.Pod) -> k8s.Pod:
@@ -79,7 +87,7 @@ def slim_pod(pod: k8s.Pod) -> k8s.Pod:
     }
 
 
-def _pods(pods: Iterable[k8s.Pod]) -> list[_Pod]:
+def _pods(pods: Iterable[k8s.Pod], family: Family) -> list[_Pod]:
     """Return the pods of the pod network. Host-network pods count as their node, and finished ones have no address."""
     found = []
     for pod in map(slim_pod, pods):
@@ -88,7 +96,7 @@ def _pods(pods: Iterable[k8s.Pod]) -> list[_Pod]:
         metadata = pod["metadata"]
         if spec["hostNetwork"] or status["phase"] in ("Succeeded", "Failed"):
             continue
-        address = next((each["ip"] for each in status["podIPs"] if "." in each.get("ip", "")), "")
+        address = family.first(each.get("ip", "") for each in status["podIPs"])
         ports = tuple(
             (p["name"], p.get("protocol") or "TCP", p["containerPort"]) for p in spec["containers"][0]["ports"]
         )
@@ -97,11 +105,11 @@ def _pods(pods: Iterable[k8s.Pod]) -> list[_Pod]:
 
 
 def compile_rules(
-    policies: Iterable[k8s.NetworkPolicy], pods: Iterable[k8s.Pod], namespaces: Iterable[k8s.Namespace], node: str
+    policies: Iterable[k8s.NetworkPolicy], pods: Iterable[k8s.Pod], namespaces: Iterable[k8s.Namespace], node: str, family: Family = IPV4
 ) -> Rules:
     """Return the rules of the pods of `node`."""
     world = _World(
-        list(policies), _pods(pods), {n["metadata"]["name"]: n["metadata"].get("labels") or {} for n in namespaces}
+        list(policies), _pods(pods, family), {n["metadata"]["name"]: n["metadata"].get("labels") or {} for n in namespaces}, family
     )
     local = [pod for pod in world.pods if pod.node == node and pod.address]
     ingress = {}
@@ -115,21 +123,21 @@ def compile_rules(
 
 
 def compile_readable(
-    policies: Sequence[k8s.NetworkPolicy], pods: Sequence[k8s.Pod], namespaces: Sequence[k8s.Namespace], node: str
+    policies: Sequence[k8s.NetworkPolicy], pods: Sequence[k8s.Pod], namespaces: Sequence[k8s.Namespace], node: str, family: Family = IPV4
 ) -> tuple[Rules, list[tuple[k8s.NetworkPolicy, Exception]]]:
     """Return the rules of the valid policies, and the others with their errors. A bad one must not block the rest."""
     try:
-        return compile_rules(policies, pods, namespaces, node), []
+        return compile_rules(policies, pods, namespaces, node, family), []
     except _UNREADABLE:
         readable: list[k8s.NetworkPolicy] = []
         unreadable: list[tuple[k8s.NetworkPolicy, Exception]] = []
         for policy in policies:
             try:
-                compile_rules([policy], pods, namespaces, node)
+                compile_rules([policy], pods, namespaces, node, family)
                 readable.append(policy)
             except _UNREADABLE as error:
                 unreadable.append((policy, error))
-        return compile_rules(readable, pods, namespaces, node), unreadable
+        return compile_rules(readable, pods, namespaces, node, family), unreadable
 
 
 def is_isolated(pod: k8s.Pod, policies: Iterable[k8s.NetworkPolicy]) -> bool:
@@ -151,8 +159,9 @@ class _World:
     """Holds the policies, and the pods and namespaces that they can select as peers."""
 
     def __init__(
-        self, policies: Sequence[k8s.NetworkPolicy], pods: Sequence[_Pod], namespaces: dict[str, dict[str, str]]
+        self, policies: Sequence[k8s.NetworkPolicy], pods: Sequence[_Pod], namespaces: dict[str, dict[str, str]], family: Family
     ) -> None:
+        self._family = family
         self.pods = pods
         self._namespaces = namespaces
         self._policies = [(p["metadata"]["namespace"], p.get("spec") or {}) for p in policies]
@@ -190,11 +199,11 @@ class _World:
 
     def _peers(self, peers: Sequence[k8s.NetworkPolicyPeer] | None, namespace: str) -> tuple[Range, ...]:
         if not peers:
-            return ANYONE
+            return anyone(self._family)
         found: list[Range] = []
         for peer in peers:
             if block := peer.get("ipBlock"):
-                found += _block(block)
+                found += _block(block) if ip_family.of(block["cidr"]) == self._family else ()
                 continue
             of_namespace = (
                 from_label_selector(peer["namespaceSelector"]) if peer.get("namespaceSelector") is not None else None
@@ -246,13 +255,13 @@ def _has(ranges: Iterable[Range], number: int) -> bool:
 
 
 def _block(block: k8s.IPBlock) -> tuple[Range, ...]:
-    """Return an ipBlock without its exceptions; nothing for IPv6, which pods here do not have."""
+    """Return an ipBlock without its exceptions."""
     return subtract(_network(block["cidr"]), merge([r for each in block.get("except") or () for r in _network(each)]))
 
 
 def _network(cidr: str) -> tuple[Range, ...]:
     network = ipaddress.ip_network(cidr, strict=False)
-    return ((int(network.network_address), int(network.broadcast_address)),) if network.version == 4 else ()
+    return ((int(network.network_address), int(network.broadcast_address)),)
 
 
 def merge(ranges: Iterable[Range]) -> tuple[Range, ...]:

@@ -6,6 +6,10 @@ back-end (`rules.py`), in upstream's table and with chains named like its own. R
 transaction where they fit into one; the sets that remember clients for session affinity stay.
 """
 
+from kubette.stdx import ip_family
+from kubette.stdx.ip_family import Family
+from kubette.stdx.ip_family import IPV4
+from kubette.stdx.ip_family import IPV6
 import asyncio
 import hashlib
 import ipaddress
@@ -21,28 +25,23 @@ from kubette.stdx import nftables
 TABLE = "kube-proxy"
 MASQUERADE_MARK = 0x4000
 _FIREWALL = nftables.DESTINATION_NAT - 10  # sees the load balancer's address, not yet the pod's
-# Each map with the kind of its keys.
-_MAPS = {
-    "service-ips": nftables.SERVICE,
-    "service-nodeports": nftables.PORT,
-    "no-endpoint-services": nftables.SERVICE,
-    "no-endpoint-nodeports": nftables.PORT,
-    "firewall-ips": nftables.SERVICE,
-}
+_MAPS = ("service-ips", "service-nodeports", "no-endpoint-services", "no-endpoint-nodeports", "firewall-ips")
 
 
 class Nftables:
     """Knows which chains and sets it has made, so that it can go on from there."""
 
-    def __init__(self, cluster_cidr: str, masquerade_all: bool) -> None:
+    def __init__(self, cluster_cidr: str, masquerade_all: bool, family: Family = IPV4) -> None:
+        self._family = family
         self._cluster_cidr = cluster_cidr
         self._masquerade_all = masquerade_all
         self._written: tuple[Sequence[ServicePort], tuple[str, ...]] | None = None
         self._made: _Rules | None = None
-        self._flows = UdpFlows()
+        self._flows = UdpFlows(family)
 
     async def prepare(self) -> None:
-        localhost_node_ports.allow()
+        if self._family == IPV4:
+            localhost_node_ports.allow()
 
     def forget_written(self) -> None:
         self._written = None
@@ -57,7 +56,7 @@ class Nftables:
         await asyncio.to_thread(self._flows.forget_stale, ports)
 
     def _write(self, ports: Sequence[ServicePort], node_port_ips: tuple[str, ...]) -> None:
-        rules = _Rules(self._cluster_cidr, self._masquerade_all, self._made)
+        rules = _Rules(self._cluster_cidr, self._masquerade_all, self._made, self._family)
         before = self._made
         self._made = None  # if this fails the next attempt begins with nothing
         rules.write(ports, node_port_ips)
@@ -70,7 +69,7 @@ class Nftables:
         self._made = rules
 
     async def cleanup(self) -> None:
-        batch = nftables.Batch(TABLE)
+        batch = nftables.Batch(TABLE, self._family.number)
         batch.delete_table()
         await asyncio.to_thread(batch.commit)
 
@@ -78,11 +77,13 @@ class Nftables:
 class _Rules:
     """One writing of all rules, over what an earlier one has made."""
 
-    def __init__(self, cluster_cidr: str, masquerade_all: bool, before: "_Rules | None") -> None:
+    def __init__(self, cluster_cidr: str, masquerade_all: bool, before: "_Rules | None", family: Family) -> None:
+        self._family = family
+        self._source = nftables.source(family)
         self._pods = _network(cluster_cidr)
         self._masquerade_all = masquerade_all
         self._before = before
-        self.batch = nftables.Batch(TABLE)
+        self.batch = nftables.Batch(TABLE, self._family.number)
         self.chains: set[str] = set()
         self.affinities: set[str] = set()
         self._jumps: dict[str, dict[bytes, str]] = {name: {} for name in _MAPS}
@@ -90,11 +91,12 @@ class _Rules:
     def write(self, ports: Sequence[ServicePort], node_port_ips: tuple[str, ...]) -> None:
         if self._before is None:
             self.batch.replace_table()
-            for name, key in _MAPS.items():
+            for name in _MAPS:
+                key = nftables.PORT if name.endswith("nodeports") else nftables.service_kind(self._family)
                 self.batch.verdict_map(name, key)
         else:
             self.batch.empty(_MAPS)
-        for chain, verdict in (("reject-chain", nftables.refuse()), ("drop-chain", nftables.verdict(nftables.DROP))):
+        for chain, verdict in (("reject-chain", nftables.refuse(self._family)), ("drop-chain", nftables.verdict(nftables.DROP))):
             self._chain(chain, verdict)
         for port in ports:
             self._service(port)
@@ -121,7 +123,7 @@ class _Rules:
                 masquerade = [nftables.add_mark(MASQUERADE_MARK)]
             elif self._pods:
                 # What does not come from a pod must come back through this machine.
-                masquerade = [nftables.source() + nftables.outside(*self._pods) + nftables.add_mark(MASQUERADE_MARK)]
+                masquerade = [self._source + nftables.outside(*self._pods) + nftables.add_mark(MASQUERADE_MARK)]
             endpoints = self._balance(port, "local" if port.internal_local else "endpoints", port.endpoints)
             self._lead(
                 port, port.cluster_ip, self._chain(_name("service", port), *masquerade, nftables.jump(endpoints))
@@ -135,7 +137,7 @@ class _Rules:
                 self._jumps["service-nodeports"][nftables.port_key(port.protocol.upper(), port.node_port)] = chain
         if port.source_ranges and port.load_balancer_ips:
             passing = [
-                nftables.source() + nftables.between(*found) + nftables.verdict(nftables.RETURN)
+                self._source + nftables.between(*found) + nftables.verdict(nftables.RETURN)
                 for r in port.source_ranges
                 if (found := _network(r))
             ]
@@ -153,7 +155,7 @@ class _Rules:
         # Pods and the machine itself may go anywhere; the others stay here, and keep their address.
         rules = []
         if everywhere and self._pods:
-            rules.append(nftables.source() + nftables.between(*self._pods) + nftables.jump(everywhere))
+            rules.append(self._source + nftables.between(*self._pods) + nftables.jump(everywhere))
         if everywhere:
             from_here = nftables.source_kind() + nftables.equals(nftables.LOCAL)
             rules.append(from_here + nftables.add_mark(MASQUERADE_MARK) + nftables.jump(everywhere))
@@ -168,7 +170,7 @@ class _Rules:
             return name
         chains = [self._endpoint(port, endpoint) for endpoint in endpoints]
         held = [
-            nftables.source() + nftables.is_in(f"affinity-{chain}") + nftables.jump(chain)
+            self._source + nftables.is_in(f"affinity-{chain}") + nftables.jump(chain)
             for chain in chains
             if port.affinity_s
         ]
@@ -180,19 +182,19 @@ class _Rules:
         return self._chain(name, *held, *spread)
 
     def _endpoint(self, port: ServicePort, endpoint: Endpoint) -> str:
-        name = _name("endpoint", port, f"__{endpoint.address}/{endpoint.port}")
+        name = _name("endpoint", port, f"__{endpoint.address.replace(':', '.')}/{endpoint.port}")
         if name in self.chains:
             return name
         # A pod that reaches itself through its Service must not see its own address as the source.
         rules = [
-            nftables.source() + nftables.equals(socket.inet_aton(endpoint.address)) + nftables.add_mark(MASQUERADE_MARK)
+            nftables.source_is(endpoint.address) + nftables.add_mark(MASQUERADE_MARK)
         ]
         if port.affinity_s:
             affinity = f"affinity-{name}"
             if self._before is None or affinity not in self._before.affinities:
                 self.batch.addresses_for(affinity, port.affinity_s)
             self.affinities.add(affinity)
-            rules.append(nftables.source() + nftables.remember_in(affinity))
+            rules.append(self._source + nftables.remember_in(affinity))
         protocol = nftables.protocol() + nftables.equals(nftables.PROTOCOLS[port.protocol.upper()])
         return self._chain(name, *rules, protocol + nftables.lead_to(endpoint.address, endpoint.port))
 
@@ -217,11 +219,13 @@ class _Rules:
     def _hooks(self, node_port_ips: tuple[str, ...]) -> None:
         if node_port_ips == EVERY:
             to_here = [nftables.destination_kind() + nftables.equals(nftables.LOCAL)]
+            if self._family == IPV6:  # It cannot route a packet from its loopback address to a pod.
+                to_here[0] += nftables.destination(IPV6) + nftables.differs(ip_family.packed(IPV6.loopback))
         else:
-            to_here = [nftables.destination() + nftables.equals(socket.inet_aton(address)) for address in node_port_ips]
+            to_here = [nftables.destination_is(address) for address in node_port_ips]
         self._chain(
             "services",
-            nftables.service() + nftables.look_up_verdict("service-ips"),
+            nftables.service(self._family) + nftables.look_up_verdict("service-ips"),
             *(
                 match + nftables.protocol_and_port() + nftables.look_up_verdict("service-nodeports")
                 for match in to_here
@@ -230,14 +234,16 @@ class _Rules:
         is_new = nftables.is_new()
         self._chain(
             "endpoints-check",
-            is_new + nftables.service() + nftables.look_up_verdict("no-endpoint-services"),
+            is_new + nftables.service(self._family) + nftables.look_up_verdict("no-endpoint-services"),
             *(
                 is_new + match + nftables.protocol_and_port() + nftables.look_up_verdict("no-endpoint-nodeports")
                 for match in to_here
             ),
         )
-        self._chain("localnet-check", nftables.intrudes_on_loopback() + nftables.verdict(nftables.DROP))
-        self._chain("firewall-check", is_new + nftables.service() + nftables.look_up_verdict("firewall-ips"))
+        self._chain("localnet-check")
+        if self._family == IPV4:
+            self.batch.rule("localnet-check", nftables.intrudes_on_loopback(), nftables.verdict(nftables.DROP))
+        self._chain("firewall-check", is_new + nftables.service(self._family) + nftables.look_up_verdict("firewall-ips"))
         for name, hook, priority, kind, chains in (
             ("filter-prerouting", nftables.PREROUTING, _FIREWALL, "filter", ["firewall-check"]),
             ("filter-output-pre-dnat", nftables.OUTPUT, _FIREWALL, "filter", ["firewall-check"]),
@@ -264,8 +270,8 @@ def _name(kind: str, port: ServicePort, more: str = "") -> str:
 
 
 def _network(cidr: str) -> tuple[bytes, bytes] | None:
-    """Return the first and the last address of an IPv4 network."""
+    """Return the first and the last address of a network."""
     if not cidr:
         return None
     network = ipaddress.ip_network(cidr, strict=False)
-    return (network.network_address.packed, network.broadcast_address.packed) if network.version == 4 else None
+    return (network.network_address.packed, network.broadcast_address.packed)

@@ -1,5 +1,8 @@
 """Pure: on which of the machine's addresses node ports answer (`nodePortAddresses`)."""
 
+from kubette.stdx import ip_family
+from kubette.stdx.ip_family import Family
+from kubette.stdx.ip_family import IPV4
 import ipaddress
 from collections.abc import Iterable, Sequence
 
@@ -29,7 +32,7 @@ def _is_cidr(text: str) -> bool:
     return "/" in text
 
 
-def choose(wanted: Sequence[str], node: k8s.Node, of_machine: Iterable[str]) -> tuple[str, ...]:
+def choose(wanted: Sequence[str], node: k8s.Node, of_machine: Iterable[str], family: Family = IPV4) -> tuple[str, ...]:
     """Return `EVERY`, or the addresses that the setting selects, which may be none."""
     if PRIMARY in wanted:
         known = get_in(node, "status", "addresses") or ()
@@ -37,9 +40,9 @@ def choose(wanted: Sequence[str], node: k8s.Node, of_machine: Iterable[str]) -> 
             a["address"]
             for kind in ("InternalIP", "ExternalIP")
             for a in known
-            if a["type"] == kind and ":" not in a["address"]
+            if a["type"] == kind and ip_family.of(a["address"]) == family
         )[:1]
-    networks = [ipaddress.ip_network(each, strict=False) for each in wanted if ":" not in each]
+    networks = [ipaddress.ip_network(each, strict=False) for each in family.among(wanted)]
     if not networks or any(network.prefixlen == 0 for network in networks):
         return EVERY
     return tuple(

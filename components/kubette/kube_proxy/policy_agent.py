@@ -5,6 +5,7 @@ pods and hand them to the kernel. The rules outlive this process: while it is re
 was allowed last stays allowed. A node that cannot enforce says so in an event on every policy.
 """
 
+from kubette.stdx import ip_family
 import asyncio
 import contextlib
 
@@ -28,10 +29,10 @@ _RETRY_S = 30.0  # The kernel may have refused the rules, or a firewall manager 
 class PolicyAgent:
     """The life of a node's rules."""
 
-    def __init__(self, client: Client, node: str, filters: PolicyFilter) -> None:
+    def __init__(self, client: Client, node: str, filters: PolicyFilter, *more_filters: PolicyFilter) -> None:
         self._client = client
         self._node = node
-        self._filter = filters
+        self._filters = (filters, *more_filters)  # one for each family
         self._policies = Informer(client, NETWORK_POLICIES)
         self._policies.on_change(self._changed)
         self._dirty = asyncio.Event()
@@ -77,19 +78,28 @@ class PolicyAgent:
                 self._dirty.clear()
                 known = self._with_addresses(pods.list())
                 released = [event for pod, event in self._waiting.items() if pods.get(pod) is not None]
-                rules, unreadable = compile_readable(policies, known, namespaces.list(), self._node)
-                refused = [(policy, f"cannot read it: {error}") for policy, error in unreadable]
-                try:
-                    await asyncio.to_thread(self._filter.apply, rules)
-                except OSError as error:
-                    refused = [(policy, error.strerror or str(error)) for policy in policies]
-                await self._report(refused)
+                refused = {}
+                for each in self._filters:
+                    for policy, reason in await self._write(each, policies, known, namespaces.list()):
+                        refused[meta.key(policy)] = (policy, reason)
+                await self._report(list(refused.values()))
                 for event in released:
                     event.set()
                 await asyncio.sleep(_PAUSE_S)
                 with contextlib.suppress(TimeoutError):
                     async with asyncio.timeout(_RETRY_S):
                         await self._dirty.wait()
+
+    async def _write(
+        self, target: PolicyFilter, policies: list[k8s.NetworkPolicy], pods: list[k8s.Pod], namespaces: list[k8s.Namespace]
+    ) -> list[tuple[k8s.NetworkPolicy, str]]:
+        """Write one family's rules. Return the policies that have no effect, each with the reason."""
+        rules, unreadable = compile_readable(policies, pods, namespaces, self._node, target.family)
+        try:
+            await asyncio.to_thread(target.apply, rules)
+        except OSError as error:
+            return [(policy, error.strerror or str(error)) for policy in policies]
+        return [(policy, f"cannot read it: {error}") for policy, error in unreadable]
 
     async def _pod_starts(self, pods: Informer[k8s.Pod], pod: str, address: str) -> None:
         """Note the address that the runtime gave a pod. If a policy isolates it, wait until the rules include it."""
@@ -111,9 +121,10 @@ class PolicyAgent:
         for pod in pods:
             key = meta.key(pod)
             # A pod that begins anew has another address than its status tells.
-            if key in self._starting and {"ip": self._starting[key]} not in pod["status"]["podIPs"]:
+            announced: list[k8s.PodIP] = [{"ip": ip} for ip in ip_family.listed(self._starting.get(key, ""))]
+            if announced and announced[0] not in pod["status"]["podIPs"]:
                 starting[key] = self._starting[key]
-                pod = {**pod, "status": {**pod["status"], "podIPs": [{"ip": starting[key]}]}}
+                pod = {**pod, "status": {**pod["status"], "podIPs": announced}}
             found.append(pod)
         self._starting = starting
         return found
@@ -127,8 +138,9 @@ class PolicyAgent:
             self._dirty.set()
 
     async def _remove(self) -> None:
-        with contextlib.suppress(OSError):  # a kernel that takes no rules has none
-            await asyncio.to_thread(self._filter.remove)
+        for each in self._filters:
+            with contextlib.suppress(OSError):  # a kernel that takes no rules has none
+                await asyncio.to_thread(each.remove)
 
     async def _report(self, refused: list[tuple[k8s.NetworkPolicy, str]]) -> None:
         """Record an event on each policy that has no effect, once for each reason, so that nobody relies on it."""

@@ -6,9 +6,12 @@ machine itself says to its pods is not forwarded, so probes always pass. The rel
 of a pod; their packets have a mark, and are judged as if they were forwarded.
 """
 
+from kubette.stdx import ip_family
+from kubette.stdx.ip_family import Family
+from kubette.stdx.ip_family import IPV4
 import socket
 
-from kubette.kube_proxy.network_policy import ANYONE, PORT_MAX, Allowance, Allowances, Range, Rules
+from kubette.kube_proxy.network_policy import anyone, PORT_MAX, Allowance, Allowances, Range, Rules
 from kubette.stdx import nftables
 
 TABLE = "kubette-network-policies"
@@ -18,25 +21,26 @@ RELAYED_MARK = 0x8000
 class PolicyFilter:
     """Remembers what is written, so that an unchanged world costs nothing."""
 
-    def __init__(self) -> None:
+    def __init__(self, family: Family = IPV4) -> None:
+        self.family = family
         self._written: Rules | None = None
 
     def apply(self, rules: Rules) -> None:
         """Raises OSError; what was written before stays in force then."""
-        if rules != self._written or not nftables.has_table(TABLE):
-            _table(rules).commit()
+        if rules != self._written or not nftables.has_table(TABLE, self.family):
+            _table(rules, self.family).commit()
             self._written = rules
 
     def remove(self) -> None:
         """Delete the policy table, so that all traffic is allowed again."""
-        batch = nftables.Batch(TABLE)
+        batch = nftables.Batch(TABLE, self.family.number)
         batch.delete_table()
         batch.commit()
         self._written = None
 
 
-def _table(rules: Rules) -> nftables.Batch:
-    table = _Table()
+def _table(rules: Rules, family: Family) -> nftables.Batch:
+    table = _Table(family)
     table.directions(rules)
     batch = table.batch
     batch.address_pairs("themselves", [(address, address) for address in sorted({*rules.ingress, *rules.egress})])
@@ -46,13 +50,13 @@ def _table(rules: Rules) -> nftables.Batch:
     batch.rule("judge", state, nftables.differs(bytes(4)), accept)
     batch.rule(
         "judge",
-        nftables.source_and_destination(),
+        nftables.source_and_destination(family),
         nftables.is_in("themselves"),
         accept,
         comment="a pod always reaches itself",
     )
-    batch.rule("judge", nftables.source(), nftables.look_up_verdict("egress"))
-    batch.rule("judge", nftables.destination(), nftables.look_up_verdict("ingress"))
+    batch.rule("judge", nftables.source(family), nftables.look_up_verdict("egress"))
+    batch.rule("judge", nftables.destination(family), nftables.look_up_verdict("ingress"))
     batch.hooked_chain("forward", nftables.FORWARD, nftables.FILTER)
     batch.rule("forward", nftables.jump("judge"))
     batch.hooked_chain("output", nftables.OUTPUT, nftables.FILTER)
@@ -67,32 +71,33 @@ class _Table:
     Equal pods share a chain, equal peers a set: a workload of many pods makes no more rules than one.
     """
 
-    def __init__(self) -> None:
-        self.batch = nftables.Batch(TABLE)
+    def __init__(self, family: Family) -> None:
+        self._family = family
+        self.batch = nftables.Batch(TABLE, family.number)
         self.batch.replace_table()
         self._sets: dict[tuple[Range, ...], str] = {}
 
     def directions(self, rules: Rules) -> None:
         for direction, peer, by_address in (
-            ("ingress", nftables.source(), rules.ingress),
-            ("egress", nftables.destination(), rules.egress),
+            ("ingress", nftables.source(self._family), rules.ingress),
+            ("egress", nftables.destination(self._family), rules.egress),
         ):
             chains: dict[Allowances, str] = {}
             for allowances in by_address.values():
                 if allowances not in chains:
                     chains[allowances] = f"{direction}-{len(chains) + 1}"
                     self._chain(chains[allowances], allowances, peer)
-            self.batch.verdict_map(direction, nftables.ADDRESS)
+            self.batch.verdict_map(direction, nftables.address_kind(self._family))
             self.batch.add_jumps(
                 direction,
-                [(socket.inet_aton(address), chains[allowances]) for address, allowances in by_address.items()],
+                [(ip_family.packed(address), chains[allowances]) for address, allowances in by_address.items()],
             )
 
     def _chain(self, name: str, allowances: Allowances, peer: bytes) -> None:
         """Add a chain that drops what is not allowed. Allowed packets return, to be checked in the other direction."""
         self.batch.chain(name)
         for each in allowances:
-            is_peer = b"" if each.peers == ANYONE else peer + nftables.is_in(self._set(each.peers))
+            is_peer = b"" if each.peers == anyone(self._family) else peer + nftables.is_in(self._set(each.peers))
             self.batch.rule(name, is_peer, _ports(each), nftables.verdict(nftables.RETURN))
         self.batch.rule(name, nftables.verdict(nftables.DROP))
 

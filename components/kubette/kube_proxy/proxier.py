@@ -1,5 +1,7 @@
 """Computes the ports and updates the back-end whenever Services, EndpointSlices or the node change."""
 
+from kubette.stdx.ip_family import Family
+from kubette.stdx.ip_family import IPV4
 import asyncio
 import socket
 from collections.abc import Iterator, Sequence
@@ -15,6 +17,7 @@ from kubette.kube_proxy import node_port_addresses
 from kubette.kube_proxy.change_tracker import ServicePort, service_ports
 from kubette.kube_proxy.config import Config
 from kubette.kube_proxy.health_checks import HealthChecks
+from kubette.kube_proxy.node_port_addresses import EVERY
 from kubette.kube_proxy.sync_metrics import SyncMetrics
 from kubette.stdx.clock import Clock
 from kubette.stdx.mappings import get_in
@@ -44,10 +47,10 @@ class Backend(Protocol):
 class Proxier:
     """Level-triggered: many changes at once are one pass."""
 
-    def __init__(self, client: Client, backend: Backend, settings: Config, clock: Clock, registry: Registry) -> None:
+    def __init__(self, client: Client, backend: Backend | dict[Family, Backend], settings: Config, clock: Clock, registry: Registry) -> None:
         node = settings.node
         is_node_preferred = settings.features["PreferSameTrafficDistribution"]
-        self._backend = backend
+        self._backends = backend if isinstance(backend, dict) else {IPV4: backend}
         self._node = node
         self._clock = clock
         self._min_sync_s = settings.min_sync_s
@@ -56,13 +59,14 @@ class Proxier:
         self._slices = Informer(client, resources.ENDPOINTSLICES, label_selector=_NOT_HEADLESS)
         self._nodes = Informer(client, resources.NODES, field_selector=f"metadata.name={node}")
         self._here = (node if is_node_preferred else "", "")  # whose hints count: the node's and its zone's
-        self._known_network: tuple[str, tuple[str, ...]] = ("", ())
+        self._known_network: list[tuple[str, tuple[str, ...]]] = []
+        self._ports: list[ServicePort] = []
         self._dirty = asyncio.Event()
         self._needs_full_sync = False
         self._nodes.on_change(self._node_changed)
         for informer in (self._services, self._slices):
             informer.on_change(lambda _: self._dirty.set())
-        self._metrics = SyncMetrics(registry, clock)
+        self._metrics = SyncMetrics(registry, clock, list(self._backends))
         self._services.on_change(self._metrics.service_changed)
         self._slices.on_change(self._metrics.endpoints_changed)
         self._health_checks = HealthChecks(lambda: self.healthy(_HEALTH_TIMEOUT_S))
@@ -71,7 +75,7 @@ class Proxier:
 
     def _node_changed(self, node: k8s.Node) -> None:
         here = (self._here[0], get_in(node["metadata"], "labels", "topology.kubernetes.io/zone", default=""))
-        network = (self.pod_network(), self._node_port_ips())
+        network = [(self.pod_network(family), self._node_port_ips(family)) for family in self._backends]
         if (here, network) != (self._here, self._known_network):
             self._here = here
             self._known_network = network
@@ -92,18 +96,19 @@ class Proxier:
             t["key"] != "ToBeDeletedByClusterAutoscaler" for t in taints
         )
 
-    def pod_network(self) -> str:
+    def pod_network(self, family: Family = IPV4) -> str:
         """Return the addresses of this node's pods, nothing while they are not known."""
         node = self._nodes.get(self._node) or {}
-        return get_in(node, "spec", "podCIDR") or ""
+        return family.first(get_in(node, "spec", "podCIDRs") or [get_in(node, "spec", "podCIDR") or ""])
 
-    def _node_port_ips(self) -> tuple[str, ...]:
+    def _node_port_ips(self, family: Family) -> tuple[str, ...]:
         return node_port_addresses.choose(
-            self._node_port_addresses, self._nodes.get(self._node) or {}, _addresses_of_machine()
+            self._node_port_addresses, self._nodes.get(self._node) or {}, _addresses_of_machine(family), family
         )
 
     async def run(self) -> None:
-        await self._backend.prepare()
+        for backend in self._backends.values():
+            await backend.prepare()
         async with Scope() as scope:
             for informer in (self._services, self._slices, self._nodes):
                 scope.start(informer.run(), f"informer {informer.resource.resource}")
@@ -144,23 +149,45 @@ class Proxier:
         started = self._clock.monotonic()
         if self._needs_full_sync:
             self._needs_full_sync = False
-            self._backend.forget_written()
-        ports = service_ports(self._services.list(), self._slices.list(), self._node, self._here)
-        node_port_ips = self._node_port_ips()
-        await self._backend.apply(ports, self.pod_network(), node_port_ips)
-        await self._health_checks.apply(ports, node_port_ips)
+            for backend in self._backends.values():
+                backend.forget_written()
+        ports = []
+        listening: list[str] = []
+        for family, backend in self._backends.items():
+            own = service_ports(self._services.list(), self._slices.list(), self._node, self._here, family)
+            node_port_ips = self._node_port_ips(family)
+            await backend.apply(own, self.pod_network(family), node_port_ips)
+            ports += own
+            listening += node_port_ips
+        # The wildcard stands for both families.
+        await self._health_checks.apply(ports, EVERY if EVERY[0] in listening else tuple(listening))
+        _log_changes(self._ports, ports)
+        self._ports = ports
         is_first = not self.last_updated
         self.last_updated = self._clock.monotonic()
         self._metrics.synced(self.last_updated - started, ports, is_first)
 
 
-def _addresses_of_machine() -> Iterator[str]:
-    """Yield the machine's IPv4 addresses, except the Service addresses that the userspace mode puts on loopback."""
+def _log_changes(before: Sequence[ServicePort], after: Sequence[ServicePort]) -> None:
+    """Write the lines that Kubernetes' guide to debugging Services looks for."""
+    known = {(port.full_name, port.cluster_ip): port.endpoints for port in before}
+    for port in after:
+        endpoints = known.get((port.full_name, port.cluster_ip))
+        if endpoints is None:
+            where = f"{port.cluster_ip}:{port.port}/{port.protocol.upper()}"
+            log.v(4, "Adding new service port", portName=port.full_name, servicePort=where)
+        if port.endpoints and port.endpoints != endpoints:
+            shown = list(map(str, port.endpoints))
+            log.v(3, "Setting endpoints for service port name", portName=port.full_name, endpoints=shown)
+
+
+def _addresses_of_machine(family: Family) -> Iterator[str]:
+    """Yield the machine's addresses, except the Service addresses that the userspace mode puts on loopback."""
     import psutil
 
     for interface, addresses in psutil.net_if_addrs().items():
         yield from (
             a.address
             for a in addresses
-            if a.family == socket.AF_INET and (interface != "lo" or a.address.startswith("127."))
+            if a.family == family.number and "%" not in a.address and (interface != "lo" or a.address.startswith("127."))
         )

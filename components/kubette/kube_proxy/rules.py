@@ -3,6 +3,9 @@
 The text is for `iptables-restore --noflush`: chains that are declared are replaced whole and atomically, others stay.
 """
 
+from kubette.stdx.ip_family import Family
+from kubette.stdx.ip_family import IPV4
+from kubette.stdx.ip_family import IPV6
 import base64
 import hashlib
 from collections.abc import Sequence
@@ -65,6 +68,10 @@ COMMIT
 """,
     "".join(f"*{table}\n:KUBE-PROXY-CANARY - [0:0]\n-X KUBE-PROXY-CANARY\nCOMMIT\n" for table in ("filter", "nat")),
 )
+
+
+def canary(family: Family) -> list[str]:
+    return [text.replace("10.0.0.1", "[fd00::1]") if family == IPV6 else text for text in CANARY]
 
 
 def _table_lines(saved: str, wanted: str) -> list[str]:
@@ -140,7 +147,7 @@ def firewall_chain(port: ServicePort) -> str:
 
 
 def endpoint_chain(port: ServicePort, endpoint: Endpoint) -> str:
-    return "KUBE-SEP-" + _hash(f"{port.full_name}{port.protocol}{endpoint.address}:{endpoint.port}")
+    return "KUBE-SEP-" + _hash(f"{port.full_name}{port.protocol}{endpoint}")
 
 
 class _Tables:
@@ -162,10 +169,11 @@ def render(
     *,
     masquerade_all: bool = False,
     node_port_ips: tuple[str, ...] = EVERY,
+    family: Family = IPV4,
 ) -> str:
     """Render the input of `iptables-restore`. `stale_chains` are nat chains of an earlier run to delete."""
     tables = _Tables()
-    _fixed(tables)
+    _fixed(tables, family)
     for port in ports:
         _nowhere_to_go(tables, port)
         if port.health_port:
@@ -176,8 +184,10 @@ def render(
             _external(tables, port, cluster_cidr)
     # Last in KUBE-SERVICES: whatever is addressed to this machine itself may be a node port.
     last = "kubernetes service nodeports; NOTE: this must be the last rule in this chain"
+    # IPv6 cannot route a packet from its loopback address to a pod.
+    local = "-m addrtype --dst-type LOCAL" + (" ! -d ::1/128" if family == IPV6 else "")
     to_here = (
-        ["-m addrtype --dst-type LOCAL"] if node_port_ips == EVERY else [f"-d {address}" for address in node_port_ips]
+        [local] if node_port_ips == EVERY else [f"-d {address}" for address in node_port_ips]
     )
     tables.nat += [f'-A KUBE-SERVICES -m comment --comment "{last}" {match} -j KUBE-NODEPORTS' for match in to_here]
     gone = [c for c in stale_chains if c not in tables.chains]
@@ -195,7 +205,7 @@ def render(
     return "\n".join(lines)
 
 
-def _fixed(tables: _Tables) -> None:
+def _fixed(tables: _Tables, family: Family) -> None:
     mark = f"{MASQUERADE_MARK}/{MASQUERADE_MARK}"
     tables.filter += [
         # A packet that belongs to no connection would reach a client untranslated, which resets its connection.
@@ -205,11 +215,13 @@ def _fixed(tables: _Tables) -> None:
             '-A KUBE-FORWARD -m comment --comment "kubernetes forwarding conntrack rule" -m conntrack --ctstate '
             "RELATED,ESTABLISHED -j ACCEPT"
         ),
-        # Node ports on 127.0.0.1 need `route_localnet`, with which others could send to what listens on the loopback
-        # alone.
-        '-A KUBE-FIREWALL -m comment --comment "block incoming localnet connections" -d 127.0.0.0/8 ! -s 127.0.0.0/8'
-        " -m conntrack ! --ctstate RELATED,ESTABLISHED,DNAT -j DROP",
     ]
+    if family == IPV4:
+        # Node ports on 127.0.0.1 need `route_localnet`, which would let others reach the servers on the loopback.
+        tables.filter.append(
+        '-A KUBE-FIREWALL -m comment --comment "block incoming localnet connections" -d 127.0.0.0/8 ! -s 127.0.0.0/8'
+        " -m conntrack ! --ctstate RELATED,ESTABLISHED,DNAT -j DROP"
+    )
     tables.nat += [
         f"-A KUBE-POSTROUTING -m mark ! --mark {mark} -j RETURN",
         f"-A KUBE-POSTROUTING -j MARK --xor-mark {MASQUERADE_MARK}",
@@ -333,14 +345,14 @@ def _balance(tables: _Tables, port: ServicePort, chain: str, endpoints: Sequence
     for endpoint in endpoints:
         if port.affinity_s:
             own = endpoint_chain(port, endpoint)
-            comment = f'-m comment --comment "{port.full_name} -> {endpoint.address}:{endpoint.port}"'
+            comment = f'-m comment --comment "{port.full_name} -> {endpoint}"'
             tables.nat.append(
                 f"-A {chain} {comment} -m recent --name {own} --rcheck --seconds {port.affinity_s} --reap -j {own}"
             )
     count = len(endpoints)
     for index, endpoint in enumerate(endpoints):
         own = endpoint_chain(port, endpoint)
-        comment = f'-m comment --comment "{port.full_name} -> {endpoint.address}:{endpoint.port}"'
+        comment = f'-m comment --comment "{port.full_name} -> {endpoint}"'
         chance = f" -m statistic --mode random --probability {1 / (count - index):0.10f}" if index < count - 1 else ""
         tables.nat.append(f"-A {chain} {comment}{chance} -j {own}")
     for endpoint in endpoints:
@@ -355,5 +367,5 @@ def _balance(tables: _Tables, port: ServicePort, chain: str, endpoints: Sequence
         protocol = port.protocol
         tables.nat.append(
             f"-A {own} {comment}{recent} -m {protocol} -p {protocol} -j DNAT --to-destination "
-            f"{endpoint.address}:{endpoint.port}"
+            f"{endpoint}"
         )

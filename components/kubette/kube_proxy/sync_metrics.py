@@ -1,5 +1,8 @@
 """Measures the latency of rule changes, pending changes and Services without local endpoints (pkg/proxy/metrics)."""
 
+from kubette.stdx import ip_family
+from kubette.stdx.ip_family import Family
+from kubette.stdx.ip_family import IPV4
 from collections.abc import Sequence
 
 from kubette.apimachinery import k8s, meta, timestamps
@@ -9,7 +12,6 @@ from kubette.stdx.clock import Clock
 from kubette.stdx.mappings import get_in
 
 _TRIGGER_TIME = "endpoints.kubernetes.io/last-change-trigger-time"
-_FAMILY = "IPv4"
 _SYNC_BUCKETS = tuple(0.001 * 2**n for n in range(15))
 _PROGRAMMING_BUCKETS = (0.25, 0.5, *range(1, 60), *range(60, 120, 5), *range(120, 301, 30))
 
@@ -17,7 +19,8 @@ _PROGRAMMING_BUCKETS = (0.25, 0.5, *range(1, 60), *range(60, 120, 5), *range(120
 class SyncMetrics:
     """Told of every change and of every time that rules were written."""
 
-    def __init__(self, registry: Registry, clock: Clock) -> None:
+    def __init__(self, registry: Registry, clock: Clock, families: Sequence[Family] = (IPV4,)) -> None:
+        self._families = families
         self._clock = clock
         prefix = "kubeproxy_sync_proxy_rules"
         family = ("ip_family",)
@@ -68,23 +71,30 @@ class SyncMetrics:
         pending.inc()
 
     def queued(self) -> None:
-        self._queued.set(self._clock.wall(), _FAMILY)
+        for family in self._families:
+            self._queued.set(self._clock.wall(), family.name)
 
     def synced(self, duration_s: float, ports: Sequence[ServicePort], is_first: bool) -> None:
         """Record a sync. The first has no programming latency, because its changes are older than this process."""
-        now = self._clock.wall()
-        self._duration.observe(duration_s, _FAMILY)
-        self._last.set(now, _FAMILY)
-        for moment in () if is_first else self._triggered:
-            self._programming.observe(max(0.0, now - moment), _FAMILY)
+        if is_first:
+            self._triggered.clear()
+        for family in self._families:
+            self._record(family.name, duration_s, [port for port in ports if ip_family.of(port.cluster_ip) == family])
         self._triggered.clear()
         for _, pending in self._changes.values():
             pending.set(0)
+
+    def _record(self, family: str, duration_s: float, ports: Sequence[ServicePort]) -> None:
+        now = self._clock.wall()
+        self._duration.observe(duration_s, family)
+        self._last.set(now, family)
+        for moment in self._triggered:
+            self._programming.observe(max(0.0, now - moment), family)
         internal = sum(
             port.internal_local and not port.local_endpoints and bool(port.cluster_endpoints) for port in ports
         )
         external = sum(
             port.external_local and not port.local_endpoints and bool(port.cluster_endpoints) for port in ports
         )
-        self._nowhere.set(internal, _FAMILY, "internal")
-        self._nowhere.set(external, _FAMILY, "external")
+        self._nowhere.set(internal, family, "internal")
+        self._nowhere.set(external, family, "external")

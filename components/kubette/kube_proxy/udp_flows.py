@@ -4,6 +4,8 @@ So a flow to a Service is deleted unless it reaches an endpoint that still serve
 includes a flow that began before the Service had rules, and so reaches the bare Service address.
 """
 
+from kubette.stdx.ip_family import Family
+from kubette.stdx.ip_family import IPV4
 from collections.abc import Sequence
 
 from kubette.component_base import logs
@@ -19,7 +21,8 @@ Where = tuple[str | None, int]  # the address and port that clients send to; a n
 class UdpFlows:
     """Remembers where flows could go."""
 
-    def __init__(self) -> None:
+    def __init__(self, family: Family = IPV4) -> None:
+        self._family = family
         self._ports: list[ServicePort] = []
 
     def forget_stale(self, ports: Sequence[ServicePort]) -> None:
@@ -39,7 +42,7 @@ class UdpFlows:
             return serving is not None and reached not in serving
 
         try:
-            conntrack.delete_udp_flows(is_stale)
+            conntrack.delete_udp_flows(is_stale, self._family)
         except OSError as error:
             log.warning("Failed to delete stale conntrack entries", err=error)
             return

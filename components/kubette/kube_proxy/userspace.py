@@ -6,6 +6,10 @@ itself reach a listener there. TCP connections and UDP flows are relayed to one 
 client's address for ClientIP affinity, and in the name of the pod that asked.
 """
 
+from kubette.stdx import ip_family
+from kubette.stdx import own_addresses
+from kubette.stdx.ip_family import Family
+from kubette.stdx.ip_family import IPV4
 import asyncio
 import ipaddress
 import itertools
@@ -24,6 +28,7 @@ from kubette.stdx.tasks import Scope
 
 log = logs.logger(__name__)
 
+_NO_DUPLICATE_CHECK = 2  # Without IFA_F_NODAD, a new IPv6 address cannot be bound at once.
 _CHUNK = 65536
 _CONNECT_TIMEOUT_S = 5.0
 _UDP_IDLE_S = 60.0
@@ -81,7 +86,7 @@ class _Target:
         if client != endpoint.address and self._network.is_transparent and not self._network.is_own(endpoint.address):
             if self._network.has(client) or (self.wanted.keeps_source and not self._network.is_own(client)):
                 return in_name_of.open_socket(kind, client)
-        return socket.socket(socket.AF_INET, kind | socket.SOCK_NONBLOCK)
+        return socket.socket(ip_family.of(endpoint.address).number, kind | socket.SOCK_NONBLOCK)
 
 
 class _PodNetwork:
@@ -96,7 +101,7 @@ class _PodNetwork:
 
     def is_own(self, address: str) -> bool:
         """Return whether the address belongs to this machine. A plain bind succeeds only for such an address."""
-        with socket.socket(socket.AF_INET, socket.SOCK_DGRAM) as probe:
+        with socket.socket(ip_family.of(address).number, socket.SOCK_DGRAM) as probe:
             try:
                 probe.bind((address, 0))
             except OSError:
@@ -183,7 +188,7 @@ class _UdpListener(asyncio.DatagramProtocol):
 
     async def start(self, address: str, port: int) -> None:
         loop = asyncio.get_running_loop()
-        await loop.create_datagram_endpoint(lambda: self, local_addr=(address, port))
+        await loop.create_datagram_endpoint(lambda: self, sock=own_addresses.datagram_socket(address, port))
 
     def connection_made(self, transport: asyncio.BaseTransport) -> None:
         self.transport = cast(asyncio.DatagramTransport, transport)  # uvloop's is no subclass
@@ -244,7 +249,8 @@ class _UdpListener(asyncio.DatagramProtocol):
 class Userspace:
     """Listeners per address and port, made and closed as Services come and go."""
 
-    def __init__(self, scope: Scope) -> None:
+    def __init__(self, scope: Scope, family: Family = IPV4) -> None:
+        self._family = family
         self._scope = scope
         self._listeners: dict[Where, _TcpListener | _UdpListener] = {}
         self._targets: dict[Where, _Target] = {}
@@ -262,7 +268,7 @@ class Userspace:
                 continue
             protocol, address, port = where
             shown_address = "" if where in self._node_ports else address
-            relays[f"{protocol} {shown_address}:{port}"] = [f"{e.address}:{e.port}" for e in target.wanted.endpoints]
+            relays[f"{protocol} {ip_family.host_port(shown_address, port)}"] = list(map(str, target.wanted.endpoints))
         return relays
 
     def forget_written(self) -> None:
@@ -270,7 +276,7 @@ class Userspace:
 
     async def prepare(self) -> None:
         try:
-            await asyncio.to_thread(in_name_of.prepare)
+            await asyncio.to_thread(in_name_of.prepare, self._family)
             self._network.is_transparent = True
         except OSError as error:
             log.warning("Could not prepare relaying in the name of clients: pods see this machine's address", err=error)
@@ -279,6 +285,8 @@ class Userspace:
         self, ports: Sequence[ServicePort], pod_network: str = "", node_port_ips: tuple[str, ...] = EVERY
     ) -> None:
         self._network.cidr = pod_network
+        if node_port_ips == EVERY:
+            node_port_ips = (self._family.any_address,)
         wanted: dict[Where, _Wanted] = {}
         for port in ports:
             if port.protocol == "sctp":
@@ -322,7 +330,7 @@ class Userspace:
     async def cleanup(self) -> None:
         """Remove the addresses, routes and rules. Everything else ends with the process."""
         await self._own_addresses(set())
-        await asyncio.to_thread(in_name_of.undo)
+        await asyncio.to_thread(in_name_of.undo, self._family)
 
 
 def _change_addresses(gone: set[str], new: set[str]) -> None:
@@ -334,7 +342,7 @@ def _change_addresses(gone: set[str], new: set[str]) -> None:
         for verb, addresses in (("del", gone), ("add", new)):
             for address in sorted(addresses):
                 try:
-                    ip.addr(verb, index=1, address=address, prefixlen=32)
+                    ip.addr(verb, index=1, address=address, prefixlen=ip_family.of(address).bits, flags=_NO_DUPLICATE_CHECK)
                 except NetlinkError as error:
                     if error.code not in (17, 99):  # it is there already, or gone already
                         raise

@@ -1,5 +1,6 @@
 """Dials registries and download sites: within a deadline even if a name server is silent, and never when offline."""
 
+from kubette.stdx import ip_family
 import contextlib
 import errno
 import functools
@@ -157,7 +158,7 @@ def _connected(sock: socket.socket, address: tuple[object, ...], timeout_s: floa
         sock.connect(address)
     except OSError as error:
         sock.close()
-        where = f"[{address[0]}]:{address[1]}" if sock.family == socket.AF_INET6 else f"{address[0]}:{address[1]}"
+        where = ip_family.host_port(address[0], address[1])
         if isinstance(error, TimeoutError):
             raise Silent(f"dial tcp {where}: i/o timeout") from error
         kind = _Nowhere if error.errno in (errno.ENETUNREACH, errno.EADDRNOTAVAIL) else Unreachable

@@ -4,6 +4,9 @@ The kernel translates a flow's addresses once, and remembers the result for as l
 new NAT rule reaches such a client only after its flow is deleted. The numbers are from `nfnetlink_conntrack.h`.
 """
 
+from kubette.stdx import ip_family
+from kubette.stdx.ip_family import Family
+from kubette.stdx.ip_family import IPV4
 import contextlib
 import os
 import socket
@@ -31,23 +34,24 @@ _SOURCE_PORT = 2
 _DESTINATION_PORT = 3
 _KIND_MASK = 0x3FFF
 _HEADER = struct.Struct("=IHHII")
-_IPV4 = struct.pack("=Bxxx", socket.AF_INET)
+_FAMILY = struct.Struct("=Bxxx")
+_IPV6_OFFSET = 2  # The attributes for IPv6 addresses follow the two for IPv4.
 _TIMEOUT_S = 5.0
 
 
-def delete_udp_flows(is_stale: Callable[[Address, Address], bool]) -> None:
-    """Delete the IPv4 flows of this network namespace that `is_stale` selects. Raises OSError.
+def delete_udp_flows(is_stale: Callable[[Address, Address], bool], family: Family = IPV4) -> None:
+    """Delete one family's flows of this network namespace that `is_stale` selects. Raises OSError.
 
     `is_stale` gets the address that the client sends to, and the address that its packets really reach.
     """
     with socket.socket(socket.AF_NETLINK, socket.SOCK_RAW, _NETLINK_NETFILTER) as netlink:
         netlink.settimeout(_TIMEOUT_S)
         # The whole list is read first, because the responses to deletions would arrive in the middle of it.
-        for entry in _call(netlink, _GET, _DUMP):
+        for entry in _call(netlink, family, _GET, _DUMP):
             addresses = _udp_addresses(entry)
             if addresses is not None and is_stale(*addresses):
                 with contextlib.suppress(FileNotFoundError):  # The flow may have expired since it was listed.
-                    _call(netlink, _DELETE, _ACK, entry)
+                    _call(netlink, family, _DELETE, _ACK, entry)
 
 
 def _udp_addresses(entry: bytes) -> tuple[Address, Address] | None:
@@ -60,9 +64,10 @@ def _udp_addresses(entry: bytes) -> tuple[Address, Address] | None:
 
 
 def _address(direction: dict[int, bytes], ip_kind: int, port_kind: int) -> Address:
-    ip = _attributes(direction[_TUPLE_IP])[ip_kind]
+    ips = _attributes(direction[_TUPLE_IP])
+    ip = ips.get(ip_kind) or ips[ip_kind + _IPV6_OFFSET]
     port = _attributes(direction[_TUPLE_PROTOCOL])[port_kind]
-    return socket.inet_ntoa(ip), int.from_bytes(port, "big")
+    return ip_family.unpacked(ip), int.from_bytes(port, "big")
 
 
 def _attributes(data: bytes) -> dict[int, bytes]:
@@ -75,9 +80,9 @@ def _attributes(data: bytes) -> dict[int, bytes]:
     return found
 
 
-def _call(netlink: socket.socket, kind: int, flags: int, attributes: bytes = b"") -> list[bytes]:
+def _call(netlink: socket.socket, family: Family, kind: int, flags: int, attributes: bytes = b"") -> list[bytes]:
     """Send one request, and return the entries in its response."""
-    request = _IPV4 + attributes
+    request = _FAMILY.pack(family.number) + attributes
     netlink.send(_HEADER.pack(_HEADER.size + len(request), kind, _REQUEST | flags, 0, 0) + request)
     entries: list[bytes] = []
     while True:
@@ -86,7 +91,7 @@ def _call(netlink: socket.socket, kind: int, flags: int, attributes: bytes = b""
                 if code := -struct.unpack_from("=i", body)[0]:
                     raise OSError(code, os.strerror(code))
                 return entries
-            entries.append(body[len(_IPV4) :])
+            entries.append(body[_FAMILY.size :])
 
 
 def _messages(data: bytes) -> Iterator[tuple[int, bytes]]:

@@ -5,6 +5,8 @@ slow every boot and cost 15 MB. A `Netlink` speaks to the network namespace it w
 after.
 """
 
+from kubette.stdx import ip_family
+from kubette.stdx.ip_family import IPV6
 import contextlib
 import errno
 import os
@@ -43,6 +45,7 @@ _VETH_INFO_PEER = 1
 _IFA_ADDRESS = 1
 _IFA_LOCAL = 2
 _IFA_BROADCAST = 4
+_IFA_F_NODAD = 2  # IPv6 would spend a second on looking for a duplicate.
 _RTA_DST = 1
 _RTA_OIF = 4
 _RTA_GATEWAY = 5
@@ -88,9 +91,10 @@ def split_network(network: str) -> tuple[str, int]:
 
 
 def _route(destination: str, prefix_length: int, table: int, scope: int, kind: int, flags: int = 0) -> bytes:
-    body = struct.pack("=BBBBBBBBI", socket.AF_INET, prefix_length, 0, 0, table, _PROTOCOL_STATIC, scope, kind, flags)
+    family = ip_family.of(destination).number
+    body = struct.pack("=BBBBBBBBI", family, prefix_length, 0, 0, table, _PROTOCOL_STATIC, scope, kind, flags)
     if prefix_length:
-        body += _attribute(_RTA_DST, socket.inet_aton(destination))
+        body += _attribute(_RTA_DST, ip_family.packed(destination))
     return body
 
 
@@ -211,12 +215,13 @@ class Netlink:
             self._call(_RTM_DELLINK, 0, _link(index), f"delete link {name}")
 
     def add_address(self, index: int, address: str, prefix_length: int, broadcast: str = "") -> None:
-        """Give a link an IPv4 address; having it already is no error."""
-        packed = socket.inet_aton(address)
-        body = struct.pack("=BBBBI", socket.AF_INET, prefix_length, 0, 0, index)
+        """Give a link an address, which can be used at once. Having it already is no error."""
+        packed = ip_family.packed(address)
+        family = ip_family.of(address)
+        body = struct.pack("=BBBBI", family.number, prefix_length, _IFA_F_NODAD if family == IPV6 else 0, 0, index)
         body += _attribute(_IFA_LOCAL, packed) + _attribute(_IFA_ADDRESS, packed)
         if broadcast:
-            body += _attribute(_IFA_BROADCAST, socket.inet_aton(broadcast))
+            body += _attribute(_IFA_BROADCAST, ip_family.packed(broadcast))
         try:
             self._call(_RTM_NEWADDR, _CREATE | _EXCL, body, f"add address {address}")
         except OSError as error:
@@ -233,14 +238,14 @@ class Netlink:
         *,
         is_on_link: bool = False,
     ) -> None:
-        """Add or replace an IPv4 route, on the link itself or by a gateway; `0.0.0.0`/0 is the default route.
+        """Add or replace a route, on the link itself or by a gateway; `0.0.0.0`/0 is the default route.
 
         With the index 0, the kernel finds the gateway's link. With `is_on_link`, the gateway needs no route of its own.
         """
         scope = _SCOPE_UNIVERSE if gateway else _SCOPE_LINK
         body = _route(destination, prefix_length, table, scope, _UNICAST, _ON_LINK if is_on_link else 0)
         if gateway:
-            body += _attribute(_RTA_GATEWAY, socket.inet_aton(gateway))
+            body += _attribute(_RTA_GATEWAY, ip_family.packed(gateway))
         body += _attribute(_RTA_OIF, struct.pack("=I", index))
         self._call(_RTM_NEWROUTE, _CREATE | _REPLACE, body, f"add route {destination}/{prefix_length}")
 
@@ -270,7 +275,7 @@ class Netlink:
         """Drop the packets for 127.0.0.0/8 that arrive on an interface, even if it has `route_localnet`."""
         first = _attribute(_FRA_PRIORITY, struct.pack("=I", 0))
         block = struct.pack("=BBBBBBBBI", socket.AF_INET, 8, 0, 0, 0, 0, 0, _RULE_BLACKHOLE, 0) + first
-        block += _attribute(_FRA_DST, socket.inet_aton("127.0.0.0"))
+        block += _attribute(_FRA_DST, ip_family.packed("127.0.0.0"))
         block += _attribute(_FRA_IIFNAME, interface.encode() + b"\0")
         self._call(_RTM_NEWRULE, _CREATE, block, "add routing rule")
         # Rules of one priority apply in the order of their creation, so the kernel's own rule is moved behind ours.

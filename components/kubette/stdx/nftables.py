@@ -1,13 +1,17 @@
 """The kernel's packet filter by netlink, without a program: tables, chains, sets and rules of nf_tables, written in one
 transaction.
 
-Counterpart of libnftnl, for IPv4 and for what our processes write: who may talk to whom, and ports that lead elsewhere.
+Counterpart of libnftnl, for what our processes write: who may talk to whom, and ports that lead elsewhere.
 A rule is a list of expressions that load something into a register, compare it, and end in a verdict; the functions
 here make one each. What is written shows in `nft list ruleset`. pyroute2 can do this too, for 15 MB resident in
 processes that live as long as their machine. It works in every network namespace whose owner one is, so for an ordinary
 user too.
 """
 
+from kubette.stdx import ip_family
+from kubette.stdx.ip_family import Family
+from kubette.stdx.ip_family import IPV4
+from kubette.stdx.ip_family import IPV6
 import errno
 import hashlib
 import os
@@ -48,15 +52,14 @@ _SET_TIMEOUT = 16
 _SET_FROM_PACKETS = 32
 _ELEMENT_IS_END = 1
 # nft's names for keys: shown by the program, of no meaning to the kernel
-_TYPE_ADDRESS = 7
+_TYPE_ADDRESS = {IPV4: 7, IPV6: 8}
 _TYPE_PROTOCOL = 12
 _TYPE_PORT = 13
 _DATA_VERDICT = 0xFFFFFF00
-# each of the last has the four bytes after those of the one before
+# registers
 _VERDICT = 0
 _REGISTER = 1
-_NEXT_REGISTER = 9
-_THIRD_REGISTER = 10
+_FIRST_WORD = 8  # The registers can also be addressed in words of four bytes.
 # of `meta`
 _MARK = 3
 _INPUT_DEVICE = 6
@@ -66,6 +69,8 @@ _ELEMENTS_MAX = 1000  # a message: an attribute ends at 64 KB
 _SO_SNDBUFFORCE = 32
 _SEND_BYTES = 8 << 20  # asked for; the kernel grants an ordinary user some 400 KB
 _TIMEOUT_S = 10.0
+_SOURCE_OFFSET = {IPV4: 12, IPV6: 8}  # The destination follows the source in both headers.
+_PORT_UNREACHABLE = {IPV4: b"\3", IPV6: b"\4"}
 _RENEWED = ("counter", "lookup")
 
 BRIDGE = 7  # NFPROTO_BRIDGE: a table of this family sees frames as they pass a bridge
@@ -84,9 +89,20 @@ SOURCE_NAT = 100
 PROTOCOLS = {"TCP": b"\x06", "UDP": b"\x11", "SCTP": b"\x84"}
 
 # Keys of maps, each with nft's name for it and its length: every part fills four bytes.
-ADDRESS = (_TYPE_ADDRESS, 4)
 PORT = (_TYPE_PROTOCOL << 6 | _TYPE_PORT, 8)  # protocol and port
-SERVICE = (_TYPE_ADDRESS << 12 | _TYPE_PROTOCOL << 6 | _TYPE_PORT, 12)  # address, protocol and port
+
+
+def address_kind(family: Family) -> tuple[int, int]:
+    return _TYPE_ADDRESS[family], family.size
+
+
+def service_kind(family: Family) -> tuple[int, int]:
+    """Return the kind of key that has an address, a protocol and a port."""
+    return _TYPE_ADDRESS[family] << 12 | PORT[0], family.size + PORT[1]
+
+
+ADDRESS = address_kind(IPV4)
+SERVICE = service_kind(IPV4)
 
 Expression = bytes  # one or several, one after the other
 Range = tuple[int, int]  # of addresses as numbers, both ends included
@@ -116,6 +132,11 @@ def _expression(name: str, *attributes: bytes) -> Expression:
 # -- loads into the register, from the packet and what the kernel knows about it
 
 
+def _after(size: int) -> int:
+    """Return the register that follows a value of `size` bytes in the first one."""
+    return _FIRST_WORD + size // 4
+
+
 def _payload(base: int, offset: int, length: int, register: int = _REGISTER) -> Expression:
     return _expression("payload", _number(1, register), _number(2, base), _number(3, offset), _number(4, length))
 
@@ -129,17 +150,25 @@ def frame_source() -> Expression:
     return _payload(0, 6, 6)
 
 
-def source() -> Expression:
-    return _payload(1, 12, 4)
+def source(family: Family = IPV4) -> Expression:
+    return _payload(1, _SOURCE_OFFSET[family], family.size)
 
 
-def destination() -> Expression:
-    return _payload(1, 16, 4)
+def destination(family: Family = IPV4, register: int = _REGISTER) -> Expression:
+    return _payload(1, _SOURCE_OFFSET[family] + family.size, family.size, register)
 
 
-def source_and_destination() -> Expression:
+def source_is(address: str) -> Expression:
+    return source(ip_family.of(address)) + equals(ip_family.packed(address))
+
+
+def destination_is(address: str) -> Expression:
+    return destination(ip_family.of(address)) + equals(ip_family.packed(address))
+
+
+def source_and_destination(family: Family = IPV4) -> Expression:
     """Load the source and destination addresses side by side, as the key for a set of pairs."""
-    return source() + _payload(1, 16, 4, _NEXT_REGISTER)
+    return source(family) + destination(family, _after(family.size))
 
 
 def destination_port() -> Expression:
@@ -153,12 +182,12 @@ def protocol(register: int = _REGISTER) -> Expression:
 
 def protocol_and_port() -> Expression:
     """Load the protocol and the destination port, as a map key of the kind PORT."""
-    return protocol() + _payload(2, 2, 2, _NEXT_REGISTER)
+    return protocol() + _payload(2, 2, 2, _after(4))
 
 
-def service() -> Expression:
+def service(family: Family = IPV4) -> Expression:
     """Load the destination address, the protocol and the port, as a map key of the kind SERVICE."""
-    return destination() + protocol(_NEXT_REGISTER) + _payload(2, 2, 2, _THIRD_REGISTER)
+    return destination(family) + protocol(_after(family.size)) + _payload(2, 2, 2, _after(family.size + 4))
 
 
 def port_key(name: str, port: int) -> bytes:
@@ -166,7 +195,7 @@ def port_key(name: str, port: int) -> bytes:
 
 
 def service_key(address: str, name: str, port: int) -> bytes:
-    return socket.inet_aton(address) + port_key(name, port)
+    return ip_family.packed(address) + port_key(name, port)
 
 
 def chance(one_in: int) -> Expression:
@@ -220,9 +249,9 @@ def remember_in(name: str) -> Expression:
     return _expression("dynset", _text(1, name), _number(3, 1), _number(4, _REGISTER))
 
 
-def refuse() -> Expression:
+def refuse(family: Family = IPV4) -> Expression:
     """Drop, and tell the sender: port unreachable."""
-    return _expression("reject", _number(1, 0), _attribute(2, b"\3"))
+    return _expression("reject", _number(1, 0), _attribute(2, _PORT_UNREACHABLE[family]))
 
 
 def _compare(operator: int, value: bytes) -> Expression:
@@ -288,16 +317,18 @@ def jump(chain: str) -> Expression:
 
 def lead_to(address: str, port: int) -> Expression:
     """Change the destination (DNAT). This needs a chain of the kind nat."""
-    where = _value(_REGISTER, socket.inet_aton(address)) + _value(_NEXT_REGISTER, struct.pack("!H", port))
+    family = ip_family.of(address)
+    where = _value(_REGISTER, ip_family.packed(address)) + _value(_after(family.size), struct.pack("!H", port))
     return where + _expression(
-        "nat", _number(1, 1), _number(2, socket.AF_INET), _number(3, _REGISTER), _number(5, _NEXT_REGISTER)
+        "nat", _number(1, 1), _number(2, family.number), _number(3, _REGISTER), _number(5, _after(family.size))
     )
 
 
 def hand_to(address: str, port: int) -> Expression:
     """TPROXY: the packet goes, unchanged, to the transparent socket that listens there."""
-    where = _value(_REGISTER, socket.inet_aton(address)) + _value(_NEXT_REGISTER, struct.pack("!H", port))
-    return where + _expression("tproxy", _number(1, socket.AF_INET), _number(2, _REGISTER), _number(3, _NEXT_REGISTER))
+    family = ip_family.of(address)
+    where = _value(_REGISTER, ip_family.packed(address)) + _value(_after(family.size), struct.pack("!H", port))
+    return where + _expression("tproxy", _number(1, family.number), _number(2, _REGISTER), _number(3, _after(family.size)))
 
 
 def masquerade() -> Expression:
@@ -349,6 +380,7 @@ class Batch:
     def __init__(self, table: str, family: int = socket.AF_INET) -> None:
         self._table = table
         self._family = family
+        self._addresses = IPV6 if family == IPV6.number else IPV4
         self._messages: list[tuple[int, int, bytes]] = []
 
     def _add(self, kind: int, flags: int, *attributes: bytes) -> None:
@@ -398,7 +430,7 @@ class Batch:
     def addresses_for(self, name: str, seconds: int) -> None:
         """Add a set that rules fill with addresses. Each address expires after `seconds`."""
         self._set(
-            name, _SET_TIMEOUT | _SET_FROM_PACKETS, _TYPE_ADDRESS, 4, _attribute(11, struct.pack("!Q", seconds * 1000))
+            name, _SET_TIMEOUT | _SET_FROM_PACKETS, *address_kind(self._addresses), _attribute(11, struct.pack("!Q", seconds * 1000))
         )
 
     def _set(self, name: str, flags: int, key_type: int, key_length: int, *more: bytes) -> None:
@@ -417,21 +449,23 @@ class Batch:
 
     def address_ranges(self, name: str, ranges: Iterable[Range]) -> None:
         """Add a set of address ranges, which must neither touch nor overlap."""
-        self._set(name, _SET_INTERVAL, _TYPE_ADDRESS, 4)
+        kind, size = address_kind(self._addresses)
+        self._set(name, _SET_INTERVAL, kind, size)
         elements = []
         for first, last in ranges:
-            elements.append(_nest(1, _nest(1, _attribute(1, struct.pack("!I", first)))))
-            if last < 0xFFFFFFFF:
+            elements.append(_nest(1, _nest(1, _attribute(1, first.to_bytes(size)))))
+            if last + 1 < 1 << self._addresses.bits:
                 elements.append(
-                    _nest(1, _nest(1, _attribute(1, struct.pack("!I", last + 1))), _number(3, _ELEMENT_IS_END))
+                    _nest(1, _nest(1, _attribute(1, (last + 1).to_bytes(size))), _number(3, _ELEMENT_IS_END))
                 )
         self._elements(name, elements)
 
     def address_pairs(self, name: str, pairs: Iterable[tuple[str, str]]) -> None:
         """Add a set of pairs of source and destination addresses."""
-        self._set(name, 0, _TYPE_ADDRESS << 6 | _TYPE_ADDRESS, 8)
+        kind, size = address_kind(self._addresses)
+        self._set(name, 0, kind << 6 | kind, 2 * size)
         self._elements(
-            name, [_nest(1, _nest(1, _attribute(1, socket.inet_aton(a) + socket.inet_aton(b)))) for a, b in pairs]
+            name, [_nest(1, _nest(1, _attribute(1, ip_family.packed(a) + ip_family.packed(b)))) for a, b in pairs]
         )
 
     def verdict_map(self, name: str, key: tuple[int, int]) -> None:
@@ -521,15 +555,15 @@ class Leads(NamedTuple):
     destinations: set[tuple[str, int]]  # of `lead_to`
 
 
-def has_table(table: str) -> bool:
+def has_table(table: str, family: Family = IPV4) -> bool:
     """Raises OSError."""
-    return any(_name(each[1]) == table for each in map(dict, _dump(_GETTABLE, b"")))
+    return any(_name(each[1]) == table for each in map(dict, _dump(_GETTABLE, b"", family.number)))
 
 
-def read_chains(table: str) -> dict[str, Leads]:
+def read_chains(table: str, family: Family = IPV4) -> dict[str, Leads]:
     """Return the targets of each chain that has rules, or nothing if the table does not exist. Raises OSError."""
     chains: dict[str, Leads] = {}
-    for rule in map(dict, _dump(_GETRULE, _text(1, table))):
+    for rule in map(dict, _dump(_GETRULE, _text(1, table), family.number)):
         leads = chains.setdefault(_name(rule[2]), Leads(set(), set(), set()))
         registers: dict[bytes, bytes] = {}
         for expression in (dict(_parts(each)) for _, each in _parts(rule.get(4, b""))):
@@ -540,16 +574,16 @@ def read_chains(table: str) -> dict[str, Leads]:
                 leads.chains.update(_jumps(fields[2]))
             elif kind == "lookup" and 3 in fields:
                 leads.maps.add(_name(fields[1]))
-            elif kind == "nat" and len(address := registers.get(fields.get(3, b""), b"")) == 4:
+            elif kind == "nat" and len(address := registers.get(fields.get(3, b""), b"")) == family.size:
                 leads.destinations.add(
-                    (socket.inet_ntoa(address), int.from_bytes(registers.get(fields.get(5, b""), b"")[:2]))
+                    (ip_family.unpacked(address), int.from_bytes(registers.get(fields.get(5, b""), b"")[:2]))
                 )
     return chains
 
 
-def read_jumps(table: str, name: str) -> dict[bytes, str]:
+def read_jumps(table: str, name: str, family: Family = IPV4) -> dict[bytes, str]:
     """Read a verdict map, and return the chain that each key jumps to. Raises OSError."""
-    messages = map(dict, _dump(_GETSETELEM, _text(1, table) + _text(2, name)))
+    messages = map(dict, _dump(_GETSETELEM, _text(1, table) + _text(2, name), family.number))
     elements = (dict(_parts(each)) for message in messages for _, each in _parts(message.get(3, b"")))
     return {dict(_parts(element[1]))[1]: chain for element in elements for chain in _jumps(element.get(2, b""))}
 

@@ -1,5 +1,6 @@
 """Changes etcd's members with etcdctl, on a control plane that stays. Every method can be repeated."""
 
+from kubette.stdx import ip_family
 import json
 from collections.abc import Callable
 from typing import TypedDict, TypeVar
@@ -102,4 +103,4 @@ class Members:
 
 
 def _peer_url(machine: spec.Machine) -> str:
-    return f"https://{machine.address}:2380"
+    return f"https://{ip_family.host_port(machine.address, 2380)}"

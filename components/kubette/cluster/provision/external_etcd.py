@@ -6,6 +6,7 @@ The certificates are where upstream's guide to an external etcd puts them: on th
 etcd.
 """
 
+from kubette.stdx import ip_family
 import datetime
 
 from kubette.cluster.provision import hard_way_files
@@ -62,7 +63,7 @@ def control_plane_tree(pairs: hard_way_files.Pairs) -> hard_way_files.Tree:
 def as_seen_by_kubeadm(cluster: spec.Cluster) -> ExternalEtcd:
     """Return `etcd.external` of the ClusterConfiguration."""
     return {
-        "endpoints": [f"https://{machine.address}:2379" for machine in cluster.etcd_members],
+        "endpoints": [f"https://{ip_family.host_port(machine.address, 2379)}" for machine in cluster.etcd_members],
         "caFile": f"/{PKI}/etcd/ca.crt",
         "certFile": f"/{PKI}/apiserver-etcd-client.crt",
         "keyFile": f"/{PKI}/apiserver-etcd-client.key",

@@ -5,6 +5,7 @@ The unit files (`systemd/hard-way/`) are the same on every machine. What differs
 `10-machine.conf`, so that `systemctl cat` shows both.
 """
 
+from kubette.stdx import ip_family
 import base64
 import json
 import re
@@ -118,7 +119,7 @@ def _quoted(word: str) -> str:
 
 def add_etcd_environment(made: Tree, machine: spec.Machine, members: Sequence[spec.Machine]) -> None:
     """Tell a machine's etcd who it is, and which members there are when it first starts."""
-    initial = ",".join(f"{m.name}=https://{m.address}:2380" for m in members)
+    initial = ",".join(f"{m.name}=https://{ip_family.host_port(m.address, 2380)}" for m in members)
     # Not ETCD_…: those names are etcd's own flags.
     values = {"NODE_NAME": machine.name, "INTERNAL_IP": machine.address, "INITIAL_CLUSTER": initial}
     made.add_environment("etcd.service", values)
@@ -127,7 +128,7 @@ def add_etcd_environment(made: Tree, machine: spec.Machine, members: Sequence[sp
 def add_api_server_environment(made: Tree, machine: spec.Machine, control_planes: Sequence[spec.Machine]) -> None:
     """Tell a machine's API server where etcd is. Its own member comes first; the others are for when that is down."""
     others = [m.address for m in control_planes if m != machine]
-    etcd_servers = ",".join(f"https://{address}:2379" for address in ("127.0.0.1", *others))
+    etcd_servers = ",".join(f"https://{ip_family.host_port(address, 2379)}" for address in ("127.0.0.1", *others))
     values = {"INTERNAL_IP": machine.address, "ETCD_SERVERS": etcd_servers, "API_SERVERS": str(len(others) + 1)}
     made.add_environment("kube-apiserver.service", values)
 

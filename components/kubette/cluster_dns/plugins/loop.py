@@ -1,5 +1,6 @@
 """The plugin loop. A probe that comes back through our own forwarding shows a circle without end."""
 
+from kubette.stdx import ip_family
 import asyncio
 import random
 
@@ -30,7 +31,7 @@ class Detector:
         self.seen += 1
         if self.seen <= _SIGHTINGS_MAX:
             return await following(query)
-        self._last_client = f"{query.client_address}:{query.client_port}"
+        self._last_client = ip_family.host_port(query.client_address, query.client_port)
         self._detected.set()
         return chain.failure(dnslib.RCODE.SERVFAIL, "loop")
 

@@ -5,6 +5,8 @@ Upstream does not count connections that have not finished their handshake. `Han
 without credentials.
 """
 
+from kubette.stdx import ip_family
+from kubette.stdx import own_addresses
 import asyncio
 import contextlib
 import socket
@@ -68,10 +70,12 @@ async def secure(connection: socket.socket, new_protocol: NewProtocol, context: 
 @contextlib.asynccontextmanager
 async def listening(new_protocol: NewProtocol, host: str, port: int, context: CurrentContext) -> AsyncIterator[int]:
     """Accept while the block runs; yields the port that is bound. Raises OSError."""
-    family = socket.AF_INET6 if ":" in host else socket.AF_INET
-    with socket.create_server((host, port), family=family, backlog=BACKLOG, dualstack_ipv6=host == "::") as listener:
-        async with accepting(listener, new_protocol, context):
-            yield listener.getsockname()[1]
+    async with contextlib.AsyncExitStack() as stack:
+        for address in own_addresses.listen_hosts(host):
+            listener = socket.create_server((address, port), family=ip_family.of(address).number, backlog=BACKLOG)
+            port = stack.enter_context(listener).getsockname()[1]
+            await stack.enter_async_context(accepting(listener, new_protocol, context))
+        yield port
 
 
 @contextlib.asynccontextmanager
@@ -98,7 +102,7 @@ async def _accept(
             await asyncio.sleep(ACCEPT_RETRY_S)
         else:
             connection.setblocking(False)
-            handshakes.start(connection, _greet(connection, f"{peer[0]}:{peer[1]}", new_protocol, context))
+            handshakes.start(connection, _greet(connection, ip_family.host_port(peer[0], peer[1]), new_protocol, context))
             if handshakes.is_full:
                 await asyncio.sleep(0)  # a flood never lets `accept` wait, and those that made room must get to close
 

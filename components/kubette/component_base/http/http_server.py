@@ -1,5 +1,7 @@
 """Serves an aiohttp application, with or without TLS, and limits the size of headers and the idle time."""
 
+from kubette.stdx import ip_family
+from kubette.stdx import own_addresses
 import contextlib
 import logging
 import os
@@ -69,15 +71,17 @@ async def running(runner: web.AppRunner | web.ServerRunner, host: str, port: int
         assert runner.server is not None, "a runner that is set up has a server"
         try:
             if tls is None:
-                await web.TCPSite(runner, host or None, port, backlog=tls_port.BACKLOG).start()
-                bound = int(runner.addresses[0][1])
+                bound = port
+                for address in own_addresses.listen_hosts(host) if host else [None]:
+                    await web.TCPSite(runner, address, bound, backlog=tls_port.BACKLOG).start()
+                    bound = int(runner.addresses[0][1])
             else:
                 current = (lambda: tls) if isinstance(tls, ssl.SSLContext) else tls
                 bound = await stack.enter_async_context(tls_port.listening(runner.server, host, port, current))
         except OSError as error:
             reason = (os.strerror(error.errno) if error.errno and error.errno > 0 else str(error)).lower()
             raise StartupError(
-                f"failed to create listener: failed to listen on {host}:{port}: listen tcp "
-                f"{host}:{port}: bind: {reason}"
+                f"failed to create listener: failed to listen on {ip_family.host_port(host, port)}: listen tcp "
+                f"{ip_family.host_port(host, port)}: bind: {reason}"
             ) from error
         yield bound

@@ -4,6 +4,9 @@ A firewall manager that reloads its rules deletes everybody else's chains. To no
 keeps an empty chain in every table, which is called its canary.
 """
 
+from kubette.stdx.ip_family import Family
+from kubette.stdx.ip_family import IPV4
+from kubette.stdx.ip_family import IPV6
 import asyncio
 import contextlib
 import os
@@ -27,55 +30,59 @@ class IptablesError(RuntimeError):
     """A program has failed, is missing or has hung. A plain RuntimeError would be logged as a bug of ours."""
 
 
-async def save(table: str = "") -> str:
+def program_name(family: Family, verb: str) -> str:
+    return f"ip6tables-{verb}" if family == IPV6 else f"iptables-{verb}"
+
+
+async def save(table: str = "", family: Family = IPV4) -> str:
     """Return the rules of one table, or of all tables."""
-    return await _run("iptables-save", *(("-t", table) if table else ()))
+    return await _run(program_name(family, "save"), *(("-t", table) if table else ()))
 
 
-async def restore(text: str) -> None:
+async def restore(text: str, family: Family = IPV4) -> None:
     """Write rules. A chain that the text declares is emptied first, and all other chains stay as they are."""
-    await _run("iptables-restore", *_LOCK_WAIT, "--noflush", text=text)
+    await _run(program_name(family, "restore"), *_LOCK_WAIT, "--noflush", text=text)
 
 
-async def monitor(canary: str, period_s: float, reload: Callable[[], Awaitable[object]]) -> None:
+async def monitor(canary: str, period_s: float, reload: Callable[[], Awaitable[object]], family: Family = IPV4) -> None:
     """Call `reload` after each flush of the tables, until the task is cancelled."""
-    await _plant(canary, period_s)
+    await _plant(canary, period_s, family)
     while True:
         await asyncio.sleep(period_s)
         try:
-            if await _has_chain(CANARY_TABLES[0], canary):
+            if await _has_chain(CANARY_TABLES[0], canary, family):
                 continue
-            await _wait_for_end_of_flush(canary)
+            await _wait_for_end_of_flush(canary, family)
         except IptablesError as error:
             log.error("Could not check for iptables canary", err=error, chain=canary)
             continue
         log.info("Reloading after iptables flush")
         # The canary comes first, so that a second flush during the reload is noticed too.
-        await _plant(canary, period_s)
+        await _plant(canary, period_s, family)
         await reload()
 
 
-async def _plant(canary: str, retry_s: float) -> None:
+async def _plant(canary: str, retry_s: float, family: Family) -> None:
     text = "".join(f"*{table}\n:{canary} - [0:0]\nCOMMIT\n" for table in CANARY_TABLES)
     async for _ in polling.Attempts(pause=retry_s):
         try:
-            return await restore(text)
+            return await restore(text, family)
         except IptablesError as error:
             log.error("Could not set up iptables canary", err=error, chain=canary)
 
 
-async def _wait_for_end_of_flush(canary: str) -> None:
+async def _wait_for_end_of_flush(canary: str, family: Family) -> None:
     """The tables are flushed one by one, so rules that are written too early would be deleted again."""
     with contextlib.suppress(TimeoutError):
         async with asyncio.timeout(_FLUSH_TIMEOUT_S):
             for table in CANARY_TABLES[1:]:
                 async for _ in polling.Attempts(pause=_FLUSH_POLL_S):
-                    if not await _has_chain(table, canary):
+                    if not await _has_chain(table, canary, family):
                         break
 
 
-async def _has_chain(table: str, chain: str) -> bool:
-    return f"\n:{chain} " in await save(table)
+async def _has_chain(table: str, chain: str, family: Family) -> bool:
+    return f"\n:{chain} " in await save(table, family)
 
 
 async def _run(program: str, *args: str, text: str = "") -> str:

@@ -1,5 +1,6 @@
 """Pure: reads the [Socket] section of a unit (systemd.socket(5))."""
 
+from kubette.stdx import ip_family
 import ipaddress
 from collections.abc import Mapping
 from dataclasses import dataclass
@@ -33,7 +34,7 @@ class Listen:
     def __str__(self) -> str:
         if not self.port:
             return self.address
-        return f"[{self.address}]:{self.port}" if ":" in self.address else f"{self.address}:{self.port}"
+        return ip_family.host_port(self.address, self.port)
 
 
 @dataclass(frozen=True, slots=True)

@@ -4,6 +4,7 @@ The address is always an endpoint, so that this machine needs neither kube-proxy
 with --enable-aggregator-routing. Without that flag, a Service without endpoints fails as its cluster IP would.
 """
 
+from kubette.stdx import ip_family
 import random
 from typing import NamedTuple
 
@@ -21,7 +22,7 @@ class Address(NamedTuple):
     port: int
 
     def __str__(self) -> str:
-        return f"[{self.host}]:{self.port}" if ":" in self.host else f"{self.host}:{self.port}"
+        return ip_family.host_port(self.host, self.port)
 
 
 def name_of(reference: k8s.ApiregistrationServiceReference) -> Address:

@@ -5,6 +5,7 @@ An upgrade (exec, attach, port-forward; WebSocket and SPDY alike) is authorized,
 then on is two sockets joined: whatever client and kubelet agree on works.
 """
 
+from kubette.stdx import ip_family
 import asyncio
 import dataclasses
 import ipaddress
@@ -129,7 +130,7 @@ async def checked(location: Location) -> Location:
 
 
 def _cannot_dial(location: Location, why: str) -> status.ApiError:
-    address = f"{location.host}:{location.port}"
+    address = ip_family.host_port(location.host, location.port)
     if location.port == 10250 and not location.target.startswith("/apis/"):  # metrics-server has a kubelet's port
         url = f"{location.scheme}://{address}{location.target}"
         return status.ApiError(500, "", f'Get "{url}": dial tcp {address}: connect: {why}')
@@ -159,7 +160,7 @@ async def _ask(
     method: str = "",
 ) -> http1.AnswerHead:
     """Pass the request on, and wait for the beginning of the response."""
-    headers = [("Host", f"{location.host}:{location.port}"), *_passed_on(request, upgrade), *extra]
+    headers = [("Host", ip_family.host_port(location.host, location.port)), *_passed_on(request, upgrade), *extra]
     has_body = request.can_read_body and not upgrade
     if not upgrade:
         headers.append(("Connection", "close"))
@@ -212,7 +213,7 @@ async def stream(
                 "text/plain; charset=utf-8",
             )
         response = web.StreamResponse(status=code)
-        host_port = f"{location.host}:{location.port}"
+        host_port = ip_family.host_port(location.host, location.port)
         for name, value in head.headers:
             if name.lower() == "location" and page_prefix:
                 value = proxied_links.moved(value, host_port, page_prefix)

@@ -4,6 +4,7 @@
 machine.
 """
 
+from kubette.stdx import ip_family
 import ipaddress
 import re
 from collections.abc import Iterable, Iterator, Mapping
@@ -296,12 +297,12 @@ class Local:
         """Return the `host:port` for clients, which is the shared endpoint if there is one."""
         endpoint = cluster.control_plane_endpoint
         if not endpoint:
-            return f"{self.advertise_address}:{self.bind_port}"
+            return ip_family.host_port(self.advertise_address, self.bind_port)
         return endpoint if ":" in endpoint else f"{endpoint}:{self.bind_port}"
 
     def local_endpoint(self) -> str:
         """Return the API server of this machine itself."""
-        return f"{self.advertise_address}:{self.bind_port}"
+        return ip_family.host_port(self.advertise_address, self.bind_port)
 
 
 def parse_token(token: str) -> tuple[str, str]:

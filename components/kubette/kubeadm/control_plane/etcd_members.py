@@ -1,5 +1,6 @@
 """Adds a joining control plane to etcd, first as a learner and then as a voter, and removes one that is reset."""
 
+from kubette.stdx import ip_family
 import asyncio
 from pathlib import Path
 
@@ -87,7 +88,7 @@ async def join(context: Context, client: Client) -> None:
         raise PhaseError(
             "etcd-join", "could not find any etcd endpoints: no etcd Pod carries the annotation of its client URL"
         )
-    peer_url = f"https://{address}:2380"
+    peer_url = f"https://{ip_family.host_port(address, 2380)}"
     async with connect(context.pki, urls) as etcd:
         member_id, members = await _add_learner(etcd, peer_url, context.local.node_name, deadline)
         context.say("[etcd] Announced new etcd member joining to the existing etcd cluster")

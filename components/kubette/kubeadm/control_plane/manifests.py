@@ -3,6 +3,7 @@
 Command lines are ordered like upstream's: the program first, then its flags by name.
 """
 
+from kubette.stdx import ip_family
 from kubette.apimachinery import k8s
 from kubette.kubeadm.configuration import config
 from kubette.kubeadm.configuration.config import Cluster, Local, command_flags
@@ -15,16 +16,16 @@ def etcd_flags(cluster: Cluster, local: Local, initial_cluster: dict[str, str], 
     pki = f"{cluster.certificates_dir}/etcd"
     address = local.advertise_address
     flags = {
-        "advertise-client-urls": f"https://{address}:2379",
+        "advertise-client-urls": f"https://{ip_family.host_port(address, 2379)}",
         "cert-file": f"{pki}/server.crt",
         "client-cert-auth": "true",
         "data-dir": cluster.etcd_data_dir,
-        "initial-advertise-peer-urls": f"https://{address}:2380",
+        "initial-advertise-peer-urls": f"https://{ip_family.host_port(address, 2380)}",
         "initial-cluster": ",".join(f"{name}={url}" for name, url in initial_cluster.items()),
         "key-file": f"{pki}/server.key",
-        "listen-client-urls": f"https://127.0.0.1:2379,https://{address}:2379",
+        "listen-client-urls": f"https://127.0.0.1:2379,https://{ip_family.host_port(address, 2379)}",
         "listen-metrics-urls": "http://127.0.0.1:2381",
-        "listen-peer-urls": f"https://{address}:2380",
+        "listen-peer-urls": f"https://{ip_family.host_port(address, 2380)}",
         "name": local.node_name,
         "peer-cert-file": f"{pki}/peer.crt",
         "peer-client-cert-auth": "true",
@@ -222,7 +223,7 @@ def etcd(
         _mount("etcd-certs", f"{cluster.certificates_dir}/etcd", read_only=False),
         _mount("etcd-data", cluster.etcd_data_dir, read_only=False),
     ]
-    annotations = {"kubeadm.kubernetes.io/etcd.advertise-client-urls": f"https://{local.advertise_address}:2379"}
+    annotations = {"kubeadm.kubernetes.io/etcd.advertise-client-urls": f"https://{ip_family.host_port(local.advertise_address, 2379)}"}
     return _static_pod(container, mounts, annotations)
 
 

@@ -1,5 +1,6 @@
 """Waits until the kubelet and the control plane are healthy (upstream: app/util/apiclient/wait.go)."""
 
+from kubette.stdx import ip_family
 import asyncio
 import time
 from collections.abc import Callable, Sequence
@@ -43,7 +44,7 @@ def health_url(component: str, command: Sequence[str]) -> str:
     """Return the health URL of a component that has this command line."""
     flags = dict(word.removeprefix("--").split("=", 1) for word in command if "=" in word)
     address, port, path = _COMPONENTS[component]
-    return f"https://{flags.get(address, '127.0.0.1')}:{flags.get('secure-port', port)}/{path}"
+    return f"https://{ip_family.host_port(flags.get(address, '127.0.0.1'), flags.get('secure-port', port))}/{path}"
 
 
 async def _until_healthy(

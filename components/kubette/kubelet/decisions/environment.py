@@ -4,6 +4,7 @@ Order, later wins: the variables of services, envFrom in order, env in order; `$
 before it (and from the services' variables), `$$` is a dollar sign, an unknown reference stays as it is written.
 """
 
+from kubette.stdx import ip_family
 import base64
 import re
 from collections.abc import Callable, Mapping
@@ -76,7 +77,7 @@ def _has_cluster_ip(service: k8s.Service) -> bool:
 def _links(service: k8s.Service) -> dict[str, str]:
     prefix = service["metadata"]["name"].upper().replace("-", "_")
     ip = str(service["spec"]["clusterIP"])
-    host = f"[{ip}]" if ":" in ip else ip
+    host = ip_family.bracketed(ip)
     ports = service["spec"].get("ports") or []
     variables = {f"{prefix}_SERVICE_HOST": ip}
     if not ports:

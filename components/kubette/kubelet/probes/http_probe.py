@@ -1,5 +1,6 @@
 """Sends a probe's HTTP/1.1 request. It uses no proxy, verifies no certificate, and follows same-host redirects."""
 
+from kubette.stdx import ip_family
 import dataclasses
 import os
 import socket
@@ -42,7 +43,7 @@ class Request:
 
 
 def joined(host: str, port: int) -> str:
-    return f"[{host}]:{port}" if ":" in host else f"{host}:{port}"
+    return ip_family.host_port(host, port)
 
 
 def described(error: OSError, address: str) -> str:

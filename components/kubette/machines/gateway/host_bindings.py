@@ -1,5 +1,6 @@
 """Pure: which ports of the host lead into a cluster, and to which machines or pods."""
 
+from kubette.stdx import ip_family
 import ipaddress
 from collections.abc import Collection, Iterable, Iterator
 from dataclasses import dataclass, replace
@@ -123,7 +124,7 @@ def complaint(port: PortStatus) -> str:
         text += f" of Service {port['service']}"
     text += f" cannot be opened on the host: {port['error']}"
     if port["openPort"]:
-        text += f"; use {port['address']}:{port['openPort']} instead"
+        text += f"; use {ip_family.host_port(port['address'], port['openPort'])} instead"
     return text
 
 

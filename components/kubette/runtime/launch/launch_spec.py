@@ -4,6 +4,7 @@ Kept apart from the runtime's I/O so that every rule about namespaces, users, ca
 of its input.
 """
 
+from kubette.stdx import ip_family
 import posixpath
 from dataclasses import dataclass
 from typing import Any, cast
@@ -64,7 +65,7 @@ def resolv_conf(dns: api_pb2.DNSConfig) -> str:
 def hosts_file(hostname: str, address: str) -> str:
     """/etc/hosts of a sandbox, for containers to which the kubelet gives none."""
     lines = ["127.0.0.1\tlocalhost", "::1\tlocalhost ip6-localhost ip6-loopback"]
-    return "\n".join([*lines, *([f"{address}\t{hostname}"] if address else [])]) + "\n"
+    return "\n".join([*lines, *(f"{ip}\t{hostname}" for ip in ip_family.listed(address))]) + "\n"
 
 
 def sandbox(

@@ -5,6 +5,9 @@ address of the machine, or on its `hostIP`, from outside, from the machine itsel
 it leads to.
 """
 
+from kubette.stdx import ip_family
+from kubette.stdx.ip_family import Family
+from kubette.stdx.ip_family import IPV4
 import contextlib
 import socket
 from pathlib import Path
@@ -26,32 +29,36 @@ class Port(TypedDict):
 
 def open_ports(sandbox_id: str, address: str, ports: list[Port], bridge: str) -> None:
     """Lead the host ports of a sandbox to its address. Raises CriError when the kernel cannot."""
+    family = ip_family.of(address)
+    ports = [port for port in ports if ip_family.of(port.get("host_ip") or address) == family]
     try:
-        # A packet from 127.0.0.1 leaves the machine only by an interface that is allowed to carry such addresses.
-        Path(f"/proc/sys/net/ipv4/conf/{bridge}/route_localnet").write_text("1")
+        if family == IPV4:
+            # A packet from 127.0.0.1 leaves the machine only by an interface that is allowed to carry such addresses.
+            Path(f"/proc/sys/net/ipv4/conf/{bridge}/route_localnet").write_text("1")
         _table(sandbox_id, address, ports).commit()
     except OSError as error:
         raise CriError("UNKNOWN", f'plugin type="portmap" failed (add): {error.strerror}') from error
-    _delete_udp_flows(ports)
+    _delete_udp_flows(ports, family)
 
 
-def _delete_udp_flows(ports: list[Port]) -> None:
+def _delete_udp_flows(ports: list[Port], family: Family) -> None:
     """A client that already sends to one of these ports would otherwise never reach the new pod."""
     numbers = {port["host_port"] for port in ports if port["protocol"] == "UDP"}
     if not numbers:
         return
     try:
-        conntrack.delete_udp_flows(lambda called, _: called[1] in numbers)
+        conntrack.delete_udp_flows(lambda called, _: called[1] in numbers, family)
     except OSError as error:
         log.warning("Failed to delete stale conntrack entries", err=error)
 
 
 def close_ports(sandbox_id: str) -> None:
     """Delete the rules of a sandbox's host ports, if it has any."""
-    batch = nftables.Batch(_name(sandbox_id))
-    batch.delete_table()
-    with contextlib.suppress(OSError):
-        batch.commit()
+    for family in ip_family.BOTH:
+        batch = nftables.Batch(_name(sandbox_id), family.number)
+        batch.delete_table()
+        with contextlib.suppress(OSError):
+            batch.commit()
 
 
 def _name(sandbox_id: str) -> str:
@@ -59,23 +66,24 @@ def _name(sandbox_id: str) -> str:
 
 
 def _table(sandbox_id: str, address: str, ports: list[Port]) -> nftables.Batch:
-    batch = nftables.Batch(_name(sandbox_id))
+    family = ip_family.of(address)
+    batch = nftables.Batch(_name(sandbox_id), family.number)
     batch.replace_table()
-    pod = socket.inet_aton(address)
     for name, hook in (("prerouting", nftables.PREROUTING), ("output", nftables.OUTPUT)):
         batch.hooked_chain(name, hook, nftables.DESTINATION_NAT, "nat")
         for port in ports:
             here = nftables.destination_kind() + nftables.equals(nftables.LOCAL)
-            if port.get("host_ip") and port["host_ip"] != "0.0.0.0":
-                here += nftables.destination() + nftables.equals(socket.inet_aton(port["host_ip"]))
+            if port.get("host_ip") and port["host_ip"] != family.any_address:
+                here += nftables.destination_is(port["host_ip"])
             here += nftables.protocol() + nftables.equals(nftables.PROTOCOLS[port["protocol"]])
             here += nftables.destination_port() + nftables.equals(port["host_port"].to_bytes(2, "big"))
             batch.rule(name, here, nftables.lead_to(address, port["container_port"]))
     # The pod would answer itself, or its own loopback, instead of this machine.
     batch.hooked_chain("postrouting", nftables.POSTROUTING, nftables.SOURCE_NAT, "nat")
-    for source in (nftables.LOOPBACK, pod):
-        to_pod = nftables.destination() + nftables.equals(pod)
-        batch.rule("postrouting", nftables.source(), nftables.equals(source), to_pod, nftables.masquerade())
-    batch.hooked_chain("input", nftables.INPUT, nftables.FILTER)
-    batch.rule("input", nftables.intrudes_on_loopback(), nftables.verdict(nftables.DROP))
+    masquerade = nftables.destination_is(address) + nftables.masquerade()
+    batch.rule("postrouting", nftables.source_is(address), masquerade)
+    if family == IPV4:
+        batch.rule("postrouting", nftables.source(), nftables.equals(nftables.LOOPBACK), masquerade)
+        batch.hooked_chain("input", nftables.INPUT, nftables.FILTER)
+        batch.rule("input", nftables.intrudes_on_loopback(), nftables.verdict(nftables.DROP))
     return batch

@@ -5,6 +5,7 @@ go round robin, so that an address is not handed to the next pod while others st
 restarts and reboots; a reservation ends with its release.
 """
 
+from kubette.stdx import ip_family
 import ipaddress
 import os
 from pathlib import Path
@@ -15,9 +16,12 @@ from kubette.runtime.errors import CriError
 class HostLocal:
     """Reservations in one subnet. The first address is the gateway's."""
 
-    def __init__(self, directory: Path, subnet: str) -> None:
+    def __init__(self, directory: Path, subnet: str, range_index: int = 0) -> None:
+        self._range_index = range_index
+        self._last_file = directory / f"last_reserved_ip.{range_index}"
+        self.family = ip_family.of(subnet)
         self._directory = directory
-        self.subnet = ipaddress.IPv4Network(subnet)
+        self.subnet = ipaddress.ip_network(subnet)
         self.gateway = str(self.subnet.network_address + 1)
 
     def reserve(self, owner: str) -> str:
@@ -31,7 +35,7 @@ class HostLocal:
         start = self._last() + 1
         for offset in range(last - first + 1):
             number = first + (start - first + offset) % (last - first + 1)
-            address = str(ipaddress.IPv4Address(number))
+            address = ip_family.unpacked(number.to_bytes(self.family.size))
             try:
                 # Exclusive creation is the reservation.
                 fd = os.open(self._directory / address, os.O_CREAT | os.O_EXCL | os.O_WRONLY, 0o644)
@@ -39,19 +43,19 @@ class HostLocal:
                 continue
             with os.fdopen(fd, "w") as file:
                 file.write(f"{owner}\neth0")
-            (self._directory / "last_reserved_ip.0").write_text(address)
+            self._last_file.write_text(address)
             return address
         raise CriError(
             "UNKNOWN",
             (
-                "failed to allocate for range 0: no IP addresses available in range set: "
-                f"{self.gateway}-{ipaddress.IPv4Address(last)}"
+                f"failed to allocate for range {self._range_index}: no IP addresses available in range set: "
+                f"{self.gateway}-{self.subnet[-2]}"
             ),
         )
 
     def _last(self) -> int:
         try:
-            address = ipaddress.IPv4Address((self._directory / "last_reserved_ip.0").read_text().strip())
+            address = ipaddress.ip_address(self._last_file.read_text().strip())
         except (OSError, ValueError):
             return int(self.subnet.network_address) + 1
         return int(address) if address in self.subnet else int(self.subnet.network_address) + 1
@@ -74,7 +78,7 @@ class HostLocal:
             return []
         found = []
         for path in self._directory.iterdir():
-            if path.name[:1].isdigit():
+            if path.name[:1] in "0123456789abcdef" and ip_family.of(path.name) == self.family:
                 try:
                     found.append((path.name, path.read_text().partition("\n")[0]))
                 except OSError:

@@ -7,6 +7,10 @@ machine too, through that address (the routes of the ptp plugin): so every packe
 the machine's own routing, where kube-proxy's rules see both, without the br_netfilter module.
 """
 
+from kubette.stdx import ip_family
+from kubette.stdx.ip_family import Family
+from kubette.stdx.ip_family import IPV4
+from kubette.stdx.ip_family import IPV6
 import json
 import socket
 from pathlib import Path
@@ -25,11 +29,23 @@ BRIDGE = "cni0"
 INTERFACE = "eth0"
 NAME = "kubette"
 FILE_NAME = "10-kubette.conflist"
+# A pod that followed a redirect would reach its neighbour without passing the machine's rules.
+_MACHINE_SYSCTLS = {
+    IPV4: {"ip_forward": "1", f"conf/{BRIDGE}/send_redirects": "0", "conf/all/send_redirects": "0"},
+    IPV6: {"conf/all/forwarding": "1", f"conf/{BRIDGE}/accept_dad": "0"},
+}
+_POD_SYSCTLS = {
+    IPV4: {},
+    IPV6: {f"conf/{INTERFACE}/{name}": "0" for name in ("disable_ipv6", "accept_redirects", "accept_dad", "accept_ra")},
+}
 NOT_READY = "Network plugin returns error: cni plugin not initialized"
 
 
 def conflist(pod_cidr: str) -> dict[str, Any]:
-    """Return the CNI configuration list for a pod CIDR."""
+    """Return the CNI configuration list for a pod CIDR, or for two that a comma separates."""
+    subnets = ip_family.listed(pod_cidr)
+    ranges = [[{"subnet": subnet}] for subnet in subnets]
+    routes = [{"dst": ip_family.of(subnet).everything} for subnet in subnets]
     return {
         "cniVersion": "1.0.0",
         "name": NAME,
@@ -40,7 +56,7 @@ def conflist(pod_cidr: str) -> dict[str, Any]:
                 "isGateway": True,
                 "hairpinMode": True,
                 "ipMasq": False,
-                "ipam": {"type": "host-local", "ranges": [[{"subnet": pod_cidr}]], "routes": [{"dst": "0.0.0.0/0"}]},
+                "ipam": {"type": "host-local", "ranges": ranges, "routes": routes},
             },
             {"type": "portmap", "capabilities": {"portMappings": True}},
         ],
@@ -62,6 +78,19 @@ def _route_load_balancers(link: netlink.Netlink, index: int, gateway: str) -> No
     link.add_route(str(network.network_address), network.prefixlen, index, gateway, netlink.TABLE_LOCAL)
 
 
+def _set_sysctls(family: Family, settings: dict[str, str]) -> None:
+    for name, value in settings.items():
+        try:
+            Path("/proc/sys/net", family.name.lower(), name).write_text(value)
+        except OSError as error:
+            log.warning("Could not set sysctl", name=name, err=error)
+
+
+def _hardware_address(address: str) -> bytes:
+    """Derive it from the address, so that a neighbour's entry stays right when the address is used again."""
+    return b"\x0a\x58" + ip_family.packed(address)[-4:]
+
+
 class PodNetwork:
     """Attaches sandboxes' namespaces. Directories are parameters so that tests have their own."""
 
@@ -80,29 +109,26 @@ class PodNetwork:
     # -- configuration
 
     def set_pod_cidr(self, pod_cidr: str) -> None:
-        """Write the configuration for a CIDR (the first of a dual-stack pair: pods are IPv4 here)."""
-        first = pod_cidr.split(",")[0].strip()
-        if not first or first == self.pod_cidr() or not self._is_enabled:
+        """Write the configuration for a CIDR or a dual-stack pair."""
+        if not pod_cidr or pod_cidr == self.pod_cidr() or not self._is_enabled:
             return
         if not self._configuration.exists() and first_configuration(self._configuration.parent):
             return  # The node has the network of a plugin.
         self._configuration.parent.mkdir(parents=True, exist_ok=True)
-        files.write_atomic(self._configuration, json.dumps(conflist(first), indent=2) + "\n", 0o600)
-        log.info("Wrote CNI configuration", path=str(self._configuration), podCIDR=first)
+        files.write_atomic(self._configuration, json.dumps(conflist(pod_cidr), indent=2) + "\n", 0o600)
+        log.info("Wrote CNI configuration", path=str(self._configuration), podCIDR=pod_cidr)
 
     def pod_cidr(self) -> str:
         """Return the configured CIDR, or an empty string if it cannot be read."""
         try:
             plugins = json.loads(self._configuration.read_text())["plugins"]
-            return str(plugins[0]["ipam"]["ranges"][0][0]["subnet"])
+            return ",".join(each[0]["subnet"] for each in plugins[0]["ipam"]["ranges"])
         except (OSError, ValueError, LookupError, TypeError):
             return ""
 
-    def _addresses(self) -> ipam.HostLocal:
-        cidr = self.pod_cidr()
-        if not cidr:
-            raise CriError("UNKNOWN", "cni plugin not initialized")
-        return ipam.HostLocal(self._state / NAME, cidr)
+    def _ranges(self) -> list[ipam.HostLocal]:
+        subnets = ip_family.listed(self.pod_cidr())
+        return [ipam.HostLocal(self._state / NAME, subnet, index) for index, subnet in enumerate(subnets)]
 
     # -- namespaces
 
@@ -133,30 +159,33 @@ class PodNetwork:
     # -- attachment
 
     def attach(self, sandbox_id: str, namespace: str, ports: list[host_ports.Port]) -> str:
-        """Give a namespace its interface and address; returns the address. Undone on failure."""
-        addresses = self._addresses()
-        address = addresses.reserve(sandbox_id)
+        """Give a namespace its interface, and return its addresses with commas between them. A failure is undone."""
+        ranges = self._ranges()
+        if not ranges:
+            raise CriError("UNKNOWN", "cni plugin not initialized")
         try:
-            self._connect(sandbox_id, namespace, address, addresses)
-            if ports:
+            reserved = {addresses.reserve(sandbox_id): addresses for addresses in ranges}
+            self._connect(sandbox_id, namespace, reserved)
+            for address in reserved if ports else ():
                 host_ports.open_ports(sandbox_id, address, ports, BRIDGE)
         except (OSError, CriError):
             self.detach(sandbox_id, ports)
             raise
-        return address
+        return ",".join(reserved)
 
     def result(self, sandbox_id: str, namespace: str, address: str) -> dict[str, object]:
         """Describe an attachment as a CNI plugin does for the next one in its chain."""
+        pairs = zip(ip_family.listed(address), self._ranges(), strict=True)
         return {
             "cniVersion": "1.0.0",
             "interfaces": [{"name": self._host_end(sandbox_id)}, {"name": INTERFACE, "sandbox": namespace}],
-            "ips": [{"address": f"{address}/32", "gateway": self._addresses().gateway, "interface": 1}],
+            "ips": [{"address": f"{ip}/{own.family.bits}", "gateway": own.gateway, "interface": 1} for ip, own in pairs],
         }
 
-    def _connect(self, sandbox_id: str, namespace: str, address: str, addresses: ipam.HostLocal) -> None:
+    def _connect(self, sandbox_id: str, namespace: str, reserved: dict[str, ipam.HostLocal]) -> None:
         host_end = self._host_end(sandbox_id)
         with netlink.Netlink() as link:
-            bridge = self._bridge(link, addresses)
+            bridge = self._bridge(link, list(reserved.values()))
             link.delete(host_end)  # left over from an attempt that was cut short
             link.add_veth(host_end, INTERFACE, namespace)
             index = link.index(host_end)
@@ -168,37 +197,33 @@ class PodNetwork:
         with syscalls.in_network_namespace(namespace), netlink.Netlink() as link:
             index = link.index(INTERFACE)
             assert index is not None, "the veth's other end is in the pod"
-            # The hardware address follows from the address (upstream's GenerateHardwareAddr4): a neighbour's ARP entry
-            # stays right after reuse.
-            link.set_hardware_address(index, b"\x0a\x58" + socket.inet_aton(address))
+            link.set_hardware_address(index, _hardware_address(next(iter(reserved))))
+            for addresses in reserved.values():
+                _set_sysctls(addresses.family, _POD_SYSCTLS[addresses.family])
             link.set_up(index)
-            link.add_address(index, address, 32)
-            link.add_route(addresses.gateway, 32, index)
-            link.add_route("0.0.0.0", 0, index, addresses.gateway)
+            for address, addresses in reserved.items():
+                family = addresses.family
+                link.add_address(index, address, family.bits)
+                link.add_route(addresses.gateway, family.bits, index)
+                link.add_route(family.any_address, 0, index, addresses.gateway)
             try:
-                _route_load_balancers(link, index, addresses.gateway)
+                for address in IPV4.among(reserved):
+                    _route_load_balancers(link, index, reserved[address].gateway)
             except OSError as error:
                 log.warning("Could not route the addresses of load balancers", sandbox=sandbox_id, err=error)
 
-    def _bridge(self, link: netlink.Netlink, addresses: ipam.HostLocal) -> int:
+    def _bridge(self, link: netlink.Netlink, ranges: list[ipam.HostLocal]) -> int:
         index = link.index(BRIDGE)
         if index is None:
             link.add_bridge(BRIDGE)
             index = link.index(BRIDGE)
             assert index is not None, "the bridge was just made"
             # A fixed address: a bridge would take that of its lowest port and change it with every pod.
-            link.set_hardware_address(index, b"\x0a\x58" + socket.inet_aton(addresses.gateway))
-        link.add_address(index, addresses.gateway, addresses.subnet.prefixlen)
+            link.set_hardware_address(index, _hardware_address(ranges[0].gateway))
+        for addresses in ranges:
+            _set_sysctls(addresses.family, _MACHINE_SYSCTLS[addresses.family])
+            link.add_address(index, addresses.gateway, addresses.subnet.prefixlen)
         link.set_up(index)
-        for name, value in (
-            ("ip_forward", "1"),
-            (f"conf/{BRIDGE}/send_redirects", "0"),
-            ("conf/all/send_redirects", "0"),
-        ):
-            try:
-                Path(f"/proc/sys/net/ipv4/{name}").write_text(value)
-            except OSError as error:
-                log.warning("Could not set sysctl", name=name, err=error)
         return index
 
     def _host_end(self, sandbox_id: str) -> str:
@@ -217,12 +242,11 @@ class PodNetwork:
             link.delete(self._host_end(sandbox_id))
 
     def release(self, sandbox_id: str) -> None:
-        if self.pod_cidr():
-            self._addresses().release(sandbox_id)
+        for addresses in self._ranges():
+            addresses.release(sandbox_id)
 
     def release_leftovers(self, alive: set[str]) -> None:
         """Free the addresses of unknown sandboxes, which a reboot leaves behind."""
-        if self.pod_cidr():
-            addresses = self._addresses()
+        for addresses in self._ranges():
             for owner in addresses.owners() - alive:
                 addresses.release(owner)

@@ -266,12 +266,13 @@ class Sandboxes:
     # -- description
 
     def status_message(self, sandbox: records.Sandbox) -> api_pb2.PodSandboxStatus:
+        first, *others = sandbox.status.ip.split(",")
         return api_pb2.PodSandboxStatus(
             id=sandbox.id,
             metadata=sandbox.config.metadata,
             state=sandbox.state,
             created_at=sandbox.status.created_at,
-            network=api_pb2.PodSandboxNetworkStatus(ip=sandbox.status.ip),
+            network=api_pb2.PodSandboxNetworkStatus(ip=first, additional_ips=[api_pb2.PodIP(ip=ip) for ip in others]),
             linux=api_pb2.LinuxPodSandboxStatus(
                 namespaces=api_pb2.Namespace(options=sandbox.config.linux.security_context.namespace_options)
             ),

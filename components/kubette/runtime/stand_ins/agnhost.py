@@ -7,6 +7,7 @@ agnhost liveness                                      /healthz on 8080: 200 for 
 agnhost connect HOST:PORT --timeout=1s                exit 0, or 1 with REFUSED, TIMEOUT, DNS, OTHER on standard error
 """
 
+from kubette.stdx import ip_family
 import http.server
 import json
 import os
@@ -98,7 +99,7 @@ def _netexec(words: list[str]) -> int:
     flags, _ = _flags(words, {"http-port": "8080", "udp-port": "8081", "sctp-port": "-1", "delay-shutdown": "0"})
     routes: dict[str, Route] = {
         "/": lambda q, r: (200, f"NOW: {r.date_time_string()}"),
-        "/clientip": lambda q, r: (200, f"{r.client_address[0]}:{r.client_address[1]}"),
+        "/clientip": lambda q, r: (200, ip_family.host_port(r.client_address[0], r.client_address[1])),
         "/echo": lambda q, r: (int(q.get("code") or 200), q.get("msg", "")),
         "/exit": _exit,
         "/healthz": lambda q, r: (200, ""),
@@ -124,7 +125,7 @@ def _udp(port: int) -> None:
             replies = {
                 "hostname": socket.gethostname(),
                 "hostName": socket.gethostname(),
-                "clientip": f"{peer[0]}:{peer[1]}",
+                "clientip": ip_family.host_port(peer[0], peer[1]),
                 "echo": argument,
             }
             if command in replies:

@@ -1,5 +1,6 @@
 """Stands in for hashicorp/http-echo, which serves the text of `-text` or ECHO_TEXT on `-listen` (:5678)."""
 
+from kubette.stdx import ip_family
 import http.server
 import os
 import signal
@@ -55,7 +56,7 @@ def main(argv: Sequence[str] | None = None) -> int:
             print(
                 (
                     f"{time.strftime('%Y/%m/%d %H:%M:%S')} {self.headers.get('Host', '')} "
-                    f"{self.client_address[0]}:{self.client_address[1]} {format % args}"
+                    f"{ip_family.host_port(self.client_address[0], self.client_address[1])} {format % args}"
                 ),
                 flush=True,
             )

@@ -6,6 +6,7 @@ wget [-cqS] [--spider] [-O FILE] [-o LOGFILE] [--header STR]… [--post-data STR
      [-U AGENT] [-T SEC] URL…
 """
 
+from kubette.stdx import ip_family
 import getopt
 import http.client
 import os
@@ -95,7 +96,7 @@ class Transfer:
             address = str(socket.getaddrinfo(host, port, type=socket.SOCK_STREAM)[0][4][0])
         except OSError:
             raise WgetError(f"bad address '{host}'") from None
-        self.say(f"Connecting to {host} ({address}:{port})")
+        self.say(f"Connecting to {host} ({ip_family.host_port(address, port)})")
         # This imitates BusyBox at each stage of a connection, so it must not get our proxies, trust and words.
         connection = http.client.HTTPConnection(host, port, timeout=self.timeout_s)
         try:

@@ -3,6 +3,7 @@
 The cluster's pulls are made on the host, so one name serves for pushes and for pulls.
 """
 
+from kubette.stdx import ip_family
 import socket
 
 from kubette.apimachinery import k8s
@@ -34,10 +35,10 @@ async def enable(site: Site, request: Request) -> list[str]:
     await objects.check_names_are_free(site.client, _hosting(site, "", port))
     await objects.apply(site.client, objects.read("registry", image=request.image or ADDON.image, port=port))
     where = await site.wait_serving(ADDON, port, request.timeout_s)
-    host = f"{where.host}:{where.port}"
+    host = ip_family.host_port(where.host, where.port)
     service = await site.service(ADDON)
     if site.cluster.has_containerd and service is not None:
-        _point_containerd(site, host, f"http://{service['spec']['clusterIP']}:{port}")
+        _point_containerd(site, host, f"http://{ip_family.host_port(service['spec']['clusterIP'], port)}")
     await objects.apply(site.client, _hosting(site, host, port))
     return [f"The registry is at {host}. Push an image as {host}/app:dev, and use the same name in pods."]
 
@@ -55,7 +56,7 @@ def all_objects(site: Site) -> list[k8s.KubeObject]:
 
 async def address(site: Site) -> str:
     where = site.host_port(ADDON, _port_of(await site.service(ADDON)))
-    return f"{where.host}:{where.port}" if where else ""
+    return ip_family.host_port(where.host, where.port) if where else ""
 
 
 def _hosting(site: Site, host: str, port: int) -> list[k8s.KubeObject]:

@@ -1,5 +1,6 @@
 """Reads a machine's routes for Services on the machine itself, from the kernel or from a kube-proxy that relays."""
 
+from kubette.stdx import ip_family
 import json
 import shutil
 import socket
@@ -50,7 +51,7 @@ def _nftables() -> Routes:
         return {}
     jumps = {name: leads.chains for name, leads in chains.items()}
     destinations = {
-        name: [f"{address}:{port}" for address, port in leads.destinations] for name, leads in chains.items()
+        name: [ip_family.host_port(address, port) for address, port in leads.destinations] for name, leads in chains.items()
     }
     hooked = service_rules.reached("nat-prerouting", jumps, {})[0] & service_rules.reached("nat-output", jumps, {})[0]
     routes: Routes = {}
@@ -60,7 +61,7 @@ def _nftables() -> Routes:
     }:
         for key, chain in maps[name].items():
             address = socket.inet_ntoa(key[:4]) if name == "service-ips" else ""
-            routes[f"{_PROTOCOLS.get(key[-8])} {address}:{int.from_bytes(key[-4:-2])}"] = service_rules.reached(
+            routes[f"{_PROTOCOLS.get(key[-8])} {ip_family.host_port(address, int.from_bytes(key[-4:-2]))}"] = service_rules.reached(
                 chain, jumps, destinations
             )[1]
     return routes

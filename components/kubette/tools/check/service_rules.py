@@ -3,6 +3,7 @@
 What should be is worked out here anew, not by kube-proxy's code: a mistake there would be on both sides.
 """
 
+from kubette.stdx import ip_family
 import itertools
 import re
 from collections.abc import Iterable, Iterator, Mapping, Sequence
@@ -75,14 +76,14 @@ def _wanted(
             protocol = port.get("protocol", "TCP").lower()
             is_local = spec.get("internalTrafficPolicy") == "Local"
             yield (
-                f"{protocol} {spec['clusterIP']}:{port['port']}",
+                f"{protocol} {ip_family.host_port(spec['clusterIP'], port['port'])}",
                 Wanted(name, here, here, False) if is_local else spread,
             )
             # Where strangers are kept on the node, its own pods may still be led anywhere.
             external = (
                 Wanted(name, here, here | everywhere, False) if spec.get("externalTrafficPolicy") == "Local" else spread
             )
-            yield from ((f"{protocol} {address}:{port['port']}", external) for address in outside if ":" not in address)
+            yield from ((f"{protocol} {ip_family.host_port(address, port['port'])}", external) for address in outside if ":" not in address)
             if port.get("nodePort"):
                 yield f"{protocol} :{port['nodePort']}", external
 
@@ -99,7 +100,7 @@ def _endpoints(port: k8s.ServicePort, slices: Iterable[k8s.EndpointSlice]) -> It
                 port.get("protocol", "TCP"),
             ):
                 yield from (
-                    (f"{address}:{own['port']}", endpoint)
+                    (ip_family.host_port(address, own['port']), endpoint)
                     for endpoint in each.get("endpoints") or ()
                     for address in endpoint["addresses"]
                 )
@@ -138,7 +139,7 @@ def of_iptables(saved: str) -> Routes:
             destinations.setdefault(rule["-A"], []).append(rule.get("--to-destination", ""))
         if rule["-A"] in ("KUBE-SERVICES", "KUBE-NODEPORTS") and "--dport" in rule:
             address = rule.get("-d", "").removesuffix("/32") if rule["-A"] == "KUBE-SERVICES" else ""
-            entrances.append((rule["-A"], f"{rule.get('-p')} {address}:{rule['--dport']}", rule["-j"]))
+            entrances.append((rule["-A"], f"{rule.get('-p')} {ip_family.host_port(address, rule['--dport'])}", rule["-j"]))
     hooked = reached("PREROUTING", jumps, {})[0] & reached("OUTPUT", jumps, {})[0]
     routes: Routes = {}
     for chain, entrance, target in entrances:

@@ -4,6 +4,7 @@ switch.
 The switch is where the load balancer stands: no machine's death or partition takes the observer along.
 """
 
+from kubette.stdx import ip_family
 import asyncio
 import contextlib
 import os
@@ -91,8 +92,8 @@ def of(cluster_dir: layout.Layout) -> Site:
     members = cluster.etcd_members if cluster.external_etcd else servers
     return Site(
         cluster_dir,
-        {each.name: Access((f"{scheme}://{each.address}:{ETCD_PORT}",), *files) for each in members},
-        {each.name: replace(admin, server=f"https://{each.address}:{spec.API_PORT}") for each in servers},
+        {each.name: Access((f"{scheme}://{ip_family.host_port(each.address, ETCD_PORT)}",), *files) for each in members},
+        {each.name: replace(admin, server=f"https://{ip_family.host_port(each.address, spec.API_PORT)}") for each in servers},
         replace(admin, server=f"https://{cluster.endpoint}"),
         told.get("etcd-prefix", "/registry"),
         server_files,

@@ -1,5 +1,6 @@
 """Pure: endpoints: the addresses behind a service, in the form that came before slices."""
 
+from kubette.stdx import ip_family
 import ipaddress
 
 from kubette.apimachinery import field_errors, k8s, names
@@ -99,4 +100,4 @@ def endpoint_ip(value: str | None, path: str) -> Errors:
 
 
 def _join_host_port(host: str, port: int | None) -> str:
-    return f"[{host}]:{port}" if ":" in host else f"{host}:{port}"
+    return ip_family.host_port(host, port)

@@ -1,5 +1,6 @@
 """Pure: certificates, keys and kubeconfigs: what has expired, what does not belong together, who may read what."""
 
+from kubette.stdx import ip_family
 import re
 from collections.abc import Iterator
 from datetime import UTC, datetime
@@ -244,7 +245,7 @@ def kubeconfig_server(facts: Facts) -> Iterator[Seen]:
         allowed = {f"https://{facts.endpoint}"}
         if machine.is_control_plane:
             allowed |= {
-                f"https://{host}:6443"
+                f"https://{ip_family.host_port(host, 6443)}"
                 for host in (machine.address, "127.0.0.1", "localhost", *(m.address for m in facts.control_planes))
             }
         for path, server in _kubeconfigs(machine):

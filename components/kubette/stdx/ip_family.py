@@ -1,0 +1,68 @@
+"""Pure: makes the address family a value, so that one piece of code serves IPv4 and IPv6."""
+
+import ipaddress
+from collections.abc import Iterable
+from typing import NamedTuple
+
+Network = ipaddress.IPv4Network | ipaddress.IPv6Network
+
+
+class Family(NamedTuple):
+    """`name` is Kubernetes' word for the family, `number` is Linux's AF_ constant, and `size` is in bytes."""
+
+    name: str
+    number: int
+    size: int
+    any_address: str
+    loopback: str
+
+    @property
+    def bits(self) -> int:
+        return 8 * self.size
+
+    @property
+    def everything(self) -> str:
+        """Return the network of all addresses."""
+        return f"{self.any_address}/0"
+
+    def among(self, texts: Iterable[str]) -> list[str]:
+        """Return those addresses or networks that belong to this family."""
+        return [text for text in texts if text and of(text) == self]
+
+    def first(self, texts: Iterable[str]) -> str:
+        """Return the first address or network of this family, or an empty string."""
+        return next(iter(self.among(texts)), "")
+
+
+IPV4 = Family("IPv4", 2, 4, "0.0.0.0", "127.0.0.1")
+IPV6 = Family("IPv6", 10, 16, "::", "::1")
+BOTH = (IPV4, IPV6)
+BY_NAME = {family.name: family for family in BOTH}
+
+
+def of(text: str) -> Family:
+    """Return the family of an address or a network."""
+    return IPV6 if ":" in text else IPV4
+
+
+def listed(text: str) -> list[str]:
+    """Split a list such as `10.96.0.0/12,fd00::/112`, which is how Kubernetes writes a setting for both families."""
+    return [word.strip() for word in text.split(",") if word.strip()]
+
+
+def packed(address: str) -> bytes:
+    return ipaddress.ip_address(address).packed
+
+
+def unpacked(content: bytes) -> str:
+    return str(ipaddress.ip_address(content))
+
+
+def bracketed(host: str) -> str:
+    """Return a host as a URL writes it."""
+    return f"[{host}]" if ":" in host else host
+
+
+def host_port(host: str, port: int | str) -> str:
+    """Join a host and a port, as Go's net.JoinHostPort does."""
+    return f"{bracketed(host)}:{port}"
