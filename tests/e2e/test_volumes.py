@@ -194,7 +194,7 @@ def test_host_paths_that_are_missing_below_usr_are_created_and_shared(cluster: C
     kubectl.apply(pod_on_node01("missing", volumes, volumeMounts=mounts))
     kubectl.wait("condition=Ready", "pod/missing")
     assert kubectl.exec("missing", "echo shared > /file; cat /directory/file") == "shared\n"
-    assert cluster.on("node01", "cat", "/var/lib/kubette/host-paths/usr/no-such/directory/file") == "shared\n"
+    assert cluster.on("node01", "cat", "/usr/no-such/directory/file") == "shared\n"
 
 
 @pytest.fixture

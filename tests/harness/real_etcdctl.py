@@ -20,9 +20,10 @@ def install(cluster: Cluster, machine: str) -> None:
     program = judges.find("etcdctl")
     if program is None:
         judges.skip_outside_ci(judges.missing("etcdctl"))
-    target = cluster.home / cluster.name / "machines" / machine / "usr/local/bin/etcdctl"
-    if not target.exists():
-        shutil.copy(program, target)
+    disk = cluster.home / cluster.name / "machines" / machine
+    if not (disk / "usr/local/bin/etcdctl").exists():
+        shutil.copy(program, disk / "root/etcdctl")
+        cluster.on(machine, "mv /root/etcdctl /usr/local/bin/")
     assert cluster.typed(machine, "etcdctl version").startswith("etcdctl version: 3.4.")
 
 

@@ -1,7 +1,7 @@
-"""Decides where a missing hostPath is created on a machine.
+"""Knows the directories that a machine takes from the host, and where a missing hostPath in them is created.
 
-A machine's /usr and /lib are read-only views of the host's, but charts expect to mount paths such as /lib/modules
-whether or not they exist. Such a path gets a substitute on the machine's own disk, which all pods of the machine share.
+Some of them cannot be written, but charts expect to mount paths such as /lib/modules whether or not they exist. Such a
+path gets a substitute on the machine's own disk, which all pods of the machine share.
 """
 
 import os
@@ -9,6 +9,9 @@ import os
 SUBSTITUTES = "/var/lib/kubette/host-paths"
 # A machine shows these directories of the host.
 SYSTEM_DIRECTORIES = ("usr", "bin", "sbin", "lib", "lib32", "lib64", "libx32", "nix")
+USR_LAYERS = "/run/kubette-usr"
+# This file exists if no further overlay can be stacked on the machine's /usr.
+USR_LOWERDIR = f"{USR_LAYERS}/lowerdir"
 
 
 def locate(path: str) -> str:
@@ -18,8 +21,19 @@ def locate(path: str) -> str:
     resolved = os.path.realpath(path)
     if resolved.split("/")[1] not in SYSTEM_DIRECTORIES:
         return path
-    parent = os.path.dirname(resolved)
-    while not os.path.exists(parent):
-        parent = os.path.dirname(parent)
-    is_read_only = os.statvfs(parent).f_flag & os.ST_RDONLY
-    return SUBSTITUTES + resolved if is_read_only else path
+    first_missing = resolved
+    while not os.path.exists(os.path.dirname(first_missing)):
+        first_missing = os.path.dirname(first_missing)
+    # A substitute may hold data from a time when the directory was read-only.
+    if os.path.lexists(SUBSTITUTES + first_missing) or not os.access(os.path.dirname(first_missing), os.W_OK):
+        return SUBSTITUTES + resolved
+    return path
+
+
+def usr_lowerdir() -> str:
+    """Return the lower layers for an overlay that shows the machine's /usr."""
+    try:
+        with open(USR_LOWERDIR) as file:
+            return file.read()
+    except FileNotFoundError:
+        return "/usr"

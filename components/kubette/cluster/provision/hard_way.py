@@ -126,8 +126,11 @@ class HardWay(BringUp):
                 path = root / "usr/local/bin" / name
                 target = programs.PROGRAMS[name]
                 inside = root / str(path.readlink()).lstrip("/") if path.is_symlink() else path
-                if not inside.exists() or programs.is_script_of(inside.read_bytes(), target):
-                    made.add(f"usr/local/bin/{name}", programs.script(target, sys.executable), 0o755)
+                script = programs.script(target, sys.executable)
+                present = inside.read_bytes() if inside.is_file() else None
+                # The overlay of a running machine would not notice that its file was replaced from outside.
+                if present is None or (programs.is_script_of(present, target) and present != script.encode()):
+                    made.add(f"usr/local/bin/{name}", script, 0o755)
             tree_writer.write(root, made)
 
     def _apply(self) -> None:

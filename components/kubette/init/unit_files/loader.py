@@ -1,9 +1,7 @@
 """Loads units from fragments, drop-ins, aliases, masks, templates and `.wants` directories (systemd.unit(5)).
 
-Searched are /etc, /run and /usr/local/lib, in systemd's order of precedence. /usr is a view of the host's, and the
-host's services are its own business; but on a machine a copy of our `systemd/` directory is bound over
-/usr/lib/systemd/system (machines/disk/system_directories.py). So it counts exactly when it is a mount of its own, which
-a host's never is.
+Searched are /etc, /run and /usr/local/lib, in systemd's order of precedence. /usr/lib/systemd/system counts only on a
+machine, where it holds our units (machines/disk/system_directories.py). Anywhere else it has the host's services.
 """
 
 import os
@@ -32,9 +30,7 @@ UNIT_FILE_BYTES_MAX = 1 << 20
 
 def search_path() -> tuple[str, ...]:
     """Return the directories to read on this machine."""
-    # Not os.path.ismount: a bind mount may be on the same device as its parent.
-    with open("/proc/self/mountinfo") as file:
-        own = any(line.split()[4] == VENDOR_DIRECTORY for line in file)
+    own = os.path.exists(boot_id.OF_MACHINE)
     return (*CONTROL_DIRECTORIES, *SEARCH_PATH, *([VENDOR_DIRECTORY] if own else []))
 
 

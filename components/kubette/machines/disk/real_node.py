@@ -4,7 +4,7 @@ import os
 import shutil
 from pathlib import Path
 
-from kubette.machines.disk import containerd_files
+from kubette.machines.disk import containerd_files, overlays
 from kubette.machines.isolation import namespaces
 
 # With Debian's packages. A machine has a /usr/local/bin of its own, so those of the host do not count.
@@ -60,12 +60,7 @@ def refusal() -> str:
 
 def snapshotter(root: Path) -> str:
     """Return containerd's snapshotter. An overlay cannot write to another overlay, such as a container's disk."""
-    device = root.stat().st_dev
-    lines = Path("/proc/self/mountinfo").read_text().splitlines()
-    is_overlay = any(
-        line.split()[2] == f"{os.major(device)}:{os.minor(device)}" and " - overlay " in line for line in lines
-    )
-    return "native" if is_overlay else "overlayfs"
+    return "native" if overlays.is_on_overlay(root) else "overlayfs"
 
 
 def install_plugins(root: Path, is_complete: bool = False) -> None:

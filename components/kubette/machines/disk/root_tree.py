@@ -210,10 +210,9 @@ def assemble(
     namespaces.make_mounts_private()  # Otherwise the mounts below could appear on the host too.
     namespaces.bind(root, root)  # pivot_root takes only a mount point.
     os.chdir(root)
-    system_directories.assemble(root, cluster_dir.programs)
     # Before the trees: Python or the state may well live under the host's /tmp.
     _fresh_directories(root)
-    system_directories.lay_units(root, cluster_dir.programs)
+    system_directories.assemble(root, cluster_dir.programs)
     for tree in interpreter.trees():
         target = root / tree.relative_to("/")
         target.mkdir(parents=True, exist_ok=True)
@@ -292,7 +291,7 @@ def _devices(root: Path) -> None:
         (dev / name).parent.mkdir(exist_ok=True)
         (dev / name).touch()
         namespaces.bind(f"/dev/{name}", dev / name)
-    if _is_hosts_root():
+    if namespaces.is_hosts_root():
         # Upstream's kubelet and node agents in privileged pods read the kernel's log.
         with contextlib.suppress(PermissionError):  # The host is a container without CAP_MKNOD.
             os.mknod(dev / "kmsg", stat.S_IFCHR | 0o644, os.makedev(1, 11))
@@ -336,7 +335,7 @@ def _loop_devices(dev: Path) -> None:
 
 def _protect_host() -> None:
     """Make the host's sysctls read-only. Root's machines have no user namespace that would protect them."""
-    if not _is_hosts_root():
+    if not namespaces.is_hosts_root():
         return
     for path in ("/proc/sys/net", "/proc/sys"):
         namespaces.bind(path, path)  # Only a mount of its own can have its own flags.
@@ -345,13 +344,9 @@ def _protect_host() -> None:
         namespaces.bind("/dev/null", "/proc/sysrq-trigger")
 
 
-def _is_hosts_root() -> bool:
-    return Path("/proc/self/uid_map").read_text().split() == ["0", "0", "4294967295"]
-
-
 def drop_capabilities(but: str = "") -> None:
     """Deny the capabilities that reach the host's hardware and clock to all programs executed from now on."""
-    if _is_hosts_root():
+    if namespaces.is_hosts_root():
         for name in CAPABILITIES_DROPPED.keys() - {but}:
             namespaces.drop_capability_bound(CAPABILITIES_DROPPED[name])
 

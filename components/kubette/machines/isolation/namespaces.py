@@ -105,6 +105,11 @@ def make_mounts_private() -> None:
     mount("none", "/", flags=syscalls.MS_REC | syscalls.MS_PRIVATE)
 
 
+def is_hosts_root() -> bool:
+    """Return whether root here is the host's own, which no user namespace restrains."""
+    return Path("/proc/self/uid_map").read_text().split() == ["0", "0", "4294967295"]
+
+
 def enter_user_namespace() -> None:
     """Enter a new user namespace as its root, which gives an ordinary user the right to create the other namespaces.
 

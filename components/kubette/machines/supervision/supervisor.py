@@ -23,7 +23,7 @@ from typing import TypedDict
 from kubette.component_base import logs
 from kubette.component_base.installation.programs import PROGRAMS
 from kubette.machines import layout, os_errors, spec
-from kubette.machines.disk import programs, root_tree
+from kubette.machines.disk import programs, root_tree, usr_layers
 from kubette.machines.errors import ControlError
 from kubette.machines.gateway import app as gateway
 from kubette.machines.isolation import cgroups, namespaces, network, processes
@@ -159,6 +159,8 @@ class Supervisor:
         self._layout.image_store.mkdir(mode=0o700, exist_ok=True)
         programs.write_layer(self._layout.programs, hosts_own=["containerd"] if self._cluster.has_containerd else [])
         root_tree.write_units(self._layout.units)
+        mounts = sum((machine.mounts for machine in self._cluster.machines), self._cluster.mounts)
+        usr_layers.prepare(self._layout.programs, [mount.machine_path for mount in mounts])
         self._cgroup = (cgroups.make_with_controllers if self._cluster.has_containerd else cgroups.make)(
             self._cluster.name
         )

@@ -6,12 +6,13 @@ name is taken from it.
 
 import json
 import os
+import sys
 
 MARK = "/.kubette-catalogue"  # a link whose text is the name of the parts
 PARTS = "/run/kubette-catalogue"
 
 
-def complete(bundle: str) -> None:
+def complete(bundle: str, usr_lowerdir: str = "/usr") -> None:
     name = os.readlink(f"{bundle}/rootfs{MARK}")
     if name not in os.listdir(PARTS):
         return
@@ -19,7 +20,7 @@ def complete(bundle: str) -> None:
         mounts = json.load(file)
     with open(f"{bundle}/config.json") as file:
         config = json.load(file)
-    options = [f"lowerdir={PARTS}/{name}/usr:/usr"]
+    options = [f"lowerdir={PARTS}/{name}/usr:{usr_lowerdir}"]
     for folder in ("upper", "work"):
         os.makedirs(f"{bundle}/usr-{folder}", exist_ok=True)
         os.chmod(f"{bundle}/usr-{folder}", 0o755)
@@ -35,4 +36,4 @@ def complete(bundle: str) -> None:
 
 
 if __name__ == "__main__":
-    complete(os.getcwd())
+    complete(os.getcwd(), *sys.argv[1:])

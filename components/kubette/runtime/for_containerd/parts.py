@@ -13,9 +13,9 @@ from kubette.runtime import config
 from kubette.runtime.for_containerd import bundle
 from kubette.runtime.image import image_catalogue
 from kubette.runtime.launch import launch_spec, rootfs, specs
-from kubette.stdx import files
+from kubette.stdx import files, host_paths
 
-# What a machine lays over the host's /usr/bin, and an overlay of /usr does not see.
+# If the machine's /usr is read-only, these lie in a mount below it, which an overlay of /usr does not show.
 TOOLS = ("/usr/bin/nslookup", "/usr/bin/kubectl")
 RUNC = """#!/bin/sh
 # containerd's runc: a container from the catalogue gets the machine's programs first.
@@ -65,7 +65,7 @@ def write(images: Iterable[image_catalogue.Image]) -> None:
         if not (folder / "mounts.json").exists():
             shutil.rmtree(folder, ignore_errors=True)
             _write(folder, _content(image))
-    complete = shlex.join([sys.executable, "-IS", bundle.__file__])
+    complete = shlex.join([sys.executable, "-IS", bundle.__file__, host_paths.usr_lowerdir()])
     files.write_atomic(Path(bundle.PARTS, "runc"), RUNC.format(mark=bundle.MARK, complete=complete), 0o755)
 
 

@@ -69,6 +69,7 @@ def _own_directories(lower: str, upper: str, writable: list[str]) -> None:
 
 def _overlay(lower: str, target: str, layers: list[str], writable: list[str]) -> bool:
     """Lay a writable view of `lower` on `target`; False when no layer directory can carry one."""
+    lowerdir = host_paths.usr_lowerdir() if lower == "/usr" else lower
     for layer in layers:
         upper = f"{layer}/upper{lower}"
         work = f"{layer}/work{lower.replace('/', '-')}"
@@ -79,7 +80,7 @@ def _overlay(lower: str, target: str, layers: list[str], writable: list[str]) ->
                 os.chmod(upper, stat.S_IMODE(os.stat(lower).st_mode))
                 _own_directories(lower, upper, writable)
                 syscalls.mount(
-                    "overlay", target, "overlay", 0, f"lowerdir={lower},upperdir={upper},workdir={work}{options}"
+                    "overlay", target, "overlay", 0, f"lowerdir={lowerdir},upperdir={upper},workdir={work}{options}"
                 )
                 return True
             except OSError:
@@ -87,16 +88,24 @@ def _overlay(lower: str, target: str, layers: list[str], writable: list[str]) ->
     return False
 
 
+def _bind_read_only(source: str, target: str) -> None:
+    """The mounts below `source` become read-only too, because the machine itself can write to some of them."""
+    syscalls.bind(source, target, readonly=True)
+    for point in syscalls.submounts(target):
+        with contextlib.suppress(OSError):  # Another mount covers this one.
+            syscalls.remount_readonly(point)
+
+
 def _show_read_only(root: str, original: str, writable: list[str]) -> None:
     """Show /usr or a mount below it without an overlay. Where files must be written, a skeleton takes its place."""
-    syscalls.bind(original, inside(root, original), readonly=True)
+    _bind_read_only(original, inside(root, original))
     paths = [path for path in writable if path.startswith(f"{original}/")]
     if not paths:
         return
     # All of /usr is hidden there, because links in /usr/bin lead to its neighbours.
     if not os.path.isdir(f"{root}{HIDDEN}/usr"):
         os.makedirs(f"{root}{HIDDEN}/usr")
-        syscalls.bind("/usr", f"{root}{HIDDEN}/usr", readonly=True)
+        _bind_read_only("/usr", f"{root}{HIDDEN}/usr")
     _link_entries(root, original, HIDDEN + original)
     for path in paths:
         _skeleton(root, original, path)
@@ -141,7 +150,7 @@ def _system(root: str, layers: list[str], writable: list[str]) -> None:
     os.makedirs(f"{root}/usr", exist_ok=True)
     if _overlay("/usr", f"{root}/usr", layers, writable):
         for point in syscalls.submounts("/usr"):
-            # Overlays stack only two deep. On a host that is itself a container, our /usr/bin is the second.
+            # Overlays stack only two deep. On a host that is itself a container, a mount of ours is the second.
             if not os.path.isdir(point) or not _overlay(point, inside(root, point), layers, writable):
                 _show_read_only(root, point, writable)
     else:

@@ -36,7 +36,7 @@ def mode(purpose: str, most: int, *endings: str, kubeadm: str = "", judgement: s
 
 
 def _chmod(path: str, wanted: int) -> str:
-    """Return the command that fixes a file's mode. /usr is read-only, so a unit there is overridden in /etc."""
+    """Return the command that fixes a file's mode. /usr may be read-only, so a unit is overridden in /etc."""
     if path.startswith("/usr/lib/systemd/"):
         return (
             f"install -D -m {wanted:o} {shlex.quote(path)} {shlex.quote(path.replace('/usr/lib', '/etc', 1))}; "

@@ -1,0 +1,40 @@
+"""Mounts overlays whose changes go to a machine's own disk."""
+
+import os
+from collections.abc import Sequence
+from pathlib import Path
+
+from kubette.kernel import syscalls
+from kubette.machines.isolation import namespaces
+from kubette.oci import layers
+
+WORK = "var/lib/kubette/overlay-work"
+
+
+def mount_writable(root: Path, directory: str, upper: Path, lowers: Sequence[Path]) -> None:
+    """Show `lowers` at a directory of the machine, and keep all changes in `upper`. Raises OSError."""
+    work = Path(layers.inside(str(root), WORK), directory.replace("/", "-"))
+    work.mkdir(parents=True, exist_ok=True)
+    # Some kernels turn these features on by default. They tie the upper layer to the inodes of the lower ones, but a
+    # fork copies the upper layer, and an upgrade of the host replaces the lower files.
+    features = "index=off,metacopy=off," + ("redirect_dir=off" if namespaces.is_hosts_root() else "userxattr")
+    options = f"lowerdir={_quoted(lowers)},upperdir={_quoted([upper])},workdir={_quoted([work])},{features}"
+    namespaces.mount("overlay", root / directory, "overlay", 0, options)
+
+
+def mount_read_only(target: Path, lowers: Sequence[Path]) -> None:
+    """Show two or more directories at `target`. The first of them is on top."""
+    namespaces.mount("overlay", target, "overlay", syscalls.MS_RDONLY, f"lowerdir={_quoted(lowers)}")
+
+
+def is_on_overlay(path: Path) -> bool:
+    """Return whether a directory lies on an overlay, as most do if the host is a container."""
+    device = path.stat().st_dev
+    number = f"{os.major(device)}:{os.minor(device)}"
+    lines = Path("/proc/self/mountinfo").read_text(errors="replace").splitlines()
+    return any(line.split()[2] == number and " - overlay " in line for line in lines)
+
+
+def _quoted(paths: Sequence[Path]) -> str:
+    """A colon or a comma in a path would be taken for the overlay's own syntax."""
+    return ":".join(str(path).replace("\\", "\\\\").replace(":", "\\:").replace(",", "\\,") for path in paths)
