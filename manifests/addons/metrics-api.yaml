@@ -16,11 +16,11 @@ metadata:
   namespace: kube-system
   labels:
     kubernetes.io/service-name: metrics-api
-addressType: IPv4
+addressType: $family
 ports:
 - {name: https, port: $port}
 endpoints:
-- addresses: [$address]
+- addresses: ["$address"]
   conditions: {ready: true}
 ---
 apiVersion: rbac.authorization.k8s.io/v1

@@ -49,6 +49,8 @@ class Options(common_flags.ClusterOptions):
     runtime: str = _choice("runtime")
     machines_only: bool = option.boolean(False, _help("machines_only"))
     etcd: str = _choice("etcd")
+    ip_family: str = _choice("ip_family")
+    machine_network: str = option.string("", _help("machine_network"))
     api_port: int = option.integer(spec.API_PORT, _help("api_port"))
     hollow_nodes: int = option.integer(0, _help("hollow_nodes"))
     hollow_config: str = option.string("", _help("hollow_config"))

@@ -5,7 +5,6 @@ Relative paths inside a file are relative to the file. What we cannot honour (ex
 refused, not ignored.
 """
 
-from kubette.stdx import ip_family
 import base64
 import binascii
 import os
@@ -15,6 +14,7 @@ from typing import Any
 
 from kubette.component_base.configuration import config_file
 from kubette.component_base.configuration.config_file import ConfigFileError
+from kubette.stdx import ip_family
 
 SERVICE_ACCOUNT_DIRECTORY = "/var/run/secrets/kubernetes.io/serviceaccount"
 

@@ -8,6 +8,8 @@ The help of `kubette up` and the reference page are generated from the fields.
 # ruff: noqa: RUF009 (`setting` is `dataclasses.field`)
 
 import dataclasses
+import functools
+import ipaddress
 import os
 from collections.abc import Mapping, Sequence
 from dataclasses import dataclass
@@ -19,13 +21,16 @@ from kubette.cluster.machine_config import MachineConfig, Role
 from kubette.cluster.setting_types import Text, parsed, setting
 from kubette.cluster.upstream import source
 from kubette.machines import attachments, spec
+from kubette.stdx import ip_family
+from kubette.stdx.ip_family import IPV4, Family
 
 Style = Literal["kubeadm", "systemd"]
 Etcd = Literal["stacked", "external"]
 Runtime = Literal["embedded", "containerd"]
 Egress = Literal["auto", "slirp4netns", "relay", "pasta"]
 ApiAddress = Literal["127.0.0.1", "0.0.0.0"]
-ProxyMode = Literal["auto", "iptables", "nftables", "userspace"]
+ProxyMode = Literal["auto", "iptables", "nftables", "userspace", "none"]
+IpFamily = Literal["ipv4", "ipv6", "dual"]
 Component = Literal["etcd", "kube-apiserver", "kube-controller-manager", "kube-scheduler", "kubelet"]
 
 OFFLINE_VARIABLE = "KUBETTE_OFFLINE"
@@ -94,12 +99,24 @@ class ClusterConfig:
     )
     context: str = setting("", "The kubeconfig context. The default is kubette-NAME.", is_fixed=True)
     machines: Sequence[MachineConfig] = setting((), "The machines, if they need settings of their own.")
-    pod_network: str = setting(spec.POD_NETWORK, "The addresses of pods. Each node takes a /24.", is_fixed=True)
+    ip_family: IpFamily = setting(
+        "ipv4", "The addresses of a new cluster: ipv4, ipv6, or dual for both.", is_fixed=True
+    )
+    machine_network: str = setting(
+        "",
+        f"The addresses of machines. The default is {spec.MACHINE_NETWORK}, or another if that is in use.",
+        is_fixed=True,
+    )
+    pod_network: str = setting(
+        spec.POD_NETWORK, "The addresses of pods. Each node takes a /24, or a /64 of IPv6.", is_fixed=True
+    )
     service_network: str = setting(spec.SERVICE_NETWORK, "The addresses of Services.", is_fixed=True)
     dns_domain: str = setting(spec.DNS_DOMAIN, "The DNS domain of Services.", is_fixed=True)
     dns_search: Sequence[str] = setting((), "The search domains of the machines.", is_fixed=True)
     proxy_mode: ProxyMode = setting(
-        "auto", "The mode of kube-proxy. With auto, it takes the first that works.", is_fixed=True
+        "auto",
+        "The mode of kube-proxy. With auto, it takes the first that works. With none, it is left out.",
+        is_fixed=True,
     )
     feature_gates: Mapping[str, bool] = setting({}, "Feature gates of all components.", is_fixed=True)
     runtime_config: Mapping[str, Text] = setting({}, "The API server's --runtime-config.", is_fixed=True)
@@ -108,6 +125,9 @@ class ClusterConfig:
     )
     kubeadm_patches: Sequence[Mapping[str, Any]] = setting(
         (), "Patches of kubeadm's configuration and of the static pods.", is_fixed=True
+    )
+    containerd_patches: Sequence[str] = setting(
+        (), "Settings for the config.toml of each machine, as TOML.", is_fixed=True
     )
     disable_default_cni: bool = setting(
         False, "Leave the pod network to you: nodes are NotReady until you install a CNI plugin.", is_fixed=True
@@ -156,6 +176,10 @@ class ClusterConfig:
         values = setting_types.non_defaults(self)
         if release_setting.is_given(self.kubernetes_version):
             values["kubernetes_version"] = self.kubernetes_version
+        defaults = {"pod_network": address_plan.POD_NETWORKS, "service_network": address_plan.SERVICE_NETWORKS}
+        for name, networks in defaults.items():
+            if values.get(name) == address_plan.completed(networks[IPV4], self.ip_family, networks):
+                del values[name]
         if self.machines:
             values["machines"] = tuple(map(setting_types.non_defaults, self.machines))
         return values
@@ -188,6 +212,8 @@ class Settings(TypedDict, total=False):
     api_address: ApiAddress
     context: str
     machines: Sequence[MachineConfig]
+    ip_family: IpFamily
+    machine_network: str
     pod_network: str
     service_network: str
     dns_domain: str
@@ -197,6 +223,7 @@ class Settings(TypedDict, total=False):
     runtime_config: Mapping[str, Text]
     extra_args: Mapping[Component, Mapping[str, Text]]
     kubeadm_patches: Sequence[Mapping[str, Any]]
+    containerd_patches: Sequence[str]
     disable_default_cni: bool
 
 
@@ -213,8 +240,7 @@ def _normalized(given: dict[str, Any]) -> dict[str, Any]:
     values["mounts"] = machine_config.normalized_mounts(given["mounts"])
     values["ports"] = machine_config.normalized_ports(given["ports"])
     values["listen_address"] = parsed("the listen address", given["listen_address"], attachments.parse_address)
-    values["pod_network"] = parsed("the pod network", given["pod_network"], address_plan.parse_network)
-    values["service_network"] = parsed("the service network", given["service_network"], address_plan.parse_network)
+    values |= _settled_networks(given)
     for domain in (given["dns_domain"], *given["dns_search"]):
         parsed("a DNS domain", domain, address_plan.parse_domain)
     values["runtime_config"] = setting_types.texts(given["runtime_config"])
@@ -224,6 +250,19 @@ def _normalized(given: dict[str, Any]) -> dict[str, Any]:
         counts = {name: given[name] for name in COUNTS if given[name] != FIELDS[name].default}
         values |= _settled_shape({"machines": given["machines"], **counts})
     return values
+
+
+def _settled_networks(given: Mapping[str, Any]) -> dict[str, str]:
+    def settled(name: str, defaults: Mapping[Family, str]) -> str:
+        complete = functools.partial(address_plan.completed, family=given["ip_family"], defaults=defaults)
+        return parsed(f"the {name} network", given[f"{name}_network"], complete)
+
+    machines = given["machine_network"]
+    return {
+        "pod_network": settled("pod", address_plan.POD_NETWORKS),
+        "service_network": settled("service", address_plan.SERVICE_NETWORKS),
+        "machine_network": machines and parsed("the machines' network", machines, address_plan.parse_network),
+    }
 
 
 def _settled_shape(shape: Mapping[str, Any]) -> dict[str, Any]:
@@ -240,8 +279,8 @@ def _settled_shape(shape: Mapping[str, Any]) -> dict[str, Any]:
     return result
 
 
-def plan(config: ClusterConfig) -> spec.Cluster:
-    """Return the initial state of a cluster with this configuration."""
+def plan(config: ClusterConfig, taken: Sequence[ip_family.Network] = ()) -> spec.Cluster:
+    """Return the initial state of a cluster with this configuration. Its machines avoid the networks `taken`."""
     cluster = spec.plan(
         spec.DEFAULT_NAME if config.name is None else config.name,
         config.control_planes,
@@ -272,12 +311,16 @@ def plan(config: ClusterConfig) -> spec.Cluster:
         dns_domain=config.dns_domain,
         dns_search=tuple(config.dns_search),
         components=components,
+        containerd_patches=tuple(config.containerd_patches),
         has_default_cni=not config.disable_default_cni,
     )
     cluster = _with_changeable(cluster, {name: getattr(config, name) for name in FIELDS})
-    if config.pod_network not in (spec.POD_NETWORK, cluster.pod_network):
-        raise ConfigError(f"the pod network {config.pod_network} is too small: each node takes a /24")
-    return cluster
+    for network in ip_family.listed(config.pod_network):
+        if network not in (*address_plan.POD_NETWORKS.values(), *ip_family.listed(cluster.pod_network)):
+            prefix = spec.NODE_PREFIX[ipaddress.ip_network(network).version]
+            raise ConfigError(f"the pod network {network} is too small: each node takes a /{prefix}")
+    machine_network = address_plan.machine_network(cluster, config.machine_network, taken)
+    return dataclasses.replace(cluster, machine_network=machine_network)
 
 
 def _with_changeable(cluster: spec.Cluster, settings: Mapping[str, Any]) -> spec.Cluster:
@@ -301,6 +344,10 @@ def check_compatible(cluster: spec.Cluster) -> None:
     has_patches = cluster.components.kubeadm_patches or any(machine.kubeadm_patches for machine in cluster.machines)
     if has_patches and cluster.style != "kubeadm":
         raise ConfigError("kubeadm patches are for --style kubeadm")
+    if cluster.components.proxy_mode == "none" and cluster.style != "kubeadm":
+        raise ConfigError("the proxy mode none is for --style kubeadm; disable the unit kube-proxy instead")
+    if cluster.containerd_patches:
+        _check_containerd_patches(cluster)
     if cluster.external_etcd and "etcd" in cluster.components.extra_args:
         raise ConfigError(
             "extra arguments of etcd are for a stacked etcd; edit the unit on the machine of an external one"
@@ -313,10 +360,20 @@ def check_compatible(cluster: spec.Cluster) -> None:
         )
 
 
+def _check_containerd_patches(cluster: spec.Cluster) -> None:
+    from kubette.machines.disk import containerd_files
+
+    try:
+        containerd_files.check_patches(cluster)
+    except ValueError as error:
+        raise ConfigError(f"cannot patch containerd's configuration: {error}") from None
+
+
 def stored_settings(cluster: spec.Cluster) -> dict[str, Any]:
     """Return the settings of an existing cluster. The path of `hollow_config` is not stored, only its content."""
     plain = spec.plan(cluster.name, len(cluster.control_planes), len(cluster.workers), cluster.kubernetes_version)
     nodes = () if cluster.nodes == plain.machines else cluster.nodes
+    is_usual_network = cluster.machine_network == address_plan.machine_network(cluster)
     return {
         "name": cluster.name,
         "control_planes": len(cluster.control_planes),
@@ -338,6 +395,9 @@ def stored_settings(cluster: spec.Cluster) -> dict[str, Any]:
         "api_address": cluster.api_address,
         "context": cluster.context_name,
         "machines": tuple(map(machine_config.of_machine, nodes)),
+        "ip_family": address_plan.family_name(cluster),
+        "machine_network": "" if is_usual_network else cluster.machine_network,
+        "containerd_patches": cluster.containerd_patches,
         "pod_network": cluster.pod_network,
         "service_network": cluster.service_network,
         "dns_domain": cluster.dns_domain,
@@ -362,6 +422,10 @@ def changed(cluster: spec.Cluster, changes: Mapping[str, object]) -> spec.Cluste
             continue
         if name == "kubernetes_version" and release_setting.allows(value, current):
             continue
+        if name == "machine_network":
+            current = cluster.machine_network
+            if set(ip_family.listed(value)) <= set(ip_family.listed(current)):
+                continue
         if FIELDS[name].metadata["is_fixed"] and value != current:
             raise ConfigError(
                 f'cluster "{cluster.name}" exists with {_shown(name, current)}, not {value}; '
@@ -413,4 +477,5 @@ def _shown(name: str, value: object) -> str:
     if name == "upstream" and not value:
         return "kubette's programs"
     is_flag = name in ("kubernetes_version", "upstream", "style", "runtime", "machines_only", "etcd", "name", *COUNTS)
+    is_flag |= name in ("ip_family", "machine_network")
     return f"--{name.replace('_', '-')}={value}" if is_flag else f"{setting_types.camel_case(name)}: {value}"

@@ -1,6 +1,5 @@
 """What `kubette up` refuses before it touches anything: no rights, no space, a port in use."""
 
-from kubette.stdx import ip_family
 import contextlib
 import errno
 import os
@@ -82,11 +81,11 @@ def reserve_api_port(name: str, wanted: int, is_chosen: bool, address: str = HOS
             return _listen(port, address)
         except PermissionError:
             raise CommandError(
-                f"cannot listen on {ip_family.host_port(address, port)}: permission denied; choose a port with --api-port"
+                f"cannot listen on {address}:{port}: permission denied; choose a port with --api-port"
             ) from None
         except OSError as error:
             if error.errno != errno.EADDRINUSE:
-                raise CommandError(f"cannot listen on {ip_family.host_port(address, port)}: {error.strerror}") from error
+                raise CommandError(f"cannot listen on {address}:{port}: {error.strerror}") from error
             if is_chosen or (port == wanted and port not in _ports_of_others(name)):
                 raise CommandError(
                     f"port {port} on {address} is already in use{_user_of(port)}; choose another with --api-port"

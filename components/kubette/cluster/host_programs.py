@@ -22,9 +22,13 @@ _DIRECTORY = ".programs"  # No cluster can have this name.
 _SIGNATURE = rb"""#!/bin/sh\n(export \S+\n)?exec .*( -P -m kubette\.\S+|/kubectl'?) "\$@"\n\Z"""
 
 
+def kind_path() -> Path:
+    return _directory("kind") / "kind"
+
+
 def kind() -> Path:
     """Write the `kind` command, and return its path."""
-    path = _directory("kind") / "kind"
+    path = kind_path()
     _write(path, _python("kubette.cli.kind"))
     return path
 

@@ -5,7 +5,6 @@ Every field is either honoured or refused by name. Only what kind itself ignores
 
 import re
 import socket
-import tomllib
 from collections import Counter
 from collections.abc import Iterator, Mapping, Sequence
 from dataclasses import dataclass
@@ -17,6 +16,7 @@ from kubette.cluster.errors import ConfigError
 from kubette.cluster.machine_config import Role
 from kubette.cluster.setting_types import Text
 from kubette.machines.attachments import LOOPBACK, Mount, PortMapping
+from kubette.runtime.config_toml import document as toml_document
 from kubette.stdx import nesting
 
 API_VERSION = "kind.x-k8s.io/v1alpha4"
@@ -101,7 +101,6 @@ def settings(document: Mapping[str, Any], name: str) -> dict[str, Any]:
     """Return the settings for a cluster called `name`. Its machines get kind's names. Raises ConfigError."""
     cluster = setting_types.checked_fields(_Cluster, _without_empty(document), spell=_spell)
     nodes = cluster.get("nodes") or [{}]
-    _check_containerd(cluster)
     result: dict[str, Any] = {
         "name": name,
         "machines": list(_machines(nodes, name)),
@@ -111,6 +110,8 @@ def settings(document: Mapping[str, Any], name: str) -> dict[str, Any]:
         **_networking(cluster.get("networking", {})),
         **_release(nodes),
     }
+    if patches := list(_containerd_patches(cluster)):
+        result["containerd_patches"] = patches
     first = next((machine for machine in result["machines"] if machine["role"] == "control-plane"), None)
     if first is None:
         raise ConfigError("nodes: must have at least one control-plane node")
@@ -160,15 +161,14 @@ def _release(nodes: Sequence[Mapping[str, Any]]) -> dict[str, str]:
 
 
 def _networking(given: Mapping[str, Any]) -> dict[str, Any]:
-    if given.get("ip_family", "ipv4") != "ipv4":
-        _refuse("networking.ipFamily", given["ip_family"], "kubette's clusters have IPv4 only")
-    if given.get("kube_proxy_mode") in ("ipvs", "none"):
-        _refuse("networking.kubeProxyMode", given["kube_proxy_mode"], "the modes are iptables and nftables")
+    if given.get("kube_proxy_mode") == "ipvs":
+        _refuse("networking.kubeProxyMode", "ipvs", "the modes are iptables, nftables and none")
     if given.get("api_server_address") not in (None, "", LOOPBACK, "0.0.0.0"):
         _refuse("networking.apiServerAddress", given["api_server_address"], f"it must be {LOOPBACK} or 0.0.0.0")
     values = {
         "api_port": max(given.get("api_server_port", 0), 0),  # Both 0 and -1 ask kind for any port.
         "api_address": given.get("api_server_address"),
+        "ip_family": given.get("ip_family"),
         "pod_network": given.get("pod_subnet"),
         "service_network": given.get("service_subnet"),
         "proxy_mode": given.get("kube_proxy_mode"),
@@ -211,8 +211,6 @@ def _port(given: Mapping[str, Any], path: str) -> str:
     protocol = given.get("protocol", "").upper() or "TCP"
     if protocol not in ("TCP", "UDP"):
         _refuse(f"{path}.protocol", protocol, "only TCP and UDP are forwarded")
-    if ":" in given.get("listen_address", ""):
-        _refuse(f"{path}.listenAddress", given["listen_address"], "it must be an IPv4 address")
     host_port = given["host_port"] if given.get("host_port", 0) > 0 else _free_port()
     address = given.get("listen_address") or LOOPBACK
     return str(PortMapping(host_port, given.get("container_port", 0), address, protocol))
@@ -265,40 +263,20 @@ def _patched_networking(patch: dict[str, object]) -> dict[str, object]:
     return networking if patch.get("kind") == "ClusterConfiguration" and isinstance(networking, dict) else {}
 
 
-def _check_containerd(cluster: Mapping[str, Any]) -> None:
-    """Accept the two patches of kind's recipe for a local registry, because what they ask for holds already.
+def _containerd_patches(cluster: Mapping[str, Any]) -> Iterator[str]:
+    """Yield the patches without what kind's recipe for a local registry asks for, because that holds already.
 
     The machines read `certs.d`, and images are pulled on the host, where `localhost:PORT` is that registry.
     """
     if cluster.get("containerd_config_patches_json6902"):
-        _refuse("containerdConfigPatchesJSON6902", "this field", "the machines' runtime has no config.toml")
+        _refuse("containerdConfigPatchesJSON6902", "this field", "write the settings in containerdConfigPatches")
     for index, text in enumerate(cluster.get("containerd_config_patches", ())):
-        path = f"containerdConfigPatches[{index}]"
-        for keys, value in _leaves(_parse_toml(path, text)):
-            if not _holds_already(keys, value):
-                _refuse(path, ".".join(keys), f"configure registries with a mount at {_REGISTRY_DIRECTORY}")
-
-
-def _parse_toml(path: str, text: str) -> dict[str, object]:
-    too_deep = ConfigError(f"{path}: the patch is {nesting.TOO_DEEP}")
-    try:
-        table = tomllib.loads(text)
-    except tomllib.TOMLDecodeError as error:
-        raise ConfigError(f"{path}: {error}") from None
-    except RecursionError:
-        raise too_deep from None
-    # The caller may have raised Python's recursion limit, and then the parser accepts a much deeper patch.
-    if nesting.is_too_deep(table):
-        raise too_deep
-    return table
-
-
-def _leaves(table: Mapping[str, object], keys: tuple[str, ...] = ()) -> Iterator[tuple[tuple[str, ...], object]]:
-    for key, value in table.items():
-        if isinstance(value, dict):
-            yield from _leaves(value, (*keys, key))
-        else:
-            yield (*keys, key), value
+        try:
+            values = toml_document.flattened(text)
+        except ValueError as error:
+            raise ConfigError(f"containerdConfigPatches[{index}]: {error}") from None
+        if needed := {keys: value for keys, value in values.items() if not _holds_already(keys, value)}:
+            yield toml_document.text(needed)
 
 
 def _holds_already(keys: tuple[str, ...], value: object) -> bool:

@@ -26,9 +26,10 @@ from kubette.cluster.progress import Progress
 from kubette.component_base.cli.flags import parse_bool
 from kubette.machines import client, layout, spec
 from kubette.machines.disk import own_python, real_node, replacements
-from kubette.machines.host import ownership
+from kubette.machines.host import host_network, ownership
 from kubette.machines.supervision import power, warm
 from kubette.stdx import moved
+from kubette.stdx.ip_family import IPV6
 
 _BOOTS = "kubette.cluster.boots"
 
@@ -58,7 +59,7 @@ def create(config: ClusterConfig, progress: Progress, *, retain: bool = False, k
     from kubette.cluster import boots
     from kubette.cluster.provision import component_checks, hollow_nodes
 
-    cluster = resolve(cluster_config.plan(config), config.to_dict())
+    cluster = resolve(cluster_config.plan(config, host_network.routed_networks()), config.to_dict())
     cluster_dir = layout.of(cluster.name)
     with _claimed(cluster_dir, progress) as current:
         _check_stopped(cluster_dir)
@@ -290,6 +291,8 @@ def check_host(cluster: spec.Cluster) -> None:
     """Raise CommandError unless this computer and this user can run the cluster."""
     if cluster.has_containerd and (refusal := real_node.refusal()):
         raise CommandError(refusal)
+    if IPV6 in cluster.families and (refusal := host_network.ipv6_refusal()):
+        raise CommandError(f"cannot start a cluster with IPv6: {refusal}")
     host_checks.check_memory(len(cluster.machines))
     host_checks.check_rights()
     host_checks.prepare_mounts(cluster)

@@ -1,11 +1,11 @@
 """Pure: describes a cluster's network and host ports, and what the host could not provide."""
 
-from kubette.stdx import ip_family
 from collections.abc import Iterator, Mapping
 from typing import Any
 
 from kubette.machines import spec
 from kubette.machines.gateway import host_bindings
+from kubette.stdx import ip_family
 from kubette.stdx.mappings import get_in
 
 

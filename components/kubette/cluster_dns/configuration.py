@@ -1,6 +1,5 @@
 """Everything that one Corefile asks for, built but not started. A mistake anywhere is found before anything changes."""
 
-from kubette.stdx import ip_family
 import functools
 import glob
 import os
@@ -18,6 +17,7 @@ from kubette.cluster_dns.query_metrics import QueryMetrics
 from kubette.component_base.configuration import config_file
 from kubette.component_base.http import http_server
 from kubette.component_base.run import StartupError
+from kubette.stdx import ip_family
 
 _HTTP_DEFAULTS = {"health": ":8080", "ready": ":8181", "prometheus": ":9153"}
 

@@ -1,6 +1,5 @@
 """Parses a query, passes it to the server block whose zone is closest to the name, and encodes the response."""
 
-from kubette.stdx import ip_family
 from collections.abc import Mapping
 from dataclasses import dataclass
 
@@ -10,6 +9,7 @@ from dnslib import RCODE
 from kubette.cluster_dns import chain, messages, names, output, query_log
 from kubette.cluster_dns.chain import Outcome, Query
 from kubette.cluster_dns.query_metrics import QueryMetrics
+from kubette.stdx import ip_family
 from kubette.stdx.clock import SYSTEM_CLOCK
 
 
@@ -42,6 +42,7 @@ class Dispatcher:
             return None
         started = SYSTEM_CLOCK.monotonic()
         address, _, port = client.rpartition(":")
+        address = address.strip("[]")
         name = names.normalize(str(message.q.qname))
         query = Query(message, wire, name, tcp, address, int(port or 0), self._serve)
         outcome = _refusal(message, self._forwards) or await self._serve(query)

@@ -12,6 +12,7 @@ from kubette.stdx import transports
 from kubette.stdx.clock import Clock
 
 _FORWARD_TIMEOUT_S = 2.0
+_QUERY_TIMEOUT_S = 5.0  # No further attempt begins after this.
 _ASKED_LAST_S = 10.0
 _FORWARDS_MAX = 1000
 
@@ -24,9 +25,18 @@ class Forwarder:
     """Asks its servers one after the other. One that has just failed comes last, so that it delays few queries.
 
     `cache` is the cache of its server block. It starts as one that keeps responses for at most `cache_s`.
+    `failover` has the response codes after which the next server is asked.
     """
 
-    def __init__(self, servers: Sequence[tuple[str, int]], cache_s: float, clock: Clock, metrics: QueryMetrics) -> None:
+    def __init__(
+        self,
+        servers: Sequence[tuple[str, int]],
+        cache_s: float,
+        clock: Clock,
+        metrics: QueryMetrics,
+        failover: Sequence[int] = (),
+    ) -> None:
+        self._failover = failover
         self._servers = tuple(servers)
         self._slots = asyncio.Semaphore(_FORWARDS_MAX)
         self._clock = clock
@@ -42,14 +52,27 @@ class Forwarder:
         if self._slots.locked():  # Waiting queries would pile up until the server drops those for the cluster's names.
             raise TooManyQueries(f"concurrent queries exceeded maximum {_FORWARDS_MAX}")
         async with self._slots:
-            now = self._clock.monotonic()
-            for server in sorted(self._servers, key=lambda one: now < self._asked_last_until.get(one, now)):
-                try:
-                    async with asyncio.timeout(_FORWARD_TIMEOUT_S):
-                        return await (_exchange_tcp if tcp else _exchange)(wire, server)
-                except (OSError, TimeoutError, asyncio.IncompleteReadError):
-                    self._asked_last_until[server] = self._clock.monotonic() + _ASKED_LAST_S
-        return None
+            return await self._ask_in_turn(wire, tcp)
+
+    async def _ask_in_turn(self, wire: bytes, tcp: bool) -> bytes | None:
+        now = self._clock.monotonic()
+        waiting = sorted(self._servers, key=lambda one: now < self._asked_last_until.get(one, now))
+        loop = asyncio.get_running_loop()
+        deadline = loop.time() + _QUERY_TIMEOUT_S
+        response = None
+        while waiting and loop.time() < deadline:
+            server = waiting.pop(0)
+            try:
+                async with asyncio.timeout(_FORWARD_TIMEOUT_S):
+                    response = await (_exchange_tcp if tcp else _exchange)(wire, server)
+            except (OSError, asyncio.IncompleteReadError) as error:
+                self._asked_last_until[server] = self._clock.monotonic() + _ASKED_LAST_S
+                if isinstance(error, TimeoutError):  # The datagram may have been lost.
+                    waiting.append(server)
+                continue
+            if int.from_bytes(response[3:4]) & 0xF not in self._failover:
+                break
+        return response
 
 
 @dataclass(frozen=True, slots=True)

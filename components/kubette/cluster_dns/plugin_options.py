@@ -33,11 +33,11 @@ _OPTIONS = {
         ),
     ),
     "forward": _Options(
-        ("except", "force_tcp", "prefer_udp", "max_concurrent"),  # The limit is always kubeadm's 1000.
+        ("except", "force_tcp", "prefer_udp", "failover", "max_concurrent"),  # The limit is always kubeadm's 1000.
         (
             *("policy", "max_fails", "max_connect_attempts", "health_check", "expire", "max_age", "max_idle_conns"),
             *("read_timeout", "failfast_all_unhealthy_upstreams", "tls", "tls_servername", "doh_method"),
-            *("next", "next_on_nodata", "failover", "resolver", "source_address"),
+            *("next", "next_on_nodata", "resolver", "source_address"),
         ),
     ),
     "cache": _Options(_CACHE_OPTIONS, ("prefetch", "serve_stale", "serve_stale_policy")),

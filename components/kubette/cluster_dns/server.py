@@ -1,12 +1,12 @@
 """The sockets: DNS over UDP and TCP."""
 
-from kubette.stdx import ip_family
 import asyncio
 import contextlib
 from collections.abc import AsyncIterator
 from typing import Any, Protocol
 
 from kubette.component_base.run import StartupError
+from kubette.stdx import ip_family, own_addresses
 from kubette.stdx.tasks import Scope
 
 _TCP_IDLE_S = 10.0
@@ -66,12 +66,15 @@ async def serving(resolver: Resolver, scope: Scope, host: str, port: int) -> Asy
     with contextlib.ExitStack() as stack:
         # A reload may move the server from all addresses to one of them. Both are bound for a moment.
         try:
-            transport, _ = await loop.create_datagram_endpoint(
-                lambda: _Udp(resolver, scope), local_addr=(host, port), reuse_port=True
-            )
-            stack.callback(transport.close)
-            server = await asyncio.start_server(lambda r, w: _serve_tcp(resolver, r, w), host, port, reuse_port=True)
+            hosts = own_addresses.listen_hosts(host)
+            for address in hosts:
+                sock = own_addresses.datagram_socket(address, port, is_shared=True)
+                transport, _ = await loop.create_datagram_endpoint(lambda: _Udp(resolver, scope), sock=sock)
+                stack.callback(transport.close)
+            server = await asyncio.start_server(lambda r, w: _serve_tcp(resolver, r, w), hosts, port, reuse_port=True)
             stack.callback(server.close)
         except OSError as error:
-            raise StartupError(f"listen tcp {ip_family.host_port(host, port)}: bind: {(error.strerror or str(error)).lower()}") from error
+            raise StartupError(
+                f"listen tcp {ip_family.host_port(host, port)}: bind: {(error.strerror or str(error)).lower()}"
+            ) from error
         yield

@@ -1,6 +1,5 @@
 """An exception in the words that Go would use, and whether it shows a bug in our code."""
 
-from kubette.stdx import ip_family
 import asyncio
 import os
 import re
@@ -9,6 +8,7 @@ import ssl
 import sys
 
 from kubette.component_base.crypto import tls_words
+from kubette.stdx import ip_family
 
 # Python raises these when code is wrong. Our own errors have classes of their own, or are a ValueError or an OSError.
 _OF_BUGS = (

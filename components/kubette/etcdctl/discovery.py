@@ -1,11 +1,11 @@
 """Endpoints from DNS: the SRV records `_etcd-client-ssl._tcp` and `_etcd-client._tcp` of a domain."""
 
-from kubette.stdx import ip_family
 import socket
 import sys
 from pathlib import Path
 
 from kubette.etcdctl.errors import CommandError
+from kubette.stdx import ip_family
 
 TIMEOUT_S = 2.0
 _RESOLV_CONF = Path("/etc/resolv.conf")
@@ -25,7 +25,10 @@ def endpoints(domain: str, service_name: str, insecure: bool) -> tuple[str, ...]
             if scheme == "https" or insecure:
                 found.append(f"{scheme}://{ip_family.host_port(host.rstrip('.'), port)}")
             else:
-                print(f'ignoring discovered insecure endpoint "{scheme}://{ip_family.host_port(host, port)}"', file=sys.stderr)
+                print(
+                    f'ignoring discovered insecure endpoint "{scheme}://{ip_family.host_port(host, port)}"',
+                    file=sys.stderr,
+                )
     if len(errors) == 2:
         raise CommandError(f"dns lookup errors: {errors[0]} and {errors[1]}")
     return tuple(found)

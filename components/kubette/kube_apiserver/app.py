@@ -4,7 +4,6 @@ Order of a start: etcd's revision (a server without etcd does not start), listen
 stop: not ready, out of the endpoints of `kubernetes`, --shutdown-delay-duration, watches end, connections close.
 """
 
-from kubette.stdx import ip_family
 import asyncio
 import contextlib
 import random
@@ -69,7 +68,7 @@ from kubette.kube_apiserver.storage.feed import Feed
 from kubette.kube_apiserver.storage.leases import Leases
 from kubette.kube_apiserver.storage.store import Store
 from kubette.kube_apiserver.subresources import table as subresources
-from kubette.stdx import polling
+from kubette.stdx import ip_family, polling
 from kubette.stdx.clock import SYSTEM_CLOCK
 from kubette.stdx.cluster_time import ClusterClock
 from kubette.stdx.tasks import Scope, guard
@@ -153,7 +152,9 @@ class App:
         _, minor = version.major_minor()
         schemas = Schemas.load(f"v1.{minor}")
         definitions = built_in.definitions(kinds.KindTable(minor), schemas, self._store_of, cfg.disabled_group_versions)
-        return Catalogue(minor, schemas, ip_family.host_port(cfg.advertise_address, cfg.options.secure_port), definitions)
+        return Catalogue(
+            minor, schemas, ip_family.host_port(cfg.advertise_address, cfg.options.secure_port), definitions
+        )
 
     def _store_of(self, kind: kinds.Kind) -> Store:
         resource = GroupResource(kind.group, kind.resource)
@@ -200,7 +201,7 @@ class App:
 
     def _service_allocators(self) -> ServiceAllocators:
         prefix = self.config.options.etcd_prefix.rstrip("/")
-        ranges = ServiceRanges(self.config.service_range, self.core.lister)
+        ranges = ServiceRanges(self.config.service_range, self.core.lister, self.config.secondary_service_range)
         addresses = Addresses(self.client, prefix, ranges, self.core.now, self.core.new_uid, self.core.rng)
         return ServiceAllocators(addresses, NodePorts(self.client, prefix, self.config.node_ports, self.core.rng))
 

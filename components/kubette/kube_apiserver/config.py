@@ -16,6 +16,7 @@ from kubette.component_base.crypto import tls_names
 from kubette.kube_apiserver import audit_options, auth_options, runtime_config
 from kubette.kube_apiserver.filters import browser_headers
 from kubette.kube_apiserver.options import ADDRESS_TYPES, Options
+from kubette.stdx import ip_family
 
 AUTHORIZATION_MODES = auth_options.MODES
 
@@ -65,6 +66,7 @@ class Config:
     service_range: ipaddress.IPv4Network | ipaddress.IPv6Network
     node_ports: range
     disabled_group_versions: frozenset[str] = field(default_factory=frozenset)
+    secondary_service_range: ip_family.Network | None = None
 
 
 def load(options: Options) -> Config:
@@ -109,7 +111,7 @@ def load(options: Options) -> Config:
     if options.event_ttl <= 0:
         faults.append("--event-ttl must be positive")
     faults += audit_options.check(options)
-    service_range = _network(options.service_cluster_ip_range, faults)
+    service_range, secondary_range = _service_ranges(options, faults)
     node_ports = _port_range(options.service_node_port_range, faults)
     if options.kubernetes_service_node_port and options.kubernetes_service_node_port not in node_ports:
         faults.append(
@@ -142,7 +144,21 @@ def load(options: Options) -> Config:
         service_range,
         node_ports,
         disabled,
+        secondary_range,
     )
+
+
+def _service_ranges(options: Options, faults: list[str]) -> tuple[ip_family.Network | None, ip_family.Network | None]:
+    first, *others = [_network(text.strip(), faults) for text in options.service_cluster_ip_range.split(",")]
+    second = others[0] if others else None
+    if len(others) > 1:
+        faults.append("--service-cluster-ip-range must not contain more than two entries")
+    if first and second and first.version == second.version:
+        faults.append("--service-cluster-ip-range[0] and --service-cluster-ip-range[1] must be of different IP family")
+    public = options.advertise_address
+    if first and public and ip_family.of(public) != ip_family.of(str(first)):
+        faults.append(f'service IP family "{first}" must match public address family "{public}"')
+    return first, second
 
 
 def _network(text: str, faults: list[str]) -> ipaddress.IPv4Network | ipaddress.IPv6Network | None:

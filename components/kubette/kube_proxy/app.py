@@ -1,15 +1,9 @@
 """Wires the process: back-end by mode, the sync loop, health and metrics."""
 
-from kubette.stdx import ip_family
-from kubette.stdx import own_addresses
-from kubette.stdx.ip_family import Family
-from kubette.stdx.ip_family import IPV4
-from kubette.stdx.ip_family import IPV6
-from collections.abc import Sequence
-from collections.abc import Iterable
 import asyncio
 import contextlib
 import json
+from collections.abc import Iterable, Sequence
 
 from aiohttp import web
 
@@ -31,8 +25,9 @@ from kubette.kube_proxy.policy_agent import PolicyAgent
 from kubette.kube_proxy.policy_filter import PolicyFilter
 from kubette.kube_proxy.proxier import Backend, Proxier
 from kubette.kube_proxy.userspace import Userspace
-from kubette.stdx import nftables, polling
+from kubette.stdx import ip_family, nftables, own_addresses, polling
 from kubette.stdx.clock import SYSTEM_CLOCK
+from kubette.stdx.ip_family import IPV4, IPV6, Family
 from kubette.stdx.tasks import Scope
 
 log = logs.logger(__name__)

@@ -1,13 +1,12 @@
 """Pure: turns Services and EndpointSlices into the ports to proxy (upstream's change trackers and topology.go)."""
 
-from kubette.stdx import ip_family
-from kubette.stdx.ip_family import Family
-from kubette.stdx.ip_family import IPV4
 import ipaddress
 from collections.abc import Iterable, Sequence
 from dataclasses import dataclass
 
 from kubette.apimachinery import k8s
+from kubette.stdx import ip_family
+from kubette.stdx.ip_family import IPV4, Family
 from kubette.stdx.mappings import get_in
 
 SERVICE_NAME = "kubernetes.io/service-name"
@@ -102,7 +101,11 @@ def is_proxied(service: k8s.Service) -> bool:
 
 
 def service_ports(
-    services: Iterable[k8s.Service], slices: Sequence[k8s.EndpointSlice], node: str, here: tuple[str, str] = ("", ""), family: Family = IPV4
+    services: Iterable[k8s.Service],
+    slices: Sequence[k8s.EndpointSlice],
+    node: str,
+    here: tuple[str, str] = ("", ""),
+    family: Family = IPV4,
 ) -> list[ServicePort]:
     """Return the ports to proxy, sorted so that the rules are stable. `here` is the node and zone whose hints count."""
     by_service: dict[tuple[str, str], list[k8s.EndpointSlice]] = {}
@@ -115,12 +118,19 @@ def service_ports(
         if is_proxied(service) and _cluster_ip(service, family):
             metadata = service["metadata"]
             own = by_service.get((metadata["namespace"], metadata["name"]), [])
-            found += [_service_port(service, port, own, node, here, family) for port in service["spec"].get("ports") or ()]
+            found += [
+                _service_port(service, port, own, node, here, family) for port in service["spec"].get("ports") or ()
+            ]
     return sorted(found, key=lambda p: (p.namespace, p.name, p.port_name, p.protocol))
 
 
 def _service_port(
-    service: k8s.Service, port: k8s.ServicePort, slices: Sequence[k8s.EndpointSlice], node: str, here: tuple[str, str], family: Family
+    service: k8s.Service,
+    port: k8s.ServicePort,
+    slices: Sequence[k8s.EndpointSlice],
+    node: str,
+    here: tuple[str, str],
+    family: Family,
 ) -> ServicePort:
     spec = service["spec"]
     metadata = service["metadata"]

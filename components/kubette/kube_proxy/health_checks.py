@@ -2,7 +2,6 @@
 has endpoints (upstream: pkg/proxy/healthcheck).
 """
 
-from kubette.stdx import ip_family
 import json
 from collections.abc import Callable, Sequence
 from contextlib import AsyncExitStack
@@ -14,6 +13,7 @@ from kubette.component_base.http import http_server
 from kubette.component_base.run import StartupError
 from kubette.kube_proxy.change_tracker import ServicePort
 from kubette.kube_proxy.node_port_addresses import EVERY
+from kubette.stdx import ip_family
 
 log = logs.logger(__name__)
 

@@ -6,16 +6,13 @@ not to its owner: the kernel marks the connection when it begins and the packets
 marked ones to this machine. Needs nf_tables; without it relays speak in their own name.
 """
 
-from kubette.stdx import ip_family
-from kubette.stdx.ip_family import Family
-from kubette.stdx.ip_family import IPV4
-from kubette.stdx.ip_family import IPV6
 import errno
 import socket
 import struct
 
 from kubette.kube_proxy.policy_filter import RELAYED_MARK
-from kubette.stdx import nftables
+from kubette.stdx import ip_family, nftables
+from kubette.stdx.ip_family import IPV4, IPV6, Family
 
 TABLE = "kubette-relays"
 ANSWER_MARK = 0x10000

@@ -1,10 +1,8 @@
 """Writes rules with `iptables-restore`, maintains the jumps into them, and drops UDP flows whose endpoint is gone."""
 
-from kubette.stdx.ip_family import Family
-from kubette.stdx.ip_family import IPV4
-import functools
 import asyncio
 import errno
+import functools
 import os
 import shutil
 from collections.abc import Sequence
@@ -16,6 +14,7 @@ from kubette.kube_proxy import localhost_node_ports, rules, small_transactions
 from kubette.kube_proxy.change_tracker import ServicePort
 from kubette.kube_proxy.node_port_addresses import EVERY
 from kubette.kube_proxy.udp_flows import UdpFlows
+from kubette.stdx.ip_family import IPV4, Family
 
 RestoreError = iptables.IptablesError
 CANARY = "KUBE-PROXY-CANARY"
@@ -66,7 +65,12 @@ class Iptables:
     """Rules as last written, so that an unchanged world costs nothing."""
 
     def __init__(
-        self, cluster_cidr: str, masquerade_all: bool, registry: Registry, localhost_node_ports: bool = True, family: Family = IPV4
+        self,
+        cluster_cidr: str,
+        masquerade_all: bool,
+        registry: Registry,
+        localhost_node_ports: bool = True,
+        family: Family = IPV4,
     ) -> None:
         self._cluster_cidr = cluster_cidr
         self._masquerade_all = masquerade_all
@@ -106,12 +110,23 @@ class Iptables:
         await asyncio.to_thread(self._flows.forget_stale, ports)
 
     async def _write(self, ports: Sequence[ServicePort], node_port_ips: tuple[str, ...]) -> None:
-        text = rules.render(ports, self._cluster_cidr, masquerade_all=self._masquerade_all, node_port_ips=node_port_ips, family=self._family)
+        text = rules.render(
+            ports,
+            self._cluster_cidr,
+            masquerade_all=self._masquerade_all,
+            node_port_ips=node_port_ips,
+            family=self._family,
+        )
         if text == self._written:
             return
         stale = await self._our_chains()
         text_now = rules.render(
-            ports, self._cluster_cidr, stale, masquerade_all=self._masquerade_all, node_port_ips=node_port_ips, family=self._family
+            ports,
+            self._cluster_cidr,
+            stale,
+            masquerade_all=self._masquerade_all,
+            node_port_ips=node_port_ips,
+            family=self._family,
         )
         try:
             await _restore(text_now, self._family)
@@ -120,7 +135,9 @@ class Iptables:
             raise
         self._written = text
         for table in ("filter", "nat"):
-            self._rules.set(text.partition(f"*{table}\n")[2].partition("COMMIT")[0].count("\n-A "), self._family.name, table)
+            self._rules.set(
+                text.partition(f"*{table}\n")[2].partition("COMMIT")[0].count("\n-A "), self._family.name, table
+            )
 
     async def _our_chains(self) -> list[str]:
         saved = await iptables.save("nat", self._family)

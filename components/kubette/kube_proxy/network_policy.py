@@ -5,9 +5,6 @@ asks for a pod who may reach it and whom it may reach. A pod that no policy sele
 one that is selected, what its policies allow adds up. Names of ports are those of the pod that is talked to.
 """
 
-from kubette.stdx import ip_family
-from kubette.stdx.ip_family import Family
-from kubette.stdx.ip_family import IPV4
 import ipaddress
 from collections.abc import Iterable, Sequence
 from dataclasses import dataclass, field
@@ -15,6 +12,8 @@ from typing import cast
 
 from kubette.apimachinery import k8s
 from kubette.apimachinery.selectors import Selector, from_label_selector
+from kubette.stdx import ip_family
+from kubette.stdx.ip_family import IPV4, Family
 from kubette.stdx.mappings import get_in
 
 Range = tuple[int, int]  # of addresses as numbers, both ends included
@@ -105,11 +104,18 @@ def _pods(pods: Iterable[k8s.Pod], family: Family) -> list[_Pod]:
 
 
 def compile_rules(
-    policies: Iterable[k8s.NetworkPolicy], pods: Iterable[k8s.Pod], namespaces: Iterable[k8s.Namespace], node: str, family: Family = IPV4
+    policies: Iterable[k8s.NetworkPolicy],
+    pods: Iterable[k8s.Pod],
+    namespaces: Iterable[k8s.Namespace],
+    node: str,
+    family: Family = IPV4,
 ) -> Rules:
     """Return the rules of the pods of `node`."""
     world = _World(
-        list(policies), _pods(pods, family), {n["metadata"]["name"]: n["metadata"].get("labels") or {} for n in namespaces}, family
+        list(policies),
+        _pods(pods, family),
+        {n["metadata"]["name"]: n["metadata"].get("labels") or {} for n in namespaces},
+        family,
     )
     local = [pod for pod in world.pods if pod.node == node and pod.address]
     ingress = {}
@@ -123,7 +129,11 @@ def compile_rules(
 
 
 def compile_readable(
-    policies: Sequence[k8s.NetworkPolicy], pods: Sequence[k8s.Pod], namespaces: Sequence[k8s.Namespace], node: str, family: Family = IPV4
+    policies: Sequence[k8s.NetworkPolicy],
+    pods: Sequence[k8s.Pod],
+    namespaces: Sequence[k8s.Namespace],
+    node: str,
+    family: Family = IPV4,
 ) -> tuple[Rules, list[tuple[k8s.NetworkPolicy, Exception]]]:
     """Return the rules of the valid policies, and the others with their errors. A bad one must not block the rest."""
     try:
@@ -159,7 +169,11 @@ class _World:
     """Holds the policies, and the pods and namespaces that they can select as peers."""
 
     def __init__(
-        self, policies: Sequence[k8s.NetworkPolicy], pods: Sequence[_Pod], namespaces: dict[str, dict[str, str]], family: Family
+        self,
+        policies: Sequence[k8s.NetworkPolicy],
+        pods: Sequence[_Pod],
+        namespaces: dict[str, dict[str, str]],
+        family: Family,
     ) -> None:
         self._family = family
         self.pods = pods

@@ -6,21 +6,17 @@ back-end (`rules.py`), in upstream's table and with chains named like its own. R
 transaction where they fit into one; the sets that remember clients for session affinity stay.
 """
 
-from kubette.stdx import ip_family
-from kubette.stdx.ip_family import Family
-from kubette.stdx.ip_family import IPV4
-from kubette.stdx.ip_family import IPV6
 import asyncio
 import hashlib
 import ipaddress
-import socket
 from collections.abc import Sequence
 
 from kubette.kube_proxy import localhost_node_ports
 from kubette.kube_proxy.change_tracker import Endpoint, ServicePort
 from kubette.kube_proxy.node_port_addresses import EVERY
 from kubette.kube_proxy.udp_flows import UdpFlows
-from kubette.stdx import nftables
+from kubette.stdx import ip_family, nftables
+from kubette.stdx.ip_family import IPV4, IPV6, Family
 
 TABLE = "kube-proxy"
 MASQUERADE_MARK = 0x4000
@@ -96,7 +92,10 @@ class _Rules:
                 self.batch.verdict_map(name, key)
         else:
             self.batch.empty(_MAPS)
-        for chain, verdict in (("reject-chain", nftables.refuse(self._family)), ("drop-chain", nftables.verdict(nftables.DROP))):
+        for chain, verdict in (
+            ("reject-chain", nftables.refuse(self._family)),
+            ("drop-chain", nftables.verdict(nftables.DROP)),
+        ):
             self._chain(chain, verdict)
         for port in ports:
             self._service(port)
@@ -186,9 +185,7 @@ class _Rules:
         if name in self.chains:
             return name
         # A pod that reaches itself through its Service must not see its own address as the source.
-        rules = [
-            nftables.source_is(endpoint.address) + nftables.add_mark(MASQUERADE_MARK)
-        ]
+        rules = [nftables.source_is(endpoint.address) + nftables.add_mark(MASQUERADE_MARK)]
         if port.affinity_s:
             affinity = f"affinity-{name}"
             if self._before is None or affinity not in self._before.affinities:
@@ -243,7 +240,9 @@ class _Rules:
         self._chain("localnet-check")
         if self._family == IPV4:
             self.batch.rule("localnet-check", nftables.intrudes_on_loopback(), nftables.verdict(nftables.DROP))
-        self._chain("firewall-check", is_new + nftables.service(self._family) + nftables.look_up_verdict("firewall-ips"))
+        self._chain(
+            "firewall-check", is_new + nftables.service(self._family) + nftables.look_up_verdict("firewall-ips")
+        )
         for name, hook, priority, kind, chains in (
             ("filter-prerouting", nftables.PREROUTING, _FIREWALL, "filter", ["firewall-check"]),
             ("filter-output-pre-dnat", nftables.OUTPUT, _FIREWALL, "filter", ["firewall-check"]),

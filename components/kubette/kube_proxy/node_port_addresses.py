@@ -1,12 +1,11 @@
 """Pure: on which of the machine's addresses node ports answer (`nodePortAddresses`)."""
 
-from kubette.stdx import ip_family
-from kubette.stdx.ip_family import Family
-from kubette.stdx.ip_family import IPV4
 import ipaddress
 from collections.abc import Iterable, Sequence
 
 from kubette.apimachinery import k8s
+from kubette.stdx import ip_family
+from kubette.stdx.ip_family import IPV4, Family
 from kubette.stdx.mappings import get_in
 
 EVERY = ("0.0.0.0",)

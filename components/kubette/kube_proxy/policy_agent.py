@@ -5,7 +5,6 @@ pods and hand them to the kernel. The rules outlive this process: while it is re
 was allowed last stays allowed. A node that cannot enforce says so in an event on every policy.
 """
 
-from kubette.stdx import ip_family
 import asyncio
 import contextlib
 
@@ -17,6 +16,7 @@ from kubette.component_base import logs
 from kubette.component_base.node import pod_announcement
 from kubette.kube_proxy.network_policy import compile_readable, is_isolated, slim_pod
 from kubette.kube_proxy.policy_filter import PolicyFilter
+from kubette.stdx import ip_family
 from kubette.stdx.tasks import Scope
 
 log = logs.logger(__name__)
@@ -91,7 +91,11 @@ class PolicyAgent:
                         await self._dirty.wait()
 
     async def _write(
-        self, target: PolicyFilter, policies: list[k8s.NetworkPolicy], pods: list[k8s.Pod], namespaces: list[k8s.Namespace]
+        self,
+        target: PolicyFilter,
+        policies: list[k8s.NetworkPolicy],
+        pods: list[k8s.Pod],
+        namespaces: list[k8s.Namespace],
     ) -> list[tuple[k8s.NetworkPolicy, str]]:
         """Write one family's rules. Return the policies that have no effect, each with the reason."""
         rules, unreadable = compile_readable(policies, pods, namespaces, self._node, target.family)

@@ -6,13 +6,9 @@ machine itself says to its pods is not forwarded, so probes always pass. The rel
 of a pod; their packets have a mark, and are judged as if they were forwarded.
 """
 
-from kubette.stdx import ip_family
-from kubette.stdx.ip_family import Family
-from kubette.stdx.ip_family import IPV4
-import socket
-
-from kubette.kube_proxy.network_policy import anyone, PORT_MAX, Allowance, Allowances, Range, Rules
-from kubette.stdx import nftables
+from kubette.kube_proxy.network_policy import PORT_MAX, Allowance, Allowances, Range, Rules, anyone
+from kubette.stdx import ip_family, nftables
+from kubette.stdx.ip_family import IPV4, Family
 
 TABLE = "kubette-network-policies"
 RELAYED_MARK = 0x8000

@@ -1,9 +1,6 @@
 """Computes the ports and updates the back-end whenever Services, EndpointSlices or the node change."""
 
-from kubette.stdx.ip_family import Family
-from kubette.stdx.ip_family import IPV4
 import asyncio
-import socket
 from collections.abc import Iterator, Sequence
 from typing import Protocol
 
@@ -20,6 +17,7 @@ from kubette.kube_proxy.health_checks import HealthChecks
 from kubette.kube_proxy.node_port_addresses import EVERY
 from kubette.kube_proxy.sync_metrics import SyncMetrics
 from kubette.stdx.clock import Clock
+from kubette.stdx.ip_family import IPV4, Family
 from kubette.stdx.mappings import get_in
 from kubette.stdx.tasks import Scope
 
@@ -47,7 +45,14 @@ class Backend(Protocol):
 class Proxier:
     """Level-triggered: many changes at once are one pass."""
 
-    def __init__(self, client: Client, backend: Backend | dict[Family, Backend], settings: Config, clock: Clock, registry: Registry) -> None:
+    def __init__(
+        self,
+        client: Client,
+        backend: Backend | dict[Family, Backend],
+        settings: Config,
+        clock: Clock,
+        registry: Registry,
+    ) -> None:
         node = settings.node
         is_node_preferred = settings.features["PreferSameTrafficDistribution"]
         self._backends = backend if isinstance(backend, dict) else {IPV4: backend}
@@ -189,5 +194,7 @@ def _addresses_of_machine(family: Family) -> Iterator[str]:
         yield from (
             a.address
             for a in addresses
-            if a.family == family.number and "%" not in a.address and (interface != "lo" or a.address.startswith("127."))
+            if a.family == family.number
+            and "%" not in a.address
+            and (interface != "lo" or a.address.startswith("127."))
         )

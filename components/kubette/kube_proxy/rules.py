@@ -3,15 +3,13 @@
 The text is for `iptables-restore --noflush`: chains that are declared are replaced whole and atomically, others stay.
 """
 
-from kubette.stdx.ip_family import Family
-from kubette.stdx.ip_family import IPV4
-from kubette.stdx.ip_family import IPV6
 import base64
 import hashlib
 from collections.abc import Sequence
 
 from kubette.kube_proxy.change_tracker import Endpoint, ServicePort
 from kubette.kube_proxy.node_port_addresses import EVERY
+from kubette.stdx.ip_family import IPV4, IPV6, Family
 
 MASQUERADE_MARK = "0x4000"
 # Jumps into our chains: (table, our chain, built-in chain, comment, extra match).
@@ -186,9 +184,7 @@ def render(
     last = "kubernetes service nodeports; NOTE: this must be the last rule in this chain"
     # IPv6 cannot route a packet from its loopback address to a pod.
     local = "-m addrtype --dst-type LOCAL" + (" ! -d ::1/128" if family == IPV6 else "")
-    to_here = (
-        [local] if node_port_ips == EVERY else [f"-d {address}" for address in node_port_ips]
-    )
+    to_here = [local] if node_port_ips == EVERY else [f"-d {address}" for address in node_port_ips]
     tables.nat += [f'-A KUBE-SERVICES -m comment --comment "{last}" {match} -j KUBE-NODEPORTS' for match in to_here]
     gone = [c for c in stale_chains if c not in tables.chains]
     filter_chains = (
@@ -219,9 +215,9 @@ def _fixed(tables: _Tables, family: Family) -> None:
     if family == IPV4:
         # Node ports on 127.0.0.1 need `route_localnet`, which would let others reach the servers on the loopback.
         tables.filter.append(
-        '-A KUBE-FIREWALL -m comment --comment "block incoming localnet connections" -d 127.0.0.0/8 ! -s 127.0.0.0/8'
-        " -m conntrack ! --ctstate RELATED,ESTABLISHED,DNAT -j DROP"
-    )
+            '-A KUBE-FIREWALL -m comment --comment "block incoming localnet connections" -d 127.0.0.0/8'
+            " ! -s 127.0.0.0/8 -m conntrack ! --ctstate RELATED,ESTABLISHED,DNAT -j DROP"
+        )
     tables.nat += [
         f"-A KUBE-POSTROUTING -m mark ! --mark {mark} -j RETURN",
         f"-A KUBE-POSTROUTING -j MARK --xor-mark {MASQUERADE_MARK}",
@@ -365,7 +361,4 @@ def _balance(tables: _Tables, port: ServicePort, chain: str, endpoints: Sequence
         tables.nat.append(f"-A {own} {comment} -s {endpoint.address} -j KUBE-MARK-MASQ")
         recent = f" -m recent --name {own} --set" if port.affinity_s else ""
         protocol = port.protocol
-        tables.nat.append(
-            f"-A {own} {comment}{recent} -m {protocol} -p {protocol} -j DNAT --to-destination "
-            f"{endpoint}"
-        )
+        tables.nat.append(f"-A {own} {comment}{recent} -m {protocol} -p {protocol} -j DNAT --to-destination {endpoint}")

@@ -1,14 +1,13 @@
 """Measures the latency of rule changes, pending changes and Services without local endpoints (pkg/proxy/metrics)."""
 
-from kubette.stdx import ip_family
-from kubette.stdx.ip_family import Family
-from kubette.stdx.ip_family import IPV4
 from collections.abc import Sequence
 
 from kubette.apimachinery import k8s, meta, timestamps
 from kubette.component_base.monitoring.metrics import Registry
 from kubette.kube_proxy.change_tracker import ServicePort
+from kubette.stdx import ip_family
 from kubette.stdx.clock import Clock
+from kubette.stdx.ip_family import IPV4, Family
 from kubette.stdx.mappings import get_in
 
 _TRIGGER_TIME = "endpoints.kubernetes.io/last-change-trigger-time"

@@ -4,14 +4,13 @@ So a flow to a Service is deleted unless it reaches an endpoint that still serve
 includes a flow that began before the Service had rules, and so reaches the bare Service address.
 """
 
-from kubette.stdx.ip_family import Family
-from kubette.stdx.ip_family import IPV4
 from collections.abc import Sequence
 
 from kubette.component_base import logs
 from kubette.kube_proxy.change_tracker import ServicePort
 from kubette.stdx import conntrack
 from kubette.stdx.conntrack import Address
+from kubette.stdx.ip_family import IPV4, Family
 
 log = logs.logger(__name__)
 

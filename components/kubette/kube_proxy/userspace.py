@@ -6,10 +6,6 @@ itself reach a listener there. TCP connections and UDP flows are relayed to one 
 client's address for ClientIP affinity, and in the name of the pod that asked.
 """
 
-from kubette.stdx import ip_family
-from kubette.stdx import own_addresses
-from kubette.stdx.ip_family import Family
-from kubette.stdx.ip_family import IPV4
 import asyncio
 import ipaddress
 import itertools
@@ -22,8 +18,9 @@ from kubette.component_base import logs
 from kubette.kube_proxy import in_name_of
 from kubette.kube_proxy.change_tracker import Endpoint, ServicePort
 from kubette.kube_proxy.node_port_addresses import EVERY
-from kubette.stdx import transports
+from kubette.stdx import ip_family, own_addresses, transports
 from kubette.stdx.clock import SYSTEM_CLOCK
+from kubette.stdx.ip_family import IPV4, Family
 from kubette.stdx.tasks import Scope
 
 log = logs.logger(__name__)
@@ -342,7 +339,9 @@ def _change_addresses(gone: set[str], new: set[str]) -> None:
         for verb, addresses in (("del", gone), ("add", new)):
             for address in sorted(addresses):
                 try:
-                    ip.addr(verb, index=1, address=address, prefixlen=ip_family.of(address).bits, flags=_NO_DUPLICATE_CHECK)
+                    ip.addr(
+                        verb, index=1, address=address, prefixlen=ip_family.of(address).bits, flags=_NO_DUPLICATE_CHECK
+                    )
                 except NetlinkError as error:
                     if error.code not in (17, 99):  # it is there already, or gone already
                         raise

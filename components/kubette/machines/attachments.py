@@ -5,6 +5,8 @@ import posixpath
 import re
 from dataclasses import dataclass
 
+from kubette.stdx import ip_family
+
 LOOPBACK = "127.0.0.1"
 MOUNT_SYNTAX = "HOST_PATH:MACHINE_PATH[:ro]"
 PORT_SYNTAX = "[ADDRESS:]HOST_PORT:MACHINE_PORT[/udp]"
@@ -38,7 +40,7 @@ class PortMapping:
     protocol: str = "TCP"
 
     def __str__(self) -> str:
-        address = "" if self.address == LOOPBACK else f"{self.address}:"
+        address = "" if self.address == LOOPBACK else f"{ip_family.bracketed(self.address)}:"
         protocol = "" if self.protocol == "TCP" else f"/{self.protocol.lower()}"
         return f"{address}{self.host_port}:{self.machine_port}{protocol}"
 
@@ -76,8 +78,8 @@ def parse_port(text: str) -> PortMapping:
 
 
 def parse_address(text: str) -> str:
-    """Return an IPv4 address on which the host can listen. Raises ValueError."""
+    """Return an address on which the host can listen. Raises ValueError."""
     try:
-        return str(ipaddress.IPv4Address(LOOPBACK if text == "localhost" else text))
+        return str(ipaddress.ip_address(LOOPBACK if text == "localhost" else text.strip("[]")))
     except ValueError:
-        raise ValueError(f'"{text}" is not an IPv4 address') from None
+        raise ValueError(f'"{text}" is not an IP address') from None

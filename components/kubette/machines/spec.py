@@ -1,8 +1,10 @@
 """Pure: what a cluster consists of: its machines, their names and addresses. Written to `cluster.json`.
 
-A machine's address follows from its index (docs/protocols.md), from 192.168.56.11 on.
+A machine's address follows from its index (docs/protocols.md). The constants below are those of a default cluster.
+A setting for both address families has two networks with a comma between them, and the primary one comes first.
 """
 
+import functools
 import ipaddress
 import re
 from collections.abc import Mapping
@@ -15,13 +17,16 @@ from kubette.machines.attachments import LOOPBACK, parse_mount, parse_port
 from kubette.machines.attachments import Mount as Mount
 from kubette.machines.attachments import PortMapping as PortMapping
 from kubette.machines.errors import ClusterError
+from kubette.stdx import ip_family
+from kubette.stdx.ip_family import IPV4, Family
 
 DEFAULT_NAME = "kubette"  # of a cluster
 SWITCH_ADDRESS = "192.168.56.1"  # gateway and default route of every machine
 HOST_NAME = "host.kubette.internal"  # of the same address, where the ports of `host_ports` are
 LOAD_BALANCER_ADDRESS = "192.168.56.10"
 METRICS_PORT = 4443  # of the resource metrics, at the load balancer's address
-_NETWORK = ipaddress.IPv4Network("192.168.56.0/24")
+MACHINE_NETWORK = "192.168.56.0/24"
+NODE_PREFIX = {4: 24, 6: 64}  # of a node's pod range, by IP version
 POD_NETWORK = "10.244.0.0/16"  # a /24 for each node; a cluster with more than 256 gets a wider one around it
 SERVICE_NETWORK = "10.96.0.0/12"  # kubeadm's default
 SERVICE_ADDRESS = "10.96.0.1"
@@ -54,6 +59,16 @@ DISK_IS_SHARED: dict[str, Any] = {
 _NAME = re.compile(r"[a-z0-9]([-a-z0-9]*[a-z0-9])?")
 
 
+@functools.cache
+def _numbered(networks: str, number: int) -> tuple[str, ...]:
+    """Return the address with this number in each of the networks."""
+    return tuple(str(ipaddress.ip_network(text).network_address + number) for text in ip_family.listed(networks))
+
+
+def _node_ranges(network: ip_family.Network) -> int:
+    return network.num_addresses >> (network.max_prefixlen - NODE_PREFIX[network.version])
+
+
 class SpecError(ClusterError, ValueError):
     """The requested cluster is invalid. The message is meant for the user."""
 
@@ -73,15 +88,21 @@ class Machine:
     memory_bytes: int = 0
     kubeadm_patches: tuple[Mapping[str, Any], ...] = field(default=(), hash=False)
     release: str = ""  # of its first packages, if it was added after the cluster had been upgraded
+    network: str = field(default=MACHINE_NETWORK, compare=False)  # Its cluster sets this.
+
+    @property
+    def addresses(self) -> tuple[str, ...]:
+        return _numbered(self.network, FIRST_HOST + self.index)
 
     @property
     def address(self) -> str:
-        return str(_NETWORK.network_address + FIRST_HOST + self.index)
+        """Return the address of the cluster's primary family."""
+        return self.addresses[0]
 
     @property
     def mac_address(self) -> str:
         # Stable over reboots (a locally administered address), so that nobody's neighbour table goes stale.
-        return "02:6b:00:" + ipaddress.IPv4Address(self.address).packed[1:].hex(":")
+        return "02:6b:00:" + ip_family.packed(IPV4.first(self.addresses))[1:].hex(":")
 
     def to_json(self) -> dict[str, object]:
         optional = {
@@ -150,6 +171,32 @@ class Cluster:
     upstream: str = ""  # The directory or the release that `upstream_programs` came from.
     upstream_programs: Mapping[str, ForeignProgram] = field(default_factory=dict, hash=False)
     swapped: Mapping[str, ForeignProgram] = field(default_factory=dict, hash=False)
+    # Machines always have IPv4, as kind's nodes do. In an IPv6 cluster, only their egress uses it.
+    machine_network: str = MACHINE_NETWORK
+    containerd_patches: tuple[str, ...] = ()
+
+    def __post_init__(self) -> None:
+        if any(machine.network != self.machine_network for machine in self.machines):
+            placed = tuple(replace(machine, network=self.machine_network) for machine in self.machines)
+            object.__setattr__(self, "machines", placed)
+
+    @property
+    def families(self) -> list[Family]:
+        """Return the families of nodes, pods and Services, with the primary one first."""
+        return [ip_family.of(network) for network in ip_family.listed(self.service_network)]
+
+    @property
+    def switch_addresses(self) -> tuple[str, ...]:
+        """Return the machines' default gateways, which also serve DNS and the host's ports."""
+        return _numbered(self.machine_network, 1)
+
+    @property
+    def load_balancer_address(self) -> str:
+        return _numbered(self.machine_network, 10)[0]
+
+    def node_addresses(self, machine: Machine) -> list[str]:
+        """Return the addresses that a machine's Node has."""
+        return [family.first(machine.addresses) for family in self.families]
 
     @property
     def foreign_programs(self) -> dict[str, ForeignProgram]:
@@ -159,16 +206,16 @@ class Cluster:
     @property
     def service_address(self) -> str:
         """Return the address of the Service `kubernetes`."""
-        return str(ipaddress.ip_network(self.service_network)[1])
+        return _numbered(self.service_network, 1)[0]
 
     @property
     def dns_address(self) -> str:
-        return str(ipaddress.ip_network(self.service_network)[10])
+        return _numbered(self.service_network, 10)[0]
 
     @property
     def pod_ranges(self) -> int:
-        """Return how many nodes can get a /24 from the pod network."""
-        return ipaddress.ip_network(self.pod_network).num_addresses // 256
+        """Return how many nodes can get a range from the pod network."""
+        return min(_node_ranges(ipaddress.ip_network(text)) for text in ip_family.listed(self.pod_network))
 
     @property
     def uses_load_balancer(self) -> bool:
@@ -187,8 +234,16 @@ class Cluster:
 
     @property
     def network(self) -> ipaddress.IPv4Network:
-        """Return the switch's network. It is widened only when needed, as it hides the same addresses outside."""
-        return _NETWORK if all(FIRST_HOST + m.index < 255 for m in self.machines) else _NETWORK.supernet(2)
+        """Return the switch's IPv4 network. It is widened only when needed, as it hides the same addresses outside."""
+        network = ipaddress.IPv4Network(IPV4.first(ip_family.listed(self.machine_network)))
+        has_room = all(FIRST_HOST + m.index < network.num_addresses - 1 for m in self.machines)
+        return network if has_room or network.prefixlen != 24 else network.supernet(2)
+
+    @property
+    def networks(self) -> list[ip_family.Network]:
+        """Return the switch's networks, in the order of a machine's addresses."""
+        given = map(ipaddress.ip_network, ip_family.listed(self.machine_network))
+        return [self.network if network.version == 4 else network for network in given]
 
     @property
     def control_planes(self) -> tuple[Machine, ...]:
@@ -236,8 +291,14 @@ class Cluster:
     @property
     def endpoint(self) -> str:
         """Return the address at which the machines reach the API. With several servers it is the load balancer's."""
-        address = LOAD_BALANCER_ADDRESS if self.uses_load_balancer else self.control_planes[0].address
-        return f"{address}:{API_PORT}"
+        address = self.load_balancer_address if self.uses_load_balancer else self.control_planes[0].address
+        return ip_family.host_port(address, API_PORT)
+
+    @property
+    def local_etcd_url(self) -> str:
+        """Return where etcd serves its own machine. kubeadm takes the loopback address of the primary family."""
+        family = self.families[0] if self.style == "kubeadm" and not self.external_etcd else IPV4
+        return f"https://{ip_family.host_port(family.loopback, 2379)}"
 
     @property
     def admin_kubeconfig(self) -> str:
@@ -293,6 +354,8 @@ class Cluster:
             "hollowNodes": self.hollow_nodes,
             "podNetwork": self.pod_network,
             "serviceNetwork": self.service_network,
+            "machineNetwork": self.machine_network,
+            "containerdPatches": list(self.containerd_patches),
             "dnsDomain": self.dns_domain,
             "dnsSearch": list(self.dns_search),
             "mounts": [str(mount) for mount in self.mounts],
@@ -331,6 +394,8 @@ def from_json(data: dict[str, Any]) -> Cluster:
             pod_network=data.get("podNetwork", POD_NETWORK),
             runtime=data.get("runtime", "embedded"),
             service_network=data.get("serviceNetwork", SERVICE_NETWORK),
+            machine_network=data.get("machineNetwork", MACHINE_NETWORK),
+            containerd_patches=tuple(data.get("containerdPatches", ())),
             dns_domain=data.get("dnsDomain", DNS_DOMAIN),
             dns_search=tuple(data.get("dnsSearch", ())),
             mounts=tuple(map(parse_mount, data.get("mounts", ()))),
@@ -378,8 +443,13 @@ def with_hollow_nodes(cluster: Cluster, count: int) -> Cluster:
         )
     if count and cluster.by_hand:
         raise SpecError("--hollow-nodes needs a control plane, which --machines-only leaves to you")
-    network = ipaddress.ip_network(cluster.pod_network)
-    while (room := network.num_addresses // 256 - len(cluster.nodes)) < count:
+    networks = [_widened(cluster, text, count) for text in ip_family.listed(cluster.pod_network)]
+    return replace(cluster, hollow_nodes=count, pod_network=",".join(networks))
+
+
+def _widened(cluster: Cluster, text: str, count: int) -> str:
+    network = ipaddress.ip_network(text)
+    while (room := _node_ranges(network) - len(cluster.nodes)) < count:
         if cluster.initialized:
             raise SpecError(
                 f'the pod network of cluster "{cluster.name}", {network}, has room for {room} hollow '
@@ -388,7 +458,7 @@ def with_hollow_nodes(cluster: Cluster, count: int) -> Cluster:
                 "another with --name"
             )
         network = network.supernet()
-    return replace(cluster, hollow_nodes=count, pod_network=str(network))
+    return str(network)
 
 
 def check_name(name: str) -> None:

@@ -1,6 +1,5 @@
 """Dials registries and download sites: within a deadline even if a name server is silent, and never when offline."""
 
-from kubette.stdx import ip_family
 import contextlib
 import errno
 import functools
@@ -19,7 +18,7 @@ from kubette.component_base.http.http_client import basic as basic
 from kubette.kernel import descriptors
 from kubette.oci import errors, hosts, network
 from kubette.oci.errors import ImageError, Silent, Unreachable
-from kubette.stdx import system_trust
+from kubette.stdx import ip_family, system_trust
 
 CONNECT_TIMEOUT_S = 30.0
 READ_TIMEOUT_S = 60.0
@@ -158,7 +157,7 @@ def _connected(sock: socket.socket, address: tuple[object, ...], timeout_s: floa
         sock.connect(address)
     except OSError as error:
         sock.close()
-        where = ip_family.host_port(address[0], address[1])
+        where = ip_family.host_port(str(address[0]), address[1])
         if isinstance(error, TimeoutError):
             raise Silent(f"dial tcp {where}: i/o timeout") from error
         kind = _Nowhere if error.errno in (errno.ENETUNREACH, errno.EADDRNOTAVAIL) else Unreachable

@@ -4,14 +4,14 @@ The kernel translates a flow's addresses once, and remembers the result for as l
 new NAT rule reaches such a client only after its flow is deleted. The numbers are from `nfnetlink_conntrack.h`.
 """
 
-from kubette.stdx import ip_family
-from kubette.stdx.ip_family import Family
-from kubette.stdx.ip_family import IPV4
 import contextlib
 import os
 import socket
 import struct
 from collections.abc import Callable, Iterator
+
+from kubette.stdx import ip_family
+from kubette.stdx.ip_family import IPV4, Family
 
 Address = tuple[str, int]
 

@@ -1,7 +1,7 @@
 """Pure: makes the address family a value, so that one piece of code serves IPv4 and IPv6."""
 
 import ipaddress
-from collections.abc import Iterable
+from collections.abc import Iterable, Sequence
 from typing import NamedTuple
 
 Network = ipaddress.IPv4Network | ipaddress.IPv6Network
@@ -50,6 +50,12 @@ def listed(text: str) -> list[str]:
     return [word.strip() for word in text.split(",") if word.strip()]
 
 
+def in_order_of(texts: Iterable[str], model: Sequence[str]) -> tuple[str, ...]:
+    """Put those addresses or networks first that have the family of the model's first one."""
+    primary = of(model[0]) if model else IPV4
+    return tuple(sorted(texts, key=lambda text: of(text) != primary))
+
+
 def packed(address: str) -> bytes:
     return ipaddress.ip_address(address).packed
 
@@ -63,6 +69,14 @@ def bracketed(host: str) -> str:
     return f"[{host}]" if ":" in host else host
 
 
-def host_port(host: str, port: int | str) -> str:
+def host_port(host: str, port: object) -> str:
     """Join a host and a port, as Go's net.JoinHostPort does."""
     return f"{bracketed(host)}:{port}"
+
+
+def split_port(text: str) -> tuple[str, str]:
+    """Split `host:port` or `[host]:port`. The port of a bare host, which may be an IPv6 address, is empty."""
+    if text.count(":") != 1 and "]:" not in text:
+        return text, ""
+    host, _, port = text.rpartition(":")
+    return host.strip("[]"), port

@@ -5,14 +5,15 @@ slow every boot and cost 15 MB. A `Netlink` speaks to the network namespace it w
 after.
 """
 
-from kubette.stdx import ip_family
-from kubette.stdx.ip_family import IPV6
 import contextlib
 import errno
 import os
 import socket
 import struct
 from types import TracebackType
+
+from kubette.stdx import ip_family
+from kubette.stdx.ip_family import IPV6
 
 _RTM_NEWLINK = 16
 _RTM_DELLINK = 17
@@ -45,6 +46,7 @@ _VETH_INFO_PEER = 1
 _IFA_ADDRESS = 1
 _IFA_LOCAL = 2
 _IFA_BROADCAST = 4
+_IFA_CACHEINFO = 6
 _IFA_F_NODAD = 2  # IPv6 would spend a second on looking for a duplicate.
 _RTA_DST = 1
 _RTA_OIF = 4
@@ -214,12 +216,16 @@ class Netlink:
         if index is not None:
             self._call(_RTM_DELLINK, 0, _link(index), f"delete link {name}")
 
-    def add_address(self, index: int, address: str, prefix_length: int, broadcast: str = "") -> None:
+    def add_address(
+        self, index: int, address: str, prefix_length: int, broadcast: str = "", *, is_source: bool = True
+    ) -> None:
         """Give a link an address, which can be used at once. Having it already is no error."""
         packed = ip_family.packed(address)
         family = ip_family.of(address)
         body = struct.pack("=BBBBI", family.number, prefix_length, _IFA_F_NODAD if family == IPV6 else 0, 0, index)
         body += _attribute(_IFA_LOCAL, packed) + _attribute(_IFA_ADDRESS, packed)
+        if family == IPV6 and not is_source:  # The kernel avoids a source address whose preferred lifetime is over.
+            body += _attribute(_IFA_CACHEINFO, struct.pack("=IIII", 0, 0xFFFFFFFF, 0, 0))
         if broadcast:
             body += _attribute(_IFA_BROADCAST, ip_family.packed(broadcast))
         try:

@@ -8,10 +8,6 @@ processes that live as long as their machine. It works in every network namespac
 user too.
 """
 
-from kubette.stdx import ip_family
-from kubette.stdx.ip_family import Family
-from kubette.stdx.ip_family import IPV4
-from kubette.stdx.ip_family import IPV6
 import errno
 import hashlib
 import os
@@ -19,6 +15,9 @@ import socket
 import struct
 from collections.abc import Iterable, Iterator, Sequence
 from typing import NamedTuple
+
+from kubette.stdx import ip_family
+from kubette.stdx.ip_family import IPV4, IPV6, Family
 
 _NETLINK_NETFILTER = 12
 _NFNL_SUBSYS_NFTABLES = 10
@@ -328,7 +327,9 @@ def hand_to(address: str, port: int) -> Expression:
     """TPROXY: the packet goes, unchanged, to the transparent socket that listens there."""
     family = ip_family.of(address)
     where = _value(_REGISTER, ip_family.packed(address)) + _value(_after(family.size), struct.pack("!H", port))
-    return where + _expression("tproxy", _number(1, family.number), _number(2, _REGISTER), _number(3, _after(family.size)))
+    return where + _expression(
+        "tproxy", _number(1, family.number), _number(2, _REGISTER), _number(3, _after(family.size))
+    )
 
 
 def masquerade() -> Expression:
@@ -352,6 +353,11 @@ def tcp_flags(among: int, wanted: int) -> Expression:
     """Passes TCP segments in which, among some flags, just these are set."""
     (first_byte,) = struct.unpack("=I", bytes([among, 0, 0, 0]))
     return protocol() + equals(PROTOCOLS["TCP"]) + _payload(2, 13, 1) + masked(first_byte) + equals(bytes([wanted]))
+
+
+def discovers_neighbours() -> Expression:
+    """Passes the solicitations and advertisements that IPv6 has in the place of ARP (RFC 4861)."""
+    return protocol() + equals(bytes([socket.IPPROTO_ICMPV6])) + _payload(2, 0, 1) + between(bytes([135]), bytes([136]))
 
 
 def is_new() -> Expression:
@@ -430,7 +436,10 @@ class Batch:
     def addresses_for(self, name: str, seconds: int) -> None:
         """Add a set that rules fill with addresses. Each address expires after `seconds`."""
         self._set(
-            name, _SET_TIMEOUT | _SET_FROM_PACKETS, *address_kind(self._addresses), _attribute(11, struct.pack("!Q", seconds * 1000))
+            name,
+            _SET_TIMEOUT | _SET_FROM_PACKETS,
+            *address_kind(self._addresses),
+            _attribute(11, struct.pack("!Q", seconds * 1000)),
         )
 
     def _set(self, name: str, flags: int, key_type: int, key_length: int, *more: bytes) -> None:
@@ -447,14 +456,14 @@ class Batch:
                 _nest(3, *elements[start : start + _ELEMENTS_MAX]),
             )
 
-    def address_ranges(self, name: str, ranges: Iterable[Range]) -> None:
-        """Add a set of address ranges, which must neither touch nor overlap."""
-        kind, size = address_kind(self._addresses)
+    def address_ranges(self, name: str, ranges: Iterable[Range], family: Family | None = None) -> None:
+        """Add a set of address ranges, which must neither touch nor overlap. A bridge's table has both families."""
+        kind, size = address_kind(family or self._addresses)
         self._set(name, _SET_INTERVAL, kind, size)
         elements = []
         for first, last in ranges:
             elements.append(_nest(1, _nest(1, _attribute(1, first.to_bytes(size)))))
-            if last + 1 < 1 << self._addresses.bits:
+            if last + 1 < 1 << 8 * size:
                 elements.append(
                     _nest(1, _nest(1, _attribute(1, (last + 1).to_bytes(size))), _number(3, _ELEMENT_IS_END))
                 )

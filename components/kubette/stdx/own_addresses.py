@@ -30,12 +30,13 @@ def listen_hosts(host: str) -> list[str]:
     return [IPV4.any_address]
 
 
-def datagram_socket(address: str, port: int) -> socket.socket:
+def datagram_socket(address: str, port: int, is_shared: bool = False) -> socket.socket:
     """Return a bound UDP socket that leaves the other family's port free. Raises OSError."""
     made = socket.socket(ip_family.of(address).number, socket.SOCK_DGRAM | socket.SOCK_NONBLOCK)
     try:
         if made.family == IPV6.number:
             made.setsockopt(socket.IPPROTO_IPV6, socket.IPV6_V6ONLY, 1)
+        made.setsockopt(socket.SOL_SOCKET, socket.SO_REUSEPORT, is_shared)
         made.bind((address, port))
     except OSError:
         made.close()

@@ -7,12 +7,13 @@ from typing import Any
 
 from kubette.cli.kind import names, options
 from kubette.cli.kind.options import say
-from kubette.cluster import config_file, kind_config, lifecycle
+from kubette.cluster import config_file, kind_config, lifecycle, status, surroundings
 from kubette.cluster.config import ANY_PORT, ClusterConfig
 from kubette.cluster.errors import ClusterError, CommandError
 from kubette.cluster.operations import session
 from kubette.cluster.progress import Progress
 from kubette.component_base.cli.flags import FlagError
+from kubette.machines import layout
 
 
 def create(given: options.Create) -> None:
@@ -43,6 +44,8 @@ def _create(given: options.Create) -> str:
     config = ClusterConfig.from_dict(settings)
     kubeconfig = str(given.kubeconfig_path().absolute())
     cluster = lifecycle.create(config, Progress(), retain=given.retain, kubeconfig=kubeconfig)
+    for complaint in surroundings.complaints(status.read(layout.of(cluster.name))):
+        say(f"warning: {complaint}")
     return cluster.context
 
 

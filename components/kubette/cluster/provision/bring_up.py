@@ -287,7 +287,7 @@ class BringUp:
             self._start_on(batch, first, ROOT_KUBECONFIG, [KUBECTL_FOR_ROOT])
             batch.wait_all()
             self._write_kubeconfig()
-            node_labels.apply(self._cluster_dir.kubeconfig, first.name, first.labels)
+            node_labels.apply(self._cluster_dir.kubeconfig, first.name, node_labels.of_first(self.cluster))
             self._remember(initialized=True, joined=(first.name,))
             with client.Control(self._cluster_dir) as control:
                 control.call("ReloadGateway")
@@ -345,7 +345,7 @@ class BringUp:
     def _offer_storage(self) -> None:
         """Create the default StorageClass once. It needs no node, so this can run while the machines join."""
         if not self.cluster.has_storage:
-            default_storage.offer(self._cluster_dir.kubeconfig)
+            default_storage.offer(self._cluster_dir.kubeconfig, self.cluster.load_balancer_address)
             self._remember(has_storage=True)
 
     def _has_joined(self, machine: spec.Machine) -> None:

@@ -3,12 +3,13 @@
 from collections.abc import Mapping
 
 from kubette.machines import spec
+from kubette.stdx.ip_family import IPV6
 
 # The kubelet and kube-proxy read their gates from their configuration files.
 _GATES_BY_FLAG = ("kube-apiserver", "kube-controller-manager", "kube-scheduler")
 
 
-def of(cluster: spec.Cluster, program: str) -> dict[str, str]:
+def of(cluster: spec.Cluster, program: str, machine: spec.Machine | None = None) -> dict[str, str]:
     """Return the program's additional flags, by name."""
     components = cluster.components
     flags = {}
@@ -19,6 +20,9 @@ def of(cluster: spec.Cluster, program: str) -> dict[str, str]:
     for name, value in components.extra_args.get(program, {}).items():
         is_list = name in flags  # Both flags above are lists, so nothing has to be lost.
         flags[name] = f"{flags[name]},{value}" if is_list else value
+    if program == "kubelet" and machine and IPV6 in cluster.families:
+        # By itself, a kubelet reports only its IPv4 address.
+        flags.setdefault("node-ip", ",".join(cluster.node_addresses(machine)))
     return flags
 
 

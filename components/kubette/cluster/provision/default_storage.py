@@ -14,10 +14,10 @@ from kubette.machines import spec
 from kubette.stdx.mappings import get_in
 
 
-def offer(kubeconfig: Path) -> None:
+def offer(kubeconfig: Path, metrics_address: str = spec.LOAD_BALANCER_ADDRESS) -> None:
     """Create the objects. Raises PhaseError."""
     try:
-        asyncio.run(_offer(kubeconfig))
+        asyncio.run(_offer(kubeconfig, metrics_address))
     except rest.FAILURES as error:
         raise PhaseError(
             "kube-apiserver",
@@ -26,13 +26,13 @@ def offer(kubeconfig: Path) -> None:
         ) from error
 
 
-async def _offer(kubeconfig: Path) -> None:
+async def _offer(kubeconfig: Path, metrics_address: str) -> None:
     async with cluster_api.connect(kubeconfig) as api:
         found, _ = await cluster_api.retried(lambda: api.list_all(resources.STORAGECLASSES))
         # An earlier release's kube-proxy did not enforce network policies, and may not read them.
         objects = [*addons.network_policies(), *([] if found else addons.storage_class())]
         if await cluster_api.retried(lambda: _wants_metrics(api)):
-            objects += addons.metrics_api(spec.LOAD_BALANCER_ADDRESS, spec.METRICS_PORT)
+            objects += addons.metrics_api(metrics_address, spec.METRICS_PORT)
         await cluster_api.retried(lambda: cluster_api.ensure_all(api, objects))
 
 

@@ -1,6 +1,5 @@
 """Changes etcd's members with etcdctl, on a control plane that stays. Every method can be repeated."""
 
-from kubette.stdx import ip_family
 import json
 from collections.abc import Callable
 from typing import TypedDict, TypeVar
@@ -8,7 +7,7 @@ from typing import TypedDict, TypeVar
 from kubette.cluster.access import on_machines
 from kubette.cluster.errors import CommandError
 from kubette.machines import spec
-from kubette.stdx import polling
+from kubette.stdx import ip_family, polling
 
 TIMEOUT_S = 120.0
 _CALL_TIMEOUT_S = 60.0
@@ -83,7 +82,7 @@ class Members:
     def _etcdctl(self, *words: str) -> str:
         ca, client = _CREDENTIALS[self._cluster.style]
         flags = [
-            "--endpoints=https://127.0.0.1:2379",
+            f"--endpoints={self._cluster.local_etcd_url}",
             f"--cacert={ca}.crt",
             f"--cert={client}.crt",
             f"--key={client}.key",

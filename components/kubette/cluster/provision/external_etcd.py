@@ -6,7 +6,6 @@ The certificates are where upstream's guide to an external etcd puts them: on th
 etcd.
 """
 
-from kubette.stdx import ip_family
 import datetime
 
 from kubette.cluster.provision import hard_way_files
@@ -14,6 +13,7 @@ from kubette.component_base.installation import shipped_files
 from kubette.kubeadm.certificates import pki
 from kubette.kubeadm.configuration.parts import ExternalEtcd
 from kubette.machines import spec
+from kubette.stdx import ip_family
 
 PKI = "etc/kubernetes/pki"
 UNIT = "etcd.service"
@@ -48,7 +48,7 @@ def etcd_tree(machine: spec.Machine, pairs: hard_way_files.Pairs, unit: str) -> 
     for stem, pair in pairs.items():
         made.add_pair(f"{PKI}/{stem}", pair)
     made.add_enabled_unit(UNIT, unit)
-    made.add_environment(UNIT, {"NODE_NAME": machine.name, "INTERNAL_IP": machine.address})
+    made.add_environment(UNIT, {"NODE_NAME": machine.name, "INTERNAL_IP": ip_family.bracketed(machine.address)})
     return made
 
 

@@ -28,11 +28,11 @@ SERVICE_NAMES = (
 
 def leaves(cluster: spec.Cluster) -> list[pki.Leaf]:
     """Return all leaf certificates. The stem of a machine's own certificate ends with its name."""
-    api_names = [*SERVICE_NAMES, cluster.service_address, *_EVERYWHERE, spec.LOAD_BALANCER_ADDRESS, spec.HOST_NAME]
+    api_names = [*SERVICE_NAMES, cluster.service_address, *_EVERYWHERE, cluster.load_balancer_address, spec.HOST_NAME]
     if cluster.dns_domain != spec.DNS_DOMAIN:
         api_names.append(f"kubernetes.default.svc.{cluster.dns_domain}")
     for machine in cluster.control_planes:
-        api_names += [machine.name, machine.address]
+        api_names += [machine.name, *machine.addresses]
     found = [
         pki.Leaf("kube-api-server", "ca", "kubernetes", client=True, server=True, sans=tuple(api_names)),
         pki.Leaf("etcd-client", "etcd-ca", "kube-api-server", client=True),
@@ -50,12 +50,12 @@ def leaves(cluster: spec.Cluster) -> list[pki.Leaf]:
         pki.Leaf("kube-proxy", "ca", "system:kube-proxy", ("system:node-proxier",), client=True),
     ]
     for machine in cluster.control_planes:
-        sans = (machine.name, machine.address, *_EVERYWHERE)
+        sans = (machine.name, *machine.addresses, *_EVERYWHERE)
         found.append(
             pki.Leaf(f"etcd-server/{machine.name}", "etcd-ca", machine.name, client=True, server=True, sans=sans)
         )
     for machine in cluster.machines:
-        sans = (machine.name, machine.address, *_EVERYWHERE)
+        sans = (machine.name, *machine.addresses, *_EVERYWHERE)
         user = f"system:node:{machine.name}"
         found.append(
             pki.Leaf(f"kubelet/{machine.name}", "ca", user, ("system:nodes",), client=True, server=True, sans=sans)

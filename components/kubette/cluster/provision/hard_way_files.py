@@ -5,7 +5,6 @@ The unit files (`systemd/hard-way/`) are the same on every machine. What differs
 `10-machine.conf`, so that `systemctl cat` shows both.
 """
 
-from kubette.stdx import ip_family
 import base64
 import json
 import re
@@ -18,6 +17,7 @@ from kubette.cluster import label_syntax
 from kubette.cluster.provision import component_flags
 from kubette.kubeadm.certificates import kubeconfigs
 from kubette.machines import spec
+from kubette.stdx import ip_family
 
 CONTROL_PLANE_UNITS = (
     "etcd.service",
@@ -82,7 +82,7 @@ def tree(
     """Return all files of a machine. `units` has the units' texts by name, and `pairs` the issued certificates."""
     made = Tree()
     for unit in units_of(machine):
-        made.add_enabled_unit(unit, _unit(cluster, unit, units[unit]))
+        made.add_enabled_unit(unit, _unit(cluster, machine, unit, units[unit]))
     # The kubeadm packages' drop-in would give this kubelet the flags of a kubeadm machine.
     made.links[f"{UNITS_DIRECTORY}/kubelet.service.d/10-kubeadm.conf"] = "/dev/null"
     if machine.role == "control-plane":
@@ -93,7 +93,7 @@ def tree(
     return made
 
 
-def _unit(cluster: spec.Cluster, unit: str, text: str) -> str:
+def _unit(cluster: spec.Cluster, machine: spec.Machine, unit: str, text: str) -> str:
     """Return a shipped unit with the cluster's networks and flags."""
     networks = {
         f"--cluster-cidr={spec.POD_NETWORK}": f"--cluster-cidr={cluster.pod_network}",
@@ -104,7 +104,7 @@ def _unit(cluster: spec.Cluster, unit: str, text: str) -> str:
     if unit == "etcd.service" and cluster.initialized:
         text = text.replace("--initial-cluster-state new", "--initial-cluster-state existing")
     before, restart, after = text.partition("\nRestart=")
-    for name, value in component_flags.of(cluster, unit.removesuffix(".service")).items():
+    for name, value in component_flags.of(cluster, unit.removesuffix(".service"), machine).items():
         # Some flags add up when they are repeated, so the unit's own line goes. The last line has no backslash.
         before = re.sub(rf" \\\n  --{re.escape(name)}(?:[= ]\S+)?(?= \\|$)", "", before)
         before += f" \\\n  {_quoted(f'--{name}={value}')}"
@@ -121,7 +121,8 @@ def add_etcd_environment(made: Tree, machine: spec.Machine, members: Sequence[sp
     """Tell a machine's etcd who it is, and which members there are when it first starts."""
     initial = ",".join(f"{m.name}=https://{ip_family.host_port(m.address, 2380)}" for m in members)
     # Not ETCD_…: those names are etcd's own flags.
-    values = {"NODE_NAME": machine.name, "INTERNAL_IP": machine.address, "INITIAL_CLUSTER": initial}
+    host = ip_family.bracketed(machine.address)  # The unit puts it into URLs.
+    values = {"NODE_NAME": machine.name, "INTERNAL_IP": host, "INITIAL_CLUSTER": initial}
     made.add_environment("etcd.service", values)
 
 

@@ -35,7 +35,6 @@ _AUDIT_VOLUMES = (
         "pathType": "DirectoryOrCreate",
     },
 )
-_API_NAMES = ("127.0.0.1", "localhost", spec.LOAD_BALANCER_ADDRESS, spec.HOST_NAME)
 FLAG_PATHS = {
     "etcd": ("etcd", "local", "extraArgs"),
     "kube-apiserver": ("apiServer", "extraArgs"),
@@ -88,7 +87,7 @@ def _node(cluster: spec.Cluster, machine: spec.Machine) -> Document:
         registration["taints"] = [label_syntax.parse_taint(taint) for taint in machine.taints]
     elif not cluster.workers:
         registration["taints"] = []  # The control planes have to run everybody's pods.
-    if flags := component_flags.of(cluster, "kubelet"):
+    if flags := component_flags.of(cluster, "kubelet", machine):
         registration["kubeletExtraArgs"] = flags
     fields: Document = {"nodeRegistration": registration}
     if any(kubeadm_patches.files(patches_of(cluster, machine))):
@@ -125,6 +124,8 @@ def configuration(cluster: spec.Cluster, token: str, certificate_key: str) -> li
     }
     if cluster.uses_load_balancer:
         init["certificateKey"] = certificate_key
+    if cluster.components.proxy_mode == "none":
+        init["skipPhases"] = ["addon/kube-proxy"]
     kubelet = {
         "apiVersion": "kubelet.config.k8s.io/v1beta1",
         "kind": "KubeletConfiguration",
@@ -133,7 +134,7 @@ def configuration(cluster: spec.Cluster, token: str, certificate_key: str) -> li
     }
     documents = [
         _patched(init, patches),
-        _completed(_patched(_cluster_configuration(cluster), patches)),
+        _completed(cluster, _patched(_cluster_configuration(cluster), patches)),
         _patched(kubelet, patches),
     ]
     proxy = _patched(_proxy_configuration(cluster), patches)
@@ -167,13 +168,14 @@ def _cluster_configuration(cluster: spec.Cluster) -> Document:
     return document
 
 
-def _completed(document: Document) -> Document:
+def _completed(cluster: spec.Cluster, document: Document) -> Document:
     """Add our names and our audit log after the patches, because a merge patch would replace these lists."""
     result = {key: value for key, value in document.items() if value != {"extraArgs": {}}}
+    own_names = ("127.0.0.1", "localhost", cluster.load_balancer_address, spec.HOST_NAME)
     server = document.get("apiServer") or {}
     try:
         flags = dict(server.get("extraArgs") or {})
-        names = [*_API_NAMES, *(name for name in server.get("certSANs") or () if name not in _API_NAMES)]
+        names = [*own_names, *(name for name in server.get("certSANs") or () if name not in own_names)]
         volumes = list(server.get("extraVolumes") or ())
     except (AttributeError, TypeError, ValueError):
         return result  # kubeadm says which field has the wrong type.
@@ -190,7 +192,7 @@ def _proxy_configuration(cluster: spec.Cluster) -> Document:
         "kind": "KubeProxyConfiguration",
         **component_flags.gates(cluster),
     }
-    if cluster.components.proxy_mode != "auto":
+    if cluster.components.proxy_mode not in ("auto", "none"):
         document["mode"] = cluster.components.proxy_mode
     if cluster.has_containerd:
         # Upstream's kube-proxy would size the kernel's table of connections, which is the host's.

@@ -25,7 +25,8 @@ def of_directive(directive: Directive, metrics: QueryMetrics) -> Plugin:
         for target in targets:
             servers += _servers(target)
         excepted = names.zones_of(directive.option("except") or ())
-        route = Route(names.zones_of([zone]), excepted, Forwarder(servers, 0, SYSTEM_CLOCK, metrics))
+        failover = [_failover_code(name) for name in directive.option("failover") or ()]
+        route = Route(names.zones_of([zone]), excepted, Forwarder(servers, 0, SYSTEM_CLOCK, metrics, failover))
     forces_tcp = directive.option("force_tcp") is not None
     prefers_udp = directive.option("prefer_udp") is not None
     forward = forwarding(route.forwarder, forces_tcp, prefers_udp)
@@ -34,6 +35,14 @@ def of_directive(directive: Directive, metrics: QueryMetrics) -> Plugin:
         return await (forward(query, following) if route.takes(query.name) else following(query))
 
     return serve
+
+
+def _failover_code(name: str) -> int:
+    if name.upper() == "NOERROR":
+        raise ValueError("NoError cannot be used in failover")
+    if name.upper() not in RCODE.reverse:
+        raise ValueError(f"{name} is not a valid rcode")
+    return int(RCODE.reverse[name.upper()])
 
 
 def forwarding(forwarder: Forwarder, forces_tcp: bool = False, prefers_udp: bool = False) -> Plugin:

@@ -1,6 +1,5 @@
 """The plugin loop. A probe that comes back through our own forwarding shows a circle without end."""
 
-from kubette.stdx import ip_family
 import asyncio
 import random
 
@@ -10,6 +9,7 @@ from kubette.cluster_dns import chain, names
 from kubette.cluster_dns.chain import Handler, Outcome, Query
 from kubette.cluster_dns.dispatcher import Dispatcher
 from kubette.component_base.run import StartupError
+from kubette.stdx import ip_family
 
 _SIGHTINGS_MAX = 2  # Another server may well repeat a query once.
 

@@ -5,8 +5,6 @@ Upstream does not count connections that have not finished their handshake. `Han
 without credentials.
 """
 
-from kubette.stdx import ip_family
-from kubette.stdx import own_addresses
 import asyncio
 import contextlib
 import socket
@@ -14,6 +12,7 @@ import ssl
 from collections.abc import AsyncIterator, Callable, Coroutine
 
 from kubette.component_base import logs
+from kubette.stdx import ip_family, own_addresses
 from kubette.stdx.tasks import Scope
 
 log = logs.logger(__name__)
@@ -102,7 +101,9 @@ async def _accept(
             await asyncio.sleep(ACCEPT_RETRY_S)
         else:
             connection.setblocking(False)
-            handshakes.start(connection, _greet(connection, ip_family.host_port(peer[0], peer[1]), new_protocol, context))
+            handshakes.start(
+                connection, _greet(connection, ip_family.host_port(peer[0], peer[1]), new_protocol, context)
+            )
             if handshakes.is_full:
                 await asyncio.sleep(0)  # a flood never lets `accept` wait, and those that made room must get to close
 

@@ -1,7 +1,5 @@
 """Serves an aiohttp application, with or without TLS, and limits the size of headers and the idle time."""
 
-from kubette.stdx import ip_family
-from kubette.stdx import own_addresses
 import contextlib
 import logging
 import os
@@ -14,6 +12,7 @@ from aiohttp.http import HttpProcessingError
 
 from kubette.component_base.crypto import tls_port
 from kubette.component_base.run import StartupError
+from kubette.stdx import ip_family, own_addresses
 
 KEEPALIVE_S = 90.0  # the idle timeout of upstream's servers
 

@@ -4,9 +4,6 @@ A firewall manager that reloads its rules deletes everybody else's chains. To no
 keeps an empty chain in every table, which is called its canary.
 """
 
-from kubette.stdx.ip_family import Family
-from kubette.stdx.ip_family import IPV4
-from kubette.stdx.ip_family import IPV6
 import asyncio
 import contextlib
 import os
@@ -15,6 +12,7 @@ from collections.abc import Awaitable, Callable
 from kubette.component_base import logs
 from kubette.kernel import descriptors
 from kubette.stdx import polling
+from kubette.stdx.ip_family import IPV4, IPV6, Family
 
 log = logs.logger(__name__)
 

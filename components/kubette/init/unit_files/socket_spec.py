@@ -1,6 +1,5 @@
 """Pure: reads the [Socket] section of a unit (systemd.socket(5))."""
 
-from kubette.stdx import ip_family
 import ipaddress
 from collections.abc import Mapping
 from dataclasses import dataclass
@@ -8,6 +7,7 @@ from dataclasses import dataclass
 from kubette.init.unit_files import unit_file, without_effect
 from kubette.init.unit_files.settings_reader import Reader
 from kubette.init.unit_files.unit_file import UnitFileError
+from kubette.stdx import ip_family
 
 SWITCHES = ("KeepAlive", "NoDelay", "ReusePort", "FreeBind", "Broadcast", "PassCredentials")
 _LISTEN_KEYS = ("ListenStream", "ListenDatagram", "ListenSequentialPacket", "ListenFIFO")

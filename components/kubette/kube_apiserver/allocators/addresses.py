@@ -14,7 +14,7 @@ import orjson
 from kubette.apimachinery import field_errors, k8s, meta, status
 from kubette.etcd_client.client import Client, prefix_end
 from kubette.kube_apiserver.allocators.needs import MANAGED_BY, MANAGER, Network, offers
-from kubette.kube_apiserver.allocators.ranges import ServiceRanges
+from kubette.kube_apiserver.allocators.ranges import ServiceRanges, family_of
 from kubette.kube_apiserver.storage import record
 
 
@@ -57,10 +57,12 @@ class Addresses:
             raise _refused(service, address, "provided IP is already allocated")
         return True
 
-    async def choose(self, service: k8s.Service) -> str:
+    async def choose(self, service: k8s.Service, family: str = "") -> str:
         found = await self._etcd.range(self._prefix, prefix_end(self._prefix), keys_only=True)
         used = {kv.key.removeprefix(self._prefix).decode() for kv in found.kvs}
         for network in await self.ranges.usable():
+            if family_of(network) != (family or self.ranges.families[0]):
+                continue
             if (address := await self._choose_from(network, used, service)) is not None:
                 return address
         raise status.internal("failed to allocate a serviceIP: range is full")

@@ -42,6 +42,12 @@ def wants_address(service: k8s.Service) -> bool:
     return spec.get("type") != "ExternalName" and not spec.get("clusterIP") and not spec.get("clusterIPs")
 
 
+def families_without_address(service: k8s.Service) -> list[str]:
+    """Return the families for which a ClusterIP must be chosen."""
+    held = addresses(service)
+    return service["spec"]["ipFamilies"][len(held) :] if held or wants_address(service) else []
+
+
 def keep_allocated(service: k8s.Service, old: k8s.Service) -> None:
     """Keep the allocated fields that an update omits, as `kubectl replace` with an old manifest expects."""
     spec = service["spec"]
@@ -55,6 +61,10 @@ def keep_allocated(service: k8s.Service, old: k8s.Service) -> None:
             and old_spec.get("clusterIPs")
         ):
             spec["clusterIPs"] = list(old_spec["clusterIPs"])
+        elif spec.get("clusterIP") != old_spec.get("clusterIP") and spec.get("clusterIPs") == old_spec.get(
+            "clusterIPs"
+        ):
+            spec["clusterIPs"] = [spec["clusterIP"]]  # A client that knows only the singular has changed it.
     if node_ports(old) and spec.get("type") in ("NodePort", "LoadBalancer"):
         taken = {p.get("nodePort") for p in spec.get("ports") or ()}
         held = {(p.get("protocol", "TCP"), p["port"]): p.get("nodePort") for p in old_spec.get("ports") or ()}
@@ -65,11 +75,13 @@ def keep_allocated(service: k8s.Service, old: k8s.Service) -> None:
 
 
 def drop_unneeded(service: k8s.Service) -> None:
-    """Remove the cluster IPs from a Service of type ExternalName."""
+    """Remove the cluster IPs from a Service of type ExternalName, and give any other both of their fields."""
     spec = service["spec"]
     if spec.get("type") == "ExternalName":
         spec.pop("clusterIP", None)
         spec.pop("clusterIPs", None)
+    elif spec.get("clusterIP") and not spec.get("clusterIPs"):
+        spec["clusterIPs"] = [spec["clusterIP"]]
 
 
 def missing_node_ports(service: k8s.Service) -> list[k8s.ServicePort]:

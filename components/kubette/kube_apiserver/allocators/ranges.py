@@ -9,6 +9,7 @@ import ipaddress
 from kubette.apimachinery import k8s, meta
 from kubette.kube_apiserver.allocators.needs import Network
 from kubette.kube_apiserver.lister import Lister
+from kubette.stdx import ip_family
 
 GROUP = "networking.k8s.io"
 RESOURCE = "servicecidrs"
@@ -16,8 +17,10 @@ DEFAULT_NAME = "kubernetes"
 
 
 class ServiceRanges:
-    def __init__(self, first: Network | str, lister: Lister | None = None) -> None:
+    def __init__(self, first: Network | str, lister: Lister | None = None, second: Network | None = None) -> None:
         self.first: Network = ipaddress.ip_network(first)  # The flag's range.
+        self._of_flag = [self.first, second] if second else [self.first]
+        self.families = [family_of(network) for network in self._of_flag]
         self._lister = lister
 
     async def usable(self) -> list[Network]:
@@ -25,7 +28,7 @@ class ServiceRanges:
         stored = await self._stored()
         ready = sorted(filter(_is_usable, stored), key=_rank)
         networks = self._stand_in(stored) + _networks(ready)
-        return list(dict.fromkeys(network for network in networks if network.version == self.first.version))
+        return list(dict.fromkeys(network for network in networks if family_of(network) in self.families))
 
     all = usable  # the former name
 
@@ -38,13 +41,18 @@ class ServiceRanges:
         """Say that no usable range holds the address. Upstream's words changed when it got ServiceCIDRs."""
         if await self._stored():
             return "the provided network does not match the current range"
-        return f"the provided IP ({address}) is not in the valid range. The range of valid IPs is {self.first}"
+        valid = ip_family.of(address).first(map(str, self._of_flag))
+        return f"the provided IP ({address}) is not in the valid range. The range of valid IPs is {valid}"
 
     async def _stored(self) -> list[k8s.ServiceCIDR]:
         return await self._lister.list(GROUP, RESOURCE) if self._lister is not None else []
 
     def _stand_in(self, stored: list[k8s.ServiceCIDR]) -> list[Network]:
-        return [] if any(meta.name(one) == DEFAULT_NAME for one in stored) else [self.first]
+        return [] if any(meta.name(one) == DEFAULT_NAME for one in stored) else self._of_flag
+
+
+def family_of(network: Network) -> str:
+    return f"IPv{network.version}"
 
 
 def _is_usable(service_cidr: k8s.ServiceCIDR) -> bool:

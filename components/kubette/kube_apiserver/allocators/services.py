@@ -7,10 +7,10 @@ import asyncio
 from collections.abc import Awaitable, Callable
 from typing import TypeVar
 
-from kubette.apimachinery import k8s, status
+from kubette.apimachinery import k8s, meta, status
 from kubette.component_base import logs
 from kubette.etcd_client import EtcdError
-from kubette.kube_apiserver.allocators import needs
+from kubette.kube_apiserver.allocators import families, needs
 from kubette.kube_apiserver.allocators.addresses import Addresses
 from kubette.kube_apiserver.allocators.needs import Holdings
 from kubette.kube_apiserver.allocators.node_ports import NodePorts
@@ -35,6 +35,8 @@ class Reservation:
         if old is not None:
             needs.keep_allocated(obj, old)
         needs.drop_unneeded(obj)
+        if errors := families.settle(obj, old, self._addresses.ranges.families):
+            raise status.invalid("Service", meta.name(obj), errors)
         await self._fill_in_addresses(obj, needs.addresses(old))
         await self._fill_in_ports(obj, needs.node_ports(old))
 
@@ -42,11 +44,10 @@ class Reservation:
         for address in needs.addresses(obj):
             if address not in held and await self._addresses.take(obj, address):
                 self._taken.addresses.add(address)
-        if needs.wants_address(obj):
-            self._taken.addresses.add(address := await self._addresses.choose(obj))
-            obj["spec"] |= {"clusterIP": address, "clusterIPs": [address]}
-        elif obj["spec"].get("clusterIP") and not obj["spec"].get("clusterIPs"):
-            obj["spec"]["clusterIPs"] = [obj["spec"]["clusterIP"]]
+        for family in needs.families_without_address(obj):
+            self._taken.addresses.add(address := await self._addresses.choose(obj, family))
+            addresses = [*needs.addresses(obj), address]
+            obj["spec"] |= {"clusterIP": addresses[0], "clusterIPs": addresses}
 
     async def _fill_in_ports(self, obj: k8s.Service, held: list[int]) -> None:
         asked = [port for port in needs.node_ports(obj) if port not in held]

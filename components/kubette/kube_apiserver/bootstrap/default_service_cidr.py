@@ -11,26 +11,31 @@ from kubette.kube_apiserver.allocators.ranges import DEFAULT_NAME, GROUP, RESOUR
 from kubette.kube_apiserver.bootstrap import objects
 from kubette.kube_apiserver.bootstrap.loopback import Loopback
 from kubette.kube_apiserver.core import Core
+from kubette.stdx import ip_family
 
 log = logs.logger(__name__)
 
 
 class DefaultServiceCIDR:
-    def __init__(self, core: Core, of_flag: Network) -> None:
+    def __init__(self, core: Core, of_flag: Network, second: ip_family.Network | None = None) -> None:
         self._core = core
         self._loopback = Loopback(core)
-        self._cidr = str(of_flag)
+        self._cidrs = [str(network) for network in (of_flag, second) if network]
         self._has_reported_mismatch = False
 
     async def reconcile(self) -> None:
         current = await self._loopback.get(GROUP, RESOURCE, "", DEFAULT_NAME)
         if current is None:
             await self._create()
-        elif current["spec"]["cidrs"] != [self._cidr] and not meta.is_being_deleted(current):
+        elif current["spec"]["cidrs"] == self._cidrs or meta.is_being_deleted(current):
+            return
+        elif current["spec"]["cidrs"] == self._cidrs[:1]:  # The cluster has gained a second family.
+            await self._loopback.update(GROUP, RESOURCE, {**current, "spec": {"cidrs": self._cidrs}})
+        else:
             await self._report_mismatch(current)
 
     async def _create(self) -> None:
-        made = await self._loopback.create_unless_taken(GROUP, RESOURCE, objects.service_cidr(self._cidr))
+        made = await self._loopback.create_unless_taken(GROUP, RESOURCE, objects.service_cidr(*self._cidrs))
         if made is None:
             return
         made["status"] = objects.service_cidr_status(self._core.now())
@@ -46,8 +51,9 @@ class DefaultServiceCIDR:
             return
         self._has_reported_mismatch = True
         stored = " ".join(current["spec"]["cidrs"])
-        log.info("Found that the default ServiceCIDR differs from the flag", flag=self._cidr, stored=stored)
-        message = f"The default ServiceCIDR [{stored}] does not match the controller flag configurations [{self._cidr}]"
+        flag = " ".join(self._cidrs)
+        log.info("Found that the default ServiceCIDR differs from the flag", flag=flag, stored=stored)
+        message = f"The default ServiceCIDR [{stored}] does not match the controller flag configurations [{flag}]"
         try:
             await self._loopback.create("", "events", _mismatch_event(current, message, self._core.clock.wall()))
         except status.ApiError as error:  # A lost event must not keep the server from becoming ready.

@@ -88,7 +88,9 @@ class PostStart:
         self._hooks["start-cluster-authentication-info-controller"] = self._authentication_info
         self._hooks["start-legacy-token-tracking-controller"] = self._legacy_tokens
         if core.resources.by_group("networking.k8s.io", "servicecidrs") is not None:
-            self._hooks[SERVICE_CIDR_HOOK] = DefaultServiceCIDR(core, config.service_range).reconcile
+            self._hooks[SERVICE_CIDR_HOOK] = DefaultServiceCIDR(
+                core, config.service_range, config.secondary_service_range
+            ).reconcile
         if core.identity.tokens is not None:
             core.identity.tokens.legacy.write = self._write_secret
         if config.options.endpoint_reconciler_type == "lease":

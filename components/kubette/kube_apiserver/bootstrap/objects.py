@@ -56,13 +56,13 @@ def api_service(group: str, version: str, group_priority: int, version_priority:
     }
 
 
-def service_cidr(cidr: str) -> k8s.ServiceCIDR:
+def service_cidr(cidr: str, *more: str) -> k8s.ServiceCIDR:
     """Return the ServiceCIDR for --service-cluster-ip-range."""
     return {
         "apiVersion": "networking.k8s.io/v1",
         "kind": "ServiceCIDR",
         "metadata": {"name": "kubernetes"},
-        "spec": {"cidrs": [cidr]},
+        "spec": {"cidrs": [cidr, *more]},
     }
 
 

@@ -4,12 +4,12 @@ The address is always an endpoint, so that this machine needs neither kube-proxy
 with --enable-aggregator-routing. Without that flag, a Service without endpoints fails as its cluster IP would.
 """
 
-from kubette.stdx import ip_family
 import random
 from typing import NamedTuple
 
 from kubette.apimachinery import k8s, meta
 from kubette.kube_apiserver.lister import Lister
+from kubette.stdx import ip_family
 from kubette.stdx.mappings import get_in
 
 

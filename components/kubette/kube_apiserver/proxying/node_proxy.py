@@ -5,7 +5,6 @@ An upgrade (exec, attach, port-forward; WebSocket and SPDY alike) is authorized,
 then on is two sockets joined: whatever client and kubelet agree on works.
 """
 
-from kubette.stdx import ip_family
 import asyncio
 import dataclasses
 import ipaddress
@@ -28,7 +27,7 @@ from kubette.kube_apiserver.filters.answer import Answer
 from kubette.kube_apiserver.options import Options
 from kubette.kube_apiserver.proxying import websocket_log
 from kubette.kube_apiserver.proxying.kubelet_location import Location, is_proxyable
-from kubette.stdx import transports
+from kubette.stdx import ip_family, transports
 
 DIAL_TIMEOUT_S = 10.0
 IDLE_TIMEOUT_S = 4 * 3600.0  # upstream's streaming-connection-idle-timeout

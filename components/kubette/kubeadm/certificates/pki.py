@@ -23,7 +23,7 @@ from kubette.component_base.cli import flags
 from kubette.component_base.crypto import private_keys
 from kubette.kubeadm.configuration import config
 from kubette.kubeadm.configuration.config import Cluster, ConfigError, Local
-from kubette.stdx import cluster_time, files
+from kubette.stdx import cluster_time, files, ip_family
 
 CA_VALIDITY = datetime.timedelta(days=3650)
 LEAF_VALIDITY = datetime.timedelta(days=365)
@@ -70,7 +70,7 @@ def leaves(cluster: Cluster, local: Local) -> list[Leaf]:
         local.advertise_address,
     ]
     if cluster.control_plane_endpoint:
-        api_sans.append(cluster.control_plane_endpoint.rsplit(":", 1)[0])
+        api_sans.append(ip_family.split_port(cluster.control_plane_endpoint)[0])
     api_sans += cluster.api_server_cert_sans
     etcd_sans = (local.node_name, "localhost", local.advertise_address, "127.0.0.1", "::1")
     etcd = cluster.components.get("etcd", {})

@@ -4,7 +4,6 @@
 machine.
 """
 
-from kubette.stdx import ip_family
 import ipaddress
 import re
 from collections.abc import Iterable, Iterator, Mapping
@@ -15,6 +14,7 @@ from kubette.apimachinery import k8s
 from kubette.kubeadm.configuration import feature_gates, schemas, validation
 from kubette.kubeadm.configuration.parts import ExternalEtcd, HostPathMount
 from kubette.kubeadm.control_plane import images
+from kubette.stdx import ip_family
 from kubette.stdx.mappings import get_in
 
 API_PORT = 6443
@@ -177,10 +177,11 @@ class Cluster:
         yield from validation.service_subnet("networking.serviceSubnet", self.service_subnet)
         manager = dict(self.extra_args("controllerManager"))
         if self.pod_subnet and manager.get("allocate-node-cidrs") != "false":
-            mask = manager.get("node-cidr-mask-size-ipv4") or manager.get("node-cidr-mask-size") or "24"
-            yield from validation.pod_subnet(
-                "networking.podSubnet", self.pod_subnet, int(mask) if mask.isdigit() else 24
-            )
+            masks = []
+            for family, default in (("ipv4", 24), ("ipv6", 64)):
+                mask = manager.get(f"node-cidr-mask-size-{family}") or manager.get("node-cidr-mask-size") or ""
+                masks.append(int(mask) if mask.isdigit() else default)
+            yield from validation.pod_subnet("networking.podSubnet", self.pod_subnet, *masks)
         yield from validation.alternative_names("apiServer.certSANs", self.api_server_cert_sans)
         yield from validation.absolute("certificatesDir", self.certificates_dir)
         yield from feature_gates.problems(self.feature_gates, images.minor_of(self.kubernetes_version))
@@ -205,11 +206,11 @@ class Cluster:
     @property
     def service_ip(self) -> str:
         """Return the ClusterIP of the service `kubernetes`."""
-        return str(ipaddress.ip_network(self.service_subnet, strict=False)[1])
+        return str(ipaddress.ip_network(self.service_subnet.partition(",")[0], strict=False)[1])
 
     @property
     def dns_ip(self) -> str:
-        return str(ipaddress.ip_network(self.service_subnet, strict=False)[10])
+        return str(ipaddress.ip_network(self.service_subnet.partition(",")[0], strict=False)[10])
 
     def to_dict(self) -> dict[str, Any]:
         """Return the ClusterConfiguration document, kubeadm.k8s.io/v1beta4."""
@@ -298,7 +299,7 @@ class Local:
         endpoint = cluster.control_plane_endpoint
         if not endpoint:
             return ip_family.host_port(self.advertise_address, self.bind_port)
-        return endpoint if ":" in endpoint else f"{endpoint}:{self.bind_port}"
+        return endpoint if ip_family.split_port(endpoint)[1] else ip_family.host_port(endpoint, self.bind_port)
 
     def local_endpoint(self) -> str:
         """Return the API server of this machine itself."""

@@ -12,6 +12,7 @@ from urllib.parse import urlsplit
 from kubette.apimachinery import names
 from kubette.component_base.cli import flags
 from kubette.kubeadm.configuration.parts import BootstrapToken, ExternalEtcd
+from kubette.stdx import ip_family
 
 _MIN_SERVICES = 10
 _MIN_PODS = 14
@@ -50,7 +51,7 @@ def port(field: str, number: int) -> Iterator[str]:
 
 def endpoint(text: str) -> str:
     """Return what is wrong with `host` or `host:port`. An empty endpoint is valid."""
-    host, _, number = text.partition(":") if text.count(":") == 1 else (text, "", "")
+    host, number = ip_family.split_port(text)
     if number and not (number.isdigit() and 0 < int(number) < 65536):
         return f"hostport {text}: port {number} must be a valid number between 1 and 65535, inclusive"
     if text and not _is_address(host) and names.dns1123_subdomain(host):
@@ -72,10 +73,15 @@ def alternative_names(field: str, wanted: tuple[str, ...]) -> Iterator[str]:
 
 
 def service_subnet(field: str, text: str) -> Iterator[str]:
-    network = _network(text)
-    if isinstance(network, str):
-        yield invalid(field, text, network)
+    networks = _networks(text)
+    if isinstance(networks, str):
+        yield invalid(field, text, networks)
         return
+    for network in networks:
+        yield from _service_range(field, network)
+
+
+def _service_range(field: str, network: ip_family.Network) -> Iterator[str]:
     yield from _size(field, network, _MIN_SERVICES)
     if network.max_prefixlen - network.prefixlen > _SERVICE_BITS_MAX:
         least = network.max_prefixlen - _SERVICE_BITS_MAX
@@ -86,12 +92,17 @@ def service_subnet(field: str, text: str) -> Iterator[str]:
         yield invalid(field, network, reason)
 
 
-def pod_subnet(field: str, text: str, node_mask: int) -> Iterator[str]:
+def pod_subnet(field: str, text: str, node_mask: int, ipv6_node_mask: int = 64) -> Iterator[str]:
     """Check that the subnet can be divided among nodes that each get a prefix of length `node_mask`."""
-    network = _network(text)
-    if isinstance(network, str):
-        yield invalid(field, text, network)
+    networks = _networks(text)
+    if isinstance(networks, str):
+        yield invalid(field, text, networks)
         return
+    for network in networks:
+        yield from _pod_range(field, network, node_mask if network.version == 4 else ipv6_node_mask)
+
+
+def _pod_range(field: str, network: ip_family.Network, node_mask: int) -> Iterator[str]:
     yield from _size(field, network, _MIN_PODS)
     mask = network.prefixlen
     if mask > node_mask:
@@ -144,8 +155,8 @@ def _is_address(text: str) -> bool:
         return False
 
 
-def _network(text: str) -> ipaddress.IPv4Network | str:
-    """Return the subnet or an error text. Upstream's errors come before our refusal of IPv6."""
+def _networks(text: str) -> list[ip_family.Network] | str:
+    """Return the subnets or an error text."""
     parts = text.split(",")
     try:
         found = [ipaddress.ip_network(part, strict=False) for part in parts]
@@ -155,13 +166,10 @@ def _network(text: str) -> ipaddress.IPv4Network | str:
         return "couldn't parse subnet"
     if len(found) > 2 or len({network.version for network in found}) < len(found):
         return "expected one (IPv4 or IPv6) CIDR or two CIDRs from each family for dual-stack networking"
-    first = found[0]
-    if len(found) == 2 or isinstance(first, ipaddress.IPv6Network):
-        return "this cluster is IPv4 only: IPv6 and dual-stack networking are not supported"
-    return first
+    return found
 
 
-def _size(field: str, network: ipaddress.IPv4Network, least: int) -> Iterator[str]:
+def _size(field: str, network: ip_family.Network, least: int) -> Iterator[str]:
     if network.num_addresses < least:
         yield invalid(
             field, network, f"subnet with {network.num_addresses} address(es) is too small, the minimum is {least}"

@@ -9,7 +9,7 @@ from kubette.apimachinery import k8s
 from kubette.component_base.installation import shipped_files
 from kubette.kubeadm.configuration.config import Cluster
 from kubette.kubeadm.control_plane import images
-from kubette.stdx import go_yaml, mappings
+from kubette.stdx import go_yaml, ip_family, mappings
 
 
 @functools.cache
@@ -64,4 +64,4 @@ def storage_class() -> list[k8s.KubeObject]:
 
 def metrics_api(address: str, port: int) -> list[k8s.KubeObject]:
     """Return the APIService of the resource metrics, and the objects that lead to their server."""
-    return objects("metrics-api", {"address": address, "port": str(port)})
+    return objects("metrics-api", {"address": address, "family": ip_family.of(address).name, "port": str(port)})

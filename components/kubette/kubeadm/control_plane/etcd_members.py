@@ -1,6 +1,5 @@
 """Adds a joining control plane to etcd, first as a learner and then as a voter, and removes one that is reset."""
 
-from kubette.stdx import ip_family
 import asyncio
 from pathlib import Path
 
@@ -14,7 +13,7 @@ from kubette.kubeadm import cluster_api
 from kubette.kubeadm.configuration import timeouts
 from kubette.kubeadm.phases import control_plane
 from kubette.kubeadm.phases.context import Context, PhaseError
-from kubette.stdx import patience
+from kubette.stdx import ip_family, patience
 
 _ANNOTATION = "kubeadm.kubernetes.io/etcd.advertise-client-urls"
 _PAUSE_S = 0.1
@@ -146,7 +145,8 @@ async def _promote(etcd: EtcdClient, member_id: int, deadline: patience.Deadline
 
 async def leave(pki: Path, peer_address: str, others: list[str]) -> None:
     """Remove this machine's member; the last one stays, because then the cluster ends with it."""
-    async with connect(pki, ["https://127.0.0.1:2379", *others]) as etcd:
+    own = ip_family.host_port(ip_family.of(peer_address).loopback, 2379)
+    async with connect(pki, [f"https://{own}", *others]) as etcd:
         listed = await etcd.member_list()
         own = next((m for m in listed.members if any(peer_address in url for url in m.peerURLs)), None)
         if own is not None and len(listed.members) > 1:

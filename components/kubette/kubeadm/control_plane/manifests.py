@@ -3,12 +3,17 @@
 Command lines are ordered like upstream's: the program first, then its flags by name.
 """
 
-from kubette.stdx import ip_family
 from kubette.apimachinery import k8s
 from kubette.kubeadm.configuration import config
 from kubette.kubeadm.configuration.config import Cluster, Local, command_flags
 from kubette.kubeadm.configuration.parts import HostPathMount
 from kubette.kubeadm.control_plane import images
+from kubette.stdx import ip_family
+
+
+def _loopback(address: str, port: int) -> str:
+    """Return a port of the loopback interface, in the family of the advertised address."""
+    return ip_family.host_port(ip_family.of(address).loopback, port)
 
 
 def etcd_flags(cluster: Cluster, local: Local, initial_cluster: dict[str, str], state: str) -> dict[str, str]:
@@ -23,8 +28,8 @@ def etcd_flags(cluster: Cluster, local: Local, initial_cluster: dict[str, str], 
         "initial-advertise-peer-urls": f"https://{ip_family.host_port(address, 2380)}",
         "initial-cluster": ",".join(f"{name}={url}" for name, url in initial_cluster.items()),
         "key-file": f"{pki}/server.key",
-        "listen-client-urls": f"https://127.0.0.1:2379,https://{ip_family.host_port(address, 2379)}",
-        "listen-metrics-urls": "http://127.0.0.1:2381",
+        "listen-client-urls": f"https://{_loopback(address, 2379)},https://{ip_family.host_port(address, 2379)}",
+        "listen-metrics-urls": f"http://{_loopback(address, 2381)}",
         "listen-peer-urls": f"https://{ip_family.host_port(address, 2380)}",
         "name": local.node_name,
         "peer-cert-file": f"{pki}/peer.crt",
@@ -61,7 +66,7 @@ def apiserver_flags(cluster: Cluster, local: Local) -> dict[str, str]:
         "etcd-cafile": f"{pki}/etcd/ca.crt",
         "etcd-certfile": f"{pki}/apiserver-etcd-client.crt",
         "etcd-keyfile": f"{pki}/apiserver-etcd-client.key",
-        "etcd-servers": "https://127.0.0.1:2379",
+        "etcd-servers": f"https://{_loopback(local.advertise_address, 2379)}",
         "kubelet-client-certificate": f"{pki}/apiserver-kubelet-client.crt",
         "kubelet-client-key": f"{pki}/apiserver-kubelet-client.key",
         "kubelet-preferred-address-types": "InternalIP,ExternalIP,Hostname",
@@ -218,12 +223,15 @@ def etcd(
     flags = etcd_flags(cluster, local, initial_cluster, state)
     container = _container(cluster, "etcd", "etcd", flags, cpu="100m", memory="100Mi")
     container["image"] = images.etcd(cluster.kubernetes_version, cluster.image_repository, *cluster.image_of("etcd"))
-    container |= _probes(cluster, "127.0.0.1", 2381, "HTTP", live=live, start=ready, ready=ready)
+    container |= _probes(
+        cluster, ip_family.of(local.advertise_address).loopback, 2381, "HTTP", live=live, start=ready, ready=ready
+    )
     mounts = [
         _mount("etcd-certs", f"{cluster.certificates_dir}/etcd", read_only=False),
         _mount("etcd-data", cluster.etcd_data_dir, read_only=False),
     ]
-    annotations = {"kubeadm.kubernetes.io/etcd.advertise-client-urls": f"https://{ip_family.host_port(local.advertise_address, 2379)}"}
+    client_url = f"https://{ip_family.host_port(local.advertise_address, 2379)}"
+    annotations = {"kubeadm.kubernetes.io/etcd.advertise-client-urls": client_url}
     return _static_pod(container, mounts, annotations)
 
 

@@ -1,6 +1,5 @@
 """Phases etcd and control-plane: the static Pod manifests."""
 
-from kubette.stdx import ip_family
 from collections.abc import Sequence
 from pathlib import Path
 from typing import cast
@@ -10,6 +9,7 @@ from kubette.component_base.installation import foreign_program, replacement
 from kubette.kubeadm.certificates import pki
 from kubette.kubeadm.control_plane import manifests, non_root
 from kubette.kubeadm.phases.context import Context, write_yaml
+from kubette.stdx import ip_family
 
 
 def run_etcd(context: Context, initial_cluster: dict[str, str] | None = None) -> None:
@@ -24,7 +24,9 @@ def run_etcd(context: Context, initial_cluster: dict[str, str] | None = None) ->
         data.mkdir(parents=True, exist_ok=True)
         data.chmod(0o700)
     context.say(f'[etcd] Creating static Pod manifest for local etcd in "{context.manifests_dir}"')
-    members = initial_cluster or {context.local.node_name: f"https://{ip_family.host_port(context.local.advertise_address, 2380)}"}
+    members = initial_cluster or {
+        context.local.node_name: f"https://{ip_family.host_port(context.local.advertise_address, 2380)}"
+    }
     lacks_livez = foreign_program.lacks_livez(replacement.find("etcd"))
     state = "existing" if initial_cluster else "new"
     body = manifests.etcd(context.cluster, context.local, members, state, lacks_livez)

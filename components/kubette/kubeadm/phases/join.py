@@ -28,7 +28,7 @@ from kubette.kubeadm.phases import (
 )
 from kubette.kubeadm.phases.context import Context, PhaseError, write_yaml
 from kubette.kubeadm.phases.workflow import Phase
-from kubette.stdx import files, go_yaml, patience, polling
+from kubette.stdx import files, go_yaml, ip_family, patience, polling
 from kubette.stdx.clock import utc_now
 
 _PAUSE_S = 0.05
@@ -266,7 +266,7 @@ async def _wait_bootstrap(context: Context) -> None:
 
 async def stable_address(endpoint: str) -> str:
     """Return this machine's source address towards `host:port`, by which the other machines can reach it."""
-    host, _, port = endpoint.rpartition(":")
+    host, port = ip_family.split_port(endpoint)
     loop = asyncio.get_running_loop()
     try:
         transport, _protocol = await loop.create_datagram_endpoint(

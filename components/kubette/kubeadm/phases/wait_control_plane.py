@@ -1,6 +1,5 @@
 """Waits until the kubelet and the control plane are healthy (upstream: app/util/apiclient/wait.go)."""
 
-from kubette.stdx import ip_family
 import asyncio
 import time
 from collections.abc import Callable, Sequence
@@ -9,7 +8,7 @@ from kubette.client.kubeconfig import ClientConfig
 from kubette.client.transport import Transport, TransportError
 from kubette.kubeadm.configuration import timeouts
 from kubette.kubeadm.phases.context import Context, PhaseError
-from kubette.stdx import go_yaml, patience
+from kubette.stdx import go_yaml, ip_family, patience
 
 _PAUSE_S = 0.1  # there is no event to wait for: a server that is not there yet cannot be subscribed to
 _REQUEST_TIMEOUT_S = 5.0

@@ -18,7 +18,7 @@ from kubette.kubelet.pods import pod_spec
 from kubette.kubelet.pods.recorder import WARNING, EventRecorder
 from kubette.kubelet.pods.start_error import StartError
 from kubette.kubelet.volumes import persistent
-from kubette.stdx import beneath
+from kubette.stdx import beneath, ip_family
 
 SERVICES_TIMEOUT_S = 10.0
 ETC_HOSTS = "/etc/hosts"
@@ -111,7 +111,7 @@ class ContainerInputs:
     def _with_addresses(self, pod: k8s.Pod, ips: tuple[str, ...]) -> k8s.Pod:
         """Return the pod with the addresses of its new sandbox, for the downward API."""
         host_ips = self._node.addresses
-        shown = host_ips if pod_spec.host_network(pod) else ips
+        shown = host_ips if pod_spec.host_network(pod) else ip_family.in_order_of(ips, host_ips)
         status: k8s.PodStatus = {
             **(pod.get("status") or {}),
             "podIP": shown[0] if shown else "",

@@ -4,7 +4,6 @@ Order, later wins: the variables of services, envFrom in order, env in order; `$
 before it (and from the services' variables), `$$` is a dollar sign, an unknown reference stays as it is written.
 """
 
-from kubette.stdx import ip_family
 import base64
 import re
 from collections.abc import Callable, Mapping
@@ -12,6 +11,7 @@ from typing import cast
 
 from kubette.apimachinery import go_values, k8s, meta, quantity
 from kubette.kubelet.pods import pod_spec
+from kubette.stdx import ip_family
 from kubette.stdx.mappings import get_in
 
 Source = k8s.ConfigMap | k8s.Secret | dict[str, str]  # The last one holds the variables of an env file.

@@ -109,7 +109,7 @@ class NodeAgent:
             self._is_cordoned = is_cordoned
             reason = "NodeNotSchedulable" if is_cordoned else "NodeSchedulable"
             self._recorder.node(NORMAL, reason, f"Node {self._config.node_name} status is now: {reason}")
-        cidr = get_in(node, "spec", "podCIDR") or ""
+        cidr = ",".join(get_in(node, "spec", "podCIDRs") or ()) or get_in(node, "spec", "podCIDR") or ""
         if cidr and cidr != self._pod_cidr:
             self._pod_cidr = cidr
             self._check_runtime.set()

@@ -1,6 +1,5 @@
 """Sends a probe's HTTP/1.1 request. It uses no proxy, verifies no certificate, and follows same-host redirects."""
 
-from kubette.stdx import ip_family
 import dataclasses
 import os
 import socket
@@ -15,6 +14,7 @@ from kubette.component_base import version
 from kubette.component_base.crypto import tls
 from kubette.component_base.http import http1
 from kubette.component_base.http.health_line import HealthLine
+from kubette.stdx import ip_family
 
 REDIRECTS_MAX = 10
 

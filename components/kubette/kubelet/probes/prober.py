@@ -23,7 +23,7 @@ from kubette.kubelet.pods import pod_spec
 from kubette.kubelet.pods.recorder import WARNING, EventRecorder
 from kubette.kubelet.probes import handlers, http_probe
 from kubette.kubelet.probes.measures import ProbeMeasures
-from kubette.stdx import polling
+from kubette.stdx import ip_family, polling
 from kubette.stdx.clock import Clock
 from kubette.stdx.tasks import Scope
 
@@ -281,7 +281,7 @@ class Prober:
         sandbox = runtime.ready_sandbox if runtime else None
         if sandbox is None or not sandbox.ips:
             raise http_probe.ProbeError("the pod has no IP address")
-        return sandbox.ips[0]
+        return ip_family.of(self._node_ip).first(sandbox.ips) or sandbox.ips[0]
 
 
 @dataclass(slots=True)

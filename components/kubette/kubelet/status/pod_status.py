@@ -13,6 +13,7 @@ from kubette.kubelet.decisions import pod_actions, resize
 from kubette.kubelet.pods import pod_spec
 from kubette.kubelet.status import container_statuses
 from kubette.kubelet.status.container_statuses import Group, Inputs
+from kubette.stdx import ip_family
 from kubette.stdx.mappings import get_in
 
 # Nobody else writes these: one that is not there any more is over.
@@ -113,7 +114,7 @@ def _addresses(pod: k8s.Pod, runtime: PodRuntime, inputs: Inputs, old: Status, s
         if inputs.release >= (1, 29):
             status["hostIPs"] = [{"ip": ip} for ip in inputs.host_ips]
     sandbox = runtime.ready_sandbox
-    ips: tuple[str, ...] = sandbox.ips if sandbox else ()
+    ips: tuple[str, ...] = ip_family.in_order_of(sandbox.ips, inputs.host_ips) if sandbox else ()
     if pod_spec.host_network(pod):
         ips = inputs.host_ips
     elif not ips:

@@ -4,11 +4,13 @@ They are written once, and are the user's then.
 """
 
 import json
+from collections.abc import Sequence
 
 from kubette.api import releases
 from kubette.component_base.node import load_balancer_network
 from kubette.machines import spec
 from kubette.runtime.config_toml import document, known
+from kubette.stdx.ip_family import IPV4
 
 CATALOGUE_PORT = 10270
 CNI_PLUGINS = ("ptp", "host-local", "tuning", "portmap", "loopback")
@@ -49,7 +51,7 @@ server = "http://127.0.0.1:{port}/all"
 [host."http://127.0.0.1:{port}/own"]
   capabilities = ["pull", "resolve"]
 
-[host."https://{registry}"]
+{mirrors}[host."https://{registry}"]
   capabilities = ["pull", "resolve"]
 """
 _CATALOGUE_UNIT = f"""[Unit]
@@ -68,31 +70,69 @@ _WITHOUT_DEFAULT_CNI = """[Service]
 ExecStart=
 ExecStart=/usr/bin/containerd --default-cni=false
 """
-# ptp: every packet of a pod passes the machine's routing, where Services and network policies are.
-_NETWORK = {
-    "cniVersion": "0.4.0",
-    "name": "kubette",
-    "plugins": [
-        # Addresses are kept in /run: those of pods that a power cut has ended are free again.
-        {
-            "type": "ptp",
-            "ipam": {
-                "type": "host-local",
-                "dataDir": "/run/cni",
-                "subnet": "{{.PodCIDR}}",
-                "routes": [{"dst": "0.0.0.0/0"}, {"dst": str(load_balancer_network.NETWORK)}],
-            },
-        },
+
+
+def _cni_template(cluster: spec.Cluster) -> str:
+    """Return the template in which containerd puts the node's pod ranges."""
+    routes = [{"dst": family.everything} for family in cluster.families]
+    if IPV4 in cluster.families:
+        routes.append({"dst": str(load_balancer_network.NETWORK)})
+    ranges = [[{"subnet": f"{{{{index .PodCIDRRanges {index}}}}}"}] for index in range(len(cluster.families))]
+    plugins = [
+        # With ptp, every packet of a pod passes the machine's routing, where Services and network policies are.
+        # Addresses are kept in /run, so those of pods that a power cut has ended are free again.
+        {"type": "ptp", "ipam": {"type": "host-local", "dataDir": "/run/cni", "ranges": ranges, "routes": routes}},
         # Responses from a LoadBalancer Service come from a loopback address.
         {"type": "tuning", "sysctl": {"net.ipv4.conf.eth0.route_localnet": "1"}},
         {"type": "portmap", "capabilities": {"portMappings": True}},
-    ],
-}
+    ]
+    return json.dumps({"cniVersion": "0.4.0", "name": "kubette", "plugins": plugins}, indent=2) + "\n"
+
+
+def embedded_settings(cluster: spec.Cluster) -> document.Values:
+    """Return the embedded runtime's settings with the cluster's patches. Raises ValueError."""
+    values = dict(known.OF_MACHINE)
+    for patch in cluster.containerd_patches:
+        values |= document.parse(patch)
+    return values
+
+
+def check_patches(cluster: spec.Cluster) -> None:
+    """Raise ValueError for a patch that would stop the runtime, or would have no effect."""
+    values = embedded_settings(cluster)
+    for registry in document.names_in(values, (*document.REGISTRY, "mirrors")):
+        if "/" in registry or not registry.strip("."):
+            raise ValueError(f'"{registry}" is not the name of a registry')
+    if cluster.has_containerd:
+        return
+    known.check(values)
+    if unknown := known.unknown(values):
+        raise ValueError(f"kubette's embedded runtime has no setting {document.dotted(unknown[0])}")
+
+
+def _patched(text: str, patches: Sequence[str]) -> tuple[str, dict[str, str]]:
+    """Return the real containerd's file, and the part of each registry's hosts.toml that lists its mirrors.
+
+    containerd takes no mirrors in a file that names a directory of registries, and the catalogue needs one.
+    """
+    if not patches:
+        return text, {}
+    values = document.flattened(text)
+    mirrors = {}
+    for patch in patches:
+        for keys, value in document.flattened(patch).items():
+            match keys, value:
+                case (*_, "mirrors", registry, "endpoint"), list(urls):
+                    name = "_default" if registry == "*" else registry
+                    mirrors[name] = "".join(f"[host.{document.literal(url)}]\n" for url in urls)
+                case _:
+                    values[keys] = value
+    return document.text(values), mirrors
 
 
 def embedded_files(cluster: spec.Cluster) -> dict[str, tuple[str, int]]:
     """Return the same as `files` for the embedded runtime."""
-    texts = {"etc/containerd/config.toml": document.text(known.OF_MACHINE)}
+    texts = {"etc/containerd/config.toml": document.text(embedded_settings(cluster))}
     if not cluster.has_default_cni:
         texts["etc/systemd/system/containerd.service.d/10-no-default-cni.conf"] = _WITHOUT_DEFAULT_CNI
     return {path: (text, 0o644) for path, text in texts.items()}
@@ -101,12 +141,16 @@ def embedded_files(cluster: spec.Cluster) -> dict[str, tuple[str, int]]:
 def files(cluster: spec.Cluster, snapshotter: str) -> dict[str, tuple[str, int]]:
     """Return the text and the mode of each file, by its path below the machine's root."""
     pause = releases.companions(releases.parse(cluster.kubernetes_version).minor).pause
-    hosts = {name: _HOSTS.format(port=CATALOGUE_PORT, registry=registry) for name, registry in REGISTRIES.items()}
-    hosts |= {f"localhost:{port}": f'[host."http://{spec.HOST_NAME}:{port}"]\n' for port in cluster.host_ports}
     template = "/etc/containerd/cni.template" if cluster.has_default_cni else ""
+    config = _CONFIG.format(pause=pause, snapshotter=snapshotter, template=template)
+    config, hosts = _patched(config, cluster.containerd_patches)
+    for name, registry in REGISTRIES.items():
+        mirrors = hosts.get(name, hosts.get("_default", ""))
+        hosts[name] = _HOSTS.format(port=CATALOGUE_PORT, registry=registry, mirrors=mirrors)
+    hosts |= {f"localhost:{port}": f'[host."http://{spec.HOST_NAME}:{port}"]\n' for port in cluster.host_ports}
     texts = {
-        "etc/containerd/config.toml": _CONFIG.format(pause=pause, snapshotter=snapshotter, template=template),
-        "etc/containerd/cni.template": json.dumps(_NETWORK, indent=2) + "\n",
+        "etc/containerd/config.toml": config,
+        "etc/containerd/cni.template": _cni_template(cluster),
         **{f"etc/containerd/certs.d/{name}/hosts.toml": text for name, text in hosts.items()},
         "etc/systemd/system/kubette-catalogue.service": _CATALOGUE_UNIT,
         "etc/systemd/system/containerd.service.d/10-catalogue.conf": _DROP_IN,

@@ -63,14 +63,14 @@ def hosts(machine: spec.Machine, cluster: spec.Cluster) -> str:
     """Return /etc/hosts, which names every machine."""
     lines = ["127.0.0.1 localhost", "::1 localhost ip6-localhost ip6-loopback"]
     if cluster.uses_load_balancer:
-        lines.append(f"{spec.LOAD_BALANCER_ADDRESS} loadbalancer")
+        lines.append(f"{cluster.load_balancer_address} loadbalancer")
     lines += [f"{other.address} {other.name}" for other in cluster.machines]
     return "\n".join(lines) + "\n"
 
 
 def _resolv_conf(cluster: spec.Cluster) -> str:
     search = f"search {' '.join(cluster.dns_search)}\n" if cluster.dns_search else ""
-    return f"nameserver {spec.SWITCH_ADDRESS}\n{search}"
+    return f"nameserver {cluster.switch_addresses[0]}\n{search}"
 
 
 def files(machine: spec.Machine, cluster: spec.Cluster, machine_id: str) -> dict[str, tuple[str, int]]:

@@ -32,6 +32,7 @@ class ApiSession:
     ) -> None:
         self._scope = scope
         self._client = client
+        self._address = cluster.load_balancer_address
         self.nodes = Informer(client, resources.NODES, label_selector=f"!{hollow_nodes.LABEL}")
         self.services = Informer(client, resources.SERVICES)
         self.slices = Informer(client, resources.ENDPOINTSLICES)
@@ -48,7 +49,7 @@ class ApiSession:
         self._scope.start(self.services.run(), "services")
         self._scope.start(self.provisioner.run(), "storage")
         self._scope.start(self.service_controller.run(), "load balancers")
-        metrics = MetricsServer(self._client, spec.LOAD_BALANCER_ADDRESS, spec.METRICS_PORT)
+        metrics = MetricsServer(self._client, self._address, spec.METRICS_PORT)
         serving = tasks.guard(metrics.run, lambda error: log.error("Failed to serve resource metrics", err=error))
         self._scope.start(serving, "metrics")
 

@@ -13,6 +13,7 @@ import asyncio
 import concurrent.futures
 import contextlib
 import dataclasses
+import itertools
 import json
 import os
 import resource
@@ -137,9 +138,10 @@ class Gateway:
             self._report()
 
         host = sockets.Host(self._host_side)
-        self._scope.start(names.NameServer(host, self._cluster.offline).serve(), "names")
-        for port in self._cluster.host_ports:
-            self._scope.start(host_ports.serve(port, host), f"host port {port}")
+        addresses = self._cluster.switch_addresses
+        self._scope.start(names.NameServer(host, self._cluster.offline, addresses).serve(), "names")
+        for address, port in itertools.product(addresses, self._cluster.host_ports):
+            self._scope.start(host_ports.serve(port, host, address), f"host port {port}")
         if not self._cluster.offline:
             self._scope.start(
                 backends.keep_open(self._cluster.egress, self._cluster.pod_network, host, changed), "egress"
@@ -148,8 +150,12 @@ class Gateway:
     # The API
 
     async def _open_api(self) -> None:
-        listener = socket.create_server((spec.LOAD_BALANCER_ADDRESS, spec.API_PORT), backlog=LISTEN_BACKLOG)
-        for sock in [listener] if self._api_socket is None else [listener, self._api_socket]:
+        cluster = self._cluster
+        balanced = (cluster.load_balancer_address, spec.API_PORT)
+        listeners = [socket.create_server(balanced, family=cluster.families[0].number, backlog=LISTEN_BACKLOG)]
+        # The host's kubeconfig must also work for a program that `kubette network run` has put on the switch.
+        listeners.append(socket.create_server((HOST_ADDRESS, cluster.api_port), backlog=LISTEN_BACKLOG))
+        for sock in listeners if self._api_socket is None else [*listeners, self._api_socket]:
             forwarder = forwarding.TcpForwarder(self._scope, self._balancer.candidates, half_close=False)
             await forwarder.start(sock)
             self._forwarders.append(forwarder)

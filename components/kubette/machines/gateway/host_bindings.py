@@ -1,14 +1,15 @@
 """Pure: which ports of the host lead into a cluster, and to which machines or pods."""
 
-from kubette.stdx import ip_family
 import ipaddress
 from collections.abc import Collection, Iterable, Iterator
 from dataclasses import dataclass, replace
 
-from kubette.apimachinery import k8s
+from kubette.apimachinery import k8s, meta
 from kubette.machines import spec
 from kubette.machines.gateway import node_ports
 from kubette.machines.statuses import PortStatus
+from kubette.stdx import ip_family
+from kubette.stdx.ip_family import Family
 
 NODE_PORT = "node port"
 MAPPED_PORT = "port"  # from the cluster's configuration
@@ -50,6 +51,7 @@ class Destination:
     service: str = ""  # namespace/name
     source_ranges: tuple[str, ...] = ()  # empty admits every client
     fallback: "Destination | None" = None  # It gets the connections that no machine accepts.
+    family: Family | None = None  # A Service may lack the cluster's primary family.
 
     def admits(self, client: str) -> bool:
         if not self.source_ranges:
@@ -58,11 +60,17 @@ class Destination:
         return any(address in ipaddress.ip_network(each, strict=False) for each in self.source_ranges)
 
 
+def family_of(service: k8s.Service) -> Family | None:
+    names = service["spec"].get("ipFamilies")
+    return ip_family.BY_NAME[names[0]] if names else None
+
+
 def of_node_ports(cluster: spec.Cluster, services: Iterable[k8s.Service]) -> dict[Binding, Destination]:
+    by_key = {meta.key(service): service for service in services}
     wanted = {}
-    for port, service in node_ports.wanted_ports(services).items():
+    for port, service in node_ports.wanted_ports(by_key.values()).items():
         binding = Binding(cluster.listen_address, port.port, port.protocol)
-        wanted[binding] = Destination(NODE_PORT, port.port, service=service)
+        wanted[binding] = Destination(NODE_PORT, port.port, service=service, family=family_of(by_key[service]))
     return wanted
 
 
@@ -138,13 +146,14 @@ def candidates(
     if not destination.port:
         pods = [(pod.machine, pod.address, pod.port) for pod in destination.pods]
         return _rotated(pods, turn)
+    family = destination.family or cluster.families[0]
     workers: list[tuple[str, str, int]] = []
     others: list[tuple[str, str, int]] = []
     for machine in cluster.machines:
         is_chosen = machine.role != "etcd" if destination.machines is None else machine.name in destination.machines
         if is_chosen and machine.name in powered:
             group = workers if machine.role == "worker" else others
-            group.append((machine.name, machine.address, destination.port))
+            group.append((machine.name, family.first(machine.addresses) or machine.address, destination.port))
     if destination.fallback is not None:
         others += candidates(destination.fallback, cluster, powered, turn)
     return _rotated(workers, turn) + others

@@ -12,7 +12,8 @@ from kubette.machines.gateway import forwarding, host_bindings
 from kubette.machines.gateway.host_bindings import ANY_ADDRESS, Binding, Destination
 from kubette.machines.host import port_holder
 from kubette.machines.statuses import PortStatus
-from kubette.stdx import tasks
+from kubette.stdx import ip_family, tasks
+from kubette.stdx.ip_family import IPV6
 
 log = logs.logger(__name__)
 
@@ -155,12 +156,14 @@ async def _close(listener: Listener) -> None:
 
 def _bind(binding: Binding, is_shared: bool) -> socket.socket:
     """Open a listening socket. This must run in the thread that stayed in the host's network."""
-    family = socket.AF_INET6 if ":" in binding.address else socket.AF_INET
+    family = ip_family.of(binding.address).number
     is_tcp = binding.protocol == "TCP"
     sock = socket.socket(family, socket.SOCK_STREAM if is_tcp else socket.SOCK_DGRAM)
     try:
         sock.setsockopt(socket.SOL_SOCKET, socket.SO_REUSEADDR, is_tcp)
         sock.setsockopt(socket.SOL_SOCKET, socket.SO_REUSEPORT, is_shared)
+        if family == IPV6.number:  # The same port may be mapped for IPv4 too.
+            sock.setsockopt(socket.IPPROTO_IPV6, socket.IPV6_V6ONLY, True)
         sock.bind((binding.address, binding.port))
         if is_tcp:
             sock.listen(LISTEN_BACKLOG)

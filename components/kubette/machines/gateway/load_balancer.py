@@ -16,6 +16,7 @@ from kubette.component_base.crypto import tls
 from kubette.component_base.http.health_line import HealthLine
 from kubette.machines import spec
 from kubette.machines.gateway.forwarding import Candidate
+from kubette.stdx import ip_family
 
 log = logs.logger(__name__)
 
@@ -106,7 +107,9 @@ async def _answers(backend: Backend, context: ssl.SSLContext) -> bool:
     address = backend.machine.address
     try:
         async with asyncio.timeout(CHECK_TIMEOUT_S):
-            head, _ = await backend.line.get((address, spec.API_PORT), context, "/readyz", {"Host": address})
+            head, _ = await backend.line.get(
+                (address, spec.API_PORT), context, "/readyz", {"Host": ip_family.bracketed(address)}
+            )
     except (OSError, TimeoutError, ValueError):
         return False
     return head.status < 500  # 401 and 403: it answers, but not to strangers

@@ -5,6 +5,7 @@ from collections.abc import Callable, Iterable
 from dataclasses import dataclass
 
 from kubette.apimachinery import k8s
+from kubette.stdx import ip_family
 
 
 @dataclass(frozen=True, slots=True, order=True)
@@ -34,27 +35,21 @@ def wanted_ports(services: Iterable[k8s.Service]) -> dict[NodePort, str]:
 
 
 def wanted_routes(nodes: Iterable[k8s.Node]) -> dict[str, str]:
-    """Return the node's address for each valid IPv4 pod network."""
+    """Return the node's address for each valid pod network."""
     routes: dict[str, str] = {}
     for node in nodes:
         spec = node.get("spec") or {}
         status = node.get("status") or {}
-        address = next(
-            (
-                a["address"]
-                for a in status.get("addresses") or []
-                if a.get("type") == "InternalIP" and _is_ipv4(a["address"])
-            ),
-            "",
-        )
+        internal = [each["address"] for each in status.get("addresses") or [] if each.get("type") == "InternalIP"]
         networks = spec.get("podCIDRs") or ([spec["podCIDR"]] if spec.get("podCIDR") else [])
         for network in networks:
-            if address and _is_ipv4(network, ipaddress.IPv4Network):
+            address = ip_family.of(network).first(filter(_is_valid, internal))
+            if address and _is_valid(network, ipaddress.ip_network):
                 routes[network] = address
     return routes
 
 
-def _is_ipv4(text: str, parse: Callable[[str], object] = ipaddress.IPv4Address) -> bool:
+def _is_valid(text: str, parse: Callable[[str], object] = ipaddress.ip_address) -> bool:
     try:
         parse(text)
     except ValueError:

@@ -7,18 +7,20 @@ from pathlib import Path
 PROFILE_PATH = "/etc/apparmor.d/kubette"
 
 
-def profile(kubette: Path) -> str:
-    """Return the profile for this `kubette` program, and for the pytest that is installed beside it."""
-    directory = re.sub(r'([\\"*?\[\]{}^,@])', r"\\\1", str(kubette.parent))
-    return f"""\
-# This profile confines nothing. It only allows user namespaces.
-abi <abi/4.0>,
-include <tunables/global>
+def profile(kubette: Path, shim: Path | None = None) -> str:
+    """Return the profile for this `kubette` program, the pytest that is installed beside it, and the kind shim."""
+    text = "# This profile confines nothing. It only allows user namespaces.\n"
+    text += "abi <abi/4.0>,\ninclude <tunables/global>\n"
+    text += _allowing("kubette", f"{_escaped(kubette.parent)}/{{kubette,pytest}}")
+    return text + (_allowing("kubette-kind", _escaped(shim)) if shim else "")
 
-profile kubette "{directory}/{{kubette,pytest}}" flags=(unconfined) {{
-  userns,
-}}
-"""
+
+def _allowing(name: str, programs: str) -> str:
+    return f'\nprofile {name} "{programs}" flags=(unconfined) {{\n  userns,\n}}\n'
+
+
+def _escaped(path: Path) -> str:
+    return re.sub(r'([\\"*?\[\]{}^,@])', r"\\\1", str(path))
 
 
 def install_command(kubette: str) -> str:

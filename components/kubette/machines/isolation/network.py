@@ -12,6 +12,8 @@ from typing import Any
 
 from kubette.component_base.node import load_balancer_network
 from kubette.machines import spec
+from kubette.stdx import ip_family
+from kubette.stdx.ip_family import IPV4, IPV6
 from kubette.stdx.netlink import LOOPBACK, TABLE_LOCAL, Netlink, split_network
 
 BRIDGE = "switch0"
@@ -37,6 +39,13 @@ MACHINE_SYSCTLS = {
     "ipv4/conf/default/rp_filter": "2",
     "ipv4/ping_group_range": "0 0",
 }
+# Without the search for duplicates, a link-local address can be used at once. A router needs it to find neighbours.
+IPV6_SYSCTLS = {
+    "ipv6/conf/all/disable_ipv6": "0",
+    "ipv6/conf/all/forwarding": "1",
+    "ipv6/conf/default/accept_dad": "0",
+    "ipv6/conf/eth0/accept_dad": "0",
+}
 
 
 def open_netlink() -> Any:
@@ -57,20 +66,22 @@ def write_sysctls(settings: dict[str, str]) -> None:
 
 
 def build_switch(cluster: spec.Cluster) -> None:
-    """Make the bridge with the cluster's two addresses, in the current network namespace."""
-    write_sysctls(SWITCH_SYSCTLS)
+    """Make the bridge with the gateway's addresses, in the current network namespace."""
+    write_sysctls(SWITCH_SYSCTLS | (IPV6_SYSCTLS if IPV6 in cluster.families else {}))
     with Netlink() as netlink:
         netlink.set_up(LOOPBACK)
         netlink.add_bridge(BRIDGE)
         bridge = netlink.existing_index(BRIDGE)
         netlink.set_hardware_address(bridge, hardware_address(BRIDGE_MAC_ADDRESS))
-        netlink.add_address(bridge, spec.SWITCH_ADDRESS, cluster.network.prefixlen)
-        netlink.add_address(bridge, spec.LOAD_BALANCER_ADDRESS, 32)
+        for address, network in zip(cluster.switch_addresses, cluster.networks, strict=True):
+            netlink.add_address(bridge, address, network.prefixlen)
+        netlink.add_address(bridge, cluster.load_balancer_address, cluster.families[0].bits, is_source=False)
         netlink.set_up(bridge)
         # A service's address comes out of a machine only while nobody there has rules for it yet (kube-proxy is
         # starting). The connection is refused here, by a reset: one that waited in silence would stay unanswered also
         # after the rules are made, until its own timeout.
-        netlink.add_local_route(*split_network(cluster.service_network))
+        for services in ip_family.listed(cluster.service_network):
+            netlink.add_local_route(*split_network(services))
 
 
 def port_name(machine: spec.Machine) -> str:
@@ -94,17 +105,21 @@ def connect(switch: Netlink, machine: spec.Machine, pid: int) -> None:
 
 def configure(cluster: spec.Cluster, machine: spec.Machine) -> None:
     """Give the machine its addresses and default route, in its own network namespace."""
-    write_sysctls(MACHINE_SYSCTLS)
+    write_sysctls(MACHINE_SYSCTLS | (IPV6_SYSCTLS if IPV6 in cluster.families else {}))
     with Netlink() as netlink:
         netlink.set_up(LOOPBACK)
         eth0 = netlink.existing_index("eth0")
         netlink.set_hardware_address(eth0, hardware_address(machine.mac_address))
-        netlink.add_address(eth0, machine.address, cluster.network.prefixlen, str(cluster.network.broadcast_address))
+        for address, network in zip(machine.addresses, cluster.networks, strict=True):
+            broadcast = str(network.broadcast_address) if network.version == 4 else ""
+            netlink.add_address(eth0, address, network.prefixlen, broadcast)
         netlink.set_up(eth0)
         # A machine needs a default route: the kernel routes before it rewrites a service address.
-        netlink.add_route("0.0.0.0", 0, eth0, spec.SWITCH_ADDRESS)
+        for gateway in cluster.switch_addresses:
+            netlink.add_route(ip_family.of(gateway).any_address, 0, eth0, gateway)
         # The same holds for the addresses of load balancers, which would otherwise be the machine's own loopback.
-        netlink.add_route(*split_network(str(load_balancer_network.NETWORK)), eth0, spec.SWITCH_ADDRESS, TABLE_LOCAL)
+        gateway = IPV4.first(cluster.switch_addresses)
+        netlink.add_route(*split_network(str(load_balancer_network.NETWORK)), eth0, gateway, TABLE_LOCAL)
 
 
 def replace_route(netlink: Netlink, destination: str, gateway: str) -> None:

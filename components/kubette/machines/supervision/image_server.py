@@ -21,6 +21,8 @@ from kubette.machines.isolation import namespaces
 from kubette.machines.supervision import image_users
 from kubette.oci import archive, errors, hosts, network, pull, reference, store, transport
 from kubette.oci.credentials import Credentials
+from kubette.stdx import ip_family
+from kubette.stdx.ip_family import IPV4, Family
 
 REQUEST_BYTES_MAX = 4 << 20
 SWEEP_WAIT_S = 1.0  # a kubelet looks at the disk after each removal; but a sweep may have to wait for a long pull
@@ -130,19 +132,19 @@ def _inner(cluster: spec.Cluster, pid: int, names: dict[str, str], name: str) ->
         return None
     if not any(
         address in ipaddress.ip_network(network, strict=False)
-        for network in (cluster.network, cluster.pod_network, cluster.service_network)
+        for network in (*cluster.networks, *ip_family.listed(f"{cluster.pod_network},{cluster.service_network}"))
     ):
         return None
-    return _socket_of(pid), str(address)
+    return _socket_of(pid, ip_family.of(str(address))), str(address)
 
 
-def _socket_of(pid: int) -> socket.socket:
+def _socket_of(pid: int, family: Family = IPV4) -> socket.socket:
     """Return a new socket in the network of a process."""
 
     def make() -> socket.socket:
         with open(f"/proc/{pid}/ns/net") as namespace:
             namespaces.setns(namespace.fileno(), namespaces.CLONE_NEWNET)
-        return socket.socket()
+        return socket.socket(family.number)
 
     with futures.ThreadPoolExecutor(1) as once:  # an ordinary user's thread cannot come back to the host's network
         return once.submit(make).result()

@@ -9,6 +9,7 @@ from typing import Any
 from kubette.apimachinery import quantity
 from kubette.apimachinery.objects import Object
 from kubette.cri import api_pb2
+from kubette.stdx import ip_family
 
 INTERFACE = "eth0"
 _BURST_BITS = 2**32 - 1
@@ -156,7 +157,7 @@ def _quoted(output: bytes) -> str:
 
 
 def pod_address(result: Any) -> str:
-    """Return the first IPv4 address of the pod's interface, or else its first address. Raises CniError."""
+    """Return the interface's first address of each family, with a comma between them. Raises CniError."""
     try:
         listed = [result["ip4"]["ip"]] if "ip4" in result else []  # CNI 0.2 and before
         for entry in result.get("ips") or ():
@@ -168,4 +169,5 @@ def pod_address(result: Any) -> str:
         raise CniError(f"invalid result: {_quoted(json.dumps(result).encode())}") from error
     if not addresses:
         raise CniError(f"failed to find network info: the result has no address for {INTERFACE}")
-    return str(min(addresses, key=lambda address: address.version))
+    firsts = [family.first(map(str, addresses)) for family in ip_family.BOTH]
+    return ",".join(filter(None, firsts))

@@ -50,10 +50,10 @@ def flattened(text: str) -> Values:
     try:
         table = tomllib.loads(text)
     except RecursionError:
-        raise ValueError(f"the file is {nesting.TOO_DEEP}") from None
+        raise ValueError(f"the text is {nesting.TOO_DEEP}") from None
     # The caller may have raised Python's recursion limit, and then the parser accepts a much deeper file.
     if nesting.is_too_deep(table):
-        raise ValueError(f"the file is {nesting.TOO_DEEP}")
+        raise ValueError(f"the text is {nesting.TOO_DEEP}")
     return dict(_leaves(table, ()))
 
 

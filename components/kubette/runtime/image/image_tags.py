@@ -28,11 +28,12 @@ class Tags:
     words: tuple[str, ...] = ("latest",)
     variants: tuple[str, ...] = ()
     prefix: str = ""  # `v` where versions have one
+    optional_prefix: str = ""
 
     def __contains__(self, tag: object) -> bool:
         """Return whether the image is published under this tag."""
         begin, *rest = str(tag).split("-")
-        if not (begin in self.words or self._has_version(begin)):
+        if not (begin in self.words or self._has_version(begin.removeprefix(self.optional_prefix))):
             if "latest" not in self.words:
                 return False
             rest = [begin, *rest]  # `alpine` alone: the newest version in that variant
@@ -117,7 +118,7 @@ PYTHON = Tags((2, 7), (3, 16), 25, ("latest",), ("slim", _ALPINE, _DEBIAN))
 REDIS = Tags((2, 6), (8, 12), 30, ("latest",), (_ALPINE, _DEBIAN))
 AGNHOST = Tags((2, 1), (2, 69), 9, ())
 HTTP_ECHO = Tags((0, 2), (1, 9), 9, variants=("alpine",))
-ETCD = Tags((2, 2), (3, 8), 99, (), (r"\d{1,2}",))
+ETCD = Tags((2, 2), (3, 8), 99, (), (r"\d{1,2}",), optional_prefix="v")
 COREDNS = Tags((1, 0), (1, 19), 9, (), prefix="v")
 PAUSE = Tags((0, 8), (3, 19), 9)
 DEBIAN_BASE = Tags((1, 0), (2, 9), 99, ("stretch", "buster", "bullseye", "bookworm"), (r"v\d\.\d\.\d+",), prefix="v")

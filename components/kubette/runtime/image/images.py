@@ -147,10 +147,18 @@ class Images:
         )
         return Pulled(image.id, names, entry, stored=image, layers=self.host.layers(image))
 
+    def _unpinned(self, text: str) -> str:
+        """Drop upstream's digest from the name of one of the cluster's own images. Ours has another, and stands for it."""
+        key = _key(text) if "@" in text else ""
+        known = self._catalogue.get(key.partition("@")[0])
+        if known is None or not image_catalogue.is_the_clusters_own(known) or any(key in one.names for one in self):
+            return text
+        return text.partition("@")[0]
+
     def find(self, text: str) -> Pulled | None:
         """Find an image by name, digest or ID. A prefix of an ID needs the 12 digits that crictl shows."""
         bare = text.removeprefix("sha256:")
-        key = _key(text)
+        key = _key(self._unpinned(text))
         return next(
             (
                 one
@@ -163,7 +171,7 @@ class Images:
     async def pull(self, text: str, credentials: Credentials = Credentials()) -> str:
         """Returns the image's id. Raises CriError in containerd's words."""
         try:
-            wanted = reference.parse(text)
+            wanted = reference.parse(self._unpinned(text))
         except reference.InvalidReference as error:
             raise CriError("INVALID_ARGUMENT", f'failed to parse image reference "{text}": {error}') from error
         try:

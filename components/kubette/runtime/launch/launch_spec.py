@@ -4,7 +4,6 @@ Kept apart from the runtime's I/O so that every rule about namespaces, users, ca
 of its input.
 """
 
-from kubette.stdx import ip_family
 import posixpath
 from dataclasses import dataclass
 from typing import Any, cast
@@ -14,6 +13,7 @@ from kubette.cri import api_pb2
 from kubette.runtime.errors import CriError
 from kubette.runtime.image import image_catalogue
 from kubette.runtime.launch import accounts, capabilities, specs
+from kubette.stdx import ip_family
 
 # containerd's own lists, used when the kubelet gives none (proc mount type Default gives them).
 MASKED_PATHS = [

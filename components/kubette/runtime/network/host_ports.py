@@ -5,17 +5,14 @@ address of the machine, or on its `hostIP`, from outside, from the machine itsel
 it leads to.
 """
 
-from kubette.stdx import ip_family
-from kubette.stdx.ip_family import Family
-from kubette.stdx.ip_family import IPV4
 import contextlib
-import socket
 from pathlib import Path
 from typing import TypedDict
 
 from kubette.component_base import logs
 from kubette.runtime.errors import CriError
-from kubette.stdx import conntrack, nftables
+from kubette.stdx import conntrack, ip_family, nftables
+from kubette.stdx.ip_family import IPV4, Family
 
 log = logs.logger(__name__)
 

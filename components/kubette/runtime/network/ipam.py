@@ -5,12 +5,12 @@ go round robin, so that an address is not handed to the next pod while others st
 restarts and reboots; a reservation ends with its release.
 """
 
-from kubette.stdx import ip_family
 import ipaddress
 import os
 from pathlib import Path
 
 from kubette.runtime.errors import CriError
+from kubette.stdx import ip_family
 
 
 class HostLocal:

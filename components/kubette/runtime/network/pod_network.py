@@ -7,12 +7,7 @@ machine too, through that address (the routes of the ptp plugin): so every packe
 the machine's own routing, where kube-proxy's rules see both, without the br_netfilter module.
 """
 
-from kubette.stdx import ip_family
-from kubette.stdx.ip_family import Family
-from kubette.stdx.ip_family import IPV4
-from kubette.stdx.ip_family import IPV6
 import json
-import socket
 from pathlib import Path
 from typing import Any
 
@@ -21,7 +16,8 @@ from kubette.component_base.node import load_balancer_network
 from kubette.kernel import syscalls
 from kubette.runtime.errors import CriError
 from kubette.runtime.network import host_ports, ipam
-from kubette.stdx import files, netlink
+from kubette.stdx import files, ip_family, netlink
+from kubette.stdx.ip_family import IPV4, IPV6, Family
 
 log = logs.logger(__name__)
 
@@ -179,7 +175,9 @@ class PodNetwork:
         return {
             "cniVersion": "1.0.0",
             "interfaces": [{"name": self._host_end(sandbox_id)}, {"name": INTERFACE, "sandbox": namespace}],
-            "ips": [{"address": f"{ip}/{own.family.bits}", "gateway": own.gateway, "interface": 1} for ip, own in pairs],
+            "ips": [
+                {"address": f"{ip}/{own.family.bits}", "gateway": own.gateway, "interface": 1} for ip, own in pairs
+            ],
         }
 
     def _connect(self, sandbox_id: str, namespace: str, reserved: dict[str, ipam.HostLocal]) -> None:

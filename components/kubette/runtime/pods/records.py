@@ -26,7 +26,7 @@ class SandboxStatus:
     created_at: int = 0
     ready: bool = False
     pid: int = 0
-    ip: str = ""
+    ip: str = ""  # A comma separates the two addresses of a dual-stack pod.
     network_namespace: str = ""
     runtime_handler: str = ""
 

@@ -7,7 +7,6 @@ agnhost liveness                                      /healthz on 8080: 200 for 
 agnhost connect HOST:PORT --timeout=1s                exit 0, or 1 with REFUSED, TIMEOUT, DNS, OTHER on standard error
 """
 
-from kubette.stdx import ip_family
 import http.server
 import json
 import os
@@ -19,15 +18,11 @@ import threading
 import urllib.parse
 from collections.abc import Callable, Sequence
 
-from kubette.runtime.stand_ins import pause
-from kubette.stdx import clock
+from kubette.runtime.stand_ins import http_server, pause
+from kubette.stdx import clock, ip_family
 
 _SHELL_TIMEOUT_S = 60.0
 _LIVENESS_S = 10.0
-
-
-class _Server(http.server.ThreadingHTTPServer):
-    request_queue_size = 128
 
 
 Route = Callable[[dict[str, str], http.server.BaseHTTPRequestHandler], tuple[int, str]]
@@ -71,7 +66,7 @@ def _http(port: int, route: Callable[[str], Route | None]) -> None:
         def log_message(self, format: str, *args: object) -> None:
             print(f"GET {self.path}", flush=True)
 
-    _Server(("", port), Handler).serve_forever()
+    http_server.Server(("", port), Handler).serve_forever()
 
 
 def _shell(query: dict[str, str], _: object) -> tuple[int, str]:
@@ -116,8 +111,9 @@ def _netexec(words: list[str]) -> int:
 
 
 def _udp(port: int) -> None:
-    with socket.socket(socket.AF_INET, socket.SOCK_DGRAM) as server:
-        server.bind(("", port))
+    host = http_server.widest("")
+    with socket.socket(ip_family.of(host).number, socket.SOCK_DGRAM) as server:
+        server.bind((host, port))
         print(f"Started UDP server on port {port}", flush=True)
         while True:
             data, peer = server.recvfrom(2048)
@@ -125,7 +121,7 @@ def _udp(port: int) -> None:
             replies = {
                 "hostname": socket.gethostname(),
                 "hostName": socket.gethostname(),
-                "clientip": ip_family.host_port(peer[0], peer[1]),
+                "clientip": ip_family.host_port(http_server.plain(peer[0]), peer[1]),
                 "echo": argument,
             }
             if command in replies:

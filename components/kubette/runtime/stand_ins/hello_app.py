@@ -8,6 +8,8 @@ import sys
 import time
 from collections.abc import Sequence
 
+from kubette.runtime.stand_ins import http_server
+
 
 def _log(text: str) -> None:
     print(time.strftime("%Y/%m/%d %H:%M:%S"), text, file=sys.stderr, flush=True)
@@ -33,7 +35,7 @@ def main(argv: Sequence[str] | None = None) -> int:
     """Run the program hello-app, which takes no arguments."""
     port = os.environ.get("PORT") or "8080"
     try:
-        server = http.server.ThreadingHTTPServer(("", int(port)), _Handler)
+        server = http_server.Server(("", int(port)), _Handler)
     except (OSError, ValueError, OverflowError) as error:
         _log(f"listen tcp :{port}: {error}")
         return 1

@@ -1,6 +1,5 @@
 """Stands in for hashicorp/http-echo, which serves the text of `-text` or ECHO_TEXT on `-listen` (:5678)."""
 
-from kubette.stdx import ip_family
 import http.server
 import os
 import signal
@@ -8,9 +7,8 @@ import sys
 import time
 from collections.abc import Sequence
 
-
-class _Server(http.server.ThreadingHTTPServer):
-    request_queue_size = 128
+from kubette.runtime.stand_ins import http_server
+from kubette.stdx import ip_family
 
 
 def _options(words: list[str]) -> dict[str, str]:
@@ -65,7 +63,7 @@ def main(argv: Sequence[str] | None = None) -> int:
     import setproctitle
 
     setproctitle.setproctitle(" ".join(["/http-echo", *words]))
-    server = _Server((host, int(port)), Handler)
+    server = http_server.Server((host, int(port)), Handler)
     signal.signal(signal.SIGTERM, lambda *_: sys.exit(0))
     signal.signal(signal.SIGINT, lambda *_: sys.exit(0))
     print(f"{time.strftime('%Y/%m/%d %H:%M:%S')} [INFO] server is listening on {options['listen']}", flush=True)

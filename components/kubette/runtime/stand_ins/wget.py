@@ -6,7 +6,6 @@ wget [-cqS] [--spider] [-O FILE] [-o LOGFILE] [--header STR]… [--post-data STR
      [-U AGENT] [-T SEC] URL…
 """
 
-from kubette.stdx import ip_family
 import getopt
 import http.client
 import os
@@ -16,6 +15,8 @@ import sys
 import urllib.parse
 from collections.abc import Sequence
 from typing import IO
+
+from kubette.stdx import ip_family
 
 USAGE = """Usage: wget [-cqS] [--spider] [-O FILE] [-o LOGFILE] [--header STR]
 \t[--post-data STR | --post-file FILE] [-Y on/off]

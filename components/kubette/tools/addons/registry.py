@@ -3,7 +3,6 @@
 The cluster's pulls are made on the host, so one name serves for pushes and for pulls.
 """
 
-from kubette.stdx import ip_family
 import socket
 
 from kubette.apimachinery import k8s
@@ -12,6 +11,7 @@ from kubette.cluster.access import on_machines
 from kubette.cluster.errors import CommandError
 from kubette.machines import attachments
 from kubette.machines.host import port_holder
+from kubette.stdx import ip_family
 from kubette.tools.addons import objects
 from kubette.tools.addons.addon import Addon, Request
 from kubette.tools.addons.site import Site

@@ -1,4 +1,4 @@
-"""Pure: IPv4 packets as a packet socket with PACKET_VNET_HDR hands them over, and what a bad link does to them.
+"""Pure: IP packets as a packet socket with PACKET_VNET_HDR hands them over, and what a bad link does to them.
 
 Before the Ethernet header stands virtio's, which says what the sender has left to a network card: the checksum, and
 cutting a large packet into segments. Between veth devices nobody ever does either, and the receiver checks nothing.
@@ -8,6 +8,7 @@ import random
 import struct
 from dataclasses import dataclass
 
+from kubette.stdx.ip_family import IPV4, IPV6
 from kubette.tools.chaos.request import Request
 
 # where these headers begin
@@ -17,6 +18,7 @@ _NEEDS_CHECKSUM = 1
 _TCP = 6
 _UDP = 17
 _RST = 0x04
+TYPES = {IPV4: b"\x08\x00", IPV6: b"\x86\xdd"}
 OVERTAKEN_S = 0.02  # how long a packet that is to be overtaken is held back
 
 
@@ -30,20 +32,36 @@ class Frame:
     data: bytes
 
     @property
+    def _is_ipv6(self) -> bool:
+        return self.data[_IP - 2 : _IP] == TYPES[IPV6]
+
+    @property
+    def _protocol(self) -> int:
+        """For IPv6, a fragment or another extension header counts as a protocol of its own."""
+        at = _IP + (6 if self._is_ipv6 else 9)
+        return int.from_bytes(self.data[at : at + 1])
+
+    @property
+    def _addresses(self) -> bytes:
+        return self.data[_IP + 8 : _IP + 40] if self._is_ipv6 else self.data[_IP + 12 : _IP + 20]
+
+    @property
     def is_tcp(self) -> bool:
-        return self.data[_IP + 9 : _IP + 10] == bytes([_TCP])
+        return self._protocol == _TCP
 
     @property
     def _transport(self) -> int:
+        if self._is_ipv6:
+            return _IP + 40
         return _IP + 4 * (int.from_bytes(self.data[_IP : _IP + 1]) & 0xF)
 
     @property
     def payload(self) -> range:
         """Return where the application's bytes are; nowhere in a fragment, or in what is neither TCP nor UDP."""
-        is_whole = not int.from_bytes(self.data[_IP + 6 : _IP + 8]) & 0x3FFF
+        is_whole = self._is_ipv6 or not int.from_bytes(self.data[_IP + 6 : _IP + 8]) & 0x3FFF
         if is_whole and self.is_tcp and len(self.data) >= self._transport + 20:
             return range(self._transport + max(20, 4 * (self.data[self._transport + 12] >> 4)), len(self.data))
-        if is_whole and self.data[_IP + 9 : _IP + 10] == bytes([_UDP]):
+        if is_whole and self._protocol == _UDP:
             return range(self._transport + 8, len(self.data))
         return range(0)
 
@@ -57,7 +75,7 @@ class Frame:
         if not data[0] & _NEEDS_CHECKSUM:
             field = self._transport + (16 if self.is_tcp else 6)
             data[field : field + 2] = bytes(2)
-            pseudo = data[_IP + 12 : _IP + 20] + struct.pack("!HH", data[_IP + 9], len(data) - self._transport)
+            pseudo = self._addresses + struct.pack("!HH", self._protocol, len(data) - self._transport)
             data[field : field + 2] = _checksum(bytes(pseudo + data[self._transport :]))
         return Frame(bytes(data))
 
@@ -67,8 +85,9 @@ class Frame:
         tcp = self._transport
         to = data[_ETHERNET : _ETHERNET + 6]
         by = data[_ETHERNET + 6 : _ETHERNET + 12]
-        source = data[_IP + 12 : _IP + 16]
-        destination = data[_IP + 16 : _IP + 20]
+        size = len(self._addresses) // 2
+        source = self._addresses[:size]
+        destination = self._addresses[size:]
         return (
             _reset(to + by, source + destination, data[tcp : tcp + 4], data[tcp + 4 : tcp + 8]),
             _reset(
@@ -78,10 +97,14 @@ class Frame:
 
 
 def _reset(mac_addresses: bytes, addresses: bytes, ports: bytes, sequence: bytes) -> Frame:
-    ip = struct.pack("!BxH4xBB", 0x45, 40, 64, _TCP)
+    if len(addresses) == 2 * IPV6.size:
+        header = TYPES[IPV6] + struct.pack("!B3xHBB", 0x60, 20, _TCP, 64)
+    else:
+        ip = struct.pack("!BxH4xBB", 0x45, 40, 64, _TCP)
+        header = TYPES[IPV4] + ip + _checksum(ip + addresses)
     tcp = ports + sequence + struct.pack("!4xBB2x", 5 << 4, _RST)
     tcp += _checksum(addresses + struct.pack("!HH", _TCP, 20) + tcp) + bytes(2)
-    return Frame(bytes(_ETHERNET) + mac_addresses + b"\x08\x00" + ip + _checksum(ip + addresses) + addresses + tcp)
+    return Frame(bytes(_ETHERNET) + mac_addresses + header + addresses + tcp)
 
 
 def compute_fate(frame: Frame, link: Request, dice: random.Random) -> tuple[list[tuple[float, Frame]], list[str]]:

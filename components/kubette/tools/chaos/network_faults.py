@@ -11,9 +11,10 @@ from collections.abc import Callable
 from typing import TypeVar
 
 from kubette.component_base.cli.flags import format_duration
-from kubette.machines import spec
+from kubette.stdx import ip_family
 from kubette.stdx import nftables as nft
 from kubette.stdx.clock import SYSTEM_CLOCK
+from kubette.stdx.ip_family import Family
 from kubette.tools.chaos import frames, names, probes, request, sides, targets, wire
 from kubette.tools.chaos.fault import Fault
 
@@ -34,19 +35,26 @@ _SAID = {
 }
 
 
+def _is_among(table: nft.Batch, stem: str, ranges: sides.Ranges, family: Family) -> nft.Expression:
+    name = f"{stem}-{family.name}"
+    table.address_ranges(name, sides.of_family(ranges, family), family)
+    return nft.is_in(name)
+
+
 class NetworkFault(Fault):
     def aim(self) -> None:
         cluster = self.site.cluster
         gateway = self.site.call("Status")["gateway"]
         self.machines, self.peers = sides.resolve(cluster, self.request.machines, self.request.peers)
         routes = gateway.get("routes", {})
+        self.gateway = sides.of_gateway(cluster)
         self.left = sides.addresses(cluster, routes, self.machines, self.peers)
         self.right = sides.addresses(cluster, routes, self.peers, self.machines)
         ends = {
             name: probes.End(name, targets.network_of(pid), cluster.machine(name).address)
             for name, pid in self.site.powered().items()
         }
-        ends[names.GATEWAY] = probes.End(names.GATEWAY, self.site.switch(), spec.SWITCH_ADDRESS)
+        ends[names.GATEWAY] = probes.End(names.GATEWAY, self.site.switch(), cluster.switch_addresses[0])
         left = [ends[name] for name in self.machines if name in ends][:PROBED_MAX]
         right = [ends[name] for name in self.peers if name in ends][:PROBED_MAX]
         if not left or not right:
@@ -64,21 +72,27 @@ class NetworkFault(Fault):
     def _table(self) -> nft.Batch:
         return nft.Batch(f"kubette-chaos-{self.memo['number']}", nft.BRIDGE)
 
-    def drop(self, directions: tuple[sides.Direction, ...], conditions: dict[int, nft.Expression]) -> None:
-        """Drop the packets of these directions at each of the hooks, if that hook's condition holds too."""
+    def drop(
+        self, directions: tuple[sides.Direction, ...], conditions: dict[int, nft.Expression], is_wired: bool = False
+    ) -> None:
+        """Drop the packets of these directions at each of the hooks, if that hook's condition holds too.
+
+        A wire has already carried what the switch routes. So with `is_wired`, only the gateway's own output is dropped.
+        """
         table = self._table()
         table.replace_table()
-        table.address_ranges("gateway", wire.GATEWAY_ADDRESSES)
-        for number, direction in enumerate(directions):
-            table.address_ranges(f"from{number}", direction.sources)
-            table.address_ranges(f"to{number}", direction.destinations)
-        for hook, condition in conditions.items():
+        for hook in conditions:
             table.hooked_chain(f"hook{hook}", hook, nft.FILTER)
-            for number in range(len(directions)):
-                between = nft.source() + nft.is_in(f"from{number}") + nft.destination() + nft.is_in(f"to{number}")
-                table.rule(
-                    f"hook{hook}", nft.frame_type(), nft.equals(b"\x08\x00"), condition, between, nft.verdict(nft.DROP)
-                )
+            table.rule(f"hook{hook}", nft.discovers_neighbours(), nft.verdict(nft.ACCEPT))
+        for family in ip_family.BOTH:
+            is_of_family = nft.frame_type() + nft.equals(frames.TYPES[family])
+            is_own = nft.source(family) + _is_among(table, "gateway", self.gateway, family)
+            for number, direction in enumerate(directions):
+                between = nft.source(family) + _is_among(table, f"from{number}", direction.sources, family)
+                between += nft.destination(family) + _is_among(table, f"to{number}", direction.destinations, family)
+                for hook, condition in conditions.items():
+                    sender = is_own if is_wired and hook == _SENT_BY_SWITCH else b""
+                    table.rule(f"hook{hook}", is_of_family, condition, sender, between, nft.verdict(nft.DROP))
         self.mark_time()
         try:
             self.in_switch(table.commit)
@@ -125,13 +139,13 @@ class Link(NetworkFault):
                 else None
             )
             dice = random.Random(self.request.seed)
-            self._wire = self.in_switch(lambda: wire.Wire(self.memo["number"], self.request, self._directions, dice))
+            self._wire = self.in_switch(
+                lambda: wire.Wire(self.memo["number"], self.request, self._directions, dice, self.gateway)
+            )
             self._forwarder = threading.Thread(target=self._wire.carry, args=(self.over,), daemon=True)
             self._forwarder.start()
             not_from_a_wire = nft.frame_source() + nft.differs(wire.MAC_PREFIX)
-            self.drop(
-                self._directions, {_ENTERING: not_from_a_wire, _SENT_BY_SWITCH: nft.source() + nft.is_in("gateway")}
-            )
+            self.drop(self._directions, {_ENTERING: not_from_a_wire, _SENT_BY_SWITCH: b""}, is_wired=True)
             return self._prove(probes.Datagrams(sender, receiver, stack), is_reset)
 
     def _prove(self, probe: probes.Datagrams, is_reset: Callable[[], bool] | None) -> str:

@@ -9,6 +9,7 @@ import struct
 from collections.abc import Callable, Iterator, Sequence
 from dataclasses import dataclass
 
+from kubette.stdx import ip_family
 from kubette.stdx.clock import SYSTEM_CLOCK
 from kubette.tools.chaos import targets
 
@@ -26,7 +27,7 @@ class End:
     address: str
 
     def open(self, kind: socket.SocketKind) -> socket.socket:
-        made = targets.in_network(self.network, lambda: socket.socket(socket.AF_INET, kind))
+        made = targets.in_network(self.network, lambda: socket.socket(ip_family.of(self.address).number, kind))
         made.bind((self.address, 0))
         return made
 

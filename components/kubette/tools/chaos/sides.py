@@ -4,15 +4,17 @@ A machine is its own address and the network of its pods.
 """
 
 import ipaddress
+import itertools
 from collections.abc import Iterable, Mapping, Sequence
 from dataclasses import dataclass
 
 from kubette.machines import spec
+from kubette.stdx.ip_family import IPV4, Family
 from kubette.tools.chaos import names
 
-Range = tuple[int, int]  # both ends included
+Range = tuple[int, int]  # Both ends are included. The numbers of IPv6 addresses are above those of IPv4.
 Ranges = tuple[Range, ...]
-EVERYWHERE = ((0, 0xFFFFFFFF),)
+EVERYWHERE = ((0, 0xFFFFFFFF), (1 << 32, (1 << 128) - 1))
 
 
 @dataclass(frozen=True, slots=True)
@@ -26,7 +28,8 @@ class Direction:
 def ranges(networks: Iterable[str]) -> Ranges:
     """Return the networks as sorted ranges that neither touch nor overlap."""
     merged: list[Range] = []
-    for network in sorted(ipaddress.IPv4Network(each, strict=False) for each in networks):
+    parsed = [ipaddress.ip_network(each, strict=False) for each in networks]
+    for network in sorted(parsed, key=lambda each: int(each.network_address)):
         low = int(network.network_address)
         high = int(network.broadcast_address)
         if merged and low <= merged[-1][1] + 1:
@@ -35,6 +38,14 @@ def ranges(networks: Iterable[str]) -> Ranges:
             high = max(before[1], high)
         merged.append((low, high))
     return tuple(merged)
+
+
+def of_family(mixed: Ranges, family: Family) -> Ranges:
+    return tuple((low, high) for low, high in mixed if (high < 1 << 32) == (family == IPV4))
+
+
+def of_gateway(cluster: spec.Cluster) -> Ranges:
+    return ranges([*cluster.switch_addresses, cluster.load_balancer_address])
 
 
 def resolve(
@@ -60,12 +71,13 @@ def resolve(
 
 def addresses(cluster: spec.Cluster, routes: Mapping[str, str], side: Sequence[str], other: Sequence[str]) -> Ranges:
     """Return the addresses of one side of a partition. `routes` maps pod networks to their machines' addresses."""
-    own = {cluster.machine(name).address for name in side if name != names.GATEWAY}
+    machines = [cluster.machine(name) for name in side if name != names.GATEWAY]
+    own = set(itertools.chain.from_iterable(machine.addresses for machine in machines))
     found = [*own, *(network for network, machine in routes.items() if machine in own)]
     if names.GATEWAY in side:
-        found += [spec.SWITCH_ADDRESS, spec.LOAD_BALANCER_ADDRESS]
+        found += [*cluster.switch_addresses, cluster.load_balancer_address]
     elif names.GATEWAY not in other and all(each.name in side for each in cluster.control_planes):
-        found.append(spec.LOAD_BALANCER_ADDRESS)  # or the others would reach the control planes through it
+        found.append(cluster.load_balancer_address)  # or the others would reach the control planes through it
     return ranges(found)
 
 

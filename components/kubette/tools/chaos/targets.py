@@ -12,6 +12,8 @@ from typing import Any, TypeVar
 
 import psutil
 
+from kubette.cluster.access import cluster_network
+from kubette.cluster.errors import CommandError
 from kubette.machines import client, layout, spec
 from kubette.machines.isolation import namespaces, processes
 from kubette.machines.statuses import MachineStatus
@@ -172,15 +174,11 @@ class Site:
         return status["pid"]
 
     def switch(self) -> str:
-        """Return the switch's network namespace, which is the only one that the supervisor holds open.
-
-        The gateway's namespace is not used, because a new gateway is in the host's network for a moment.
-        """
-        for fd in Path(f"/proc/{self.call('Status')['pid']}/fd").iterdir():
-            with contextlib.suppress(FileNotFoundError):
-                if os.readlink(fd).startswith("net:["):
-                    return str(fd)
-        raise names.ChaosError("the cluster has no switch")
+        """Return the path of the switch's network namespace."""
+        try:
+            return cluster_network.switch_of(self.call("Status")["pid"])
+        except CommandError as error:
+            raise names.ChaosError(str(error)) from None
 
     def gateway(self) -> list[Process]:
         pid = self.call("Status")["gateway"]["pid"]

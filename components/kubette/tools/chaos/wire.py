@@ -19,7 +19,7 @@ from kubette.kernel import bpf
 from kubette.machines import spec
 from kubette.machines.isolation import network
 from kubette.stdx.clock import SYSTEM_CLOCK
-from kubette.tools.chaos import frames, sides
+from kubette.tools.chaos import frames, sides, wire_filter
 from kubette.tools.chaos.request import Request
 
 MAC_PREFIX = bytes.fromhex("026b0f")  # of every wire; machines have 02:6b:00
@@ -28,49 +28,8 @@ FRAME_BYTES_MAX = 1 << 17
 SOCKET_BYTES = 8 << 20  # asked for
 IDLE_S = 0.1
 GATEWAY_ADDRESSES = sides.ranges([spec.SWITCH_ADDRESS, spec.LOAD_BALANCER_ADDRESS])
-_ETH_P_IP = 0x0800
 _SOL_PACKET = 263
 _PACKET_VNET_HDR = 15
-# Classic BPF: operation, lines to skip if true, if false, operand.
-_LOAD = 0x20
-_LOAD_HALF = 0x28
-_SHIFT_RIGHT = 0x74
-_IF_EQUAL = 0x15
-_IF_ABOVE = 0x25
-_IF_AT_LEAST = 0x35
-_RETURN = 0x06
-_PACKET_TYPE = 0xFFFFF004
-_DEVICE = 0xFFFFF008
-_SOURCE = 26
-_DESTINATION = 30
-_IGNORE = (_RETURN, 0, 0, 0)
-_TAKE = (_RETURN, 0, 0, FRAME_BYTES_MAX)
-
-
-def _program(directions: Sequence[sides.Direction], bridge: int) -> list[tuple[int, int, int, int]]:
-    """Takes each of the link's frames once: as it comes in from a machine, or as the gateway sends it."""
-    (switch, _), (balancer, _) = GATEWAY_ADDRESSES
-    lines = [
-        *((_LOAD_HALF, 0, 0, 12), (_IF_EQUAL, 1, 0, _ETH_P_IP), _IGNORE),
-        *((_LOAD, 0, 0, 6), (_SHIFT_RIGHT, 0, 0, 8), (_IF_EQUAL, 0, 1, int.from_bytes(MAC_PREFIX)), _IGNORE),
-        *(
-            (_LOAD, 0, 0, _PACKET_TYPE),
-            (_IF_EQUAL, 0, 6, socket.PACKET_OUTGOING),
-            (_LOAD, 0, 0, _DEVICE),
-            (_IF_EQUAL, 0, 3, bridge),
-        ),
-        *((_LOAD, 0, 0, _SOURCE), (_IF_EQUAL, 2, 0, switch), (_IF_EQUAL, 1, 0, balancer), _IGNORE),
-    ]
-    for direction in directions:
-        for source, destination in itertools.product(direction.sources, direction.destinations):
-            lines += [(_LOAD, 0, 0, _SOURCE), (_IF_AT_LEAST, 0, 5, source[0]), (_IF_ABOVE, 4, 0, source[1])]
-            lines += [
-                (_LOAD, 0, 0, _DESTINATION),
-                (_IF_AT_LEAST, 0, 2, destination[0]),
-                (_IF_ABOVE, 1, 0, destination[1]),
-                _TAKE,
-            ]
-    return [*lines, _IGNORE]
 
 
 def _packet_socket() -> socket.socket:
@@ -82,9 +41,9 @@ def _packet_socket() -> socket.socket:
     return made
 
 
-def _tap(directions: Sequence[sides.Direction]) -> socket.socket:
+def _tap(directions: Sequence[sides.Direction], gateway: sides.Ranges) -> socket.socket:
     tap = _packet_socket()
-    lines = _program(directions, socket.if_nametoindex(network.BRIDGE))
+    lines = wire_filter.program(directions, gateway, socket.if_nametoindex(network.BRIDGE), MAC_PREFIX)
     bpf.filter_packets(tap, lines)
     try:
         bpf.bind_to_all_devices(tap)  # A machine that reboots gets a new device.
@@ -103,7 +62,14 @@ def remove_cable(number: int) -> None:
 class Wire:
     """Made in the switch's network. `counts` has the packets, and how often each effect took place."""
 
-    def __init__(self, number: int, link: Request, directions: Sequence[sides.Direction], dice: random.Random) -> None:
+    def __init__(
+        self,
+        number: int,
+        link: Request,
+        directions: Sequence[sides.Direction],
+        dice: random.Random,
+        gateway: sides.Ranges = GATEWAY_ADDRESSES,
+    ) -> None:
         self._link = link
         self._dice = dice
         self._mac_address = MAC_PREFIX + number.to_bytes(3)
@@ -119,7 +85,7 @@ class Wire:
             netlink.link("set", index=socket.if_nametoindex(f"wire{number}"), state="up")
         self._cable = _packet_socket()
         self._cable.bind((f"wire{number}", 0))
-        self._tap = _tap(directions)
+        self._tap = _tap(directions, gateway)
 
     def carry(self, over: threading.Event) -> None:
         """Forward frames until the fault is over, and then deliver the delayed ones at once."""

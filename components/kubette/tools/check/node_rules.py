@@ -1,13 +1,13 @@
 """Reads a machine's routes for Services on the machine itself, from the kernel or from a kube-proxy that relays."""
 
-from kubette.stdx import ip_family
 import json
 import shutil
-import socket
 import subprocess
 
 from kubette.component_base.http import http_client
-from kubette.stdx import nftables
+from kubette.component_base.node import iptables
+from kubette.stdx import ip_family, nftables, own_addresses
+from kubette.stdx.ip_family import IPV4, Family
 from kubette.tools.check import service_rules
 from kubette.tools.check.service_rules import Routes
 
@@ -25,7 +25,11 @@ def tell() -> int:
 
 def read(metrics_port: int = METRICS_PORT) -> dict[str, Routes]:
     """Return the routes by proxy mode. The mode of a kube-proxy that responds is included even without rules."""
-    modes = {mode: routes for mode, routes in (("iptables", _iptables()), ("nftables", _nftables())) if routes}
+    modes: dict[str, Routes] = {}
+    for family in ip_family.BOTH if own_addresses.has_ipv6() else (IPV4,):
+        for mode, routes in (("iptables", _iptables(family)), ("nftables", _nftables(family))):
+            for entrance, endpoints in routes.items():
+                modes.setdefault(mode, {}).setdefault(entrance, []).extend(endpoints)
     mode = _get(metrics_port, "/proxyMode")
     if mode == "userspace" and (relays := _get(metrics_port, "/relays")):
         modes[mode] = json.loads(relays)
@@ -34,24 +38,24 @@ def read(metrics_port: int = METRICS_PORT) -> dict[str, Routes]:
     return modes
 
 
-def _iptables() -> Routes:
-    if not shutil.which("iptables-save"):
+def _iptables(family: Family) -> Routes:
+    program = iptables.program_name(family, "save")
+    if not shutil.which(program):
         return {}
-    saved = subprocess.run(
-        ["iptables-save", "-t", "nat"], capture_output=True, text=True, errors="replace", check=False
-    )
+    saved = subprocess.run([program, "-t", "nat"], capture_output=True, text=True, errors="replace", check=False)
     return service_rules.of_iptables(saved.stdout)
 
 
-def _nftables() -> Routes:
+def _nftables(family: Family) -> Routes:
     try:
-        chains = nftables.read_chains(TABLE)
-        maps = {name: nftables.read_jumps(TABLE, name) for leads in chains.values() for name in leads.maps}
+        chains = nftables.read_chains(TABLE, family)
+        maps = {name: nftables.read_jumps(TABLE, name, family) for leads in chains.values() for name in leads.maps}
     except OSError:  # a kernel without nf_tables
         return {}
     jumps = {name: leads.chains for name, leads in chains.items()}
     destinations = {
-        name: [ip_family.host_port(address, port) for address, port in leads.destinations] for name, leads in chains.items()
+        name: [ip_family.host_port(address, port) for address, port in leads.destinations]
+        for name, leads in chains.items()
     }
     hooked = service_rules.reached("nat-prerouting", jumps, {})[0] & service_rules.reached("nat-output", jumps, {})[0]
     routes: Routes = {}
@@ -60,10 +64,10 @@ def _nftables() -> Routes:
         "service-nodeports",
     }:
         for key, chain in maps[name].items():
-            address = socket.inet_ntoa(key[:4]) if name == "service-ips" else ""
-            routes[f"{_PROTOCOLS.get(key[-8])} {ip_family.host_port(address, int.from_bytes(key[-4:-2]))}"] = service_rules.reached(
-                chain, jumps, destinations
-            )[1]
+            address = ip_family.unpacked(key[: family.size]) if name == "service-ips" else ""
+            routes[f"{_PROTOCOLS.get(key[-8])} {ip_family.host_port(address, int.from_bytes(key[-4:-2]))}"] = (
+                service_rules.reached(chain, jumps, destinations)[1]
+            )
     return routes
 
 

@@ -3,13 +3,14 @@
 What should be is worked out here anew, not by kube-proxy's code: a mistake there would be on both sides.
 """
 
-from kubette.stdx import ip_family
 import itertools
 import re
 from collections.abc import Iterable, Iterator, Mapping, Sequence
 from typing import NamedTuple
 
 from kubette.apimachinery import k8s, meta
+from kubette.stdx import ip_family
+from kubette.stdx.ip_family import IPV4, IPV6, Family
 from kubette.stdx.mappings import get_in
 
 Routes = dict[str, list[str]]  # from "tcp 10.96.0.1:443", or a node port's "tcp :30080", to endpoints' "address:port"
@@ -28,7 +29,11 @@ def misfits(
     node: str, routes: Routes, services: Iterable[k8s.Service], slices: Sequence[k8s.EndpointSlice]
 ) -> dict[str, list[str]]:
     """Return the node's wrong rules in the form of `Sight.wrong`."""
-    wanted = dict(_wanted(node, services, slices))
+    services = list(services)
+    wanted = dict(_wanted(node, services, slices, IPV4))
+    for entrance, own in _wanted(node, services, slices, IPV6):
+        other = wanted.get(entrance, own)  # Both families share a node port.
+        wanted[entrance] = Wanted(own.service, own.must | other.must, own.may | other.may, own.needs_any)
     wrong = {}
     for entrance in sorted({*wanted, *routes}):
         found = set(routes.get(entrance, ()))
@@ -50,17 +55,18 @@ def _listed(endpoints: set[str]) -> str:
 
 
 def _wanted(
-    node: str, services: Iterable[k8s.Service], slices: Sequence[k8s.EndpointSlice]
+    node: str, services: Iterable[k8s.Service], slices: Sequence[k8s.EndpointSlice], family: Family
 ) -> Iterator[tuple[str, Wanted]]:
     by_service: dict[str, list[k8s.EndpointSlice]] = {}
     for each in slices:
         labels = meta.labels(each)
-        if each["addressType"] == "IPv4" and _is_ours(labels) and "service.kubernetes.io/headless" not in labels:
+        if each["addressType"] == family.name and _is_ours(labels) and "service.kubernetes.io/headless" not in labels:
             by_service.setdefault(f"{meta.namespace(each)}/{labels.get('kubernetes.io/service-name')}", []).append(each)
     for service in services:
         spec = service["spec"]
         name = meta.key(service)
-        if spec.get("clusterIP") in (None, "", "None") or not _is_ours(meta.labels(service)):
+        cluster_ip = family.first(spec.get("clusterIPs") or [spec.get("clusterIP", "")])
+        if cluster_ip in ("", "None") or not _is_ours(meta.labels(service)):
             continue
         ingress = get_in(service, "status", "loadBalancer", "ingress") or ()
         outside = [
@@ -76,14 +82,17 @@ def _wanted(
             protocol = port.get("protocol", "TCP").lower()
             is_local = spec.get("internalTrafficPolicy") == "Local"
             yield (
-                f"{protocol} {ip_family.host_port(spec['clusterIP'], port['port'])}",
+                f"{protocol} {ip_family.host_port(cluster_ip, port['port'])}",
                 Wanted(name, here, here, False) if is_local else spread,
             )
             # Where strangers are kept on the node, its own pods may still be led anywhere.
             external = (
                 Wanted(name, here, here | everywhere, False) if spec.get("externalTrafficPolicy") == "Local" else spread
             )
-            yield from ((f"{protocol} {ip_family.host_port(address, port['port'])}", external) for address in outside if ":" not in address)
+            yield from (
+                (f"{protocol} {ip_family.host_port(address, port['port'])}", external)
+                for address in family.among(outside)
+            )
             if port.get("nodePort"):
                 yield f"{protocol} :{port['nodePort']}", external
 
@@ -100,7 +109,7 @@ def _endpoints(port: k8s.ServicePort, slices: Iterable[k8s.EndpointSlice]) -> It
                 port.get("protocol", "TCP"),
             ):
                 yield from (
-                    (ip_family.host_port(address, own['port']), endpoint)
+                    (ip_family.host_port(address, own["port"]), endpoint)
                     for endpoint in each.get("endpoints") or ()
                     for address in endpoint["addresses"]
                 )
@@ -138,8 +147,12 @@ def of_iptables(saved: str) -> Routes:
         if rule["-j"] == "DNAT":
             destinations.setdefault(rule["-A"], []).append(rule.get("--to-destination", ""))
         if rule["-A"] in ("KUBE-SERVICES", "KUBE-NODEPORTS") and "--dport" in rule:
-            address = rule.get("-d", "").removesuffix("/32") if rule["-A"] == "KUBE-SERVICES" else ""
-            entrances.append((rule["-A"], f"{rule.get('-p')} {ip_family.host_port(address, rule['--dport'])}", rule["-j"]))
+            address = (
+                rule.get("-d", "").removesuffix("/32").removesuffix("/128") if rule["-A"] == "KUBE-SERVICES" else ""
+            )
+            entrances.append(
+                (rule["-A"], f"{rule.get('-p')} {ip_family.host_port(address, rule['--dport'])}", rule["-j"])
+            )
     hooked = reached("PREROUTING", jumps, {})[0] & reached("OUTPUT", jumps, {})[0]
     routes: Routes = {}
     for chain, entrance, target in entrances:

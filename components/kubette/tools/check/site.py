@@ -4,7 +4,6 @@ switch.
 The switch is where the load balancer stands: no machine's death or partition takes the observer along.
 """
 
-from kubette.stdx import ip_family
 import asyncio
 import contextlib
 import os
@@ -21,7 +20,7 @@ from kubette.cluster.errors import CommandError
 from kubette.component_base.run import StartupError
 from kubette.machines import client, layout, spec
 from kubette.machines.isolation import namespaces
-from kubette.stdx import forking
+from kubette.stdx import forking, ip_family
 from kubette.stdx.mappings import get_in
 from kubette.tools import host_view
 from kubette.tools.check.etcd_server import Access
@@ -92,8 +91,14 @@ def of(cluster_dir: layout.Layout) -> Site:
     members = cluster.etcd_members if cluster.external_etcd else servers
     return Site(
         cluster_dir,
-        {each.name: Access((f"{scheme}://{ip_family.host_port(each.address, ETCD_PORT)}",), *files) for each in members},
-        {each.name: replace(admin, server=f"https://{ip_family.host_port(each.address, spec.API_PORT)}") for each in servers},
+        {
+            each.name: Access((f"{scheme}://{ip_family.host_port(each.address, ETCD_PORT)}",), *files)
+            for each in members
+        },
+        {
+            each.name: replace(admin, server=f"https://{ip_family.host_port(each.address, spec.API_PORT)}")
+            for each in servers
+        },
         replace(admin, server=f"https://{cluster.endpoint}"),
         told.get("etcd-prefix", "/registry"),
         server_files,

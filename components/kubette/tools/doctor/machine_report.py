@@ -94,7 +94,8 @@ def _tell_etcd(client: Mapping[str, str], programs: Programs) -> None:
     """Ask this machine's member at the address in its own file, or else the etcd that the API server's flags name."""
     member = read_text(client["member"])
     if member:
-        endpoints = _flag(member, "listen-client-urls", "//127.0.0.1") or "https://127.0.0.1:2379"
+        local = _flag(member, "listen-client-urls", "//127.0.0.1") or _flag(member, "listen-client-urls", "//[::1]")
+        endpoints = local or "https://127.0.0.1:2379"
         pair = client["ca"], client["certificate"], client["key"]
     else:
         server = read_text(client["client"])

@@ -83,7 +83,7 @@ def _cluster_configuration(facts: Facts, cluster: config.Cluster) -> Object:
 
 def _server_names(facts: Facts) -> list[str]:
     names = get_in(facts.stored, "ClusterConfiguration", "apiServer", "certSANs") or ()
-    return [name for name in names if name not in (spec.LOAD_BALANCER_ADDRESS, spec.HOST_NAME)]
+    return [name for name in names if name not in (facts.cluster.load_balancer_address, spec.HOST_NAME)]
 
 
 def _extra_args(flags: dict[str, list[str]], is_old: bool) -> object:

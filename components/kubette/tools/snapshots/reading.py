@@ -33,7 +33,7 @@ def read(machine: str, files: Mapping[str, File]) -> Member:
     )
     urls = flags.get("listen-client-urls", "").split(",")
     local = (
-        next((url for url in urls if urlsplit(url).hostname in ("127.0.0.1", "localhost")), urls[0])
+        next((url for url in urls if urlsplit(url).hostname in ("127.0.0.1", "::1", "localhost")), urls[0])
         or "http://127.0.0.1:2379"
     )
     certificates = (flags.get("trusted-ca-file", ""), flags.get("cert-file", ""), flags.get("key-file", ""))

@@ -1,6 +1,5 @@
 """Pure: endpoints: the addresses behind a service, in the form that came before slices."""
 
-from kubette.stdx import ip_family
 import ipaddress
 
 from kubette.apimachinery import field_errors, k8s, names
@@ -10,6 +9,7 @@ from kubette.kube_apiserver.kinds.shared import field_checks
 from kubette.kube_apiserver.kinds.shared.addresses import ip_errors, ip_warnings
 from kubette.kube_apiserver.kinds.shared.walk import Field
 from kubette.kube_apiserver.kinds.strategy import Strategy
+from kubette.stdx import ip_family
 
 
 class EndpointsStrategy(Strategy[k8s.Endpoints]):

@@ -10,7 +10,7 @@ from kubette.apimachinery.field_errors import Errors
 from kubette.kube_apiserver.kinds import cells
 from kubette.kube_apiserver.kinds.core import service_validation
 from kubette.kube_apiserver.kinds.core.service_validation import NEEDS_NODE_PORT
-from kubette.kube_apiserver.kinds.shared import field_checks, load_balancer
+from kubette.kube_apiserver.kinds.shared import load_balancer
 from kubette.kube_apiserver.kinds.shared.walk import Field
 from kubette.kube_apiserver.kinds.strategy import Context, Strategy, drop
 from kubette.stdx.mappings import get_in
@@ -55,12 +55,6 @@ class ServiceStrategy(Strategy[k8s.Service]):
             for one in ingress or []:
                 if one.get("ip"):
                     one.setdefault("ipMode", "VIP")
-        if spec.get("clusterIP") and not spec.get("clusterIPs"):
-            spec["clusterIPs"] = [spec["clusterIP"]]
-
-    def prepare_for_create(self, obj: k8s.Service, context: Context) -> None:
-        super().prepare_for_create(obj, context)
-        _default_families(obj["spec"])
 
     def prepare_for_update(
         self, obj: k8s.Service, old: k8s.Service, subresource: str = "", context: Context | None = None
@@ -69,7 +63,6 @@ class ServiceStrategy(Strategy[k8s.Service]):
         if subresource:
             return
         _keep_allocated(obj.setdefault("spec", {}), old.get("spec") or {})
-        _default_families(obj["spec"])
         if obj["spec"].get("type") != "LoadBalancer":
             obj["status"] = {**(obj.get("status") or {}), "loadBalancer": {}}
 
@@ -87,12 +80,11 @@ class ServiceStrategy(Strategy[k8s.Service]):
         before = Field(old)["spec"]
         errors: Errors = []
         types = (spec["type"].value, before["type"].value)
-        address = spec["clusterIP"].value
-        if "ExternalName" not in types and before["clusterIP"] and address != before["clusterIP"].value:
-            if address == "None" or field_checks.is_ip(address):
-                errors += (
-                    spec["clusterIPs"].otherwise([]).named_as(spec["clusterIPs"][0]).invalid("may not change once set")
-                )
+        if "ExternalName" not in types:
+            addresses = spec["clusterIPs"].otherwise([])
+            for address, earlier in zip(addresses, before["clusterIPs"], strict=False):
+                if address.value != earlier.value:
+                    errors += addresses.named_as(address).invalid("may not change once set")
         if types == ("LoadBalancer", "LoadBalancer") and spec["loadBalancerClass"] != before["loadBalancerClass"]:
             errors += spec["loadBalancerClass"].invalid("may not change once set")
         return errors
@@ -120,28 +112,9 @@ class ServiceStrategy(Strategy[k8s.Service]):
         return [*first, cells.labels(spec.get("selector"))]
 
 
-def _default_families(spec: k8s.ServiceSpec) -> None:
-    """Default to the family of the given address, or else to IPv4. The cluster has a single stack."""
-    if spec.get("type") == "ExternalName":
-        return
-    if not spec.get("ipFamilies"):
-        address = spec.get("clusterIP") or ""
-        spec["ipFamilies"] = ["IPv6" if ":" in address else "IPv4"]
-    if spec.get("ipFamilyPolicy") is None:
-        spec["ipFamilyPolicy"] = "RequireDualStack" if len(spec["ipFamilies"]) == 2 else "SingleStack"
-
-
 def _keep_allocated(spec: k8s.ServiceSpec, old: k8s.ServiceSpec) -> None:
     """Keep the allocated values that an update omits (`patchAllocatedValues`), unless its new type lacks them."""
     needs_ip = spec.get("type") != "ExternalName"
-    if needs_ip and old.get("type") != "ExternalName":
-        if old.get("clusterIP"):
-            spec["clusterIP"] = spec.get("clusterIP") or old["clusterIP"]
-            if not spec.get("clusterIPs") or spec["clusterIPs"] == old.get("clusterIPs"):
-                spec["clusterIPs"] = [spec["clusterIP"]]
-        for name in ("ipFamilies", "ipFamilyPolicy"):
-            if name not in spec and old.get(name):
-                spec[name] = old[name]
     if not needs_ip:
         _drop_unchanged(spec, old, "clusterIP", "clusterIPs")
         drop(spec, "ipFamilies", "ipFamilyPolicy", "internalTrafficPolicy")

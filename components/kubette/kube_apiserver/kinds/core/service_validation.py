@@ -9,6 +9,7 @@ from kubette.apimachinery import field_errors, k8s, meta, names, object_meta
 from kubette.apimachinery.field_errors import Errors
 from kubette.kube_apiserver.kinds.shared import addresses, field_checks
 from kubette.kube_apiserver.kinds.shared.walk import Field
+from kubette.stdx import ip_family
 
 NEEDS_NODE_PORT = ("NodePort", "LoadBalancer")
 
@@ -167,8 +168,13 @@ def _affinity(spec: Field) -> Errors:
     return spec["sessionAffinity"].one_of("ClientIP", "None")
 
 
+def address_fields(obj: k8s.Service) -> Errors:
+    """Validate the fields on which the allocation of addresses depends."""
+    return _cluster_ips(Field(obj)["spec"])
+
+
 def _cluster_ips(spec: Field) -> Errors:
-    """Validate the cluster IPs and their families. Our clusters are single-stack."""
+    """Validate the cluster IPs and their families."""
     errors: Errors = []
     first = spec["clusterIP"]
     ips = spec["clusterIPs"].otherwise([])
@@ -181,14 +187,25 @@ def _cluster_ips(spec: Field) -> Errors:
     for index, family in enumerate(families):
         errors += family.one_of(*_FAMILIES) + (family.duplicate() if family.value in families.value[:index] else [])
     errors += policy.if_set_one_of(*_FAMILY_POLICIES)
-    if policy.value == "RequireDualStack" and not errors:
-        errors += policy.invalid("this cluster is not configured for dual-stack services")
     for index, address in enumerate(ips):
         errors += address.check(field_checks.ip) if (address.value, index) != ("None", 0) else []
     if ips[0].value == "None" and len(ips.value) > 1:
         errors += ips.invalid("'None' must be the first and only value")
     if len(ips.value) > len(_FAMILIES):
         errors += ips.invalid("may only hold up to 2 values")
+    if all(field_checks.is_ip(address) for address in ips.value):
+        errors += _family_mismatches(ips, families)
+    return errors
+
+
+def _family_mismatches(ips: Field, families: Field) -> Errors:
+    errors: Errors = []
+    actual = [ip_family.of(address).name for address in ips.value]
+    if len(actual) > 1 and len(set(actual)) == 1:
+        errors += ips.invalid("may specify no more than one IP for each IP family")
+    for index, (found, wanted) in enumerate(zip(actual, families, strict=False)):
+        if wanted.value in _FAMILIES and found != wanted.value:
+            errors += ips[index].invalid(f"expected an {wanted.value} value as indicated by `ipFamilies[{index}]`")
     return errors
 
 

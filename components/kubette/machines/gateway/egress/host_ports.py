@@ -8,9 +8,9 @@ from kubette.machines.gateway.egress import sockets
 from kubette.stdx import tasks
 
 
-async def serve(port: int, host: sockets.Host) -> None:
+async def serve(port: int, host: sockets.Host, address: str = spec.SWITCH_ADDRESS) -> None:
     """Forward one port's TCP and UDP until cancelled."""
-    called = (spec.SWITCH_ADDRESS, port)
+    called = (address, port)
     target = ("127.0.0.1", port)
 
     async def forward(inside: socket.socket) -> None:

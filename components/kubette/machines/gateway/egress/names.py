@@ -8,17 +8,21 @@ import asyncio
 import contextlib
 import ipaddress
 import socket
+from collections.abc import Sequence
 from pathlib import Path
 
 from kubette.machines import spec
 from kubette.machines.gateway.egress import sockets
 from kubette.machines.gateway.egress.packets import Address
-from kubette.stdx import tasks
+from kubette.stdx import ip_family, tasks
+from kubette.stdx.ip_family import IPV4
 
 PORT = 53
 RESOLV_CONF = Path("/etc/resolv.conf")
 SERVERS_MAX = 3  # as the C library has it
-SERVER_TIMEOUT_S = 2.0
+SERVER_TIMEOUT_S = 2.0  # After this the next server is asked too.
+QUERY_TIMEOUT_S = 5.0  # as in CoreDNS
+_FAILURE_CODES = (2, 4, 5)  # SERVFAIL, NOTIMP and REFUSED, after which the C library asks the next server
 CLIENT_IDLE_S = 10.0
 QUERIES_MAX = 1024  # at one time; the next one waits in the socket
 TTL_S = 30
@@ -59,14 +63,20 @@ async def _send(sock: socket.socket, message: bytes) -> None:
 class NameServer:
     """Forwards DNS queries to the host's servers. When offline, it responds with SERVFAIL at once."""
 
-    def __init__(self, host: sockets.Host, is_offline: bool) -> None:
+    def __init__(self, host: sockets.Host, is_offline: bool, addresses: Sequence[str] = (spec.SWITCH_ADDRESS,)) -> None:
+        self._addresses = addresses
         self._host = host
         self._is_offline = is_offline
         self._slots = asyncio.Semaphore(QUERIES_MAX)
         self._failed: set[str] = set()  # servers that are asked last
 
     async def serve(self) -> None:
-        address = spec.SWITCH_ADDRESS, PORT
+        async with tasks.Scope() as scope:
+            for address in self._addresses:
+                scope.start(self._serve_at((address, PORT)))
+            await scope.wait()
+
+    async def _serve_at(self, address: Address) -> None:
         with (
             sockets.bound(socket.SOCK_STREAM, address) as listener,
             sockets.bound(socket.SOCK_DGRAM, address) as datagrams,
@@ -103,26 +113,53 @@ class NameServer:
             own, is_host = query.reply(aa=0), query.q.qname == spec.HOST_NAME
             if not is_host:
                 own.header.rcode = dnslib.RCODE.SERVFAIL
-            elif query.q.qtype == dnslib.QTYPE.A:
-                own.add_answer(dnslib.RR(query.q.qname, rdata=dnslib.A(spec.SWITCH_ADDRESS), ttl=TTL_S))
+            for address in self._addresses if is_host else ():
+                record_type = "A" if ip_family.of(address) == IPV4 else "AAAA"
+                if dnslib.QTYPE[query.q.qtype] == record_type:
+                    data = dnslib.RDMAP[record_type](address)
+                    own.add_answer(dnslib.RR(query.q.qname, query.q.qtype, rdata=data, ttl=TTL_S))
             otherwise = bytes(own.pack())
         except Exception:  # dnslib lets many kinds through
             return b""
         return otherwise if is_host or self._is_offline else await self._ask(wire, kind) or otherwise
 
     async def _ask(self, wire: bytes, kind: socket.SocketKind) -> bytes:
-        for server in self._servers():
-            try:
-                async with asyncio.timeout(SERVER_TIMEOUT_S):
-                    with await self._host.connect(kind, (server, PORT)) as sock:
-                        await _send(sock, wire)
-                        answer = await _receive(sock)
-            except (OSError, EOFError):
-                self._failed.add(server)
-                continue
-            self._failed.discard(server)
-            return answer
-        return b""
+        """Ask the servers in turn. A silent one is asked again, and its late response still counts."""
+        responses: asyncio.Queue[tuple[str, bytes]] = asyncio.Queue()
+
+        async def attempt(server: str) -> None:
+            responses.put_nowait((server, await self._exchange(wire, kind, server)))
+
+        candidates = self._servers()
+        failure = b""
+        with contextlib.suppress(TimeoutError):
+            async with asyncio.timeout(QUERY_TIMEOUT_S), tasks.Scope() as attempts:
+                while candidates:
+                    asked = candidates.pop(0)
+                    candidates.append(asked)
+                    attempts.start(attempt(asked))
+                    try:
+                        server, response = await asyncio.wait_for(responses.get(), SERVER_TIMEOUT_S)
+                    except TimeoutError:
+                        self._failed.add(asked)
+                        continue
+                    if len(response) > 3 and response[3] & 0xF not in _FAILURE_CODES:
+                        return response
+                    failure = response or failure
+                    candidates = [other for other in candidates if other != server]
+        return failure
+
+    async def _exchange(self, wire: bytes, kind: socket.SocketKind, server: str) -> bytes:
+        """Return a server's response, or no bytes if it cannot be reached."""
+        try:
+            with await self._host.connect(kind, (server, PORT)) as sock:
+                await _send(sock, wire)
+                response = await _receive(sock)
+        except (OSError, EOFError):
+            self._failed.add(server)
+            return b""
+        self._failed.discard(server)
+        return response
 
     def _servers(self) -> list[str]:
         """Return the host's servers, failed ones last. They are read each time, because a laptop changes networks."""

@@ -7,7 +7,7 @@ import socket
 from collections.abc import Awaitable, Callable
 
 from kubette.machines.gateway.egress.packets import Address
-from kubette.stdx import tasks, transports
+from kubette.stdx import ip_family, tasks, transports
 
 CHUNK_BYTES = 1 << 16  # more than any datagram
 CONNECTIONS_MAX = 4096  # a listener; the next one is closed
@@ -25,9 +25,7 @@ class Host:
 
     async def connect(self, kind: socket.SocketKind, address: Address) -> socket.socket:
         loop = asyncio.get_running_loop()
-        sock = await loop.run_in_executor(
-            self.thread, socket.socket, socket.AF_INET6 if ":" in address[0] else socket.AF_INET, kind
-        )
+        sock = await loop.run_in_executor(self.thread, socket.socket, ip_family.of(address[0]).number, kind)
         try:
             sock.setblocking(False)
             await loop.sock_connect(sock, address)
@@ -39,7 +37,7 @@ class Host:
 
 def bound(kind: socket.SocketKind, address: Address) -> socket.socket:
     """Return a bound socket on the switch. It is transparent, so it may use an address that is not local."""
-    sock = socket.socket(socket.AF_INET, kind | socket.SOCK_NONBLOCK)
+    sock = socket.socket(ip_family.of(address[0]).number, kind | socket.SOCK_NONBLOCK)
     try:
         sock.setsockopt(socket.SOL_SOCKET, socket.SO_REUSEADDR, 1)
         sock.setsockopt(socket.SOL_IP, socket.IP_TRANSPARENT, 1)

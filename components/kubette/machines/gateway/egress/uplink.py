@@ -5,6 +5,7 @@ import os
 import socket
 from collections.abc import Iterator
 
+from kubette.stdx import ip_family
 from kubette.stdx import nftables as nft
 from kubette.stdx.netlink import Netlink, split_network
 
@@ -33,7 +34,8 @@ def reset(pod_network: str) -> None:
     """Remove an earlier backend's device, and block the destinations that must not leave the cluster."""
     with netlink() as link:
         link.delete(DEVICE)
-        for destination in (pod_network, *KEPT_INSIDE):  # the pods of a node that is gone, or hollow, are not elsewhere
+        # The pods of a node that is gone, or hollow, are not elsewhere.
+        for destination in (*ip_family.listed(pod_network), *KEPT_INSIDE):
             link.add_unreachable_route(*split_network(destination))
 
 

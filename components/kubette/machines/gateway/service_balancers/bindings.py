@@ -10,6 +10,7 @@ from kubette.machines import spec
 from kubette.machines.gateway import host_bindings
 from kubette.machines.gateway.host_bindings import Binding, Destination, PodPort
 from kubette.machines.gateway.service_balancers import plan
+from kubette.stdx.ip_family import IPV4
 
 _SERVICE_NAME = "kubernetes.io/service-name"
 _SOURCE_RANGES = "service.beta.kubernetes.io/load-balancer-source-ranges"
@@ -56,6 +57,7 @@ def _destination(service: k8s.Service, port: k8s.ServicePort, slices: Sequence[k
         port.get("nodePort") or 0,
         service=meta.key(service),
         source_ranges=_source_ranges(service),
+        family=host_bindings.family_of(service),
     )
     if not destination.port:
         return dataclasses.replace(destination, pods=_pods(service, port, slices))
@@ -97,7 +99,8 @@ def _pods(service: k8s.Service, port: k8s.ServicePort, slices: Sequence[k8s.Endp
 def _target_port(service: k8s.Service, port: k8s.ServicePort, endpoint_slice: k8s.EndpointSlice) -> int:
     """Return the slice's number for a port of the Service, or 0 if it has none."""
     owner = f"{meta.namespace(endpoint_slice)}/{meta.labels(endpoint_slice).get(_SERVICE_NAME)}"
-    if owner != meta.key(service) or endpoint_slice.get("addressType") != "IPv4":
+    family = host_bindings.family_of(service) or IPV4
+    if owner != meta.key(service) or endpoint_slice.get("addressType") != family.name:
         return 0
     for each in endpoint_slice.get("ports") or ():
         if (each.get("name") or "") == (port.get("name") or ""):

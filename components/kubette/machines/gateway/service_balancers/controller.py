@@ -97,11 +97,12 @@ class ServiceController:
         if plan.FINALIZER not in meta.finalizers(service):
             await self._set_finalizers(service, [*meta.finalizers(service), plan.FINALIZER])
             return  # The watch brings the Service back with its finalizer.
-        if address == plan.address_of(service):
+        families = service["spec"].get("ipFamilies") or ["IPv4"]
+        if address == plan.address_of(service) and len(families) == len(plan.ingress_of(service)):
             return
         self._tell(service, events.NORMAL, "EnsuringLoadBalancer", "Ensuring load balancer")
         version = service["metadata"]["resourceVersion"]
-        patch = {"metadata": {"resourceVersion": version}, "status": plan.status_with(address)}
+        patch = {"metadata": {"resourceVersion": version}, "status": plan.status_with(address, families)}
         await self._patch(service, patch, "status")
         self._writes[key] = _Write(meta.uid(service), address, version)
         self._tell(service, events.NORMAL, "EnsuredLoadBalancer", "Ensured load balancer")

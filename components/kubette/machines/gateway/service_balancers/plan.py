@@ -1,10 +1,11 @@
 """Pure: which Services get a load balancer, and which address."""
 
 import ipaddress
-from collections.abc import Collection
+from collections.abc import Collection, Sequence
 
 from kubette.apimachinery import k8s, meta
 from kubette.component_base.node import load_balancer_network
+from kubette.stdx import ip_family
 from kubette.stdx.mappings import get_in
 
 FINALIZER = "service.kubernetes.io/load-balancer-cleanup"
@@ -30,11 +31,11 @@ def ingress_of(service: k8s.Service) -> list[k8s.LoadBalancerIngress]:
 
 
 def address_of(service: k8s.Service, network: ipaddress.IPv4Network = load_balancer_network.NETWORK) -> str:
-    """Return the address that a gateway gave to the Service, or an empty string."""
-    ingress = ingress_of(service)
-    if not wants_load_balancer(service) or len(ingress) != 1:
+    """Return the address on the host that a gateway gave to the Service, or an empty string."""
+    addresses = {load_balancer_network.on_host(each.get("ip") or "") for each in ingress_of(service)}
+    if not wants_load_balancer(service) or len(addresses) != 1:
         return ""
-    address = ingress[0].get("ip") or ""
+    address = addresses.pop()
     return address if load_balancer_network.contains(network, address) else ""
 
 
@@ -48,7 +49,7 @@ def choose_address(service: k8s.Service, block: ipaddress.IPv4Network, taken: Co
 
     An address from another block is replaced: a fork starts with the Services of its original.
     """
-    requested = service["spec"].get("loadBalancerIP")
+    requested = load_balancer_network.on_host(service["spec"].get("loadBalancerIP") or "")
     if requested:
         if not load_balancer_network.contains(block, requested):
             raise NoAddressError(f"loadBalancerIP {requested} is not in this cluster's range {block}")
@@ -64,6 +65,7 @@ def choose_address(service: k8s.Service, block: ipaddress.IPv4Network, taken: Co
     raise NoAddressError(f"all addresses of {block} are in use")
 
 
-def status_with(address: str) -> k8s.ServiceStatus:
+def status_with(address: str, families: Sequence[str] = ()) -> k8s.ServiceStatus:
+    ips = [load_balancer_network.in_family(address, ip_family.BY_NAME[name]) for name in families] or [address]
     # With VIP, kube-proxy serves the address inside the cluster.
-    return {"loadBalancer": {"ingress": [{"ip": address, "ipMode": "VIP"}]}}
+    return {"loadBalancer": {"ingress": [{"ip": ip, "ipMode": "VIP"} for ip in ips]}}

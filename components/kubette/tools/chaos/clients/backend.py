@@ -59,6 +59,7 @@ class Backend:
                 raise names.ChaosError(f"cannot stand in for the API server: it runs without --{flag}")
             return site.server_files[flag]
 
+        self._address = site.cluster.load_balancer_address
         self.etcd = site.etcd
         self.etcd_prefix = site.etcd_prefix
         trusted = site.balanced.ca_data
@@ -103,7 +104,7 @@ class Backend:
         context = self._vouching if call.user else self._plain
         async with asyncio.timeout(CONNECT_TIMEOUT_S):
             streams = await asyncio.open_connection(
-                spec.LOAD_BALANCER_ADDRESS, spec.API_PORT, ssl=context, server_hostname="kubernetes"
+                self._address, spec.API_PORT, ssl=context, server_hostname="kubernetes"
             )
         return http1.Asking(*streams)
 

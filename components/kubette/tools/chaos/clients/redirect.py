@@ -12,6 +12,7 @@ from collections.abc import Iterable, Iterator
 
 from kubette.kernel import descriptors
 from kubette.machines import spec
+from kubette.stdx import ip_family
 from kubette.stdx import nftables as nft
 from kubette.tools.chaos import names, targets
 from kubette.tools.chaos.targets import Process, Site
@@ -25,21 +26,24 @@ Address = tuple[str, int]
 
 def api_addresses(cluster: spec.Cluster, of_components: bool) -> frozenset[Address]:
     """Return where pods reach the API, and on request also where the control plane's own programs do."""
-    hosts = [spec.LOAD_BALANCER_ADDRESS, *(machine.address for machine in cluster.servers)]
+    hosts = [cluster.load_balancer_address, *(machine.address for machine in cluster.servers)]
     direct = [(host, spec.API_PORT) for host in hosts if of_components]
     return frozenset([(cluster.service_address, _SERVICE_PORT), *direct])
 
 
-def install(init_pid: int, addresses: Iterable[Address], proxy_port: int) -> None:
-    table = nft.Batch(TABLE)
+def install(
+    init_pid: int, addresses: Iterable[Address], proxy_port: int, proxy_address: str = spec.SWITCH_ADDRESS
+) -> None:
+    family = ip_family.of(proxy_address)
+    table = nft.Batch(TABLE, family.number)
     table.replace_table()
     table.hooked_chain("pods", nft.PREROUTING, _BEFORE_KUBE_PROXY, "nat")
     table.hooked_chain("machine", nft.OUTPUT, _BEFORE_KUBE_PROXY, "nat")
     for host, port in addresses:
-        is_for_api = nft.service() + nft.equals(nft.service_key(host, "TCP", port))
+        is_for_api = nft.service(family) + nft.equals(nft.service_key(host, "TCP", port))
         # The proxy's own connections arrive at the servers' addresses, and must not be sent back to it.
         for chain in ("pods", "machine") if port == _SERVICE_PORT else ("machine",):
-            table.rule(chain, is_for_api, nft.lead_to(spec.SWITCH_ADDRESS, proxy_port))
+            table.rule(chain, is_for_api, nft.lead_to(proxy_address, proxy_port))
     try:
         targets.in_network(targets.network_of(init_pid), table.commit)
     except OSError as error:
@@ -47,7 +51,7 @@ def install(init_pid: int, addresses: Iterable[Address], proxy_port: int) -> Non
 
 
 def remove(site: Site) -> None:
-    table = nft.Batch(TABLE)
+    table = nft.Batch(TABLE, site.cluster.families[0].number)
     table.delete_table()
     for init_pid in site.powered().values():
         with contextlib.suppress(OSError):  # The machine has just lost power, or the kernel has no nf_tables.

@@ -18,9 +18,8 @@ from aiohttp import web
 from kubette.cluster.errors import ClusterError
 from kubette.component_base.crypto import tls_port
 from kubette.component_base.http import http_server
-from kubette.machines import spec
 from kubette.machines.client import ControlError
-from kubette.stdx import polling
+from kubette.stdx import ip_family, polling
 from kubette.stdx.tasks import Scope
 from kubette.tools.chaos import aiming, names, targets
 from kubette.tools.chaos.clients import redirect
@@ -51,7 +50,9 @@ class Service:
         serve = (site.switch(), lambda: asyncio.run(_serve(started)))
         threading.Thread(target=targets.in_network, args=serve, daemon=True).start()
         self._loop, self._scope = started.result(START_TIMEOUT_S)
-        listener = self._in_loop(lambda: socket.create_server((spec.SWITCH_ADDRESS, 0)))
+        self._switch_address = site.cluster.switch_addresses[0]
+        family = ip_family.of(self._switch_address).number
+        listener = self._in_loop(lambda: socket.create_server((self._switch_address, 0), family=family))
         self._switch_port = self._accept(listener, "")
         threading.Thread(target=self._keep_looking, daemon=True).start()
 
@@ -119,7 +120,7 @@ class Service:
         if addresses := self._addresses():
             for machine, init_pid in self._site.running().items():
                 if self._rules.get(init_pid) != addresses:
-                    redirect.install(init_pid, addresses, self._switch_port)
+                    redirect.install(init_pid, addresses, self._switch_port, self._switch_address)
                     self._rules[init_pid] = addresses
                     self._direct.update(self._site.processes([machine]))
         elif self._rules:

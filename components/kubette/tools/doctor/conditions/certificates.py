@@ -1,10 +1,10 @@
 """Pure: certificates, keys and kubeconfigs: what has expired, what does not belong together, who may read what."""
 
-from kubette.stdx import ip_family
 import re
 from collections.abc import Iterator
 from datetime import UTC, datetime
 
+from kubette.stdx import ip_family
 from kubette.tools.doctor.facts import Certificate, Facts, Machine
 from kubette.tools.doctor.finding import ERROR, WARNING, Condition, Seen
 
