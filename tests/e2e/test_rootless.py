@@ -130,7 +130,7 @@ def test_an_ordinary_user_has_a_whole_cluster(mine: Cluster) -> None:
 
 def test_the_units_are_roots_alone_whoever_installed_kubette(mine: Cluster) -> None:
     seen = mine.on("node01", "find", "/usr/lib/systemd/system", "-printf", r"%y %u:%g %m\n")
-    assert set(seen.splitlines()) == {"d root:root 755", "f root:root 644"}
+    assert set(seen.splitlines()) == {"d root:root 755", "f root:root 644", "l root:root 777"}
     assert "[PASS] 4.1.2 " in mine("audit", "cis", "4.1")
 
 

@@ -16,6 +16,10 @@ PROGRAMS = (
     "kubelet",
     "kube-proxy",
     "containerd",
+    "kubette-modules-load",
+    "kubette-python",
+    "sysctl",
+    "uname",
 )
 VENDOR, INSTALLED = "usr/lib/systemd/system", "etc/systemd/system"
 

@@ -38,6 +38,8 @@ def by_hand(cluster: spec.Cluster, typed: Typed) -> list[str]:
     first = cluster.control_planes[0].name
     kubectl = typed("kubectl")
     kubette = typed("kubette")
+    if cluster.is_bare:
+        return [f"  {kubette} ssh{name} {first}", '  then follow "Kubernetes The Hard Way".']
     several = f" --control-plane-endpoint={cluster.endpoint} --upload-certs" if len(cluster.control_planes) > 1 else ""
     return [
         f"  {kubette} ssh{name} {first}",

@@ -66,7 +66,7 @@ class Start(Operation):
     @functools.cached_property
     def _bring_up(self) -> BringUp:
         cluster = self.cluster_dir.load()
-        bring_up = styles.STYLES[cluster.style](self.cluster_dir, cluster, self.progress)
+        bring_up = styles.of(cluster)(self.cluster_dir, cluster, self.progress)
         if self.is_resumed:
             bring_up.power_on()
         return bring_up

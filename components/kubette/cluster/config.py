@@ -124,8 +124,6 @@ class ClusterConfig:
             object.__setattr__(self, name, value)
         if self.api_port is not None and not ANY_PORT <= self.api_port <= 65535:
             raise ConfigError(f'invalid argument "{self.api_port}" for "--api-port" flag: must be between 1 and 65535')
-        if self.machines_only and self.style != "kubeadm":
-            raise ConfigError("--machines-only is for --style kubeadm")
         if self.machines_only and self.etcd == "external":
             raise ConfigError("--machines-only leaves everything to you, also an external etcd")
         try:

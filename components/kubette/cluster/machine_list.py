@@ -11,7 +11,7 @@ def replace(cluster_dir: layout.Layout, before: spec.Cluster, after: spec.Cluste
     """Store the new list, and pass it to the supervisor and to each machine's /etc/hosts."""
     for machine in after.machines:
         _update_hosts(cluster_dir, machine, before, after)
-    if after.style == "systemd" and after.control_planes != before.control_planes:
+    if after.style == "systemd" and not after.by_hand and after.control_planes != before.control_planes:
         _update_etcd_servers(cluster_dir, after)
     cluster_dir.save(after)
     announce(cluster_dir)

@@ -85,7 +85,7 @@ class AddMachines(Operation):
         if self.grown.uses_load_balancer and not cluster.uses_load_balancer and not cluster.by_hand:
             with self.progress.phase("Moving the nodes to the API's load balancer"):
                 shared_endpoint.adopt(self.cluster_dir, cluster)
-        bring_up = styles.STYLES[cluster.style](self.cluster_dir, self.grown, self.progress)
+        bring_up = styles.of(cluster)(self.cluster_dir, self.grown, self.progress)
         for name in self.names:
             machine_list.delete_disk(self.cluster_dir, name)  # A forgotten operation may have left one of this name.
             bring_up.prepare(self.grown.machine(name))
@@ -96,7 +96,7 @@ class AddMachines(Operation):
         machine_list.announce(self.cluster_dir)
         cluster = self.cluster_dir.load()
         if machines := [cluster.machine(name) for name in self.names if name not in cluster.joined]:
-            styles.STYLES[cluster.style](self.cluster_dir, cluster, self.progress).extend(machines)
+            styles.of(cluster)(self.cluster_dir, cluster, self.progress).extend(machines)
 
 
 def add(cluster_dir: layout.Layout, wanted: MachineConfig, progress: Progress) -> spec.Machine:

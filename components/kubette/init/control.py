@@ -1,8 +1,8 @@
 """The control socket: `/run/systemd/private`, one JSON object a line (docs/protocols.md, "init's control socket").
 
 `METHODS` is the whole interface. Calls of one connection run side by side (a `StartUnit` that waits does not hold up a
-`ListUnits`); events are queued a connection, and one that does not read its events is cut off at QUEUE_BYTES_MAX. The
-socket is root's (0600), as systemd's own.
+`ListUnits`); events are queued a connection, and one that does not read its events is cut off at QUEUE_BYTES_MAX. Other
+accounts than root may only read, as on systemd's bus.
 """
 
 import asyncio
@@ -12,6 +12,8 @@ import functools
 import json
 import os
 import signal
+import socket
+import struct
 from collections.abc import Awaitable, Callable
 from pathlib import Path
 from typing import TypedDict, TypeVar
@@ -67,6 +69,11 @@ class Params(TypedDict, total=False):
     height: int
 
 
+def _is_root(writer: asyncio.StreamWriter) -> bool:
+    credentials = writer.get_extra_info("socket").getsockopt(socket.SOL_SOCKET, socket.SO_PEERCRED, 12)
+    return struct.unpack("iII", credentials)[1] in (0, os.geteuid())
+
+
 class Connection:
     """Serves one client of the control socket."""
 
@@ -77,6 +84,7 @@ class Connection:
         self._closers: list[Callable[[], None]] = []
         self._subscribed = False
         self._calls = 0
+        self._is_root = _is_root(writer)
         self._scope = tasks.Scope()
 
     async def serve(self) -> None:
@@ -103,6 +111,8 @@ class Connection:
             method = METHODS.get(request["method"])
             if method is None:
                 raise MethodError("org.freedesktop.DBus.Error.UnknownMethod", f"Unknown method {request['method']}.")
+            if not self._is_root and not request["method"].startswith(("Get", "List")):
+                raise MethodError("org.freedesktop.DBus.Error.AccessDenied", "Access denied")
             answer["result"] = await method(self, request.get("params") or Params())
         except MethodError as error:
             answer["error"] = {"name": error.name, "message": error.message}
@@ -548,7 +558,8 @@ async def serve(manager: Manager, scope: tasks.Scope, path: str = SOCKET_PATH) -
             count -= 1
 
     def accept(reader: asyncio.StreamReader, writer: asyncio.StreamWriter) -> None:
-        if count >= CONNECTIONS_MAX:
+        # Other accounts must not take the connections that the runtime needs.
+        if count >= (CONNECTIONS_MAX if _is_root(writer) else CONNECTIONS_MAX // 2):
             writer.close()
             return
         scope.start(connected(reader, writer))
@@ -556,4 +567,4 @@ async def serve(manager: Manager, scope: tasks.Scope, path: str = SOCKET_PATH) -
     Path(path).parent.mkdir(parents=True, exist_ok=True)
     Path(path).unlink(missing_ok=True)
     await asyncio.start_unix_server(accept, path, limit=LINE_BYTES_MAX)
-    os.chmod(path, 0o600)
+    os.chmod(path, 0o666)

@@ -209,6 +209,11 @@ class Cluster:
         return tuple(m for m in self.nodes if m.name not in self.leaving)
 
     @property
+    def is_bare(self) -> bool:
+        """Return whether the machines start no runtime and no kubelet, because the user installs every unit."""
+        return self.by_hand and self.style == "systemd"
+
+    @property
     def is_set_up(self) -> bool:
         """Return whether the first boot has reached a working control plane, or does not have to create one."""
         return self.by_hand or bool(self.joined)

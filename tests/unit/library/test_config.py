@@ -25,7 +25,6 @@ from kubette.cluster import config, lifecycle
         ({"host_ports": [53]}, "port 53"),
         ({"api_port": 70000}, "must be between 1 and 65535"),
         ({"kubernetes_version": "latest"}, "must look like"),
-        ({"machines_only": True, "style": "systemd"}, "--machines-only is for --style kubeadm"),
         ({"machines_only": True, "hollow_nodes": 1}, "needs a control plane"),
     ],
 )

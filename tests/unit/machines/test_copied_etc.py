@@ -4,7 +4,7 @@ import os
 import stat
 from pathlib import Path
 
-from kubette.machines.disk import root_tree
+from kubette.machines.disk import seeding
 
 
 def test_links_are_made_anew_and_private_files_stay_behind(tmp_path: Path) -> None:
@@ -17,7 +17,8 @@ def test_links_are_made_anew_and_private_files_stay_behind(tmp_path: Path) -> No
     os.utime(source / "link", (0, 0), follow_symlinks=False)
     source.chmod(0o750)
     target = tmp_path / "etc/ssl"
-    root_tree._copy_public(source, target)
+    target.parent.mkdir(parents=True, exist_ok=True)
+    seeding._copy_entry(str(source), str(target))
     assert sorted(path.name for path in target.iterdir()) == ["bundle.crt", "link"]
     assert [stat.S_IMODE(path.stat().st_mode) for path in (target, target / "bundle.crt")] == [0o750, 0o444]
     assert (target / "link").readlink() == Path("/nowhere")

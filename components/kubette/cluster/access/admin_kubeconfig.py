@@ -17,6 +17,8 @@ def of_cluster(cluster_dir: layout.Layout, cluster: spec.Cluster) -> Path:
         kubeconfig_file.of_cluster(cluster_dir, cluster)
     if not cluster_dir.kubeconfig.exists():
         why = f"type kubeadm init on {cluster.control_planes[0].name}" if cluster.by_hand else "it was never up"
+        if cluster.is_bare:
+            why = f"put the admin's at /{cluster.admin_kubeconfig} on {cluster.control_planes[0].name}"
         raise CommandError(f'cluster "{cluster.name}" has no kubeconfig yet: {why}')
     return cluster_dir.kubeconfig
 

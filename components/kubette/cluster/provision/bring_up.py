@@ -265,6 +265,8 @@ class BringUp:
 
     def _wait_runtimes(self, machines: Sequence[spec.Machine]) -> None:
         """Wait for the container runtimes, because kubeadm's preflight checks connect to them."""
+        if self.cluster.is_bare:
+            return
         with Batch() as batch:
             for machine in machines:
                 self._start_on(batch, machine, "containerd", ["systemctl", "start", "containerd.service"])

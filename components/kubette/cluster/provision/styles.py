@@ -2,5 +2,11 @@
 
 from kubette.cluster.provision.bring_up import BringUp
 from kubette.cluster.provision.hard_way import HardWay
+from kubette.machines import spec
 
 STYLES: dict[str, type[BringUp]] = {"kubeadm": BringUp, "systemd": HardWay}
+
+
+def of(cluster: spec.Cluster) -> type[BringUp]:
+    """Machines that the user sets up are only booted, in either style."""
+    return BringUp if cluster.by_hand else STYLES[cluster.style]

@@ -154,6 +154,8 @@ def main(argv: Sequence[str] | None = None) -> int:
 
 def _run(options: dict[str, list[str]], matches: list[str]) -> int:
     directory = options.get("directory", [journal.DIRECTORY])[-1]
+    if any(Path(directory).glob("*.jsonl")) and not journal.files(directory):
+        raise UsageError("No journal files were opened due to insufficient permissions.")
     zone = datetime.UTC if "utc" in options else None
     if "dmesg" in options:
         raise UsageError(

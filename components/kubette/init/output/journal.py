@@ -82,9 +82,8 @@ def _archived(directory: Path) -> list[Path]:
 
 
 def files(directory: str = DIRECTORY) -> list[Path]:
-    """Return the journal's files, oldest first."""
-    active = Path(directory, _ACTIVE)
-    return [*_archived(Path(directory)), *([active] if active.exists() else [])]
+    """Return the journal's files that this user may read, oldest first."""
+    return [path for path in (*_archived(Path(directory)), Path(directory, _ACTIVE)) if os.access(path, os.R_OK)]
 
 
 def read_file(path: Path, accept: Filter) -> list[Record]:

@@ -6,6 +6,7 @@ which `ssh` may start on its machine.
 As with the real one, `-f` (from) and `-t` (to) are for itself alone.
 """
 
+import contextlib
 import errno
 import glob
 import os
@@ -183,6 +184,9 @@ def _add(stream: tarfile.TarFile, file: str, name: str) -> None:
 def take(target: str, must_be_folder: bool, preserve: bool, stream: BinaryIO) -> int:
     """Unpack a tar stream into `target` if that is a directory, or else under that name."""
     target = os.path.expanduser(target)
+    if must_be_folder:
+        with contextlib.suppress(OSError):  # Since OpenSSH 9, scp creates the directory for several files.
+            os.mkdir(target)
     into = os.path.isdir(target)
     if must_be_folder and not into:
         _complain(target, "Not a directory" if os.path.exists(target) else "No such file or directory")

@@ -80,10 +80,13 @@ def parse(words: Sequence[str]) -> Destination:
 
 def machine_of(host: str, hosts: str) -> str:
     """Return the machine's name for an address or an alias in /etc/hosts."""
+    first_names: dict[str, str] = {}
     for line in hosts.splitlines():
         words = line.partition("#")[0].split()
-        if host in words and not words[0].startswith(("127.", "::1")):
-            return words[1]
+        if len(words) > 1 and not words[0].startswith(("127.", "::1")):
+            name = first_names.setdefault(words[0], words[1])  # kubette's own line precedes the user's.
+            if host in words:
+                return name
     return host
 
 
@@ -103,13 +106,16 @@ def run(destination: Destination, environment: Mapping[str, str]) -> int:
     with socket.socket(socket.AF_UNIX, socket.SOCK_STREAM) as connection:
         try:
             connection.connect(SOCKET)
-        except OSError:  # in a pod, or as another user than root
+        except PermissionError:
+            return _fail(f"ssh: connect to host {destination.host} port 22: Connection refused (try it with sudo)")
+        except OSError:  # in a pod
             return _fail(f"ssh: connect to host {destination.host} port 22: Connection refused")
         stdin = os.open("/dev/null", os.O_RDONLY) if destination.no_input else 0
         # As ssh has it: a command gets no terminal unless -t asks for one, a login gets one.
         terminal = destination.terminal if destination.terminal is not None else not destination.command
         request = {
             "machine": name,
+            "user": destination.user,
             "command": as_user(destination),
             "term": environment.get("TERM", "dumb"),
             "terminal": terminal,
@@ -124,6 +130,10 @@ def run(destination: Destination, environment: Mapping[str, str]) -> int:
             return _fail(f"ssh: Could not resolve hostname {destination.host}: Name or service not known")
         case "route":
             return _fail(f"ssh: connect to host {destination.host} port 22: No route to host")
+        case "refused":
+            return _fail(f"ssh: connect to host {destination.host} port 22: Connection refused")
+        case "denied":
+            return _fail(f"{destination.user}@{destination.host}: Permission denied (publickey).")
         case "closed":
             return _fail(f"Connection to {destination.host} closed by remote host.")
     if terminal and os.isatty(0) and os.isatty(1):

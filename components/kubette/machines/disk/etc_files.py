@@ -1,4 +1,4 @@
-"""Pure: the files of a new machine's /etc that are its own (the rest is copied from the host, see `root_tree`)."""
+"""Pure: the files of a new machine's /etc that are its own (the rest is copied from the host, see `seeding`)."""
 
 from kubette.machines import spec
 
@@ -51,7 +51,7 @@ done
 unset script
 """
 
-_BASHRC = """# ~/.bashrc: interactive shells of this machine
+BASHRC = """# ~/.bashrc: interactive shells of this machine
 [ -z "$PS1" ] && return
 PS1='\\u@\\h:\\w\\$ '
 alias ls='ls --color=auto'
@@ -95,7 +95,8 @@ def files(machine: spec.Machine, cluster: spec.Cluster, machine_id: str) -> dict
         "etc/shadow": (shadow, 0o640),
         "etc/group": (group, 0o644),
         "etc/hostname": (machine.name + "\n", 0o644),
-        "etc/hosts": (hosts(machine, cluster), 0o644),
+        # Debian's installer writes the line for 127.0.1.1, and the Hard Way edits it.
+        "etc/hosts": ((f"127.0.1.1 {machine.name}\n" if cluster.is_bare else "") + hosts(machine, cluster), 0o644),
         "etc/resolv.conf": (_resolv_conf(cluster), 0o644),
         "etc/nsswitch.conf": (
             (
@@ -110,7 +111,7 @@ def files(machine: spec.Machine, cluster: spec.Cluster, machine_id: str) -> dict
         "etc/profile": (_PROFILE, 0o644),
         "etc/shells": ("/bin/sh\n/bin/bash\n", 0o644),
         "etc/securetty": ("", 0o600),
-        "root/.bashrc": (_BASHRC, 0o644),
+        "root/.bashrc": (BASHRC, 0o644),
         "root/.profile": ('[ -n "$BASH_VERSION" ] && . ~/.bashrc\nmesg n 2>/dev/null || true\n', 0o644),
     }
 

@@ -36,30 +36,29 @@ SSH_CLIENTS = {"ssh": "kubette.machines.commands.ssh", "scp": "kubette.machines.
 # What systemd-sysv ships, spoken to our init.
 POWER_COMMANDS = ("halt", "poweroff", "reboot", "shutdown")
 
-# Whoever is on a machine is its root already, so that sudo only runs the command. (The real one needs a set-uid bit,
-# which an ordinary user's machine ignores.)
+# Nearly every use is root's and has no option. That one needs no Python.
 SUDO = """#!/bin/sh
-user=root shell= login= bash=$(command -v bash || echo sh)
-usage() { echo "usage: sudo [-EHin] [-s] [-u user] [VAR=value] [command [arg ...]]" >&2; exit 1; }
-while [ $# -gt 0 ]; do
-  case $1 in
-    --) shift; break ;;
-    -E | -H | -n) shift ;;
-    -i) login=yes; shift ;;
-    -s) shell=yes; shift ;;
-    -u) [ $# -gt 1 ] || usage; user=$2; shift 2 ;;
-    -*) echo "sudo: invalid option -- '${1#-}'" >&2; usage ;;
-    *=*) export "$1"; shift ;;
-    *) break ;;
+case $1 in
+  "" | -* | *=*) ;;
+  *) [ "$(id -u)" = 0 ] && command -v "$1" >/dev/null && exec "$@" ;;
+esac
+exec {python} -I -m kubette.machines.commands.sudo.client "$@"
+"""
+MODULE_COMMANDS = ("modprobe", "lsmod", "kubette-modules-load")
+# The kernel has one list of swap areas, and root's machines could change it. A machine has no swap of its own.
+_SWAP = """#!/bin/sh
+name=${0##*/}
+for word; do
+  case $name:$word in
+    *:-a | *:--all | *:-v | *:--verbose | *:-av | *:-va | swapon:-s | swapon:--summary | swapon:--show*) ;;
+    swapon:--noheadings | swapon:--raw | swapon:--bytes) ;;
+    *:-*) echo "$name: the option $word is not available on this machine" >&2; exit 1 ;;
+    *) echo "$name: $word: $name failed: a machine cannot change the host's swap" >&2; exit 1 ;;
   esac
 done
-[ -n "$login" ] && cd /root && set -- "$bash" -l ${1:+-c "$*"}
-[ -n "$shell" ] && set -- "$bash" ${1:+-c "$*"}
-[ $# -gt 0 ] || usage
-id -u "$user" >/dev/null 2>&1 || { echo "sudo: unknown user $user" >&2; exit 1; }
-[ "$user" = root ] || set -- runuser -u "$user" -- "$@"
-command -v "$1" >/dev/null || { echo "sudo: $1: command not found" >&2; exit 1; }
-exec "$@"
+if grep -qs ^/ /proc/swaps; then
+  echo "$name: this machine has no swap of its own, and the host's swap stays on" >&2
+fi
 """
 
 
@@ -91,8 +90,8 @@ def write_layer(target: Path, hosts_own: Collection[str] = ()) -> None:
     write(usr_bin, names)
     write(usr_sbin, [name for name in names if os.path.lexists(f"/usr/sbin/{name}")])
     _put_kubectl(usr_bin / "kubectl")
-    _write_script(usr_bin / "sudo", SUDO)
     python = shlex.quote(sys.executable)
+    _write_administration(usr_bin, usr_sbin, python)
     # `python3` is the host's; this one has the packages that are installed beside kubette, for an operator whose image
     # cannot be pulled.
     _write_script(usr_bin / "kubette-python", f'#!/bin/sh\nexec {python} "$@"\n')
@@ -109,6 +108,21 @@ def write_layer(target: Path, hosts_own: Collection[str] = ()) -> None:
         # Ours calls the host's, so it must come earlier on the PATH and must not cover it.
         _write_script((usr_sbin if has_sbin else local_bin) / "date", date.script(real_date, sys.executable))
     _link_nixos_programs(usr_bin)
+
+
+def _write_administration(usr_bin: Path, usr_sbin: Path, python: str) -> None:
+    """Write sudo, and the commands whose originals would act on the host's kernel."""
+    _write_script(usr_bin / "sudo", SUDO.format(python=python))
+    start = f"#!/bin/sh\nexec {python} -P -m kubette.machines.commands"
+    scripts = {name: f'{start}.kmod {name} "$@"\n' for name in MODULE_COMMANDS}
+    scripts |= {"swapon": _SWAP, "swapoff": _SWAP}
+    if host_program("visudo") is None:
+        scripts["visudo"] = f'{start}.sudo.visudo "$@"\n'
+    if host_program("policy-rc.d"):
+        scripts["policy-rc.d"] = "#!/bin/sh\n# Unlike a container, a kubette machine starts the services of packages.\n"
+    for name, text in scripts.items():
+        _write_script(usr_sbin / name, text)
+    _write_script(usr_bin / "lsmod", scripts["lsmod"])
 
 
 def host_program(name: str) -> str | None:

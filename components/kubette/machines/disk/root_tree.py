@@ -1,9 +1,8 @@
-"""A machine's file tree: made once (`seed`), put together at each boot (`assemble`).
+"""Puts a machine's file tree together at each boot.
 
-The machine's root is its own directory on the host, so that whatever is written survives a reboot; over it come
-read-only views of the host's system directories, our programs laid over /usr/bin, and fresh /run, /tmp, /proc, /sys and
-/dev. Of the host's /etc only what programs need to run is copied, of its homes nothing is seen but the directories of
-Python and of kubette itself.
+The machine's root is its own directory on the host (`seeding`), so whatever is written survives a reboot. Over it come
+the host's system directories (`system_directories`), and a fresh /run, /tmp, /proc, /sys and /dev. Of the host's homes,
+a machine sees only the directories of Python and of kubette itself.
 """
 
 import contextlib
@@ -15,173 +14,29 @@ from collections.abc import Sequence
 from pathlib import Path
 
 from kubette.component_base.installation import interpreter, replacement, shipped_files
-from kubette.component_base.node import machine_size
 from kubette.kernel import syscalls
 from kubette.kernel.syscalls import MS_NODEV, MS_NOEXEC, MS_NOSUID, MS_RDONLY
 from kubette.machines import layout, spec
-from kubette.machines.disk import containerd_files, etc_files, real_node, system_directories
+from kubette.machines.disk import system_directories
+from kubette.machines.disk.seeding import IMAGE_STORE as IMAGE_STORE
 from kubette.machines.isolation import namespaces
-from kubette.machines.packages import new_machine
+from kubette.machines.packages import host_packages
 from kubette.oci import layers
-from kubette.stdx import boot_id, clock, files, host_paths
+from kubette.stdx import boot_id, clock, files, host_paths, moved
+
+__getattr__ = moved.names(__name__)
 
 SYSTEM_DIRECTORIES = host_paths.SYSTEM_DIRECTORIES  # A released name, which nothing here uses any more.
-IMAGE_STORE = "var/lib/kubette/images"
-OWN_DIRECTORIES = {
-    "etc": 0o755,
-    "var": 0o755,
-    "opt": 0o755,
-    "root": 0o700,
-    "home": 0o755,
-    "mnt": 0o755,
-    "media": 0o755,
-    "srv": 0o755,
-    "usr/local/bin": 0o755,
-    "var/cache": 0o755,
-    "var/lib": 0o755,
-    IMAGE_STORE: 0o755,
-    "var/log": 0o755,
-    "var/log/journal": 0o755,
-    "var/mail": 0o755,
-    "var/spool": 0o755,
-    "var/tmp": 0o1777,
-    "etc/kubernetes": 0o755,
-    "etc/profile.d": 0o755,
-    "etc/default": 0o755,
-    "etc/systemd/system": 0o755,
-    "etc/systemd/system/multi-user.target.wants": 0o755,
+_ALWAYS_WANTED = {
+    "systemd-modules-load.service": "sysinit.target",
+    "systemd-sysctl.service": "sysinit.target",
+    "sudo.socket": "sockets.target",
 }
-ENABLED_UNITS = ("containerd.service", "kubelet.service")
-FRESH_DIRECTORIES = ("run", "tmp", "proc", "sys", "dev")
-# What programs look for in /etc and what is no secret.
-COPIED_FROM_ETC = (
-    "alternatives",
-    "bash.bashrc",
-    "bindresvport.blacklist",
-    "ca-certificates",
-    "ca-certificates.conf",
-    "crypto-policies",
-    "debian_version",
-    "ethertypes",
-    "gai.conf",
-    "host.conf",
-    "inputrc",
-    "iproute2",
-    "ld.so.cache",
-    "ld.so.conf",
-    "ld.so.conf.d",
-    "locale.alias",
-    "locale.conf",
-    "localtime",
-    "lsb-release",
-    "magic",
-    "mime.types",
-    "nanorc",
-    "netconfig",
-    "networks",
-    "os-release",
-    "pki/tls",
-    "pki/ca-trust",
-    "protocols",
-    "rpc",
-    "services",
-    "ssl/certs",
-    "ssl/openssl.cnf",
-    "terminfo",
-    "timezone",
-    "vim",
-    "vimrc",
-    "wgetrc",
-    "xattr.conf",
-    "bash_completion",
-    "bash_completion.d",
-    "static",  # On NixOS, the other files are links into this directory.
-)
-
 DEVICES = ("null", "zero", "full", "random", "urandom", "tty")
 OPTIONAL_DEVICES = ("fuse", "net/tun")  # for programs that can use them
 LOOP_DEVICES = 64
 DISK_GROUP = 6
 TMPFS_SIZE = "25%"  # of memory: a machine's /tmp or /run cannot take it all
-
-# The Linux capabilities that reach the host's hardware and clock, whose drivers and whose modules no machine has a use
-# for.
-CAPABILITIES_DROPPED = {
-    "CAP_SYS_MODULE": 16,
-    "CAP_SYS_RAWIO": 17,
-    "CAP_SYS_TIME": 25,
-    "CAP_MKNOD": 27,
-    "CAP_WAKE_ALARM": 35,
-    "CAP_BLOCK_SUSPEND": 36,
-}
-
-
-def seed(root: Path, machine: spec.Machine, cluster: spec.Cluster) -> None:
-    """Make the machine's own directories and files, once; what exists stays."""
-    for name, mode in OWN_DIRECTORIES.items():
-        path = root / name
-        path.mkdir(parents=True, exist_ok=True)
-        path.chmod(mode)
-    for name in FRESH_DIRECTORIES:
-        (root / name).mkdir(exist_ok=True)
-    links = [("var/run", "/run"), ("var/lock", "/run/lock"), ("etc/mtab", "../proc/self/mounts")]
-    # Debian's packages enable their service when they are installed; this is when ours are.
-    links += [
-        (f"etc/systemd/system/multi-user.target.wants/{unit}", f"/usr/lib/systemd/system/{unit}")
-        for unit in (ENABLED_UNITS if machine.role != "etcd" else ())
-    ]
-    for link, target in links:
-        if not os.path.lexists(root / link):
-            (root / link).symlink_to(target)
-    for name in COPIED_FROM_ETC:
-        _copy_public(Path("/etc", name), root / "etc" / name)
-    own_files = {
-        **etc_files.files(machine, cluster, uuid.uuid4().hex),
-        **new_machine.files(machine.release or cluster.kubernetes_version, _architecture()),
-    }
-    if cluster.has_containerd:
-        own_files |= containerd_files.files(cluster, real_node.snapshotter(root))
-        real_node.install_plugins(root, is_complete=not cluster.has_default_cni)
-    else:
-        own_files |= containerd_files.embedded_files(cluster)
-    for name, (text, mode) in own_files.items():
-        if name == "etc/hosts" or not (root / name).exists():
-            (root / name).parent.mkdir(parents=True, exist_ok=True)
-            files.write_atomic(root / name, text, mode)
-    size_file = root / machine_size.FILE
-    size_file.parent.mkdir(parents=True, exist_ok=True)
-    files.write_atomic(size_file, machine_size.Size(machine.cpus, machine.memory_bytes).to_text())
-
-
-def _architecture() -> str:
-    """Return Debian's name for the host's architecture."""
-    machine = os.uname().machine
-    return {"x86_64": "amd64", "aarch64": "arm64"}.get(machine, machine)
-
-
-def _copy_public(source: Path, target: Path) -> None:
-    """Copy a file or tree of the host's /etc, leaving out what this user may not read and what is private."""
-    if os.path.lexists(target) or not os.path.lexists(source):
-        return
-    target.parent.mkdir(parents=True, exist_ok=True)
-    _copy_entry(str(source), str(target))
-
-
-def _copy_entry(source: str, target: str) -> None:
-    """Most of the hundreds of entries are links, whose times and attributes are not worth copying."""
-    with contextlib.suppress(OSError):  # An unreadable file is left out, and the rest is there.
-        mode = os.lstat(source).st_mode
-        if stat.S_ISLNK(mode):
-            os.symlink(os.readlink(source), target)
-        elif stat.S_ISDIR(mode):
-            names = os.listdir(source)
-            os.mkdir(target)
-            for name in names:
-                if name != "private" and not name.endswith((".key", ".rpmsave")):
-                    _copy_entry(f"{source}/{name}", f"{target}/{name}")
-            shutil.copystat(source, target)
-        else:
-            shutil.copy2(source, target)
 
 
 def write_units(target: Path) -> None:
@@ -194,6 +49,9 @@ def write_units(target: Path) -> None:
         else:
             shutil.copyfile(source, copy)
             copy.chmod(0o644)
+    for unit, wanted_by in _ALWAYS_WANTED.items():
+        (target / f"{wanted_by}.wants").mkdir(exist_ok=True)
+        (target / f"{wanted_by}.wants" / unit).symlink_to(f"../{unit}")
 
 
 def assemble(
@@ -209,6 +67,7 @@ def assemble(
     # Before the trees: Python or the state may well live under the host's /tmp.
     _fresh_directories(root)
     system_directories.assemble(root, cluster_dir.programs)
+    host_packages.show_file_lists(root, cluster_dir.programs)
     for tree in interpreter.trees():
         target = root / tree.relative_to("/")
         target.mkdir(parents=True, exist_ok=True)
@@ -338,13 +197,6 @@ def _protect_host() -> None:
     _read_only_alone("/proc/sys")
     if os.path.exists("/proc/sysrq-trigger"):
         namespaces.bind("/dev/null", "/proc/sysrq-trigger")
-
-
-def drop_capabilities(but: str = "") -> None:
-    """Deny the capabilities that reach the host's hardware and clock to all programs executed from now on."""
-    if namespaces.is_hosts_root():
-        for name in CAPABILITIES_DROPPED.keys() - {but}:
-            namespaces.drop_capability_bound(CAPABILITIES_DROPPED[name])
 
 
 def _read_only_alone(path: str) -> None:

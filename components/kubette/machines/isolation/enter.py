@@ -8,18 +8,16 @@ import errno
 import fcntl
 import io
 import os
-import select
 import signal
 import socket
 import sys
 import termios
-import tty
 from collections.abc import Callable, Mapping, Sequence
 from pathlib import Path
 
 from kubette.machines.disk import etc_files
 from kubette.machines.errors import ClusterError
-from kubette.machines.isolation import namespaces
+from kubette.machines.isolation import namespaces, terminals
 from kubette.stdx import files, forking, interpreter_signals, saved_text
 
 NOT_ENTERED = 126  # exit code of a program whose machine can no longer be entered
@@ -34,7 +32,6 @@ _ORDER = (
     ("pid", namespaces.CLONE_NEWPID),
     ("mnt", namespaces.CLONE_NEWNS),
 )
-_COPY_BYTES = 1 << 16
 TRACER_SOCKET = "/run/kubette/tracer.sock"  # there only while `kubette chaos disk` lasts
 TRACER_TIMEOUT_S = 10.0
 
@@ -171,6 +168,7 @@ def _call(work: Callable[[], int], variables: Mapping[str, str]) -> int:
 
 def run(pid: int, command: Command, extra_environment: Mapping[str, str] | None = None, terminal: bool = True) -> int:
     """Run `command` with our standard streams, and return its exit status. The caller stays in the machine."""
+    namespaces.drop_capabilities(but="CAP_MKNOD")  # A login has no more rights than the machine's services.
     join(pid)
     _meet_tracer()
     extra = extra_environment or {}
@@ -215,45 +213,8 @@ def _run_on_terminal(command: Command, extra: Mapping[str, str]) -> int:
         forking.close_all_but({0, 1, 2})
         _exec(command, extra)
     os.close(slave)
-    _copy_size(master)
-    signal.signal(signal.SIGWINCH, lambda *_: _copy_size(master))
-    saved = termios.tcgetattr(0)
-    tty.setraw(0, termios.TCSADRAIN)  # what was typed ahead is kept, as ssh does
-    try:
-        _pump(master)
-    finally:
-        termios.tcsetattr(0, termios.TCSADRAIN, saved)
-    os.close(master)
+    terminals.relay(master)
     return forking.wait(child)
-
-
-def _copy_size(master: int) -> None:
-    try:
-        fcntl.ioctl(master, termios.TIOCSWINSZ, fcntl.ioctl(1, termios.TIOCGWINSZ, b"\0" * 8))
-    except OSError:
-        return
-
-
-def _pump(master: int) -> None:
-    """Copy between our terminal and the machine's until the machine's side is closed."""
-    sources = [0, master]
-    while True:
-        readable, _, _ = select.select(sources, [], [])
-        if master in readable:
-            try:
-                data = os.read(master, _COPY_BYTES)
-            except OSError:  # EIO: the last process with the terminal open has gone
-                return
-            if not data:
-                return
-            sys.stdout.flush()
-            os.write(1, data)
-        if 0 in readable:
-            data = os.read(0, _COPY_BYTES)
-            if data:
-                os.write(master, data)
-            else:
-                sources.remove(0)
 
 
 TRACER_DOOR = TRACER_SOCKET  # its former name

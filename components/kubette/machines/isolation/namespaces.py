@@ -29,6 +29,17 @@ __getattr__ = moved.names(__name__)
 
 SUBORDINATE_IDS_MIN = 65536  # a range worth mapping holds every id up to `nobody`
 
+# The Linux capabilities that reach the host's hardware and clock, whose drivers and whose modules no machine has a use
+# for.
+CAPABILITIES_DROPPED = {
+    "CAP_SYS_MODULE": 16,
+    "CAP_SYS_RAWIO": 17,
+    "CAP_SYS_TIME": 25,
+    "CAP_MKNOD": 27,
+    "CAP_WAKE_ALARM": 35,
+    "CAP_BLOCK_SUSPEND": 36,
+}
+
 
 @contextlib.contextmanager
 def _errors_of(call: str) -> Iterator[None]:
@@ -98,6 +109,13 @@ def drop_capability_bound(capability: int) -> None:
     """Deny this capability to every program that is executed from now on."""
     with contextlib.suppress(OSError):
         syscalls.prctl(syscalls.PR_CAPBSET_DROP, capability)
+
+
+def drop_capabilities(but: str = "") -> None:
+    """Deny the capabilities that reach the host's hardware and clock to all programs executed from now on."""
+    if is_hosts_root():
+        for name in CAPABILITIES_DROPPED.keys() - {but}:
+            drop_capability_bound(CAPABILITIES_DROPPED[name])
 
 
 def make_mounts_private() -> None:

@@ -3,8 +3,8 @@ kubernetes-cni.
 
 What pkgs.k8s.io would serve for a minor line comes from the list of releases (`repository`); which lines a machine
 sees, its own /etc/apt/sources.list.d says; what is installed and held is in /var/lib/dpkg/status, in dpkg's own format,
-so that the host's `dpkg -l` reads it too. All other software of a machine is the host's, seen read-only: it is
-installed on the host.
+so that the host's `dpkg -l` reads it too. It also lists the host's packages (`host_packages`), and those that the
+user installs from files, which the real dpkg handles.
 
 A package's content is one file that says which release its program runs as (see `component_base.version`).
 """

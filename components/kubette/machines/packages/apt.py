@@ -1,8 +1,10 @@
 """The commands `apt`, `apt-get`, `apt-cache` and `apt-mark` of a machine, in the words of apt 2.6."""
 
 import contextlib
+import fnmatch
 import os
 import shutil
+import subprocess
 import sys
 from collections.abc import Callable, Iterator, Sequence
 from dataclasses import dataclass, field
@@ -15,8 +17,9 @@ from kubette.machines.packages.sources import SourcesError
 
 FAILED = 100  # apt's exit status for errors; 1 is an aborted question
 
+_HELD_WERE_CHANGED = "E: Held packages were changed and -y was used without --allow-change-held-packages."
 _ARCHITECTURES = {"x86_64": "amd64", "aarch64": "arm64"}
-_SHORT = {"y": "yes", "q": "quiet", "a": "all-versions", "h": "help", "s": "simulate"}
+_SHORT = {"y": "yes", "q": "quiet", "a": "all-versions", "h": "help", "s": "simulate", "f": "fix-broken"}
 _LONG = {
     "yes": "yes",
     "assume-yes": "yes",
@@ -28,14 +31,20 @@ _LONG = {
     "upgradable": "upgradable",
     "upgradeable": "upgradable",
     "no-install-recommends": "no-install-recommends",  # our packages recommend nothing
-    "only-upgrade": "only-upgrade",  # and all of them are installed
+    "only-upgrade": "only-upgrade",
     "simulate": "simulate",
     "just-print": "simulate",
     "dry-run": "simulate",
     "recon": "simulate",
     "no-act": "simulate",
     "help": "help",
+    "no-install-suggests": "no-install-recommends",
+    "fix-broken": "fix-broken",
+    "reinstall": "reinstall",
+    "purge": "purge",
 }
+# These settings of `-o` tune downloads, recommendations and progress bars, which our packages do not have.
+_IDLE_SETTINGS = ("acquire::", "apt::install-", "dpkg::use-pty", "dpkg::progress", "apt::color")
 
 
 class AptError(Exception):
@@ -56,6 +65,7 @@ class Invocation:
     operation: str = ""
     names: list[str] = field(default_factory=list)
     options: dict[str, int] = field(default_factory=dict)  # how often each was given
+    dpkg_options: list[str] = field(default_factory=list)
 
     def has(self, option: str) -> bool:
         return option in self.options
@@ -103,9 +113,21 @@ def main(program: str, argv: Sequence[str], root: Path = Path("/")) -> int:
     except BrokenPipeError:
         os.dup2(os.open(os.devnull, os.O_WRONLY), 1)
         return FAILED
+    except OSError as error:
+        return _fail(_describe(error), FAILED)
     except KeyboardInterrupt:
         return 130
     return 0
+
+
+def _describe(error: OSError) -> list[str]:
+    cause = f"{error.filename} - open ({error.errno}: {error.strerror})"
+    if isinstance(error, PermissionError) and str(error.filename).endswith(FRONTEND_LOCK):
+        return [
+            f"E: Could not open lock file {cause}",
+            f"E: Unable to acquire the dpkg frontend lock ({FRONTEND_LOCK}), are you root?",
+        ]
+    return [f"E: Could not open file {cause}"]
 
 
 def _fail(lines: Sequence[str], status: int) -> int:
@@ -119,7 +141,8 @@ def parse(program: str, argv: Sequence[str], database: Database) -> Invocation:
     """Parse a command line, in which options may stand anywhere. Raises AptError."""
     call = Invocation(program, database)
     only_names = False
-    for word in argv:
+    words = iter(argv)
+    for word in words:
         if only_names or not word.startswith("-") or word == "-":
             if call.operation:
                 call.names.append(word)
@@ -127,12 +150,22 @@ def parse(program: str, argv: Sequence[str], database: Database) -> Invocation:
                 call.operation = word
         elif word == "--":
             only_names = True
+        elif word.startswith("-o") or word == "--option":
+            _configure(call, next(words, "") if word in ("-o", "--option") else word[2:])
         else:
             for option in _options(word):
                 call.options[option] = call.options.get(option, 0) + 1
     if call.options.get("quiet", 0) >= 2:
         call.options["yes"] = 1  # -qq implies -y
     return call
+
+
+def _configure(call: Invocation, setting: str) -> None:
+    name, _, value = setting.partition("=")
+    if name.lower() == "dpkg::options::":
+        call.dpkg_options.append(value)
+    elif not name.lower().startswith(_IDLE_SETTINGS):
+        raise AptError(f"E: Option {setting}: this machine's apt does not have that setting.")
 
 
 def _options(word: str) -> list[str]:
@@ -156,7 +189,7 @@ def usage(program: str) -> str:
             f"Commands: {', '.join(OPERATIONS[program])}",
             "",
             f"The packages of this machine are {', '.join(repository.NAMES)}, according to /etc/apt/sources.list.d.",
-            "All other software is the host's, seen read-only.",
+            "The host's packages are installed too. Install any other from a file, such as ./NAME.deb.",
         )
     )
 
@@ -191,12 +224,61 @@ def _update(call: Invocation) -> None:
 
 
 def _install(call: Invocation) -> None:
+    archives = [word for word in call.names if word.startswith(("/", "./", "../"))]
+    names = [word for word in call.names if word not in archives]
+    for archive in archives:
+        if not archive.endswith(".deb") or not os.path.isfile(archive):
+            raise AptError(f"E: Unsupported file {archive} given on commandline")
     with call.database.lock():
         catalog = call.database.catalog()
         _progress(call, *_READING)
         with _explained(call, catalog):
-            planned = plan.install(catalog, call.names)
-        _carry_out(call, planned, asks=bool(planned.held or planned.downgraded))
+            planned = plan.install(catalog, names, again=call.has("reinstall"))
+        if call.has("only-upgrade"):
+            planned.new.clear()
+        for offer in planned.unchanged if call.has("reinstall") else ():
+            call.say(f"Reinstallation of {offer.stanza['Package']} is not possible, it cannot be downloaded.")
+        if names or not archives:
+            _carry_out(call, planned, asks=bool(planned.held or planned.downgraded))
+        if archives:
+            _run_dpkg(call, "--install", *archives)
+        if call.has("fix-broken"):
+            _run_dpkg(call, "--configure", "--pending")
+
+
+def _remove(call: Invocation) -> None:
+    """Unlike the real apt, this removes no package that depends on a named one. dpkg refuses, and names it."""
+    purges = call.operation == "purge" or call.has("purge")
+    with call.database.lock():
+        catalog = call.database.catalog()
+        _progress(call, *_READING)
+        present = list(call.database.status())
+        names = []
+        for pattern in call.names:
+            names += fnmatch.filter(present, pattern)
+            if not fnmatch.filter(present, pattern):
+                call.say(f"Package '{pattern}' is not installed, so not removed")
+        if names:
+            call.say(f"The following packages will be REMOVED:\n  {' '.join(sorted(names))}")
+        outdated = len(set(catalog.upgradable()).difference(names))
+        call.say(f"0 upgraded, 0 newly installed, {len(names)} to remove and {outdated} not upgraded.")
+        if not names or call.has("simulate"):
+            return
+        if not call.has("yes"):
+            _ask()
+        elif any(map(catalog.is_held, names)) and not call.has("allow-change-held-packages"):
+            raise AptError(_HELD_WERE_CHANGED)
+        _run_dpkg(call, "--force-hold", "--purge" if purges else "--remove", *names)
+
+
+def _run_dpkg(call: Invocation, *words: str) -> None:
+    """The caller holds the frontend lock."""
+    if shutil.which("dpkg") is None:
+        raise AptError("E: This needs dpkg, which the host does not have.")
+    command = ["dpkg", *call.dpkg_options, *(["--dry-run"] if call.has("simulate") else []), *words]
+    sys.stdout.flush()
+    if code := subprocess.run(command, env=os.environ | {"DPKG_FRONTEND_LOCKED": "1"}, check=False).returncode:
+        raise AptError(f"E: Sub-process /usr/bin/dpkg returned an error code ({code})")
 
 
 @contextlib.contextmanager
@@ -212,12 +294,12 @@ def _explained(call: Invocation, catalog: Catalog) -> Iterator[None]:
 
 def _host_notes(call: Invocation, known: Sequence[str]) -> list[str]:
     """Return notes that say why a distribution's package is unavailable, and where the host has the program."""
-    strange = [name for word in call.names if (name := word.partition("=")[0]) not in known]
+    strange = [name for word in call.names if (name := word.partition("=")[0]) not in known and "/" not in name]
     notes = [f"N: {name} is here already: {path}, the host's." for name in strange if (path := shutil.which(name))]
     if strange:
         notes.append(
-            f"N: This machine's /usr is the host's, read-only. Its packages are {', '.join(repository.NAMES)}; install "
-            "others on the host."
+            "N: This machine downloads only Kubernetes' packages. Install another one from its .deb file, or install "
+            "it on the host and reboot the machine."
         )
     return notes
 
@@ -230,6 +312,11 @@ def _upgrade(call: Invocation) -> None:
             planned = plan.upgrade(catalog, call.names)
         _progress(call, "Calculating upgrade")
         _carry_out(call, planned, asks=True)
+
+
+def _clean(call: Invocation) -> None:
+    with call.database.lock():
+        call.database.forget_archives()
 
 
 def _autoremove(call: Invocation) -> None:
@@ -251,7 +338,7 @@ def _carry_out(call: Invocation, planned: plan.Plan, asks: bool) -> None:
         if planned.downgraded and not call.has("allow-downgrades"):
             raise AptError("E: Packages were downgraded and -y was used without --allow-downgrades.")
         if planned.held and not call.has("allow-change-held-packages"):
-            raise AptError("E: Held packages were changed and -y was used without --allow-change-held-packages.")
+            raise AptError(_HELD_WERE_CHANGED)
     call.say("After this operation, 0 B of additional disk space will be used.")
     if asks and not call.has("yes"):
         _ask()
@@ -359,6 +446,9 @@ _Operation = Callable[[Invocation], None]
 _CHANGES: dict[str, _Operation] = {
     "update": _update,
     "install": _install,
+    "remove": _remove,
+    "purge": _remove,
+    "clean": _clean,
     "upgrade": _upgrade,
     "autoremove": _autoremove,
 }

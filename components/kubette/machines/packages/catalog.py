@@ -54,6 +54,14 @@ class Catalog:
         """Return every version, the newest first."""
         return self._offers.get(name, [])
 
+    def provider(self, name: str) -> str:
+        """Return the installed package that provides a virtual one, or else the name itself."""
+        if name not in self._offers:
+            for package, stanza in self.installed.items():
+                if name in stanza.get("Provides", "").replace(",", " ").split():
+                    return package
+        return name
+
     def candidate(self, name: str) -> Offer:
         """Return the newest version, which `install` takes by default. It may be the installed one."""
         return self._offers[name][0]

@@ -2,17 +2,18 @@
 
 import contextlib
 import fcntl
+import filecmp
 import os
 import re
 import struct
 from collections.abc import Iterator
 from pathlib import Path
 
-from kubette.machines.packages import control_file, dpkg_status, repository, sources
+from kubette.machines.packages import control_file, dpkg_status, new_machine, repository, sources
 from kubette.machines.packages.catalog import Catalog
 from kubette.machines.packages.control_file import Stanza
 from kubette.machines.packages.sources import Source, SourcesError
-from kubette.stdx import files, saved_text
+from kubette.stdx import files, host_paths, saved_text
 
 _BACKUP = re.compile(r"(~|\.(disabled|bak|dpkg-[a-z]+|save|orig|distUpgrade))$")
 FRONTEND_LOCK = "/var/lib/dpkg/lock-frontend"
@@ -85,6 +86,8 @@ class Database:
         if "BEGIN PGP PUBLIC KEY BLOCK" in source.signed_by:
             return True
         paths = [self._root / word.lstrip("/") for word in source.signed_by.split() if word.startswith("/")]
+        if self._root / new_machine.KEYRING in paths:
+            paths.append(self._root / new_machine.BUILT_IN_KEYRING)
         return any(path.is_file() and path.stat().st_size > 0 for path in paths)
 
     def index(self, source: Source) -> str | None:
@@ -105,11 +108,15 @@ class Database:
             if path.name not in names:
                 path.unlink()
 
+    def forget_archives(self) -> None:
+        for path in (self._root / "var/cache/apt/archives").glob("*.deb"):
+            path.unlink()
+
     def status(self) -> dict[str, Stanza]:
         try:
             return {
                 stanza["Package"]: stanza
-                for stanza in control_file.parse(self._status.read_text())
+                for stanza in control_file.parse(self._status.read_text(errors="replace"))
                 if "Package" in stanza
             }
         except FileNotFoundError:
@@ -123,7 +130,7 @@ class Database:
         return Catalog(indexes, self.status())
 
     def number_of_files(self) -> int:
-        return sum(len(path.read_text().splitlines()) for path in (self._root / "var/lib/dpkg/info").glob("*.list"))
+        return sum(path.read_bytes().count(b"\n") for path in (self._root / "var/lib/dpkg/info").glob("*.list"))
 
     @contextlib.contextmanager
     def lock(self) -> Iterator[None]:
@@ -144,18 +151,33 @@ class Database:
         """Unpack a package, then record it: when it is interrupted between the two, installing again mends it."""
         for path, text in repository.content(package).items():
             self._write(path, text)
+        for path in repository.paths(package):
+            self._restore_program(path)
         name = package["Package"]
         self._write(f"/var/lib/dpkg/info/{name}.list", "".join(f"{path}\n" for path in repository.paths(package)))
-        self._write_status(self.status() | {name: dpkg_status.installed(package)})
+        self._record(dpkg_status.installed(package))
 
     def set_hold(self, name: str, hold: bool) -> None:
-        status = self.status()
-        self._write_status(status | {name: dpkg_status.installed(status[name], hold)})
+        self._record(dpkg_status.installed(self.status()[name], hold))
+
+    def _restore_program(self, path: str) -> None:
+        """Bring back a program that was removed or damaged. A link stays right when kubette is upgraded or moved."""
+        original = f"{host_paths.USR_LAYERS}/programs{path.removeprefix('/usr')}"
+        source = self._root / original.lstrip("/")
+        target = self._root / path.lstrip("/")
+        if not source.is_file() or not os.access(target.parent, os.W_OK):
+            return
+        if not (os.access(target, os.X_OK) and filecmp.cmp(source, target)):
+            target.unlink(missing_ok=True)
+            target.symlink_to(original)
 
     def _write(self, path: str, text: str) -> None:
         target = self._root / path.lstrip("/")
         target.parent.mkdir(parents=True, exist_ok=True)
         files.write_atomic(target, text, durable=True)
 
-    def _write_status(self, status: dict[str, Stanza]) -> None:
-        self._write("/var/lib/dpkg/status", control_file.render(status[name] for name in sorted(status)))
+    def _record(self, package: Stanza) -> None:
+        """Replace one stanza, and leave the others exactly as dpkg wrote them."""
+        stanzas = dpkg_status.split(os.fsdecode(self._status.read_bytes()) if self._status.exists() else "")
+        stanzas |= dpkg_status.split(control_file.render([package]))
+        files.write_atomic(self._status, os.fsencode(dpkg_status.join(stanzas)), durable=True)

@@ -110,7 +110,7 @@ def _shown(catalog: Catalog, name: str) -> control_file.Stanza:
     if name in catalog.installed:
         fields["APT-Manual-Installed"] = "yes"
     fields["APT-Sources"] = _packages(offer.sources[0]) if offer.sources else STATUS_FILE
-    return {**fields, "Description": offer.stanza["Description"]}
+    return {**fields, "Description": offer.stanza.get("Description", "")}
 
 
 def held(catalog: Catalog) -> list[str]:

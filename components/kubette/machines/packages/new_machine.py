@@ -5,13 +5,15 @@ from kubette.machines.packages import control_file, dpkg_status, repository, sou
 
 LIST_FILE = "etc/apt/sources.list.d/kubernetes.list"
 KEYRING = "etc/apt/keyrings/kubernetes-apt-keyring.gpg"
+# A reader of the installation guide writes KEYRING, and gpg would refuse to overwrite ours. Until then, this counts.
+BUILT_IN_KEYRING = "etc/apt/keyrings/kubette.gpg"
 _KEYRING_TEXT = (
     "This stands for the key of https://pkgs.k8s.io: kubette serves its packages from the list of releases, "
     "without a network.\n"
 )
 
 
-def files(kubernetes_version: str, architecture: str) -> dict[str, tuple[str, int]]:
+def files(kubernetes_version: str, architecture: str, by_hand: bool = False) -> dict[str, tuple[str, int]]:
     """Return the text and the mode of each file, by its path below the machine's root."""
     release = releases.parse(kubernetes_version)
     line = f"deb [signed-by=/{KEYRING}] {repository.stable_address(release)} /\n"
@@ -23,7 +25,7 @@ def files(kubernetes_version: str, architecture: str) -> dict[str, tuple[str, in
     packages.sort(key=lambda package: package["Package"])
     found = {
         LIST_FILE: line,
-        KEYRING: _KEYRING_TEXT,
+        BUILT_IN_KEYRING if by_hand else KEYRING: _KEYRING_TEXT,
         "var/lib/dpkg/status": control_file.render(dpkg_status.installed(package) for package in packages),
         f"{repository.RELEASES_DIRECTORY[1:]}/default": f"{release}\n",
     }

@@ -27,6 +27,7 @@ class Plan:
     new: list[Offer] = field(default_factory=list)
     upgraded: list[Offer] = field(default_factory=list)
     downgraded: list[Offer] = field(default_factory=list)
+    reinstalled: list[Offer] = field(default_factory=list)
     held: list[str] = field(default_factory=list)  # changed although they are on hold
     kept_back: list[str] = field(default_factory=list)
     unchanged: list[Offer] = field(default_factory=list)
@@ -36,7 +37,8 @@ class Plan:
     @property
     def changes(self) -> list[Offer]:
         """Return the changing packages in the order of installation."""
-        return sorted([*self.new, *self.upgraded, *self.downgraded], key=lambda offer: offer.stanza["Package"])
+        changing = [*self.new, *self.upgraded, *self.downgraded, *self.reinstalled]
+        return sorted(changing, key=lambda offer: offer.stanza["Package"])
 
     def summary(self) -> list[str]:
         """Return apt's lists of changing packages, and its line of totals."""
@@ -59,8 +61,9 @@ class Plan:
                 text = textwrap.wrap(" ".join(sorted(names)), SCREEN_WIDTH - 2, break_on_hyphens=False)
                 lines += [title, *(f"  {line}" for line in text)]
         downgraded = f"{len(self.downgraded)} downgraded, " if self.downgraded else ""
+        again = f"{len(self.reinstalled)} reinstalled, " if self.reinstalled else ""
         lines.append(
-            f"{len(self.upgraded)} upgraded, {len(self.new)} newly installed, {downgraded}0 to remove and "
+            f"{len(self.upgraded)} upgraded, {len(self.new)} newly installed, {again}{downgraded}0 to remove and "
             f"{self.not_upgraded} not upgraded."
         )
         return lines
@@ -81,10 +84,13 @@ def _names(offers: list[Offer]) -> list[str]:
     return [offer.stanza["Package"] for offer in offers]
 
 
-def install(catalog: Catalog, words: Sequence[str]) -> Plan:
+def install(catalog: Catalog, words: Sequence[str], again: bool = False) -> Plan:
     """Plan `apt-get install`. Raises PlanError."""
     named, selected = _named(catalog, words)
     plan = _plan(catalog, named)
+    if again:
+        plan.reinstalled = [offer for offer in plan.unchanged if offer.sources]
+        plan.unchanged = [offer for offer in plan.unchanged if not offer.sources]
     plan.selected = selected
     return plan
 
@@ -98,6 +104,7 @@ def _named(catalog: Catalog, words: Sequence[str]) -> tuple[dict[str, Offer], li
     for word in words:
         name, _, wanted = word.partition("=")
         name, _, release = name.partition("/")
+        name = catalog.provider(name.partition(":")[0])
         if not catalog.offers(name):
             errors.append(f"Unable to locate package {name}")
             continue

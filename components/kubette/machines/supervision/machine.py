@@ -22,7 +22,7 @@ from pathlib import Path
 from kubette.component_base.node import hostname
 from kubette.machines import layout, spec
 from kubette.machines.commands import ssh
-from kubette.machines.disk import clocks, etc_files, real_node, root_tree
+from kubette.machines.disk import clocks, etc_files, real_node, root_tree, seeding
 from kubette.machines.isolation import cgroup_controllers, cgroups, namespaces, network
 from kubette.oci import store_protocol
 from kubette.stdx import files, forking, moved, netlink, saved_text
@@ -121,17 +121,15 @@ def _pid_1(boot: Boot, channel: socket.socket, mount_groups: Callable[[], None])
     console = open_log(boot.layout.console_log(boot.machine.name))
     root = boot.layout.machine_root(boot.machine.name)
     root.mkdir(parents=True, exist_ok=True)
-    root_tree.seed(root, boot.machine, boot.cluster)
+    seeding.seed(root, boot.machine, boot.cluster)
     sockets = {ssh.SOCKET: boot.layout.ssh_socket, store_protocol.SOCKET: boot.layout.image_socket}
     own_clock = clocks.prepare(boot.layout, boot.machine.name)
     root_tree.assemble(root, boot.layout, sockets, own_clock, boot.cluster.mounts + boot.machine.mounts)
     mount_groups()
     if boot.cluster.has_containerd:
         real_node.equip()
-    root_tree.drop_capabilities(but="CAP_MKNOD")  # Runtimes and privileged pods create devices.
-    namespaces.set_hostname(
-        hostname.of_file(saved_text.decode_leniently(Path("/etc/hostname").read_bytes())) or boot.machine.name
-    )
+    namespaces.drop_capabilities(but="CAP_MKNOD")  # Runtimes and privileged pods create devices.
+    namespaces.set_hostname(hostname.of_file(_text("/etc/hostname")) or boot.machine.name)
     network.configure(boot.cluster, boot.machine)
     _become_init()
     redirect_output(console)
@@ -143,6 +141,14 @@ def _pid_1(boot: Boot, channel: socket.socket, mount_groups: Callable[[], None])
 
     code: int = main([], ready)
     return code
+
+
+def _text(path: str) -> str:
+    """Read a file that the user may have deleted."""
+    try:
+        return saved_text.decode_leniently(Path(path).read_bytes())
+    except OSError:
+        return ""
 
 
 def _become_init() -> None:
@@ -157,9 +163,7 @@ def _become_init() -> None:
     resource.setrlimit(resource.RLIMIT_NOFILE, (limit, hard))
     environment = {"PATH": etc_files.PATH, "HOME": "/root", "TERM": "linux", "LANG": "C.UTF-8", "container": "kubette"}
     os.environ.clear()
-    os.environ.update(
-        environment | etc_files.environment(saved_text.decode_leniently(Path("/etc/environment").read_bytes()))
-    )
+    os.environ.update(environment | etc_files.environment(_text("/etc/environment")))
     sys.argv = ["/sbin/init"]
     setproctitle.setproctitle("/sbin/init")
     setproctitle.setthreadtitle("init")

@@ -9,13 +9,14 @@ the others. Machines that are powered off or in another cluster cannot be reache
 import contextlib
 import json
 import os
+import re
 import select
 import signal
 import socket
 from collections.abc import Callable
+from pathlib import Path
 
 from kubette.kernel import descriptors
-from kubette.machines.disk import root_tree
 from kubette.machines.isolation import enter, namespaces
 from kubette.stdx import forking
 
@@ -41,12 +42,24 @@ def answer(connection: socket.socket, init_pid: Callable[[str], int]) -> None:
     if not pid:
         _say(connection, error="route")
         return
+    if refusal := _refusal(pid, str(request.get("user", "root"))):
+        _say(connection, error=refusal)
+        return
     terminal = bool(request["terminal"])
     child = forking.start(lambda: _enter(descriptors, pid, command, term, terminal), HUNG_UP)
     for descriptor in descriptors:
         os.close(descriptor)
     connection.settimeout(None)
     _say(connection, code=_watch(child, connection))
+
+
+def _refusal(pid: int, user: str) -> str:
+    """Follow `ssh.service`, which only the machines for the Hard Way have (`server_files`)."""
+    settings = Path(f"/proc/{pid}/root/run/sshd_config")
+    if settings.is_symlink():
+        return "refused"
+    found = re.search(rb"(?im)^\s*PermitRootLogin\s+(\S+)", settings.read_bytes()) if settings.is_file() else None
+    return "denied" if user == "root" and found and found[1] == b"no" else ""
 
 
 def _say(connection: socket.socket, **answer: object) -> None:
@@ -62,8 +75,6 @@ def _enter(descriptors: list[int], pid: int, command: list[str], term: str, term
         forking.set_streams(*descriptors)
         forking.close_all_but({0, 1, 2})
         os.environ["TERM"] = term
-        # Whoever came through another machine has the same rights as there.
-        root_tree.drop_capabilities(but="CAP_MKNOD")
         return enter.run(pid, command, terminal=terminal)
     except enter.EnterError as error:
         os.write(2, f"ssh: {error}\n".encode())

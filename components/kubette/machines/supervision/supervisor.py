@@ -27,6 +27,7 @@ from kubette.machines.disk import programs, root_tree, usr_layers
 from kubette.machines.errors import ControlError
 from kubette.machines.gateway import app as gateway
 from kubette.machines.isolation import cgroups, namespaces, network, processes
+from kubette.machines.packages import host_packages
 from kubette.machines.statuses import GatewayStatus, MachineStatus, SupervisorStatus
 from kubette.machines.supervision import (
     daemon_log,
@@ -161,6 +162,7 @@ class Supervisor:
             self._layout.programs, hosts_own=["containerd", "ctr"] if self._cluster.has_containerd else []
         )
         root_tree.write_units(self._layout.units)
+        host_packages.write_layer(self._layout.programs)
         mounts = sum((machine.mounts for machine in self._cluster.machines), self._cluster.mounts)
         usr_layers.prepare(self._layout.programs, [mount.machine_path for mount in mounts])
         self._cgroup = (cgroups.make_with_controllers if self._cluster.has_containerd else cgroups.make)(

@@ -16,7 +16,7 @@ E: Unable to locate package apt-transport-https
 E: Version '9' for 'kubelet' was not found
 E: Release 'stable' for 'kubeadm' was not found
 N: curl is here already: /usr/bin/curl, the host's.
-N: This machine's /usr is the host's, read-only. Its packages are cri-tools, kubeadm, kubectl, kubelet, kubernetes-cni; install others on the host.
+N: This machine downloads only Kubernetes' packages. Install another one from its .deb file, or install it on the host and reboot the machine.
 [exit status 100]
 $ apt-get remove kubelet
 E: Invalid operation remove
