@@ -52,6 +52,11 @@ def main(argv: Sequence[str] | None = None) -> int:
                 raise UsageError(
                     f"systemctl: option '--{attribute.replace('_', '-')}' has no meaning for {command} here"
                 )
+        # Debian's maintainer scripts pass these two options.
+        if options.last("root", "/") != "/":
+            raise UsageError("systemctl: option '--root' can only be / here")
+        if options.last("preset_mode", "full") not in ("full", "enable-only"):
+            raise UsageError("systemctl: option '--preset-mode' can only be full or enable-only here")
         if options.has("force") and command not in (*_POWER, "edit"):
             raise UsageError(f"systemctl: option '--force' has no meaning for {command} here")
         return COMMANDS[command](Bus(), names, options)

@@ -42,6 +42,8 @@ _OPTIONS = {
     "-o": (True, "output"),
     "--runtime": (False, "runtime"),
     "--drop-in": (True, "drop_in"),
+    "--root": (True, "root"),
+    "--preset-mode": (True, "preset_mode"),
     "--what": (True, "what"),
     "--type": (True, "type"),
     "-t": (True, "type"),

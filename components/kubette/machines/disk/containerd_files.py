@@ -13,7 +13,12 @@ from kubette.runtime.config_toml import document, known
 CATALOGUE_PORT = 10270
 CNI_PLUGINS = ("ptp", "host-local", "tuning", "portmap", "loopback")
 # The registries whose images the catalogue knows, and where they are.
-REGISTRIES = {"docker.io": "registry-1.docker.io", "registry.k8s.io": "registry.k8s.io", "k8s.gcr.io": "k8s.gcr.io"}
+REGISTRIES = {
+    "docker.io": "registry-1.docker.io",
+    "registry.k8s.io": "registry.k8s.io",
+    "k8s.gcr.io": "k8s.gcr.io",
+    "gcr.io": "gcr.io",
+}
 
 _CONFIG = """version = 2
 

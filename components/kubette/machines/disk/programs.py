@@ -116,6 +116,8 @@ def _write_administration(usr_bin: Path, usr_sbin: Path, python: str) -> None:
     start = f"#!/bin/sh\nexec {python} -P -m kubette.machines.commands"
     scripts = {name: f'{start}.kmod {name} "$@"\n' for name in MODULE_COMMANDS}
     scripts |= {"swapon": _SWAP, "swapoff": _SWAP}
+    # Debian's maintainer scripts ask for it, and the host's is a link to systemctl.
+    scripts["runlevel"] = "#!/bin/sh\n# A kubette machine boots into multi-user.target.\necho N 3\n"
     if host_program("visudo") is None:
         scripts["visudo"] = f'{start}.sudo.visudo "$@"\n'
     if host_program("policy-rc.d"):

@@ -96,6 +96,7 @@ COPIED_FROM_ETC = (
 
 # A machine cannot work without these, so they come back.
 _INDISPENSABLE = ("etc/machine-id", "etc/hosts", "var/lib/kubette/releases/default")
+_ADDED_SINCE = {"etc/containerd/certs.d/gcr.io/hosts.toml"}  # Machines of format 2 never had it.
 
 
 class _Disk:
@@ -138,7 +139,7 @@ def seed(root: Path, machine: spec.Machine, cluster: spec.Cluster) -> None:
     recorded = _read_record(root)
     was_booted = Path(layers.inside(str(root), machine_size.FILE)).exists()
     # Earlier releases kept no record, but what they gave is known.
-    given = recorded or ({*links, *first_files} if was_booted else set())
+    given = recorded or ({*links, *first_files} - _ADDED_SINCE if was_booted else set())
     disk = _Disk(root, given.difference(_INDISPENSABLE))
     _add_directories(disk, cluster, is_new=not was_booted)
     for name, target in links.items():

@@ -94,6 +94,8 @@ def files() -> dict[str, tuple[str, int]]:
         "etc/skel/.bashrc": etc_files.BASHRC,
         "etc/skel/.profile": '[ -z "$BASH_VERSION" ] || . ~/.bashrc\n',
         "etc/profile.d/motd.sh": "case $- in *i*) [ ! -r /run/motd.dynamic ] || cat /run/motd.dynamic ;; esac\n",
+        # Without this file, dpkg would register the triggers of the host's packages, which need the host's /etc.
+        "var/lib/dpkg/triggers/Unincorp": "",
         "etc/sysctl.conf": "",
         "etc/dpkg/dpkg.cfg.d/no-translations": _NO_TRANSLATIONS,
     }

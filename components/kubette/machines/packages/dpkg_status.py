@@ -19,7 +19,7 @@ def installed(package: Stanza, hold: bool = False) -> Stanza:
 
 
 def is_installed(stanza: Stanza) -> bool:
-    return stanza.get("Status", "").endswith(" ok installed")
+    return stanza.get("Status", "").endswith((" ok installed", " ok triggers-pending", " ok triggers-awaited"))
 
 
 def is_held(stanza: Stanza) -> bool:
