@@ -1,0 +1,85 @@
+# The words that breakages.yaml uses. The labs' helpers come first, and $target and $node are set.
+KEPT=/root/judge/kept-$target
+added=/root/judge/added-$target
+pki=/etc/kubernetes/pki
+config=/var/lib/kubelet/config.yaml
+kubeconfig=/etc/kubernetes/kubelet.conf
+# A breakage edits this draft, which then replaces the manifest in one step.
+manifest=/root/judge/draft-$target.yaml
+export KUBECONFIG=/root/judge/admin.conf
+
+# edit FILE EXPRESSION: change a file with sed. It is an error if nothing changes.
+edit() {
+  local before
+  before=$(cat "$1")
+  [ "$1" = "$manifest" ] || [ -e "$KEPT$1" ] || keep "$1"
+  sed -i -E "$2" "$1"
+  [ "$before" != "$(cat "$1")" ]
+}
+
+# write FILE LINE…: create or replace a file.
+write() {
+  if [ -e "$1" ]; then keep "$1"; else echo "$1" >>"$added"; fi
+  mkdir -p "$(dirname "$1")"
+  printf '%s\n' "${@:2}" >"$1"
+}
+
+remove() { keep "$@" && rm -r "$@"; }
+setting() { edit $config "/^$1:/d; 1i $1: $2"; }
+kubelet_flag() { write /etc/default/kubelet "KUBELET_EXTRA_ARGS=$*"; }
+flag() { edit "$manifest" "/- ${1%%=*}=/d; s#^    - $target\$#&\n    - $1#"; }
+
+# drop_in UNIT LINE…
+drop_in() {
+  write "/etc/systemd/system/$1.service.d/90-broken.conf" '[Service]' "${@:2}"
+  systemctl daemon-reload
+}
+
+# sign FILE CA DAYS: sign a certificate again. A key in the same file stays.
+sign() {
+  local file
+  file=$(realpath "$1")
+  write "$file" "$(openssl x509 -in "$file" -CA "$2.crt" -CAkey "$2.key" -days "$3")" \
+    "$(sed -n '/BEGIN.*KEY/,/END.*KEY/p' "$file")"
+}
+
+# sign_embedded KUBECONFIG CA DAYS
+sign_embedded() {
+  local signed
+  signed=$(awk '/client-certificate-data/ {print $2}' "$1" | base64 -d |
+    openssl x509 -CA "$2.crt" -CAkey "$2.key" -days "$3" | base64 -w0)
+  edit "$1" "s#(client-certificate-data:).*#\1 $signed#"
+}
+
+trust_stranger() { edit "$1" "s#(certificate-authority-data:).*#\1 $(base64 -w0 /root/judge/front-proxy-ca.crt)#"; }
+
+# new_pod NAME: run the pod NAME-NODE on this machine. It needs no scheduler, and is never evicted.
+new_pod() {
+  kubectl run "$1-$node" --image=busybox --image-pull-policy=IfNotPresent --overrides='{"spec": {"nodeName": "'"$node"'",
+    "terminationGracePeriodSeconds": 1, "tolerations": [{"operator": "Exists"}]}}' -- sh -c 'echo hello; sleep 86400'
+}
+
+# The annotation makes it a new pod, which inherits no back-off and reads its files again.
+draft_manifest() {
+  sed "s/^    judged: .*/    judged: at-$(date +%s%N)/" "/root/judge/manifests/$target.yaml" >"$manifest"
+}
+
+install_manifest() {
+  cp "$manifest" "/etc/kubernetes/.$target"
+  mv "/etc/kubernetes/.$target" "/etc/kubernetes/manifests/$target.yaml"
+}
+
+# proxy_config EXPRESSION: change kube-proxy's ConfigMap, and replace its pod on this machine.
+proxy_config() {
+  local saved=/root/judge/kube-proxy.yaml
+  [ -s $saved ] || kubectl -n kube-system get configmap kube-proxy -o yaml | grep -v resourceVersion: >$saved
+  sed -E "$1" $saved | kubectl replace -f -
+  kubectl -n kube-system delete pod -l k8s-app=kube-proxy --field-selector="spec.nodeName=$node" --grace-period=1
+}
+
+undo_files() {
+  if [ -f "$added" ]; then xargs rm -f "$added" <"$added"; fi
+  put_back
+}
+
+responds() { until curl -fsk --noproxy '*' --max-time 3 "$1"; do sleep 0.5; done; }

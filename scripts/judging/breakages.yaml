@@ -1,0 +1,328 @@
+# Ways to break a cluster, by the component that they hit. breakages.py explains the keys.
+
+kubelet:
+- name: kubelet-stopped
+  script: systemctl stop kubelet
+  line: Stopped
+  cause: kubelet-not-running
+  restarts: false
+- name: kubelet-binary-path
+  script: drop_in kubelet ExecStart= ExecStart=/usr/local/bin/kubelet
+  line: status=203
+  cause: /usr/local/bin/kubelet
+- name: kubelet-not-executable
+  script: write /opt/kubelet text; drop_in kubelet ExecStart= ExecStart=/opt/kubelet
+  line: status=203
+  cause: /opt/kubelet
+- name: kubelet-as-nobody
+  script: drop_in kubelet User=nobody
+  line: command failed
+  cause: permission denied
+- name: kubelet-unknown-flag
+  script: kubelet_flag --node-lables=a=b
+  line: unknown flag
+  cause: node-lables
+- name: kubelet-removed-flag
+  script: kubelet_flag --network-plugin=cni
+  line: unknown flag
+  cause: network-plugin
+- name: kubelet-forbidden-label
+  script: kubelet_flag --node-labels=node-role.kubernetes.io/worker=
+  line: command failed
+  cause: node-role.kubernetes.io/worker
+- name: kubelet-other-name
+  script: kubelet_flag --hostname-override=stranger
+  line: Unable to register node
+  cause: stranger
+- name: kubelet-config-path
+  script: drop_in kubelet Environment=KUBELET_CONFIG_ARGS=--config=/var/lib/kubelet/conf.yaml
+  line: command failed
+  cause: conf.yaml
+- name: kubelet-config-syntax
+  script: |
+    edit $config '1a maxPods: 1: 2'
+  line: command failed
+  cause: config.yaml
+- name: kubelet-config-type
+  script: setting maxPods many
+  line: command failed
+  cause: maxPods
+- name: kubelet-config-version
+  script: setting apiVersion kubelet.config.k8s.io/v2
+  line: command failed
+  cause: kubelet.config.k8s.io/v2
+- name: kubelet-config-range
+  script: setting imageGCHighThresholdPercent 150
+  line: command failed
+  cause: imageGCHighThresholdPercent
+- name: kubelet-feature-gate
+  script: |
+    setting featureGates '{Teleport: true}'
+  line: Teleport
+  cause: Teleport
+- name: kubelet-client-ca-path
+  script: edit $config s/ca.crt/WRONG-CA.crt/
+  line: command failed
+  cause: WRONG-CA.crt
+- name: kubelet-client-ca-other
+  script: write $pki/other.crt "$(cat /root/judge/front-proxy-ca.crt)"; edit $config s/ca.crt/other.crt/
+  line: Unable to authenticate
+  cause: other.crt
+- name: kubelet-runtime-socket
+  script: setting containerRuntimeEndpoint unix:///run/wrong.sock
+  line: command failed
+  cause: wrong.sock
+- name: kubelet-port-taken
+  script: setting port 10256
+  line: Failed to listen
+  cause: '10256'
+- name: kubelet-on-loopback
+  script: setting address 127.0.0.1
+  line: Starting to listen
+  cause: 127.0.0.1
+- name: kubelet-serving-unapproved
+  script: setting serverTLSBootstrap true
+  line: no serving certificate
+  cause: serverTLSBootstrap
+  undo: kubectl delete csr --field-selector=spec.signerName=kubernetes.io/kubelet-serving
+- name: kubelet-serving-path
+  script: setting tlsCertFile $pki/none.crt; setting tlsPrivateKeyFile $pki/none.key
+  line: ^E.*none.crt
+  cause: none.crt
+- name: kubelet-no-debugging
+  script: setting enableDebuggingHandlers false
+  line: Started kubelet"
+  cause: enableDebuggingHandlers
+- name: kubelet-server-port
+  script: edit $kubeconfig s/:6443/:6553/
+  line: Unable to register node
+  cause: '6553'
+- name: kubelet-server-ca
+  script: trust_stranger $kubeconfig
+  line: Unable to register node
+  cause: kubeconfig-ca-mismatch
+- name: kubelet-kubeconfig-missing
+  script: remove $kubeconfig
+  line: command failed
+  cause: /kubelet.conf
+- name: kubelet-kubeconfig-syntax
+  script: |
+    edit $kubeconfig '1a a: b: c'
+  line: command failed
+  cause: /kubelet.conf
+- name: kubelet-standalone
+  script: drop_in kubelet Environment=KUBELET_KUBECONFIG_ARGS=
+  line: command failed
+  cause: --kubeconfig
+- name: kubelet-certificate-expired
+  script: sign /var/lib/kubelet/pki/kubelet-client-current.pem /root/judge/ca -1
+  line: is expired
+  cause: certificate-expired
+- name: kubelet-certificate-missing
+  script: remove /var/lib/kubelet/pki/kubelet-client-current.pem
+  line: unable to read client-cert
+  cause: kubelet-client-current.pem
+- name: kubelet-certificate-stranger
+  script: sign /var/lib/kubelet/pki/kubelet-client-current.pem /root/judge/front-proxy-ca 300
+  line: Unable to register node
+  cause: kubelet-client
+- name: kubelet-reserves-too-much
+  script: |
+    setting systemReserved '{memory: 900Ti}'
+  line: invalid Node Allocatable
+  cause: reservation
+- name: kubelet-resolv-conf
+  script: setting resolvConf /etc/none.conf; systemctl restart kubelet; new_pod new
+  line: Error syncing pod.*new-
+  cause: none.conf
+  restarts: false
+
+containerd:
+- name: runtime-stopped
+  script: systemctl stop containerd
+  line: Skipping pod synchronization
+  cause: container-runtime-not-running
+  log: kubelet
+  restarts: false
+- name: runtime-binary-path
+  script: |
+    drop_in containerd ExecStart= ExecStart=/opt/containerd
+    systemctl restart containerd || systemctl restart kubelet
+  line: command failed
+  cause: /opt/containerd
+  log: kubelet
+  restarts: false
+- name: cni-config-missing
+  script: remove /etc/cni/net.d/*
+  line: Container runtime network not ready
+  cause: cni-broken
+  log: kubelet
+  restarts: false
+- name: cni-plugin-missing
+  script: |
+    write /etc/cni/net.d/00-old.conflist '{"cniVersion":"0.4.0","name":"old","plugins":[{"type":"weave-net"}]}'
+    new_pod new
+  line: Error syncing pod.*CreatePodSandbox
+  cause: weave-net
+  log: kubelet
+  restarts: false
+
+kube-scheduler:
+- name: scheduler-command
+  script: edit $manifest 's/- kube-scheduler$/- kube-schedulerrr/'
+  line: Error syncing pod.*executable file
+  cause: kube-schedulerrr
+  log: kubelet
+- name: scheduler-image
+  script: |
+    edit $manifest 's/(image: .*):v.*/\1:v9.9.9/; s/IfNotPresent/Never/'
+  line: Error syncing pod.*ErrImage
+  cause: v9.9.9
+  log: kubelet
+- name: scheduler-unknown-flag
+  script: flag --leader-elct=true
+  line: unknown flag
+  cause: leader-elct
+- name: scheduler-kubeconfig-path
+  script: flag --kubeconfig=/etc/kubernetes/sched.conf
+  line: sched.conf
+  cause: sched.conf
+- name: scheduler-config-path
+  script: flag --config=/etc/kubernetes/none.yaml
+  line: none.yaml
+  cause: none.yaml
+- name: scheduler-port-taken
+  script: flag --secure-port=10257
+  line: already in use
+  cause: '10257'
+- name: scheduler-server-port
+  script: edit /etc/kubernetes/scheduler.conf s/:6443/:6444/
+  line: 'failed to list .v1.Node:'
+  cause: '6444'
+- name: scheduler-certificate-expired
+  script: sign_embedded /etc/kubernetes/scheduler.conf $pki/ca -1
+  line: 'failed to list .v1.Node:'
+  cause: certificate-expired
+- name: scheduler-manifest-syntax
+  script: |
+    edit $manifest '1a a: b: c'
+  line: Could not process manifest
+  cause: manifest-unparsable
+  log: kubelet
+- name: scheduler-volume-type
+  script: edit $manifest s/FileOrCreate/Directory/
+  line: hostPath type check failed
+  cause: not a directory
+  log: kubelet
+
+kube-proxy:
+- name: proxy-kubeconfig-path
+  script: proxy_config s,/kubeconfig.conf,/none.conf,
+  line: command failed
+  cause: none.conf
+- name: proxy-config-name
+  script: proxy_config 's/^  config.conf:/  configuration.conf:/'
+  line: command failed
+  cause: config.conf
+
+kube-controller-manager:
+- name: manager-kubeconfig-path
+  script: flag --kubeconfig=/etc/kubernetes/manager-XXXX.conf
+  line: XXXX
+  cause: XXXX
+- name: manager-volume-path
+  script: |
+    edit $manifest 's,path: /etc/kubernetes/pki,path: /etc/kubernetes/WRONG-PKI,'
+  line: no such file
+  cause: WRONG-PKI
+- name: manager-unknown-controller
+  script: flag --controllers=deploymnt
+  line: deploymnt
+  cause: deploymnt
+- name: manager-server-ca
+  script: trust_stranger /etc/kubernetes/controller-manager.conf
+  line: unknown authority
+  cause: kubeconfig-ca-mismatch
+- name: manager-certificate-expired
+  script: sign_embedded /etc/kubernetes/controller-manager.conf $pki/ca -1
+  line: Unauthorized
+  cause: certificate-expired
+- name: manager-signing-key
+  script: flag --cluster-signing-key-file=$pki/none.key
+  line: ^E.*none.key
+  cause: none.key
+- name: manager-cluster-cidr
+  script: flag --cluster-cidr=10.99.0.0/16
+  line: ^E.*out the range
+  cause: 10.99.0.0
+
+kube-apiserver:
+- name: apiserver-unknown-flag
+  script: flag --this-is-wrong=1
+  line: unknown flag
+  cause: this-is-wrong
+- name: apiserver-authorization-mode
+  script: flag --authorization-mode=Node,RBCA
+  line: RBCA
+  cause: RBCA
+- name: apiserver-admission-plugin
+  script: flag --enable-admission-plugins=PodSecurityPolicy
+  line: PodSecurityPolicy
+  cause: PodSecurityPolicy
+- name: apiserver-certificate-path
+  script: flag --tls-cert-file=$pki/none.crt
+  line: none.crt
+  cause: none.crt
+- name: apiserver-key-mismatch
+  script: flag --tls-private-key-file=$pki/sa.key
+  line: does not match
+  cause: sa.key
+- name: apiserver-audit-policy
+  script: |
+    write /etc/kubernetes/audit-policy.yaml 'apiVersion: audit.k8s.io/v1beta1' 'kind: Policy'
+  line: command failed
+  cause: audit-policy
+- name: apiserver-etcd-port
+  script: flag --etcd-servers=https://127.0.0.1:2399
+  line: createTransport.*refused
+  cause: '2399'
+  hold_s: 30
+- name: apiserver-etcd-ca
+  script: flag --etcd-cafile=$pki/ca.crt
+  line: createTransport.*x509
+  cause: etcd-cafile
+  hold_s: 30
+- name: apiserver-certificate-expired
+  script: sign $pki/apiserver.crt $pki/ca -1
+  line: Failed to ensure lease.*expired
+  cause: certificate-expired
+  log: kubelet
+- name: apiserver-client-ca
+  script: flag --client-ca-file=$pki/etcd/ca.crt
+  line: Unable to authenticate
+  cause: client-ca-file
+- name: apiserver-kubelet-client-expired
+  script: sign $pki/apiserver-kubelet-client.crt $pki/ca -1
+  line: Unable to authenticate
+  cause: certificate-expired
+  log: kubelet
+- name: admin-certificate-expired
+  script: sign_embedded /etc/kubernetes/admin.conf $pki/ca -1
+  line: Unable to authenticate
+  cause: certificate-expired
+  restarts: false
+  ask: kubectl --kubeconfig=/etc/kubernetes/admin.conf get nodes
+
+etcd:
+- name: etcd-unknown-flag
+  script: flag --data-dri=/var/lib/etcd
+  line: not defined
+  cause: data-dri
+- name: etcd-certificate-path
+  script: flag --peer-cert-file=$pki/etcd/none.crt
+  line: 'none.crt: no such'
+  cause: none.crt
+- name: etcd-listen-address
+  script: flag --listen-peer-urls=https://192.0.2.1:2380
+  line: cannot assign
+  cause: 192.0.2.1

@@ -1,0 +1,90 @@
+"""What a person sees of a broken cluster, and how two such observations differ. Nothing here does I/O."""
+
+import re
+from dataclasses import dataclass, field
+
+from judging.breakages import Breakage
+
+
+@dataclass(frozen=True, slots=True)
+class Symptoms:
+    """The texts are kept as they were seen, so that a saved observation outlives a change of the comparison."""
+
+    recipe: str = ""
+    units: list[str] = field(default_factory=list)
+    containers: list[str] = field(default_factory=list)
+    conditions: list[str] = field(default_factory=list)
+    events: list[str] = field(default_factory=list)
+    kubectl: str = ""
+    logs: dict[str, list[str]] = field(default_factory=dict)
+    findings: list[str] = field(default_factory=list)
+
+
+# These parts also differ between two runs of upstream's programs, or are positions in its source.
+_ACCIDENTS = (
+    (r"^([IWEF])\d{4} [\d:.]+ +\d+ \S+\] ", r"\1 "),
+    (r"\d{4}-\d\d-\d\d[T ]\d\d:\d\d:\d\d(\.\d+)?", "TIME"),
+    (r"\b[0-9a-f]{8}(-[0-9a-f]{4}){3}-[0-9a-f]{12}\b|\b[0-9a-f]{32,64}\b", "ID"),
+    (r"node0\d", "NODE"),
+    (r"kube-proxy-\w{5}(?![a-z])", "kube-proxy-POD"),
+    (r"[\d.]+:10250", "NODE:10250"),
+    (r"from \S+:\d+:", "from CLIENT:"),
+    (r"SN=\w+, SKID=[\w:]*, AKID=[\w:]*", "SERIAL"),
+    (r' in scheme \\?"\S+\.go:\d+\\?"', ""),
+    (r"Channel #\d+", "Channel"),
+    (r'interval="[\w.]+"', "interval"),
+)
+
+
+def plain(text: str) -> str:
+    for pattern, replacement in _ACCIDENTS:
+        text = re.sub(pattern, replacement, text)
+    return text.strip()
+
+
+def entries(log: list[str]) -> list[str]:
+    """Join the lines of a value that klog has spread over several."""
+    return re.split(r"\n(?!\t| >)", "\n".join(log))
+
+
+def decisive_line(breakage: Breakage, log: list[str]) -> str:
+    return next((plain(line) for line in reversed(entries(log)) if re.search(breakage.line, line)), "")
+
+
+def states(seen: Symptoms) -> dict[str, set[str]]:
+    """Return everything that is compared, apart from the log."""
+    aspects = {
+        "units": seen.units,
+        "containers": seen.containers,
+        "conditions": seen.conditions,
+        "events": [event for event in seen.events if _is_symptom(event)],
+        "kubectl": [seen.kubectl],
+    }
+    return {aspect: set(map(plain, texts)) for aspect, texts in aspects.items()}
+
+
+def _is_symptom(event: str) -> bool:
+    """Normal events also follow a healthy restart, and so does upstream's warning about a host with cgroup v1."""
+    kind, reason, _ = event.split(" ", 2)
+    return reason == "NodeNotReady" or (kind == "Warning" and reason != "CgroupV1")
+
+
+def differences(breakage: Breakage, ours: Symptoms, real: Symptoms) -> list[str]:
+    """Return a line for each thing that only one side shows."""
+    found = []
+    our_states = states(ours)
+    for aspect, expected in states(real).items():
+        found += [f"{aspect}, upstream: {text}" for text in sorted(expected - our_states[aspect])]
+        found += [f"{aspect}, kubette:  {text}" for text in sorted(our_states[aspect] - expected)]
+    our_log = ours.logs.get(breakage.logger, [])
+    line = decisive_line(breakage, real.logs.get(breakage.logger, []))
+    if not line:
+        found.append(f"log, upstream: no line matches {breakage.line!r}")
+    elif line not in map(plain, entries(our_log)):
+        found.append(f"log, upstream: {line}")
+        found.append(f"log, kubette:  {decisive_line(breakage, our_log) or 'no such line'}")
+    return found
+
+
+def is_diagnosed(breakage: Breakage, seen: Symptoms) -> bool:
+    return any(re.search(breakage.cause, finding) for finding in seen.findings)
