@@ -25,7 +25,7 @@ write() {
 }
 
 remove() { keep "$@" && rm -r "$@"; }
-setting() { edit $config "/^$1:/d; 1i $1: $2"; }
+setting() { edit $config "1i $1: $2"$'\n'"/^$1:/d"; }
 kubelet_flag() { write /etc/default/kubelet "KUBELET_EXTRA_ARGS=$*"; }
 flag() { edit "$manifest" "/- ${1%%=*}=/d; s#^    - $target\$#&\n    - $1#"; }
 
@@ -35,20 +35,25 @@ drop_in() {
   systemctl daemon-reload
 }
 
-# sign FILE CA DAYS: sign a certificate again. A key in the same file stays.
+# signed PEM CA DAYS: print the certificate with the same names and key, but with this issuer and lifetime.
+signed() {
+  openssl x509 -x509toreq -copy_extensions copy -key "$2.key" <<<"$1" |
+    openssl x509 -req -copy_extensions copy -CA "$2.crt" -CAkey "$2.key" -days "$3" \
+      -force_pubkey <(openssl x509 -pubkey -noout <<<"$1")
+}
+
+# sign FILE CA DAYS: a key in the same file stays.
 sign() {
-  local file
-  file=$(realpath "$1")
-  write "$file" "$(openssl x509 -in "$file" -CA "$2.crt" -CAkey "$2.key" -days "$3")" \
-    "$(sed -n '/BEGIN.*KEY/,/END.*KEY/p' "$file")"
+  local new
+  new=$(signed "$(cat "$1")" "$2" "$3")
+  write "$(realpath "$1")" "$new" "$(sed -n '/BEGIN.*KEY/,/END.*KEY/p' "$1")"
 }
 
 # sign_embedded KUBECONFIG CA DAYS
 sign_embedded() {
-  local signed
-  signed=$(awk '/client-certificate-data/ {print $2}' "$1" | base64 -d |
-    openssl x509 -CA "$2.crt" -CAkey "$2.key" -days "$3" | base64 -w0)
-  edit "$1" "s#(client-certificate-data:).*#\1 $signed#"
+  local new
+  new=$(signed "$(awk '/client-certificate-data/ {print $2}' "$1" | base64 -d)" "$2" "$3")
+  edit "$1" "s#(client-certificate-data:).*#\1 $(base64 -w0 <<<"$new")#"
 }
 
 trust_stranger() { edit "$1" "s#(certificate-authority-data:).*#\1 $(base64 -w0 /root/judge/front-proxy-ca.crt)#"; }

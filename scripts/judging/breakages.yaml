@@ -17,7 +17,7 @@ kubelet:
 - name: kubelet-as-nobody
   script: drop_in kubelet User=nobody
   line: command failed
-  cause: permission denied
+  cause: User=nobody
 - name: kubelet-unknown-flag
   script: kubelet_flag --node-lables=a=b
   line: unknown flag
@@ -150,6 +150,20 @@ containerd:
     systemctl restart containerd || systemctl restart kubelet
   line: command failed
   cause: /opt/containerd
+  log: kubelet
+  restarts: false
+- name: runtime-config-syntax
+  script: edit /etc/containerd/config.toml '1i [oops'; systemctl restart containerd || systemctl restart kubelet
+  line: failed to load TOML
+  cause: config.toml
+  restarts: false
+- name: runtime-cri-disabled
+  script: |
+    edit /etc/containerd/config.toml $'1i disabled_plugins = ["io.containerd.grpc.v1.cri"]\n/^disabled_plugins/d'
+    systemctl restart containerd
+    systemctl restart kubelet
+  line: command failed
+  cause: disabled_plugins
   log: kubelet
   restarts: false
 - name: cni-config-missing

@@ -21,7 +21,7 @@ from kubette.tools.doctor import conditions, finding, gather, reading
 NODE_GRACE_S = 12
 COMMAND_S_MAX = 150
 LINE_S_MAX = 45
-SETTLE_S_MAX = 20
+SETTLE_S_MAX = 40
 _HELPERS = (Path(lab.__file__).with_name("helpers.sh"), Path(__file__).with_name("breakage_helpers.sh"))
 _PROPERTIES = "Id,ActiveState,SubState,Result,ExecMainStatus,NRestarts"
 _HEALTH = {
@@ -102,7 +102,7 @@ class BrokenMachine:
         for _ in polling.Attempts(SETTLE_S_MAX, 3):
             before = symptoms.states(seen)
             seen = self._look(breakage)
-            if before == symptoms.states(seen) == symptoms.states(expected or seen):
+            if before == symptoms.states(seen) == symptoms.states(expected or seen) and symptoms.is_final(seen):
                 break
         return seen
 

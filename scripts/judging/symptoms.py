@@ -65,8 +65,16 @@ def states(seen: Symptoms) -> dict[str, set[str]]:
 
 def _is_symptom(event: str) -> bool:
     """Normal events also follow a healthy restart, and so does upstream's warning about a host with cgroup v1."""
+    if re.search(r"(Startup|Readiness) probe failed: .*(connection refused|connection reset|EOF|timeout)", event):
+        return False  # The first probes of any container may come before it listens.
     kind, reason, _ = event.split(" ", 2)
     return reason == "NodeNotReady" or (kind == "Warning" and reason != "CgroupV1")
+
+
+def is_final(seen: Symptoms) -> bool:
+    """Return false while a container has exited, and the API has yet to show its back-off."""
+    has_exited = any("Exited" in container for container in seen.containers)
+    return not (has_exited and seen.conditions) or any(" BackOff " in event for event in seen.events)
 
 
 def differences(breakage: Breakage, ours: Symptoms, real: Symptoms) -> list[str]:
