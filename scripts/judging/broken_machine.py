@@ -82,7 +82,9 @@ class BrokenMachine:
     def replace_pod(self, target: str, change: str = "") -> None:
         """Start a component from its original manifest with this change, and wait until it is healthy."""
         broken = {path.parent for path in self._log_files(target)}
-        self.shell("proxy_config ''" if target == "kube-proxy" else f"draft_manifest\n{change}\ninstall_manifest", target)
+        self.shell(
+            "proxy_config ''" if target == "kube-proxy" else f"draft_manifest\n{change}\ninstall_manifest", target
+        )
         # The broken container may pass the health check too, so the new one is awaited first.
         polling.wait_for(lambda: {path.parent for path in self._log_files(target)} - broken, COMMAND_S_MAX, 0.5)
         self.shell(f"responds {_HEALTH[target]}")

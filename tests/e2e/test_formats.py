@@ -3,7 +3,8 @@ as its release wrote it.
 
 In them: namespace shop with a deployment, a service, a secret and a cron job; a backup with the ConfigMap colours,
 which was deleted afterwards. Only their certificates were signed again, to hold as long as their authority. HACKING.md
-names the commit of each version.
+names the commit of each version. From version 2 on, the control plane also has the changes of `assert_changes_stay`.
+Logs, containers and the copies of the host's /etc are left out.
 """
 
 import json
@@ -30,6 +31,12 @@ def interrupt_a_restore(root: Path) -> None:
     (root / "restore.json").write_text(json.dumps({"identity": "7-7", "snapshot": "/gone.db", "keys": 1, "done": done}))
 
 
+def assert_changes_stay(cluster: Cluster) -> None:
+    said = cluster.typed("controlplane", "mine; tail -qn1 /etc/hosts /etc/login.defs; apt-mark showhold")
+    assert said.splitlines() == ["mine", "192.0.2.1 mine", "UID_MIN 2000", "kubeadm"]
+    cluster.refused("controlplane", "test -e /root/.bashrc")
+
+
 @pytest.mark.parametrize("stored", FORMATS, ids=lambda path: path.name.partition(".")[0])
 def test_a_cluster_of_an_earlier_release_opens_whole(
     stored: Path, new_cluster: Callable[..., Cluster], tmp_path: Path
@@ -38,9 +45,15 @@ def test_a_cluster_of_an_earlier_release_opens_whole(
     with tarfile.open(stored) as archive:
         archive.extraction_filter = lambda member, _: member  # links of a machine lead to places of that machine
         archive.extractall(cluster.home)
-    interrupt_a_restore(cluster.home / cluster.name)
-    assert "was interrupted at step 3 of 4" in cluster("status")
-    assert 'Rolling back "kubette restore /gone.db"' in cluster.up()
+    if stored.name == "1.tar.xz":
+        interrupt_a_restore(cluster.home / cluster.name)
+        assert "was interrupted at step 3 of 4" in cluster("status")
+        assert 'Rolling back "kubette restore /gone.db"' in cluster.up()
+    else:
+        cluster.up()
+        assert_changes_stay(cluster)
+    cluster.typed("controlplane", "ls /etc/sysctl.d /etc/pam.d/su /etc/containerd/config.toml && touch /usr/bin/new")
+    cluster.typed("controlplane", "apt-get install -y bash kubelet")
     shop = cluster.kubectl.in_namespace("shop")
     shop("rollout", "status", "deployment/web", "--timeout=120s", timeout_s=130)
     assert shop.jsonpath("{.data.word}", "secret", "key") == "c2VzYW1l"

@@ -35,6 +35,8 @@ def test_pods_run_and_machines_have_their_units_and_commands(elsewhere):
     elsewhere.kubectl.wait("condition=Ready", "pod/shell")
     assert elsewhere.kubectl.exec("shell", "cat /proc/1/cmdline") == "/pause\0"
     assert "ExecStart" in elsewhere.on("controlplane", "cat /usr/lib/systemd/system/kubelet.service")
+    elsewhere.on("controlplane", "touch /usr/bin/of-machine")
+    elsewhere.kubectl.exec("shell", "touch /usr/share/of-pod")  # The root of these hosts is already an overlay.
     for name in ("reboot", "poweroff", "service"):
         assert "kubette" in elsewhere.on("controlplane", f"cat $(which {name})")
     elsewhere("clock", "+10h")

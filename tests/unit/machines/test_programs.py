@@ -49,6 +49,7 @@ def test_a_program_replaces_a_link_and_not_what_it_leads_to(tmp_path: Path) -> N
     assert "from kubette.etcd" in (tmp_path / "etcd").read_text()
 
 
+@pytest.mark.root
 @pytest.mark.parametrize(
     ("words", "code", "output", "error"),
     [

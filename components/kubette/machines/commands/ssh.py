@@ -4,8 +4,10 @@ Its counterpart is `ssh_server`. It takes ssh's options and needs none of them: 
 ports here.
 """
 
+import contextlib
 import json
 import os
+import pwd
 import signal
 import socket
 import sys
@@ -35,6 +37,7 @@ class Destination:
     user: str = "root"
     terminal: bool | None = None  # -t and -T
     no_input: bool = False
+    can_log_in: bool = True
     command: list[str] = field(default_factory=list)
 
 
@@ -68,6 +71,8 @@ def parse(words: Sequence[str]) -> Destination:
                 value = letters or rest.pop(0)
                 letters = ""
                 found.user = value if letter == "l" else found.user
+                # ssh-copy-id probes a server with an empty list of methods, and expects to be refused.
+                found.can_log_in &= value.rstrip(",") != "PreferredAuthentications="
             elif letter in LETTERS:
                 found.terminal = {"t": True, "T": False}.get(letter, found.terminal)
                 found.no_input |= letter == "n"
@@ -100,14 +105,15 @@ def as_user(destination: Destination) -> list[str]:
 
 def run(destination: Destination, environment: Mapping[str, str]) -> int:
     host = destination.host
+    denied = f"{destination.user}@{host}: Permission denied (publickey)."
+    if not destination.can_log_in:
+        return _fail(denied)
     if host in ("localhost", "127.0.0.1", "::1"):
         host = os.uname().nodename
     name = machine_of(host, Path("/etc/hosts").read_text())
     with socket.socket(socket.AF_UNIX, socket.SOCK_STREAM) as connection:
         try:
             connection.connect(SOCKET)
-        except PermissionError:
-            return _fail(f"ssh: connect to host {destination.host} port 22: Connection refused (try it with sudo)")
         except OSError:  # in a pod
             return _fail(f"ssh: connect to host {destination.host} port 22: Connection refused")
         stdin = os.open("/dev/null", os.O_RDONLY) if destination.no_input else 0
@@ -133,7 +139,7 @@ def run(destination: Destination, environment: Mapping[str, str]) -> int:
         case "refused":
             return _fail(f"ssh: connect to host {destination.host} port 22: Connection refused")
         case "denied":
-            return _fail(f"{destination.user}@{destination.host}: Permission denied (publickey).")
+            return _fail(denied)
         case "closed":
             return _fail(f"Connection to {destination.host} closed by remote host.")
     if terminal and os.isatty(0) and os.isatty(1):
@@ -152,6 +158,10 @@ def main(argv: Sequence[str] | None = None) -> int:
     if words == ["-V"]:
         print("kubette ssh: runs commands between the machines of a cluster", file=sys.stderr)
         return 0
+    if os.getuid() != 0 and os.path.isdir(os.path.dirname(SOCKET)):
+        # The socket gives root on every machine, so another account needs sudo in the place of a key.
+        with contextlib.suppress(KeyError, OSError):
+            os.execvp("sudo", ["sudo", "ssh", "-l", pwd.getpwuid(os.getuid()).pw_name, *words])
     try:
         return run(parse(words), os.environ)
     except UsageError as error:

@@ -141,13 +141,13 @@ def seed(root: Path, machine: spec.Machine, cluster: spec.Cluster) -> None:
     # Earlier releases kept no record, but what they gave is known.
     given = recorded or ({*links, *first_files} - _ADDED_SINCE if was_booted else set())
     disk = _Disk(root, given.difference(_INDISPENSABLE))
-    _add_directories(disk, cluster, is_new=not was_booted)
     for name, target in links.items():
         if path := disk.claim(name):
             path.symlink_to(target)
     for name in COPIED_FROM_ETC:
         if os.path.lexists(f"/etc/{name}") and (path := disk.claim(f"etc/{name}")):
             _copy_entry(f"/etc/{name}", str(path))
+    _add_directories(disk, cluster, is_new=not was_booted)  # An existing directory would not have been copied.
     disk.add_files(first_files | server_files.files())
     if cluster.is_bare:
         disk.add_files(server_files.BARE_FILES)
@@ -217,7 +217,8 @@ def _copy_entry(source: str, target: str) -> None:
             names = os.listdir(source)
             os.mkdir(target)
             for name in names:
-                if name != "private" and not name.endswith((".key", ".rpmsave")):
+                # The hooks in update.d serve packages whose configuration a machine lacks.
+                if name not in ("private", "update.d") and not name.endswith((".key", ".rpmsave")):
                     _copy_entry(f"{source}/{name}", f"{target}/{name}")
             shutil.copystat(source, target)
         else:

@@ -9,6 +9,7 @@ DIRECTORIES = (
     "etc/apt/apt.conf.d",
     "etc/apt/preferences.d",
     "etc/apt/trusted.gpg.d",
+    "etc/ca-certificates/update.d",
     "etc/modprobe.d",
     "etc/modules-load.d",
     "etc/sudoers.d",

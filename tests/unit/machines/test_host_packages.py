@@ -1,0 +1,49 @@
+"""A machine's dpkg follows the host's packages, and its modprobe follows the host's kernel."""
+
+import gzip
+import os
+from pathlib import Path
+
+from kubette.machines.commands import kmod
+from kubette.machines.packages import dpkg_status, host_packages
+from kubette.machines.packages.database import Database
+
+
+def write_status(root: Path, **versions: str) -> None:
+    for directory in ("dpkg", "kubette"):
+        (root / "var/lib" / directory).mkdir(parents=True, exist_ok=True)
+    stanzas = {name: dpkg_status.supplied(name, version) for name, version in versions.items()}
+    (root / host_packages.STATUS).write_text(dpkg_status.join(stanzas))
+
+
+def test_the_hosts_changes_arrive_and_the_users_stay(tmp_path: Path) -> None:
+    host = tmp_path / "host"
+    machine = tmp_path / "machine"
+    write_status(host, held="1", replaced="1", removed="1", dropped="1")
+    write_status(machine)
+    host_packages.merge_into(machine, host)
+    write_status(machine, held="1", replaced="7", dropped="1", own="7")
+    Database(machine).set_hold("held", True)
+    write_status(host, held="2", replaced="2", removed="2", new="2", kubelet="2")
+    host_packages.merge_into(machine, host)
+    catalog = Database(machine).catalog()
+    versions = {name: catalog.installed_version(name) for name in catalog.names}
+    assert versions == {"held": "2", "replaced": "7", "own": "7", "new": "2"}
+    assert catalog.is_held("held")
+
+
+def test_a_host_without_dpkg_has_the_packages_of_its_programs(tmp_path: Path) -> None:
+    write_status(tmp_path)
+    host_packages.merge_into(tmp_path, tmp_path / "empty")
+    assert {"tar", "apt-transport-https"} <= set(Database(tmp_path).status())
+
+
+def test_a_module_counts_only_if_it_is_loaded_or_built_in(tmp_path: Path) -> None:
+    modules = tmp_path / "lib/modules" / os.uname().release
+    for directory in (modules, tmp_path / "sys/module/overlay", tmp_path / "proc"):
+        directory.mkdir(parents=True)
+    (modules / "modules.builtin").write_text("kernel/drivers/md/dm-mod.ko\n")
+    (modules / "modules.dep").write_text("kernel/net/ip_vs.ko.xz:\n")
+    (tmp_path / "proc/config.gz").write_bytes(gzip.compress(b"CONFIG_BRIDGE_NETFILTER=y\nCONFIG_IP_VS=m\n"))
+    asked = ["overlay", "dm_mod", "br_netfilter", "ip_vs", "..", ""]
+    assert [name for name in asked if kmod.has_feature(name, tmp_path)] == asked[:3]
