@@ -32,6 +32,7 @@ class Command:
     argv: list[str]
     environment: dict[str, str]
     is_login: bool
+    typed: str  # The program as the caller named it, unless a shell runs it.
 
 
 def account(name: str) -> Account:
@@ -74,7 +75,8 @@ def prepare(options: Options, policy: Policy, caller: Account, inherited: Mappin
         raise SudoError(f"sudo: {argv[0]}: command not found")
     argv[0] = os.path.abspath(program)
     environment["SUDO_COMMAND"] = " ".join(argv)[:4096]
-    return Command(target, gid, argv, environment | options.assignments, options.has("i"))
+    typed = "" if options.has("is") else options.command[0]
+    return Command(target, gid, argv, environment | options.assignments, options.has("i"), typed)
 
 
 def _group_id(name: str) -> int:
@@ -124,7 +126,7 @@ def execute(command: Command) -> NoReturn:
             os.chdir(command.target.pw_dir)
     forking.reset_signals()
     try:
-        os.execve(program, [name if command.is_login else program, *arguments], command.environment)
+        os.execve(program, [program if "/" in command.typed else name, *arguments], command.environment)
     except OSError as error:
         if error.errno == errno.ENOEXEC:
             os.execve("/bin/sh", ["sh", *command.argv], command.environment)
