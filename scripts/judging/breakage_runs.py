@@ -15,7 +15,7 @@ import traceback
 from collections.abc import Callable, Iterable, Sequence
 from pathlib import Path
 
-from judging.breakages import UNITS, Breakage
+from judging.breakages import API, UNITS, Breakage
 from judging.broken_machine import NODE_GRACE_S, BrokenMachine
 from judging.symptoms import Symptoms
 from kubette import Cluster, ClusterConfig, ClusterError
@@ -24,7 +24,6 @@ from kubette.stdx import forking
 from kubette.tools.doctor.facts import CONTROL_PLANE
 
 WORKERS_MAX = 4
-_API = ("kube-apiserver", "etcd")
 _SHARED_FILES = ("admin.conf", "pki/ca.crt", "pki/ca.key", "pki/front-proxy-ca.crt", "pki/front-proxy-ca.key")
 _QUICK_KUBELET = {
     "kind": "KubeletConfiguration",
@@ -62,7 +61,7 @@ def observe(side: Side, breakages: Sequence[Breakage]) -> None:
         side.path(breakage).unlink(missing_ok=True)
     for name in ("crictl", "systemctl", "journalctl", "etcdctl"):  # Each look forks, and would import them again.
         importlib.import_module(programs.PROGRAMS[name].partition(":")[0])
-    of_api = _hitting(breakages, *_API)
+    of_api = _hitting(breakages, *API)
     others = [each for each in breakages if each not in of_api]
     _run_together(functools.partial(_run_cluster, side, share) for share in (of_api, others) if share)
 
@@ -74,7 +73,7 @@ def _hitting(breakages: Sequence[Breakage], *targets: str) -> list[Breakage]:
 def _run_cluster(side: Side, breakages: Sequence[Breakage]) -> None:
     of_nodes = _hitting(breakages, *UNITS)
     count = min(WORKERS_MAX, len(of_nodes))
-    with Cluster.create(_config(side.config, count, loses_api=breakages[0].target in _API)) as cluster:
+    with Cluster.create(_config(side.config, count, loses_api=breakages[0].target in API)) as cluster:
         _prepare(cluster)
         control_plane, *workers = cluster.machines
         shares = {name: of_nodes[index::count] for index, name in enumerate(workers)}
@@ -83,7 +82,7 @@ def _run_cluster(side: Side, breakages: Sequence[Breakage]) -> None:
         # Until here, the controller manager had to mark the broken nodes.
         for name in workers:
             cluster.machines[name].kill()
-        _run_in_turn(side, cluster, control_plane, _hitting(breakages, "kube-controller-manager", *_API))
+        _run_in_turn(side, cluster, control_plane, _hitting(breakages, "kube-controller-manager", *API))
 
 
 def _config(base: ClusterConfig, workers: int, loses_api: bool) -> ClusterConfig:
@@ -91,6 +90,7 @@ def _config(base: ClusterConfig, workers: int, loses_api: bool) -> ClusterConfig
     # Whether a node is marked just after an outage of the API would be a matter of chance.
     grace = "1h" if loses_api else f"{NODE_GRACE_S}s"
     manager = {"node-monitor-grace-period": grace, "node-monitor-period": "1s"}
+    manager["unhealthy-zone-threshold"] = "1"  # The workers are broken together, but each stands for a single failure.
     return dataclasses.replace(
         base,
         workers=workers,

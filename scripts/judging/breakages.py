@@ -6,6 +6,7 @@ from pathlib import Path
 import yaml
 
 UNITS = ("kubelet", "containerd")
+API = ("kube-apiserver", "etcd")
 
 
 @dataclass(frozen=True, slots=True)

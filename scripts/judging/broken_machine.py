@@ -3,6 +3,7 @@
 import contextlib
 import dataclasses
 import json
+import math
 import time
 from collections.abc import Iterator
 from pathlib import Path
@@ -33,7 +34,7 @@ _HEALTH = {
 }
 _REPAIR_NODE = """
 systemctl daemon-reload
-systemctl start containerd
+[ $target = kubelet ] || systemctl restart containerd
 systemctl restart kubelet
 responds http://localhost:10248/healthz
 kubectl delete pod new-$node --ignore-not-found
@@ -62,7 +63,8 @@ class BrokenMachine:
         return done
 
     def apply(self, breakage: Breakage) -> None:
-        self._since = time.time()
+        self._since = math.ceil(time.time())  # The times of events have whole seconds.
+        time.sleep(max(0, self._since - time.time()))
         self._old_logs = self._log_files(breakage.target) if breakage.restarts else set()
         script = breakage.script
         if breakage.restarts and breakage.target in UNITS:
@@ -82,7 +84,9 @@ class BrokenMachine:
     def replace_pod(self, target: str, change: str = "") -> None:
         """Start a component from its original manifest with this change, and wait until it is healthy."""
         broken = {path.parent for path in self._log_files(target)}
-        self.shell("proxy_config ''" if target == "kube-proxy" else f"draft_manifest\n{change}\ninstall_manifest", target)
+        self.shell(
+            "proxy_config ''" if target == "kube-proxy" else f"draft_manifest\n{change}\ninstall_manifest", target
+        )
         # The broken container may pass the health check too, so the new one is awaited first.
         polling.wait_for(lambda: {path.parent for path in self._log_files(target)} - broken, COMMAND_S_MAX, 0.5)
         self.shell(f"responds {_HEALTH[target]}")
@@ -100,9 +104,11 @@ class BrokenMachine:
         time.sleep(max(4, applied + hold_s - time.monotonic()))
         seen = Symptoms()
         for _ in polling.Attempts(SETTLE_S_MAX, 3):
-            before = symptoms.states(seen)
+            before = symptoms.states(breakage, seen)
             seen = self._look(breakage)
-            if before == symptoms.states(seen) == symptoms.states(expected or seen) and symptoms.is_final(seen):
+            if before == symptoms.states(breakage, seen) == symptoms.states(
+                breakage, expected or seen
+            ) and symptoms.is_final(seen):
                 break
         return seen
 

@@ -3,7 +3,7 @@
 import re
 from dataclasses import dataclass, field
 
-from judging.breakages import Breakage
+from judging.breakages import API, Breakage
 
 
 @dataclass(frozen=True, slots=True)
@@ -20,7 +20,7 @@ class Symptoms:
     findings: list[str] = field(default_factory=list)
 
 
-# These parts also differ between two runs of upstream's programs, or are positions in its source.
+# These parts also differ between two runs of upstream's programs, or show its source files and Go types.
 _ACCIDENTS = (
     (r"^([IWEF])\d{4} [\d:.]+ +\d+ \S+\] ", r"\1 "),
     (r"\d{4}-\d\d-\d\d[T ]\d\d:\d\d:\d\d(\.\d+)?", "TIME"),
@@ -31,6 +31,9 @@ _ACCIDENTS = (
     (r"from \S+:\d+:", "from CLIENT:"),
     (r"SN=\w+, SKID=[\w:]*, AKID=[\w:]*", "SERIAL"),
     (r' in scheme \\?"\S+\.go:\d+\\?"', ""),
+    (r' reflector="\S+\.go:\d+"', ""),
+    (r',"(ts|caller|stacktrace)":"[^"]*"', ""),
+    (r'BalancerAttributes: {.*?" }', ""),
     (r"Channel #\d+", "Channel"),
     (r'interval="[\w.]+"', "interval"),
 )
@@ -51,13 +54,19 @@ def decisive_line(breakage: Breakage, log: list[str]) -> str:
     return next((plain(line) for line in reversed(entries(log)) if re.search(breakage.line, line)), "")
 
 
-def states(seen: Symptoms) -> dict[str, set[str]]:
+def states(breakage: Breakage, seen: Symptoms) -> dict[str, set[str]]:
     """Return everything that is compared, apart from the log."""
+    # Whether these two outlast an outage of the API depends on its length, and on how far their start had come.
+    bystanders = ("kube-scheduler", "kube-controller-manager") if breakage.target in API else ()
+    containers = [container for container in seen.containers if not container.startswith(bystanders)]
+    # Whether a probe meets a container that exits at once is a matter of chance too.
+    has_exited = any("Exited" in container for container in containers)
+    events = [event for event in seen.events if not (has_exited and " Unhealthy " in event)]
     aspects = {
         "units": seen.units,
-        "containers": seen.containers,
+        "containers": containers,
         "conditions": seen.conditions,
-        "events": [event for event in seen.events if _is_symptom(event)],
+        "events": [event for event in events if _is_symptom(event)],
         "kubectl": [seen.kubectl],
     }
     return {aspect: set(map(plain, texts)) for aspect, texts in aspects.items()}
@@ -80,8 +89,8 @@ def is_final(seen: Symptoms) -> bool:
 def differences(breakage: Breakage, ours: Symptoms, real: Symptoms) -> list[str]:
     """Return a line for each thing that only one side shows."""
     found = []
-    our_states = states(ours)
-    for aspect, expected in states(real).items():
+    our_states = states(breakage, ours)
+    for aspect, expected in states(breakage, real).items():
         found += [f"{aspect}, upstream: {text}" for text in sorted(expected - our_states[aspect])]
         found += [f"{aspect}, kubette:  {text}" for text in sorted(our_states[aspect] - expected)]
     our_log = ours.logs.get(breakage.logger, [])

@@ -87,7 +87,7 @@ def findings(cluster: Cluster) -> list[str]:
 
 @pytest.mark.parametrize(("style", "name"), CASES)
 # Many exercises break a component's configuration.
-@pytest.mark.logs('logged an error: "command failed"', "failed its probe", "ran out of memory")
+@pytest.mark.logs('logged an error: "(command|discovery) failed"', "failed its probe", "ran out of memory")
 def test_the_solution_of_an_exercise_satisfies_its_checks(
     labs: Callable[[str], Cluster], style: str, name: str
 ) -> None:

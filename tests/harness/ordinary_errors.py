@@ -38,6 +38,7 @@ RACES = ("the object has been modified", r'\\" not found', "already exists", "is
 MESSAGES = (
     # pkg/kubelet
     "Authorization error",
+    "Container runtime network not ready",
     "Container runtime sanity check failed",
     "Could not process manifest file",
     "CreatePodSandbox for pod failed",
@@ -45,6 +46,7 @@ MESSAGES = (
     "Error updating node status, will retry",
     "Eviction manager: failed to get summary stats",
     "Failed to create legacy symbolic link",
+    "Failed to ensure lease exists, will retry",
     "Failed to execute PostStartHook",
     "Failed to get node when trying to set owner ref to the node lease",
     "Failed to remove container",
@@ -52,11 +54,14 @@ MESSAGES = (
     "Failed to remove orphaned pod dir",
     "Failed to remove sandbox",
     "Failed to rotate log for container",
+    "Failed to start healthz server",
     "Failed to stop sandbox before removing",
     "GenericPLEG: Unable to retrieve pods",
     "PreStop hook failed",
+    "Skipping pod synchronization",
     "Unable to authenticate the request due to an error",
     "Unable to register node with API server",
+    "Unable to register node with API server, error getting existing node",
     # pkg/volume and pkg/kubelet/pluginmanager have these words inside unstructured lines.
     "Failed to initialize CSINode",
     "RegisterPlugin error",
@@ -84,6 +89,7 @@ MESSAGES = (
     "Error retrieving lease lock",
     "Failed to release lease",
     "Failed to update lease",
+    "Failed to watch",
     "Failed while requesting a signed certificate from the control plane",
     "Unable to write event (retry limit exceeded!)",
     # k8s.io/cri-client
@@ -111,7 +117,7 @@ _ORDINARY = re.compile(
             rf' (err|error)=".*({"|".join(OUTAGES + RACES)})',
             *(f'^"{re.escape(message)}"' for message in MESSAGES),
             r'^"([A-Z][a-z]+(?:[A-Z][a-z]+)+|Attach|Exec) failed"',  # containerd logs each CRI call that fails.
-            *(f'^"command failed" err=".*{reason}' for reason in EXITS),
+            *(f'^"(command failed|discovery failed|Failed to listen and serve)" err=".*{reason}' for reason in EXITS),
         ]
     )
 )

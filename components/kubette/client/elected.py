@@ -7,10 +7,11 @@ options).
 import contextlib
 import socket
 from collections.abc import Awaitable, Callable
+from typing import Protocol
 
 from kubette.api import releases
 from kubette.apimachinery.status import ApiError
-from kubette.client import kubeconfig, secure_port
+from kubette.client import kubeconfig, secure_port, transport
 from kubette.client.leader_election import Config, LeaderElector, LeadershipLost, new_identity
 from kubette.client.options import ElectedOptions, LeaderElectionOptions, ServingOptions
 from kubette.client.request_metrics import RequestMetrics
@@ -31,6 +32,16 @@ Work = Callable[[Client, metrics.Registry, FeatureGates], Awaitable[None]]
 _SKEW_RETRIES = Backoff(base_s=1.0, cap_s=30.0)
 
 
+class Readiness(Protocol):
+    """A check of /readyz, and the work that makes it pass. That work does not wait for the lease."""
+
+    name: str
+
+    async def check(self) -> str | None: ...
+
+    async def run(self, client: Client) -> None: ...
+
+
 def add_serving_flags(flags: FlagSet, port: int) -> None:
     """Add the flags of the secure port to a flag set that has no class of options."""
     option.add_all(flags, ServingOptions)
@@ -43,7 +54,7 @@ def add_leader_election_flags(flags: FlagSet, name: str) -> None:
     flags.set_default("leader-elect-resource-name", name)
 
 
-async def serve(options: ElectedOptions, name: str, work: Work) -> None:
+async def serve(options: ElectedOptions, name: str, work: Work, readiness: Readiness | None = None) -> None:
     """Serve the secure port, wait for the lease if --leader-elect, and run `work` until cancelled.
 
     Raises StartupError.
@@ -56,17 +67,17 @@ async def serve(options: ElectedOptions, name: str, work: Work) -> None:
     requests = RequestMetrics(registry)
     async with contextlib.AsyncExitStack() as stack:
         client = await stack.enter_async_context(Client(client_config, name, field_manager=name).measured(requests))
-        reviewer = None
-        # kubeadm gives both flags the same file.
-        review_path = options.authentication_kubeconfig or options.authorization_kubeconfig
-        if review_path:
-            reviewer = await stack.enter_async_context(Client(_load(review_path, ""), name))
+        review_config = _review_config(options)
+        reviewer = await stack.enter_async_context(Client(review_config, name)) if review_config else None
         # The lease has a connection of its own, so that a renewal never waits for a handshake behind the informers'.
         lease_client = Client(client_config, name, field_manager=name).measured(requests)
         elector = _elector(await stack.enter_async_context(lease_client), options)
-        await stack.enter_async_context(secure_port.serving(options, registry, _checks(elector), reviewer))
+        of_readyz: dict[str, health.Check] = {readiness.name: readiness.check} if readiness else {}
+        await stack.enter_async_context(secure_port.serving(options, registry, _checks(elector), reviewer, of_readyz))
         scope = await stack.enter_async_context(tasks.Scope())
         scope.start(note_skew(client, name), "version skew")  # whether it leads or stands by
+        if readiness:
+            scope.start(readiness.run(client), readiness.name)
         if elector is None:
             await work(client, registry, features)
             return
@@ -110,18 +121,33 @@ async def note_skew(client: Client, name: str) -> None:
         )
 
 
-def _load(path: str, master: str) -> kubeconfig.ClientConfig:
+def _load(path: str, master: str, failure: str = "") -> kubeconfig.ClientConfig:
     try:
-        return kubeconfig.load(path, master=master)
+        found = kubeconfig.load(path, master=master)
     except kubeconfig.KubeconfigError as error:
-        raise StartupError(str(error)) from error
+        if not path:
+            log.warning("Neither --kubeconfig nor --master was specified", err=error)
+            raise StartupError(f"invalid configuration: {kubeconfig.NO_CONFIGURATION}") from error
+        raise StartupError(f"{failure}{error}") from error
+    transport.check(found)
+    return found
+
+
+def _review_config(options: ElectedOptions) -> kubeconfig.ClientConfig | None:
+    """Check both delegating kubeconfigs. One client serves both purposes, because kubeadm gives both the same file."""
+    found = []
+    if path := options.authentication_kubeconfig:
+        found.append(_load(path, "", "failed to get delegated authentication kubeconfig: " * 2))  # Upstream repeats it.
+    if options.authorization_kubeconfig not in ("", path):
+        found.append(_load(options.authorization_kubeconfig, "", "failed to get delegated authorization kubeconfig: "))
+    return found[0] if found else None
 
 
 def _elector(client: Client, options: ElectedOptions) -> LeaderElector | None:
     if not options.leader_elect:
         return None
     if options.leader_elect_resource_lock != "leases":
-        raise StartupError(f"unrecognized resource lock: {options.leader_elect_resource_lock}")
+        raise StartupError('resourceLock value must be "leases"')
     try:
         return LeaderElector(
             client,

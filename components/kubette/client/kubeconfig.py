@@ -8,14 +8,24 @@ refused, not ignored.
 import base64
 import binascii
 import os
+import re
+from collections.abc import Iterator
 from dataclasses import dataclass
 from pathlib import Path
 from typing import Any
 
+from kubette.apimachinery import field_errors, go_values
 from kubette.component_base.configuration import config_file
 from kubette.component_base.configuration.config_file import ConfigFileError
 
 SERVICE_ACCOUNT_DIRECTORY = "/var/run/secrets/kubernetes.io/serviceaccount"
+NO_CONFIGURATION = "no configuration has been provided, try setting KUBERNETES_MASTER environment variable"
+# The keys that name files, and what clientcmd's errors call them.
+_FILE_NAMES = {
+    "client-certificate": "client-cert",
+    "client-key": "client-key",
+    "certificate-authority": "certificate-authority",
+}
 
 
 class KubeconfigError(Exception):
@@ -43,9 +53,12 @@ class ClientConfig:
 
 
 def load(path: str = "", context: str = "", master: str = "") -> ClientConfig:
-    """Apply `--kubeconfig` and `--master`. Without a file, use the pod's service account. Raises KubeconfigError."""
+    """Apply `--kubeconfig` and `--master`. Without a file, use the pod's service account. Raises KubeconfigError.
+
+    As in clientcmd, the files that the kubeconfig names must be readable.
+    """
     if path:
-        return from_file(path, context, master)
+        return from_document(read_document(path), context, master, Path(path).absolute().parent, checks_files=True)
     if master:
         return ClientConfig(server=_with_scheme(master))
     return in_cluster()
@@ -59,38 +72,84 @@ def from_file(path: str, context: str = "", master: str = "") -> ClientConfig:
 def read_document(path: str) -> dict[str, Any]:
     """Return the parsed file. Raises KubeconfigError."""
     try:
-        document = config_file.read_document(path)
+        document = config_file.as_mapping(config_file.read_document(path), path)
+        config_file.check_kind(document, path, "Config", "v1")
+        if problem := next(_decoding_problems(document), ""):
+            raise ConfigFileError(path, problem)
     except ConfigFileError as error:
         if isinstance(error.__cause__, FileNotFoundError):
             raise KubeconfigError(f"stat {path}: no such file or directory") from None
-        raise KubeconfigError(
-            str(error) if error.is_unreadable else f'error loading config file "{path}": {error.cause}'
-        ) from error
-    if document is None:
-        return {}
-    if not isinstance(document, dict):
-        raise KubeconfigError(f'error loading config file "{path}": the document is not a mapping')
+        raise KubeconfigError(f'error loading config file "{path}": {error.cause}') from error
     return document
 
 
+def _decoding_problems(document: dict[str, Any]) -> Iterator[str]:
+    for field, go_type in (("cluster", "Cluster"), ("context", "Context"), ("user", "AuthInfo")):
+        items = document.get(f"{field}s") or []
+        if not isinstance(items, list):
+            yield go_values.mismatch(items, f"Config.{field}s", f"[]v1.Named{go_type}")
+            continue
+        for item in items:
+            if not isinstance(item, dict):
+                yield go_values.mismatch(item, f"Config.{field}s", f"v1.Named{go_type}")
+            elif not isinstance(entry := item.get(field) or {}, dict):
+                yield go_values.mismatch(entry, f"Named{go_type}.{field}s.{field}", f"v1.{go_type}")
+            else:
+                yield from _value_problems(entry, f"{go_type}.{field}s.{field}")
+
+
+def _value_problems(entry: dict[str, Any], go_path: str) -> Iterator[str]:
+    for key, value in entry.items():
+        if value is None or str(key).removesuffix("-data") not in ("server", "token", "tokenFile", *_FILE_NAMES):
+            continue
+        if not isinstance(value, str):
+            yield go_values.mismatch(value, f"{go_path}.{key}", "string")
+        elif key.endswith("-data") and (wrong := re.search(r"[^A-Za-z0-9+/=\r\n]", value)):
+            yield f"illegal base64 data at input byte {wrong.start()}"
+        elif key.endswith("-data") and (surplus := len("".join(value.split())) % 4):
+            yield f"illegal base64 data at input byte {len(value) - surplus}"
+
+
+def _file_problems(name: str, entry: dict[str, Any], base: Path) -> Iterator[str]:
+    """Yield what clientcmd finds wrong with the files of a user or a cluster."""
+    given = {key for key in _FILE_NAMES if entry.get(key) or entry.get(f"{key}-data")}
+    if "client-certificate" in given and "client-key" not in given:
+        yield f"client-key-data or client-key must be specified for {name} to use the clientCert authentication method."
+    for key, label in _FILE_NAMES.items():
+        if entry.get(key) and entry.get(f"{key}-data"):
+            both = f"{label}-data and {label} are both specified for {name}"
+            yield (
+                f"{both}; {label}-data will override" if key == "client-key" else f"{both}. {label}-data will override."
+            )
+        elif entry.get(key):
+            try:
+                config_file.read_bytes(base / entry[key])
+            except ConfigFileError as error:
+                yield f"unable to read {label} {base / entry[key]} for {name} due to {error}"
+
+
 def from_document(
-    document: dict[str, Any], context: str = "", master: str = "", base: Path | None = None
+    document: dict[str, Any], context: str = "", master: str = "", base: Path | None = None, checks_files: bool = False
 ) -> ClientConfig:
-    """Return one context of a parsed kubeconfig."""
+    """Return one context of a parsed kubeconfig. As in clientcmd, a user that is not listed has no credentials."""
     name = context or document.get("current-context") or ""
     entry = _named(document, "contexts", "context", name)
-    if entry is None:
-        if name:
-            raise KubeconfigError(f'context "{name}" does not exist')
-        entry = {}
-    cluster = _entry(document, "clusters", "cluster", entry.get("cluster") or "")
-    user = _entry(document, "users", "user", entry.get("user") or "")
+    if entry is None and context:
+        raise KubeconfigError(f'context "{name}" does not exist')
+    problems = [f"context was not found for specified context: {name}"] if entry is None and name else []
+    entry = entry or {}
+    cluster = _named(document, "clusters", "cluster", entry.get("cluster") or "") or {}
+    user = _named(document, "users", "user", entry.get("user") or "") or {}
     server = master or cluster.get("server") or ""
-    if not server:
-        raise KubeconfigError(
-            "invalid configuration: no configuration has been provided, try setting KUBERNETES_MASTER "
-            "environment variable"
-        )
+    if checks_files:
+        problems += _file_problems(entry.get("user", ""), user, base or Path())
+        problems += _file_problems(entry.get("cluster", ""), cluster, base or Path())
+    if not server and cluster:
+        problems.append(f'no server found for cluster "{entry.get("cluster", "")}"')
+    elif not server:
+        problems.append("cluster has no server defined" if problems else NO_CONFIGURATION)
+    if problems:
+        raise KubeconfigError(f"invalid configuration: {field_errors.joined(problems)}")
     for refused in ("exec", "auth-provider", "username"):
         if user.get(refused):
             raise KubeconfigError(f'invalid configuration: user "{entry.get("user")}": {refused} is not supported')
@@ -148,22 +207,13 @@ def _named(document: dict[str, Any], section: str, field: str, name: str) -> dic
     return None
 
 
-def _entry(document: dict[str, Any], section: str, field: str, name: str) -> dict[str, Any]:
-    if not name:
-        return {}
-    entry = _named(document, section, field, name)
-    if entry is None:
-        raise KubeconfigError(f'invalid configuration: {field} "{name}" does not exist')
-    return entry
-
-
 def _decode(entry: dict[str, Any], field: str) -> str:
     value = entry.get(field)
     if not value:
         return ""
     try:
-        return base64.b64decode(value, validate=True).decode()
-    except (binascii.Error, UnicodeDecodeError) as error:
+        return base64.b64decode("".join(value.split()), validate=True).decode("ascii", errors="ignore")
+    except binascii.Error as error:
         raise KubeconfigError(f"invalid configuration: {field}: {error}") from error
 
 

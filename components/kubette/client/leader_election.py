@@ -15,7 +15,8 @@ from dataclasses import dataclass, field
 from kubette.apimachinery import k8s, status, timestamps
 from kubette.client import reflector, resources
 from kubette.client.rest import FAILURES, Client
-from kubette.component_base import logs
+from kubette.component_base import logs, version
+from kubette.component_base.cli.flags import format_duration
 from kubette.stdx import polling
 from kubette.stdx.clock import SYSTEM_CLOCK, Clock
 from kubette.stdx.tasks import Scope
@@ -25,6 +26,7 @@ log = logs.logger(__name__)
 RETRY_JITTER = 1.2  # upstream's JitterFactor, which the settings must leave room for
 # so that candidates do not ask in step; no more, since a lease's time counts from the look that found it renewed
 _SPREAD = 0.1
+_CANNOT_READ = "Error retrieving lease lock"
 _TIMER_SLACK_S = 0.01  # a timer may fire a little early
 
 
@@ -194,7 +196,7 @@ class LeaderElector:
         # The holder's own copy is the newest there is: renewing needs one request, not two (client-go's fast path).
         lease = self._lease if self.is_leader else None
         if lease is None:
-            with self._logging("Error retrieving lease lock"):
+            with self._logging(_CANNOT_READ):
                 lease = await self._read()
             if lease is None:
                 body: k8s.Lease = {
@@ -216,8 +218,9 @@ class LeaderElector:
         return True
 
     async def _read(self) -> k8s.Lease | None:
+        timeout = format_duration(max(1.0, self._config.renew_deadline_s / 2))  # This leaves time for a second try.
         try:
-            return await self._client.get(resources.LEASES, self._config.namespace, self._config.name)
+            return await self._client.get(resources.LEASES, self._config.namespace, self._config.name, timeout=timeout)
         except status.ApiError as error:
             if not status.is_not_found(error):
                 raise
@@ -229,8 +232,11 @@ class LeaderElector:
         try:
             yield
         except FAILURES as error:
-            if not _is_lost_race(error):
-                log.error(message, err=error, lock=f"{self._config.namespace}/{self._config.name}")
+            lock = f"{self._config.namespace}/{self._config.name}"
+            if message == _CANNOT_READ and version.major_minor() <= (1, 34):
+                log.unstructured("E", f"error retrieving resource lock {lock}: {error}")
+            elif not _is_lost_race(error):
+                log.error(message, err=error, lock=lock)
             raise
 
     def _saw(self, lease: k8s.Lease) -> None:

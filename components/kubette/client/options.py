@@ -11,7 +11,7 @@ class ServingOptions(flags.Options):
     Each program sets its own port.
     """
 
-    bind_address: str = option.string("0.0.0.0", "The IP address on which to listen for the --secure-port port.")
+    bind_address: str = option.ip("0.0.0.0", "The IP address on which to listen for the --secure-port port.")
     secure_port: int = option.integer(
         0, "The port on which to serve HTTPS with authentication and authorization. If 0, don't serve HTTPS at all."
     )

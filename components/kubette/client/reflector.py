@@ -93,12 +93,8 @@ class Reflector(Generic[Kind]):
                 failures -= 1
 
     def _report(self, error: Exception, failures: int) -> None:
-        if self._is_early:
-            return
-        if failures == 1:
-            log.v(2, "Reflector lost its connection", resource=self._resource.group_resource, err=error)
-        elif failures == 5 or failures % 60 == 0:
-            log.warning("Failed to list or watch", resource=self._resource.group_resource, failures=failures, err=error)
+        if not self._is_early:
+            report(self._resource, error, failures, is_listing=not self.resource_version)
 
     async def _list(self) -> None:
         objects, version = await self._client.list_all(
@@ -134,6 +130,16 @@ class Reflector(Generic[Kind]):
                 if version:
                     self.resource_version = version
         return seen or asyncio.get_running_loop().time() - started > 1.0
+
+
+def report(resource: Resource[Kind], error: Exception, failures: int, *, is_listing: bool) -> None:
+    """Log only some of the failures in a row, because we try again far sooner than client-go does."""
+    if failures == 1:
+        log.v(2, "Reflector lost its connection", resource=resource.group_resource, err=error)
+    elif failures == 5 or failures % 12 == 0:
+        go_type = f"*{resource.version}.{resource.kind}"
+        cause = f"failed to list {go_type}: {error}" if is_listing else str(error)
+        log.error("Failed to watch", err=cause, logger="UnhandledError", type=go_type)
 
 
 def _is_too_large(error: ApiError) -> bool:

@@ -3,7 +3,6 @@
 import contextlib
 import ssl
 from collections.abc import AsyncIterator
-from pathlib import Path
 
 from aiohttp import web
 
@@ -21,11 +20,17 @@ from kubette.stdx.clock import SYSTEM_CLOCK
 from kubette.stdx.tasks import Scope
 
 
-def application(auth: DelegatedAuth, registry: metrics.Registry, checks: dict[str, health.Check]) -> web.Application:
+def application(
+    auth: DelegatedAuth,
+    registry: metrics.Registry,
+    checks: dict[str, health.Check],
+    readiness: dict[str, health.Check] | None = None,
+) -> web.Application:
     app = web.Application(middlewares=[auth.middleware()], client_max_size=1 << 20)
     slis = Slis(SYSTEM_CLOCK.wall())
-    for path in ("/healthz", "/livez", "/readyz"):
+    for path in ("/healthz", "/livez"):
         health.install(app, path, checks, slis)
+    health.install(app, "/readyz", checks | (readiness or {}), slis)
     health.install_slis(app, slis)
 
     async def show_metrics(_: web.Request) -> web.Response:
@@ -43,12 +48,19 @@ def application(auth: DelegatedAuth, registry: metrics.Registry, checks: dict[st
 
 @contextlib.asynccontextmanager
 async def serving(
-    options: ServingOptions, registry: metrics.Registry, checks: dict[str, health.Check], reviewer: Client | None
+    options: ServingOptions,
+    registry: metrics.Registry,
+    checks: dict[str, health.Check],
+    reviewer: Client | None,
+    readiness: dict[str, health.Check] | None = None,
 ) -> AsyncIterator[None]:
     """Listen while the block runs; port 0 means not at all."""
     if options.secure_port == 0:
         yield
         return
+    if not 0 < options.secure_port <= 65535:
+        limits = "must be between 1 and 65535, inclusive. It cannot be turned off with 0"
+        raise StartupError(f"--secure-port {options.secure_port} {limits}")
     if faults := tls_names.check(options.tls_min_version, options.tls_cipher_suites):
         raise StartupError(faults[0])
     certificates = client_certificates(options)
@@ -58,7 +70,7 @@ async def serving(
         options.authorization_webhook_cache_unauthorized_ttl,
     )
     auth = DelegatedAuth(reviewer, certificates, options.authorization_always_allow_paths, ttls=ttls)
-    app = application(auth, registry, checks)
+    app = application(auth, registry, checks, readiness)
     async with (
         Scope() as scope,
         http_server.serving(app, options.bind_address, options.secure_port, lambda: certificates.context),
@@ -70,19 +82,22 @@ async def serving(
 
 def client_certificates(options: ServingOptions) -> ClientCertificates:
     """Return the client CAs that the flags name. Raises StartupError."""
+    authorities = _bundle(options.client_ca_file, "client-ca-bundle", "unable to load client CA provider")
     proxy = None
     if options.requestheader_client_ca_file:
         proxy = RequestHeader(
-            _bundle(options.requestheader_client_ca_file),
+            _bundle(
+                options.requestheader_client_ca_file,
+                "request-header",
+                "unable to create request header authentication config",
+            ),
             tuple(options.requestheader_allowed_names),
             tuple(options.requestheader_username_headers),
             tuple(options.requestheader_group_headers),
             tuple(options.requestheader_uid_headers),
             tuple(options.requestheader_extra_headers_prefix),
         )
-    return ClientCertificates(
-        lambda: _context(options), options.client_ca_file and _bundle(options.client_ca_file), proxy
-    )
+    return ClientCertificates(lambda: _context(options), authorities, proxy)
 
 
 def _context(options: ServingOptions) -> ssl.SSLContext:
@@ -96,11 +111,8 @@ def _context(options: ServingOptions) -> ssl.SSLContext:
     return context
 
 
-def _bundle(ca_file: str) -> str:
+def _bundle(ca_file: str, purpose: str, failure: str) -> str:
     try:
-        # comments between the certificates may be in any encoding
-        text = Path(ca_file).read_text("ascii", errors="ignore")
-        tls.client_context(ca_data=text or "\n")
-    except OSError as error:
-        raise StartupError(f"unable to load client CA provider: {ca_file}: {error}") from error
-    return text
+        return ca_file and tls.read_client_authorities(ca_file, purpose)
+    except StartupError as error:
+        raise StartupError(f"{failure}: {error}") from error

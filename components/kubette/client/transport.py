@@ -22,6 +22,7 @@ from kubette.client.request_metrics import NO_ANSWER, RequestMetrics
 from kubette.component_base import error_text, version
 from kubette.component_base.crypto import tls, tls_resumption
 from kubette.component_base.http import http_client
+from kubette.component_base.run import StartupError
 from kubette.kernel import descriptors
 from kubette.stdx import saved_text
 from kubette.stdx.clock import SYSTEM_CLOCK
@@ -81,14 +82,15 @@ class _FileCredentials:
     def _new_context(self) -> ssl.SSLContext:
         config = self._config
         verify = not config.insecure_skip_tls_verify
-        has_pair_data = bool(config.cert_data and config.key_data)
+        has_pair_data = bool(config.cert_data or (config.cert_file and config.key_data))
         files = ("", "") if has_pair_data else (config.cert_file, config.key_file)
         ca_file = "" if config.ca_data else config.ca_file
         context = tls.client_context(
             ca_file, *files, verify=verify, ca_data=config.ca_data, kind=tls_resumption.Context
         )
         if has_pair_data:
-            _load_pair(context, config.cert_data, config.key_data)
+            certificate = config.cert_data or tls.read_pem(config.cert_file)
+            _load_pair(context, certificate, config.key_data or tls.read_pem(config.key_file))
         return context
 
     def token(self) -> str:
@@ -100,6 +102,26 @@ class _FileCredentials:
             self._token = saved_text.decode(Path(config.token_file).read_bytes()).strip()
             self._token_stamp = stamp
         return self._token
+
+
+def check(config: ClientConfig) -> None:
+    """Raise StartupError for what client-go refuses when it builds a client. It reads a pair of files only later."""
+    try:
+        _ = urllib.parse.urlsplit(config.server).port
+    except ValueError:
+        raise StartupError(f'host must be a URL or a host:port pair: "{config.server}"') from None
+    if not config.server.startswith("https://"):
+        return
+    if config.insecure_skip_tls_verify and (config.ca_file or config.ca_data):
+        raise StartupError("specifying a root certificates file with the insecure flag is not allowed")
+    context = ssl.SSLContext(ssl.PROTOCOL_TLS_CLIENT)
+    if authorities := config.ca_data or (config.ca_file and tls.read_pem(config.ca_file)):
+        try:
+            context.load_verify_locations(cadata=authorities)
+        except ssl.SSLError:
+            raise StartupError("unable to load root certificates: unable to parse bytes as PEM block") from None
+    if config.cert_data:
+        _load_pair(context, config.cert_data, config.key_data or tls.read_pem(config.key_file))
 
 
 def _stamp(*files: str) -> tuple[int, ...]:
@@ -119,6 +141,8 @@ def _load_pair(context: ssl.SSLContext, cert: str, key: str) -> None:
     try:
         os.write(fd, (cert.rstrip("\n") + "\n" + key).encode())
         context.load_cert_chain(f"/proc/self/fd/{fd}")
+    except ssl.SSLError as error:
+        raise StartupError(tls.pair_problem(error, cert, key)) from error
     finally:
         os.close(fd)
 
@@ -217,7 +241,7 @@ class Transport:
             code = str(response.status)
             self.outage.end()
             return response
-        except (TimeoutError, aiohttp.ClientError, OSError, _NotAgain) as failure:
+        except (TimeoutError, aiohttp.ClientError, OSError, StartupError, _NotAgain) as failure:
             error = failure.error if isinstance(failure, _NotAgain) else failure
             if is_definite(error):
                 self.outage.begin()
@@ -237,4 +261,4 @@ class Transport:
 
 def is_definite(error: BaseException) -> bool:
     """Return whether the connection was never made, so that the server cannot have acted."""
-    return isinstance(error, (aiohttp.ClientConnectorError, aiohttp.ConnectionTimeoutError))
+    return isinstance(error, (aiohttp.ClientConnectorError, aiohttp.ConnectionTimeoutError, StartupError))

@@ -10,7 +10,7 @@ from collections.abc import Mapping
 from dataclasses import dataclass
 from typing import NamedTuple
 
-from kubette.component_base.cli.flags import FlagSet, Notice, parse_bool
+from kubette.component_base.cli.flags import FlagSet, LateValueError, Notice, parse_bool
 from kubette.component_base.monitoring.metrics import Registry
 from kubette.component_base.upstream import gate_table, support
 from kubette.component_base.upstream.support import Support
@@ -207,7 +207,10 @@ def add_flag(flags: FlagSet, release: str) -> None:
 
     def checked(text: str) -> dict[str, bool]:
         found = parse(text)
-        FeatureGates(release, found)
+        try:
+            FeatureGates(release, found)
+        except ValueError as error:
+            raise LateValueError(error) from None
         return found
 
     options = [

@@ -21,7 +21,7 @@ _sink: "Sink | None" = None
 class Sink(Protocol):
     """Another form than klog's, and another place than standard error.
 
-    `severity` is D, I, W or E; `depth` frames up is who logs.
+    `severity` is D, I, W, E or F; `depth` frames up is who logs.
     """
 
     def write(self, severity: str, name: str, message: str, pairs: dict[str, object], depth: int) -> None: ...
@@ -107,6 +107,25 @@ class Logger:
         self._write("E", message, {"err": err, **pairs} if err is not None else pairs)
         if isinstance(err, BaseException) and _threshold >= 6:
             traceback.print_exception(err, file=sys.stderr)
+
+    def fatal(self, message: str, err: BaseException) -> None:
+        """Log at zap's level of that name. The caller ends the program."""
+        self._write("F", message, {"err": err})
+
+    def last_words(self, message: str, err: BaseException) -> None:
+        """Log the error with which the program ends. As in klog, each of several lines is indented."""
+        if _sink is not None or "\n" not in str(err):
+            self.error(message, err=err)
+        else:
+            indented = "".join(f"\t{line}\n" for line in str(err).splitlines())
+            self.line("E", f'"{message}" err=<\n{indented} >')
+
+    def unstructured(self, severity: str, text: str) -> None:
+        """Log a line that upstream writes without pairs, in the format that the program has chosen."""
+        if _sink is not None:
+            _sink.write(severity.replace("F", "E"), self._name, text, {}, 2)
+        else:
+            self.line(severity, text)
 
     def _write(self, severity: str, message: str, pairs: dict[str, object]) -> None:
         if self._bound:

@@ -4,7 +4,7 @@
         return run.run(FLAGS, argv, serve)
 
 `serve(options)` runs until it is cancelled by SIGTERM or SIGINT. A wrong command line prints one line and the usage
-hint, a `StartupError` prints klog's `command failed`; neither prints a traceback. Exit codes: 0 stopped, 1 failed.
+hint, a `StartupError` prints klog's `command failed`; neither prints a traceback.
 """
 
 import asyncio
@@ -22,10 +22,47 @@ from kubette.stdx import cluster_time, files
 log = logs.logger(__name__)
 
 NEW_OBJECTS_BETWEEN_COLLECTIONS = 10_000
+_LATE_FLAG_PREFIXES = {
+    "kubelet": "failed to set feature gates from initial flags-based config: ",
+    "kube-proxy": "failed complete: ",
+}
 
 
 class StartupError(Exception):
     """The program cannot run: the text says why, in the user's words."""
+
+    def report(self) -> int:
+        """Log the error, and return the exit code."""
+        log.last_words("command failed", self)
+        return 1
+
+
+class FatalError(StartupError):
+    """Upstream's program logs this error under a message of its own, and exits on the spot."""
+
+    def __init__(self, message: str, cause: str) -> None:
+        super().__init__(cause)
+        self.message = message
+
+    def report(self) -> int:
+        log.last_words(self.message, self)
+        return 1
+
+
+class AbortError(StartupError):
+    """Upstream's program ends with klog's Fatal."""
+
+    def report(self) -> int:
+        log.unstructured("F", str(self))
+        return 255
+
+
+class PanicError(StartupError):
+    """Upstream's program panics at this mistake of the user."""
+
+    def report(self) -> int:
+        print(f"panic: {self}", file=sys.stderr)
+        return 2
 
 
 def set_title(program: str, argv: Sequence[str]) -> None:
@@ -62,7 +99,7 @@ def run(
         print(version_line or (_raw_version() if request.args == ("raw",) else f"Kubernetes {version.git_version()}"))
         return 0
     except flags.FlagError as error:
-        print(f"Error: {error}\nSee '{flag_set.program} --help' for usage.", file=sys.stderr)
+        _report_flag_error(flag_set.program, error)
         return 1
     for warning in options.warnings:
         print(warning, file=sys.stderr)
@@ -70,7 +107,7 @@ def run(
     try:
         logs.set_format(getattr(options, "logging_format", "text"))
     except ValueError as error:
-        print(error, file=sys.stderr)
+        _report_format_error(flag_set.program, error)
         return 1
     log_notices(options.notices)
     try:
@@ -79,7 +116,7 @@ def run(
             stopped(received)
         return 0
     except StartupError as error:
-        log.error("command failed", err=error)
+        return error.report()
     except Exception as error:
         # A broken invariant: the supervisor restarts the process, the log keeps where it happened.
         import traceback
@@ -88,6 +125,24 @@ def run(
         if not files.is_unwritable_disk(error):
             traceback.print_exception(error, file=sys.stderr)
     return 1
+
+
+def _report_flag_error(program: str, error: flags.FlagError) -> None:
+    if isinstance(error.__cause__, flags.LateValueError):
+        log.error("command failed", err=f"{_LATE_FLAG_PREFIXES.get(program, '')}{error.__cause__}")
+    elif program == "kubelet":  # It parses its flags itself, where the others leave that to cobra.
+        prefix = "" if str(error).startswith("unknown command") else "failed to parse kubelet flag: "
+        log.error("command failed", err=f"{prefix}{error}")
+    else:
+        print(f"Error: {error}\nSee '{program} --help' for usage.", file=sys.stderr)
+
+
+def _report_format_error(program: str, error: ValueError) -> None:
+    if program == "kube-scheduler":
+        print(error, file=sys.stderr)
+    else:
+        prefix = "initialize logging: logging." if program in ("kubelet", "kube-proxy") else ""
+        log.error("command failed", err=f"{prefix}{error}")
 
 
 def _raw_version() -> str:

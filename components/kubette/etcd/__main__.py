@@ -6,7 +6,7 @@ import sys
 from collections.abc import Iterator, Sequence
 from typing import TYPE_CHECKING
 
-from kubette.component_base import run
+from kubette.component_base import logs, run
 from kubette.component_base.cli import flags
 from kubette.component_base.cli.flags import FlagError
 from kubette.component_base.configuration import config_file
@@ -25,8 +25,15 @@ FLAGS = flag_table.flag_set()
 USAGE_CODE = 2  # Go's, for a command line that cannot be read
 
 
+class _StartFailure(run.StartupError):
+    """etcd has one message for every failure of its start, whether or not it uses discovery."""
+
+    def report(self) -> int:
+        logs.logger(__name__).fatal("discovery failed", self)
+        return 1
+
+
 async def _serve(options: Options) -> None:
-    from kubette.component_base import logs
     from kubette.etcd import app, zap_log
 
     zap_log.install(config.Logging())
@@ -42,7 +49,12 @@ async def _serve(options: Options) -> None:
     for line in flag_table.deprecations(options.changed):
         log.warning(line)
     run.log_notices(_notices(options))
-    await app.serve(checked, version.server_version(dict(os.environ)))
+    try:
+        await app.serve(checked, version.server_version(dict(os.environ)))
+    except app.MemberFailure:
+        raise
+    except run.StartupError as error:
+        raise _StartFailure(str(error)) from error
 
 
 def _notices(options: Options) -> Iterator[flags.Notice]:

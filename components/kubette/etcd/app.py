@@ -62,6 +62,10 @@ DEFAULT_PING_MIN_S = 300.0  # grpc-go's own, which holds when etcd says nothing
 THREAD_SWITCH_S = 0.0005
 
 
+class MemberFailure(StartupError):
+    """A member that has started cannot go on."""
+
+
 async def serve(config: Config, version: str) -> None:
     """Run one member. Raises StartupError, also when the disk fails."""
     sys.setswitchinterval(THREAD_SWITCH_S)
@@ -338,15 +342,15 @@ async def _drive(raft: RaftLoop) -> None:
     try:
         await raft.run()
     except wal.WalError as error:
-        raise StartupError(f"failed to save Raft hard state and entries: {error}") from error
+        raise MemberFailure(f"failed to save Raft hard state and entries: {error}") from error
     except OSError as error:
-        raise StartupError(f"failed to save Raft snapshot: {error}") from error
+        raise MemberFailure(f"failed to save Raft snapshot: {error}") from error
 
 
 async def _leave(server: Server) -> None:
     """Raises StartupError when this member has been removed."""
     await server.departure.wait()
-    raise StartupError("the member has been permanently removed from the cluster")
+    raise MemberFailure("the member has been permanently removed from the cluster")
 
 
 async def _run(

@@ -16,7 +16,7 @@ from kubette.etcd.options.config import Logging
 from kubette.stdx.clock import SYSTEM_CLOCK
 
 _LEVELS = {"debug": 0, "info": 1, "warn": 2, "error": 3, "panic": 4, "fatal": 5}
-_NAMES = {"D": "debug", "I": "info", "W": "warn", "E": "error"}
+_NAMES = {"D": "debug", "I": "info", "W": "warn", "E": "error", "F": "fatal"}
 DEBUG_VERBOSITY = 4
 
 

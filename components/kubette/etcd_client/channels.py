@@ -11,13 +11,16 @@ import ssl
 from collections.abc import Sequence
 from urllib.parse import urlsplit
 
-from kubette.component_base import error_text
+from kubette.component_base import error_text, logs
 from kubette.component_base.crypto import tls, tls_words
 from kubette.etcd_api.errors import Code
 from kubette.etcd_client.connection import Call, Connection
 from kubette.etcd_client.errors import EtcdError
 from kubette.stdx.clock import SYSTEM_CLOCK
 
+log = logs.logger(__name__)
+
+LOG_PERIOD_S = 3.0
 DIAL_TIMEOUT_S = 3.0
 REDIAL_S = 0.1  # until then, a failure to connect is every caller's answer
 
@@ -25,10 +28,17 @@ REDIAL_S = 0.1  # until then, a failure to connect is every caller's answer
 class Channels:
     """One connection an endpoint, made when it is needed; `current` is the index of the one in use."""
 
-    def __init__(self, endpoints: Sequence[str], ca_file: str = "", cert_file: str = "", key_file: str = "") -> None:
+    def __init__(
+        self,
+        endpoints: Sequence[str],
+        ca_file: str = "",
+        cert_file: str = "",
+        key_file: str = "",
+        logs_outages: bool = False,
+    ) -> None:
         assert endpoints, "no endpoints"
         self._channels = [
-            _Channel(one, _context(ca_file, cert_file, key_file) if one.startswith("https://") else None)
+            _Channel(one, _context(ca_file, cert_file, key_file) if one.startswith("https://") else None, logs_outages)
             for one in endpoints
         ]
         self.current = 0
@@ -70,13 +80,14 @@ class Channels:
 
 
 class _Channel:
-    def __init__(self, endpoint: str, context: ssl.SSLContext | None) -> None:
+    def __init__(self, endpoint: str, context: ssl.SSLContext | None, logs_outages: bool = False) -> None:
         self._url = urlsplit(endpoint if "//" in endpoint else f"//{endpoint}")
         self._context = context
         self._connection: Connection | None = None
         self._dialling = asyncio.Lock()
         self._failure = ""
         self._failed_at = -math.inf
+        self._next_log_at = SYSTEM_CLOCK.monotonic() + LOG_PERIOD_S if logs_outages else math.inf
 
     async def connected(self, timeout_s: float) -> Connection:
         """Raises a definite EtcdError."""
@@ -94,11 +105,26 @@ class _Channel:
                     return self._connection
                 except (OSError, ValueError) as error:
                     self._failure, self._failed_at = _words(error), SYSTEM_CLOCK.monotonic()
+                    self._log_failure()
             raise EtcdError(
                 Code.UNAVAILABLE,
                 f"connection error: dial {self._url.netloc or self._url.path}: {self._failure}",
                 definite=True,
             )
+
+    def _log_failure(self) -> None:
+        """Write grpc-go's warning, which is the only line that says why an API server lacks its etcd."""
+        if self._failed_at < self._next_log_at:
+            return
+        self._next_log_at = self._failed_at + LOG_PERIOD_S
+        address = self._url.netloc or self._url.path
+        is_of_dial = self._failure.startswith(("connect: ", "i/o timeout"))
+        cause = f"Error while dialing: dial tcp {address}: {self._failure}" if is_of_dial else self._failure
+        log.unstructured(
+            "W",
+            "[core] [Channel #1 SubChannel #2]grpc: addrConn.createTransport failed to connect to "
+            f'{{Addr: "{address}", ServerName: "{address}", }}. Err: connection error: desc = "transport: {cause}"',
+        )
 
     async def _dial(self) -> Connection:
         loop = asyncio.get_running_loop()

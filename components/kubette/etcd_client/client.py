@@ -47,8 +47,9 @@ class Client:
         key_file: str = "",
         timeout_s: float = REQUEST_TIMEOUT_S,
         patience_s: float = PATIENCE_S,
+        logs_outages: bool = False,
     ) -> None:
-        self._channels = Channels(endpoints, ca_file, cert_file, key_file)
+        self._channels = Channels(endpoints, ca_file, cert_file, key_file, logs_outages)
         self._timeout_s = timeout_s
         self._patience_s = patience_s
 

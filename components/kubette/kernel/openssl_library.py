@@ -5,7 +5,7 @@ import functools
 import os
 import ssl
 import sys
-from collections.abc import Iterable
+from collections.abc import Callable, Iterable
 
 from kubette.kernel import libc
 
@@ -14,12 +14,16 @@ _POINTER_OFFSET = object.__basicsize__
 _PROBED_BYTES = 512  # An SSL_CTX is larger than this, and has its options within.
 _SSL_CTRL_SET_GROUPS_LIST = 92
 _POINTER = ctypes.c_void_p
+_VERIFY_CALLBACK = ctypes.CFUNCTYPE(ctypes.c_int, ctypes.c_int, _POINTER)
 # The result type and the argument types of each function.
 _SIGNATURES = {
     "SSL_CTX_get_options": (ctypes.c_ulong, (_POINTER,)),
     "SSL_CTX_ctrl": (ctypes.c_long, (_POINTER, ctypes.c_int, ctypes.c_long, ctypes.c_char_p)),
     "SSL_CTX_set_client_CA_list": (None, (_POINTER, _POINTER)),
     "SSL_add_file_cert_subjects_to_stack": (ctypes.c_int, (_POINTER, ctypes.c_char_p)),
+    "SSL_CTX_get_verify_mode": (ctypes.c_int, (_POINTER,)),
+    "SSL_CTX_set_verify": (None, (_POINTER, ctypes.c_int, _VERIFY_CALLBACK)),
+    "X509_STORE_CTX_get_error": (ctypes.c_int, (_POINTER,)),
     "OPENSSL_sk_new_null": (_POINTER, ()),
     "ERR_clear_error": (None, ()),
 }
@@ -47,6 +51,26 @@ def name_client_authorities(context: ssl.SSLContext, ca_files: Iterable[str]) ->
         library.SSL_add_file_cert_subjects_to_stack(names, os.fsencode(path))
     library.ERR_clear_error()
     library.SSL_CTX_set_client_CA_list(pointer, names)  # The context now owns the list.
+
+
+def on_verify_error(context: ssl.SSLContext, tolerates: Callable[[int], bool]) -> object:
+    """Let a handshake go on if `tolerates` says so of an X509_V_ERR code. Nothing changes if OpenSSL is out of reach.
+
+    OpenSSL calls the result, so keep it for as long as the context lives.
+    """
+    library = _library()
+    if library is None or (pointer := _pointer(library, context)) is None:
+        return None
+
+    def verify(is_good: int, store: int) -> int:
+        try:
+            return is_good or tolerates(library.X509_STORE_CTX_get_error(store))
+        except BaseException:  # ctypes would hand OpenSSL an undefined result.
+            return 0
+
+    callback = _VERIFY_CALLBACK(verify)
+    library.SSL_CTX_set_verify(pointer, library.SSL_CTX_get_verify_mode(pointer), callback)
+    return callback
 
 
 def _pointer(library: ctypes.PyDLL, context: ssl.SSLContext) -> int | None:

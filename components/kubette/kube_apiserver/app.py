@@ -16,11 +16,11 @@ from aiohttp import web
 from kubette.api import kinds
 from kubette.apimachinery.schema import Schemas
 from kubette.component_base import logs, version
-from kubette.component_base.crypto import tls
+from kubette.component_base.crypto import tls, tls_clients
 from kubette.component_base.feature_gates import FeatureGates
 from kubette.component_base.http import http_server
 from kubette.component_base.monitoring import metrics, process_metrics
-from kubette.component_base.run import StartupError
+from kubette.component_base.run import AbortError, StartupError
 from kubette.etcd_client import Client, EtcdError
 from kubette.kernel import openssl_library
 from kubette.kube_apiserver import (
@@ -80,6 +80,9 @@ WITHDRAW_TIMEOUT_S = 3.0
 STOPPING_PATIENCE_S = 0.05
 ETCD_CHECK_TIMEOUT_S = 2.0  # when the flag says 0
 ETCD_START_TIMEOUT_S = 20.0
+# Upstream listens while it waits for etcd, so its clients hang. At a normal boot, a refusal brings them back sooner.
+PORT_CLOSED_S_MAX = 3.0
+_NO_STORAGE = "Error creating leases: error creating storage factory"
 
 
 async def serve(options: Options) -> None:
@@ -92,22 +95,28 @@ async def serve(options: Options) -> None:
     await App(config.load(options)).run()
 
 
+def _etcd_client(options: Options) -> Client:
+    try:
+        return Client(
+            options.etcd_servers,
+            ca_file=options.etcd_cafile,
+            cert_file=options.etcd_certfile,
+            key_file=options.etcd_keyfile,
+            # A request waits for an etcd that is away until its own deadline. Other work waits as long as one may.
+            patience_s=options.request_timeout or float("inf"),
+            logs_outages=True,
+        )
+    except StartupError as error:
+        raise AbortError(f"{_NO_STORAGE}: {error}") from error
+
+
 class App:
     """Every object of the process."""
 
     def __init__(self, cfg: Config) -> None:
         self.config = cfg
         options = cfg.options
-        # A request waits for an etcd that is away until its own deadline ends it; what is no request waits as long as
-        # one may.
-        patience_s = options.request_timeout or float("inf")
-        self.client = Client(
-            options.etcd_servers,
-            ca_file=options.etcd_cafile,
-            cert_file=options.etcd_certfile,
-            key_file=options.etcd_keyfile,
-            patience_s=patience_s,
-        )
+        self.client = _etcd_client(options)
         self.clock = SYSTEM_CLOCK
         registry = metrics.Registry()
         features = FeatureGates(version.git_version(), options.feature_gates)
@@ -258,8 +267,9 @@ class App:
         options = self.config.options
         if self.at_rest is not None:
             await self.at_rest.check()  # what its plugins have the key of can be read from the beginning
-        await self._reach_etcd()
         context, pair = self._tls()
+        with http_server.reserved(options.bind_address, options.secure_port, PORT_CLOSED_S_MAX):
+            await self._reach_etcd()
         async with self._auditing(), Scope() as scope, self._listening(context):
             scope.start(self.feed.run(), "etcd-watch")
             scope.start(self._refresh_certificates(pair), "certificates")
@@ -307,13 +317,14 @@ class App:
             await self.core.auditor.shut_down()
 
     async def _reach_etcd(self) -> None:
-        async for _ in polling.Attempts(ETCD_START_TIMEOUT_S, pause=0.1):
-            try:
-                await self.feed.start()
-                return
-            except EtcdError as error:
-                failure = error
-        raise StartupError(f"Unable to create storage backend: context deadline exceeded: {failure}") from failure
+        try:
+            async with asyncio.timeout(ETCD_START_TIMEOUT_S):
+                async for _ in polling.Attempts(pause=0.1):
+                    with contextlib.suppress(EtcdError):  # The client logs why it cannot connect.
+                        await self.feed.start()
+                        return
+        except TimeoutError:
+            raise AbortError(f"{_NO_STORAGE}: context deadline exceeded") from None
 
     def _tls(self) -> tuple[ssl.SSLContext, tls.ReloadingPair]:
         options = self.config.options
@@ -338,6 +349,7 @@ class App:
             options.client_ca_file,
             min_version=options.tls_min_version,
             cipher_suites=options.tls_cipher_suites,
+            kind=tls_clients.Context,
         )
         # A client whose certificate has expired is told 401, not cut off: the authenticator looks at the time.
         context.verify_flags |= tls.NO_CHECK_TIME

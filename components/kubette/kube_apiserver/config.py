@@ -73,10 +73,7 @@ def load(options: Options) -> Config:
     if not options.etcd_servers:
         faults.append("--etcd-servers must be specified")
     if options.storage_backend != "etcd3":
-        faults.append(
-            "--storage-backend invalid, allowed values: etcd3. If not specified, it will default to 'etcd3': "
-            f"{options.storage_backend}"
-        )
+        faults.append("--storage-backend invalid, allowed values: etcd3. If not specified, it will default to 'etcd3'")
     if options.encryption_provider_config_automatic_reload and not options.encryption_provider_config:
         faults.append("--encryption-provider-config-automatic-reload must be set with --encryption-provider-config")
     if not 0 <= options.secure_port <= 65535:
@@ -123,9 +120,6 @@ def load(options: Options) -> Config:
     faults += browser_headers.problems(options.cors_allowed_origins, options.strict_transport_security_directives)
     disabled = _runtime_config(options.runtime_config, faults)
     for name in (
-        "etcd_cafile",
-        "etcd_certfile",
-        "etcd_keyfile",
         "client_ca_file",
         "token_auth_file",
         "kubelet_certificate_authority",
@@ -149,10 +143,13 @@ def _network(text: str, faults: list[str]) -> ipaddress.IPv4Network | ipaddress.
     try:
         network = ipaddress.ip_network(text, strict=False)
     except ValueError:
-        faults.append(f"--service-cluster-ip-range: invalid CIDR address: {text}")
+        faults.append("service-cluster-ip-range[0] is not a valid cidr")
         return None
     if network.num_addresses < 8:
-        faults.append("specified --service-cluster-ip-range is too small: it must hold at least 8 addresses")
+        faults.append(
+            "error determining service IP ranges for primary service cidr: "
+            "the service cluster IP range must be at least 8 IP addresses"
+        )
     return network
 
 

@@ -5,9 +5,7 @@ Failures are told in the words of Go's net/http.
 
 import asyncio
 import base64
-import contextlib
 import ssl
-import urllib.parse
 from collections.abc import Mapping
 from dataclasses import dataclass
 from types import MappingProxyType
@@ -18,15 +16,13 @@ import aiohttp
 from kubette.apimachinery import field_errors
 from kubette.client.kubeconfig import ClientConfig
 from kubette.client.transport import Transport, TransportError
-from kubette.component_base.crypto import tls, tls_words
+from kubette.component_base.crypto import tls_words
 from kubette.component_base.run import StartupError
 
 POOLS_MAX = 200  # upstream's cache of clients; beyond it the one that was not used for longest is closed
 BODY_BYTES_MAX = 256 << 20  # a converted list may be long
 NOT_PEM = "unable to load root certificates: unable to parse bytes as PEM block"
 # X509_V_ERR_HOSTNAME_MISMATCH, X509_V_ERR_IP_ADDRESS_MISMATCH
-_NAME_MISMATCH = 62
-_ADDRESS_MISMATCH = 64
 SHOWN_BYTES_MAX = 2048
 # What client-go makes of a code that comes without a Status.
 _REFUSALS = {
@@ -138,60 +134,19 @@ async def _exchange(transport: Transport, target: str, headers: Mapping[str, str
             content_type = response.headers.get("Content-Type", "").partition(";")[0].strip()
             return Reply(response.status, content_type, bytes(data), response.headers)
     except TransportError as error:
-        raise Unreachable(await _explain(transport, error.__cause__ or error)) from error
+        raise Unreachable(_explain(transport, error.__cause__ or error)) from error
     except (aiohttp.ClientError, ConnectionError) as error:
         raise Unreachable("unexpected EOF") from error
     except ValueError as error:  # a URL that Go can parse and the library cannot
         raise Unreachable(str(error)) from error
 
 
-async def _explain(transport: Transport, error: BaseException) -> str:
-    if isinstance(error, aiohttp.ClientConnectorCertificateError):
-        code = getattr(error.certificate_error, "verify_code", 0)
-        if code in (_NAME_MISMATCH, _ADDRESS_MISMATCH):
-            with contextlib.suppress(OSError, ValueError):
-                return "tls: failed to verify certificate: x509: " + await _wrong_name(
-                    transport.config, is_address=code == _ADDRESS_MISMATCH
-                )
-    elif isinstance(error, aiohttp.ClientConnectorSSLError) and isinstance(error.os_error, ssl.SSLError):
+def _explain(transport: Transport, error: BaseException) -> str:
+    if isinstance(error, aiohttp.ClientConnectorSSLError) and isinstance(error.os_error, ssl.SSLError):
         if error.os_error.reason in ("WRONG_VERSION_NUMBER", "RECORD_LAYER_FAILURE"):
             return "http: server gave HTTP response to HTTPS client"
         return tls_words.handshake_failure(error.os_error)
     return transport.describe(error)
-
-
-async def _wrong_name(server: ClientConfig, *, is_address: bool) -> str:
-    """Go says which names the certificate has.
-
-    OpenSSL does not hand out one that it refuses, so another handshake looks at it; nothing is sent.
-    """
-    from cryptography import x509
-
-    address = urllib.parse.urlsplit(server.server)
-    wanted = server.tls_server_name or address.hostname
-    _, writer = await asyncio.open_connection(
-        address.hostname, address.port, ssl=tls.client_context(verify=False), server_hostname=wanted
-    )
-    shown = writer.get_extra_info("ssl_object").getpeercert(True)
-    writer.transport.abort()
-    certificate = x509.load_der_x509_certificate(shown)
-    alternatives = [
-        name
-        for one in certificate.extensions
-        if isinstance(one.value, x509.SubjectAlternativeName)
-        for name in one.value
-    ]
-    if names := [
-        str(name.value) for name in alternatives if isinstance(name, x509.IPAddress if is_address else x509.DNSName)
-    ]:
-        return f"certificate is valid for {', '.join(names)}, not {wanted}"
-    if is_address:
-        return f"cannot validate certificate for {wanted} because it doesn't contain any IP SANs"
-    if not alternatives and any(
-        one.value == wanted for one in certificate.subject.get_attributes_for_oid(x509.NameOID.COMMON_NAME)
-    ):
-        return "certificate relies on legacy Common Name field, use SANs instead"
-    return f"certificate is not valid for any names, but wanted to match {wanted}"
 
 
 def refusal(reply: Reply) -> str:

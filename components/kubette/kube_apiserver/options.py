@@ -14,7 +14,7 @@ class Options(AuditOptions, AuthOptions, ComponentOptions, ProfilingOptions):
 
     admission_control: list[str] = option.strings((), "The admission plugins that run. All others are disabled.")
     admission_control_config_file: str = option.string("", "File with admission control configuration.")
-    advertise_address: str = option.string(
+    advertise_address: str = option.ip(
         "", "The IP address on which to advertise the apiserver to members of the cluster."
     )
     allow_privileged: bool = option.boolean(False, "If true, allow privileged containers.")
@@ -29,7 +29,7 @@ class Options(AuditOptions, AuthOptions, ComponentOptions, ProfilingOptions):
             "--endpoint-reconciler-type=master-count is enabled.)"
         ),
     )
-    bind_address: str = option.string("0.0.0.0", "The IP address on which to listen for the --secure-port port.")
+    bind_address: str = option.ip("0.0.0.0", "The IP address on which to listen for the --secure-port port.")
     cert_dir: str = option.string(
         "/var/run/kubernetes", "The directory where the TLS certs are located when none are given."
     )

@@ -12,7 +12,7 @@ from kubette.client.rest import Client
 from kubette.component_base import logs
 from kubette.component_base.feature_gates import FeatureGates
 from kubette.component_base.monitoring import metrics
-from kubette.kube_controller_manager import config, controllers
+from kubette.kube_controller_manager import config, controllers, startup
 from kubette.kube_controller_manager.context import Context
 from kubette.kube_controller_manager.options import Options
 from kubette.kube_controller_manager.service_account_tokens import ServiceAccountTokens
@@ -38,6 +38,7 @@ async def serve(options: Options) -> None:
         _maker(entry)  # imported while it waits for the API server or the lease, not when the cluster waits for it
 
     async def work(client: Client, registry: metrics.Registry, features: FeatureGates) -> None:
+        startup.check_files(options, chosen)
         await run_controllers(options, chosen, client, registry, features)
 
     await elected.serve(options, USER_AGENT, work)

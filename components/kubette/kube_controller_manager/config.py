@@ -53,19 +53,10 @@ def validate(options: Options) -> list[controllers.Entry]:
         raise StartupError(
             "cannot specify one of --cluster-signing-cert-file and --cluster-signing-key-file without the other"
         )
-    for name in (
-        "root-ca-file",
-        "service-account-private-key-file",
-        "client-ca-file",
-    ):
-        _readable(name, getattr(options, name.replace("-", "_")))
     try:
         signers = signing_files.by_signer(options)
     except ValueError as error:
         raise StartupError(str(error)) from None
-    for files in signers.values():
-        _readable(f"{files.flag_prefix}-cert-file", files.cert_file)
-        _readable(f"{files.flag_prefix}-key-file", files.key_file)
     minor = version.major_minor()[1]
     chosen = [e for e in chosen if e.since <= minor]
     if not options.enable_garbage_collector:
@@ -80,18 +71,6 @@ def validate(options: Options) -> list[controllers.Entry]:
         chosen = [e for e in chosen if e.name != "node-ipam-controller"]
     _at_least_one(options, [name for name in dir(Options) if "concurrent_" in name])
     return chosen
-
-
-def _readable(flag: str, path: str) -> None:
-    if not path:
-        return
-    try:
-        with open(path, "rb"):
-            pass
-    except OSError as error:
-        raise StartupError(
-            f"error reading file for --{flag}: open {path}: {(error.strerror or str(error)).lower()}"
-        ) from error
 
 
 def _at_least_one(options: Options, names: Sequence[str]) -> None:

@@ -7,7 +7,7 @@ import json
 from aiohttp import web
 
 from kubette.apimachinery import timestamps
-from kubette.client import kubeconfig
+from kubette.client import kubeconfig, transport
 from kubette.client.request_metrics import RequestMetrics
 from kubette.client.rest import Client
 from kubette.component_base import logs, version
@@ -51,6 +51,7 @@ async def serve(options: config.Options) -> None:
             client_config = kubeconfig.load(settings.kubeconfig, master=settings.master)
         except kubeconfig.KubeconfigError as error:
             raise StartupError(str(error)) from error
+        transport.check(client_config)
         client = await stack.enter_async_context(
             Client(client_config, "kube-proxy", field_manager="kube-proxy").measured(RequestMetrics(registry))
         )

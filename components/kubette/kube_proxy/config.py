@@ -1,5 +1,6 @@
 """The flags of kube-proxy and its KubeProxyConfiguration (kubeproxy.config.k8s.io/v1alpha1)."""
 
+import ipaddress
 import os
 from collections.abc import Iterator, Mapping
 from dataclasses import dataclass, field
@@ -157,7 +158,7 @@ def load(options: Options) -> Config:
         connection.get("kubeconfig") or options.kubeconfig,
         options.hostname_override or document.get("hostnameOverride") or os.uname().nodename.lower(),
         mode,
-        document.get("clusterCIDR") or options.cluster_cidr,
+        _checked_ranges(document.get("clusterCIDR") or options.cluster_cidr),
         document.get("healthzBindAddress") or _with_port(options.healthz_bind_address, options.healthz_port),
         document.get("metricsBindAddress") or _with_port(options.metrics_bind_address, options.metrics_port),
         bool(section.get("masqueradeAll", options.masquerade_all)),
@@ -208,9 +209,19 @@ def _seconds(text: Any, default: float) -> float:
 
 def _read(path: str) -> dict[str, Any]:
     try:
-        document = config_file.read_document(path)
+        return config_file.read_object(path, "KubeProxyConfiguration", "kubeproxy.config.k8s.io/v1alpha1")
     except ConfigFileError as error:
-        raise StartupError(f"failed complete: {error}") from error
-    if not isinstance(document, dict) or document.get("kind") != "KubeProxyConfiguration":
-        raise StartupError(f"failed complete: {path} is not a KubeProxyConfiguration")
-    return document
+        step = "" if error.is_unreadable else "failed to decode: "
+        raise StartupError(f"failed complete: {step}{error}") from error
+
+
+def _checked_ranges(text: str) -> str:
+    for index, cidr in enumerate(text.split(",") if text else ()):
+        try:
+            ipaddress.ip_network(cidr.strip(), strict=False)
+        except ValueError:
+            raise StartupError(
+                f"failed validate: KubeProxyConfiguration.DetectLocalConfiguration.ClusterCIDRs[{index}]: "
+                f'Invalid value: "{cidr}": must be a valid CIDR block (e.g. 10.100.0.0/16 or fde4:8dba:82e1::/48)'
+            ) from None
+    return text

@@ -14,6 +14,7 @@ from kubette.kube_scheduler.csi_watch import CsiWatch
 from kubette.kube_scheduler.decider import Decider
 from kubette.kube_scheduler.device_watch import DeviceWatch
 from kubette.kube_scheduler.metrics import Metrics
+from kubette.kube_scheduler.readiness import Readiness
 from kubette.kube_scheduler.scheduler import WRITES_MAX, Scheduler
 from kubette.stdx.clock import SYSTEM_CLOCK
 from kubette.stdx.tasks import Scope
@@ -26,7 +27,7 @@ async def serve(options: config.Options) -> None:
     async def work(client: Client, registry: metrics.Registry, features: FeatureGates) -> None:
         await schedule(client, settings, Metrics(registry), features)
 
-    await elected.serve(options, "kube-scheduler", work)
+    await elected.serve(options, "kube-scheduler", work, Readiness())
 
 
 async def schedule(

@@ -76,19 +76,9 @@ def load(options: Options) -> Config:
 
 def _read(path: str) -> Object:
     try:
-        document = config_file.read_document(path, strict=True)
+        return config_file.read_object(path, "KubeSchedulerConfiguration", _API_VERSION, strict=True)
     except ConfigFileError as error:
         raise StartupError(str(error)) from error
-    if not isinstance(document, dict) or document.get("kind") != "KubeSchedulerConfiguration":
-        raise StartupError(
-            "couldn't decode as KubeSchedulerConfiguration, got "
-            f"{document.get('kind') if isinstance(document, dict) else document!r}"
-        )
-    if document.get("apiVersion") != _API_VERSION:
-        raise StartupError(
-            f'no kind "KubeSchedulerConfiguration" is registered for version "{document.get("apiVersion")}"'
-        )
-    return document
 
 
 def _of_document(document: Object, features: feature_gates.FeatureGates) -> Config:

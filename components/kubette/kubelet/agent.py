@@ -431,6 +431,7 @@ class Agent:
             return True, None
         for failure in failures:
             self._recorder.pod(pod, WARNING, "FailedMount", failure)
+            log.error("Error syncing pod, skipping", err=failure, pod=pod_spec.key(pod), podUID=uid)
         count = self._mount_failures.get(uid, 0)
         self._mount_failures[uid] = count + 1
         return all(volume["name"] in paths for volume in volumes), MOUNT_BACKOFF.delay(count)

@@ -59,8 +59,7 @@ async def serve(options: config.Options) -> None:
     """Load the configuration and run the kubelet until it stops."""
     settings = config.load(options)
     logs.set_verbosity(settings.verbosity)
-    for directory in (settings.root_dir, f"{settings.root_dir}/pods", settings.pod_logs_dir):
-        Path(directory).mkdir(parents=True, exist_ok=True)
+    startup.prepare_files(settings)
     log.info("Kubelet version", kubeletVersion=version.git_version())
     async with contextlib.AsyncExitStack() as stack:
         client = await startup.connect_to_api(settings, stack)
@@ -102,8 +101,8 @@ async def _run(
     if client is not None:
         client.measured(RequestMetrics(metrics))
     node = NodeState(settings, client)
+    startup.check_node(settings, node)
     tokens = TokenManager(client, SYSTEM_CLOCK)
-    # A wrong configuration of the providers must end the kubelet at once, and not after the wait for the runtime.
     provided = _provided_credentials(settings, client, tokens, metrics)
     cgroup_driver = await startup.cgroup_driver(cri, settings)
     kubelet = _Kubelet(settings, client, cri, scope, metrics, measures, node, tokens, provided, cgroup_driver)

@@ -1,13 +1,25 @@
-"""What the kubelet needs before it can run: its credentials for the API, and its container runtime."""
+"""What the kubelet needs before it can run: its credentials for the API, its container runtime, and a fitting node.
 
+The checks have the order and the words of upstream's cmd/kubelet/app, because people search for those words.
+"""
+
+import asyncio
 import contextlib
+import ipaddress
+import os
+import socket
+import subprocess
+from collections.abc import Iterator
 
-from kubette.client import kubeconfig
+from kubette.apimachinery import quantity
+from kubette.client import kubeconfig, transport
 from kubette.client.rest import Client
-from kubette.component_base import logs, version
-from kubette.component_base.run import StartupError
+from kubette.component_base import error_text, logs, version
+from kubette.component_base.crypto import tls
+from kubette.component_base.run import FatalError, StartupError
 from kubette.kubelet.configuration import config
 from kubette.kubelet.cri.cri_client import CriClient, CriError
+from kubette.kubelet.node.node_state import NodeState
 from kubette.kubelet.serving.certificates import ClientCertificates
 from kubette.stdx import polling
 from kubette.stdx.clock import SYSTEM_CLOCK
@@ -16,42 +28,175 @@ from kubette.stdx.tasks import Scope
 log = logs.logger(__name__)
 
 RUNTIME_WAIT_S = 0.05
+SOCKET_PATIENCE_S = 1.0
+RUNTIME_START_S_MAX = 90.0  # That is how long systemd lets a unit start.
+RUNTIME_RESPONSE_S_MAX = 20.0
+_RUN = "failed to run Kubelet"
+
+
+@contextlib.contextmanager
+def _step(*prefixes: str) -> Iterator[None]:
+    try:
+        yield
+    except (StartupError, kubeconfig.KubeconfigError, CriError, OSError) as error:
+        raise StartupError(": ".join([*prefixes, error_text.describe(error)])) from error
+
+
+def prepare_files(settings: config.Config) -> None:
+    """Check the server's files, and make the kubelet's directories. Raises StartupError."""
+    with _step("failed to construct kubelet dependencies"):
+        if not (settings.server_tls_bootstrap or settings.tls_cert_file or settings.tls_key_file):
+            pair = (f"{settings.cert_dir}/kubelet.crt", f"{settings.cert_dir}/kubelet.key")
+            unreadable = [path for path in pair if not os.access(path, os.R_OK)]
+            # Upstream also refuses a key alone. A power cut between the two writes leaves that, so it is replaced.
+            if unreadable == [pair[1]]:
+                raise StartupError(f"error reading {pair[1]}, certificate and key must be supplied as a pair")
+        if path := settings.client_ca_file:
+            with _step(f"unable to load client CA file {path}"):
+                tls.read_authorities(path, f"error creating pool from {path}")
+    with _step(_RUN):
+        for directory in (settings.root_dir, f"{settings.root_dir}/pods", settings.pod_logs_dir):
+            os.makedirs(directory, exist_ok=True)
 
 
 async def connect_to_api(settings: config.Config, stack: contextlib.AsyncExitStack) -> Client | None:
     """Return an API client with the node's credentials, bootstrapping them if needed, or None in standalone mode."""
     if not settings.kubeconfig:
         log.info("Standalone mode, no API client")
+        _check_standalone(settings)
         return None
     certificates = ClientCertificates(settings, SYSTEM_CLOCK)
     if settings.bootstrap_kubeconfig:
-        await certificates.bootstrap()
-    try:
+        with _step(_RUN):
+            await certificates.bootstrap()
+    rotates = settings.rotate_certificates
+    with _step(_RUN, "unable to load kubeconfig" if rotates else "invalid kubeconfig"):
         found = certificates.client_config()
-    except kubeconfig.KubeconfigError as error:
-        raise StartupError(f"failed to run Kubelet: unable to load kubeconfig: {error}") from error
+    if rotates and found.cert_file:
+        with _step(_RUN, "failed to initialize client certificate manager"):
+            tls.check_pair(found.cert_file, found.key_file)
+    with _step(
+        _RUN, "unable to configure TLS for the rest client" if rotates else "failed to initialize kubelet client"
+    ):
+        transport.check(found)
     client = await stack.enter_async_context(
         Client(found, f"kubelet/{version.git_version()} ({version.go_platform()}) kubernetes", "kubelet")
     )
-    if settings.rotate_certificates:
+    if rotates:
         scope = await stack.enter_async_context(Scope())
         scope.start(certificates.rotate(client), name="certificate rotation")
     return client
 
 
+def _check_standalone(settings: config.Config) -> None:
+    if "kind" not in settings.raw:
+        return  # Without a configuration file, upstream's defaults use no webhook.
+    if settings.webhook_authentication:
+        raise StartupError(f"{_RUN}: no client provided, cannot use webhook authentication")
+    if settings.authorization_mode == "Webhook":
+        raise StartupError(f"{_RUN}: no client provided, cannot use webhook authorization")
+
+
 async def connect_to_runtime(settings: config.Config, stack: contextlib.AsyncExitStack) -> CriClient:
-    return await stack.enter_async_context(CriClient(settings.runtime_endpoint, settings.runtime_timeout_s))
+    """Return a client of a runtime that speaks CRI v1. Raises StartupError."""
+    endpoint = settings.runtime_endpoint
+    scheme, _, path = endpoint.rpartition("://")
+    if scheme == "tcp":
+        raise StartupError(f"{_RUN}: only support unix socket endpoint")
+    if scheme not in ("", "unix"):
+        raise StartupError(f'{_RUN}: protocol "{scheme}" not supported')
+    cri = await stack.enter_async_context(CriClient(f"unix:{path}", settings.runtime_timeout_s))
+    with _step(_RUN, "validate service connection", f'validate CRI v1 runtime API for endpoint "{endpoint}"'):
+        await _wait_socket(path)
+        await _wait_response(cri)
+    return cri
+
+
+async def _wait_socket(path: str) -> None:
+    """Raise CriError unless the socket accepts connections soon.
+
+    Upstream's kubelet does not wait. At a boot ours is up before the runtime, and a restart would cost ten seconds. So
+    it waits for a moment, and then for as long as init is starting the runtime.
+    """
+    async for _ in polling.Attempts(RUNTIME_START_S_MAX, pause=RUNTIME_WAIT_S):
+        if await polling.until(lambda: not _dial_error(path), SOCKET_PATIENCE_S, RUNTIME_WAIT_S):
+            return
+        if not await asyncio.to_thread(_is_runtime_starting):
+            break
+    if cause := _dial_error(path):
+        dialing = f"transport: Error while dialing: dial unix {path}: connect: {cause}"
+        raise CriError("Unavailable", f'connection error: desc = "{dialing}"')
+
+
+def _dial_error(path: str) -> str:
+    with socket.socket(socket.AF_UNIX) as probe:
+        probe.setblocking(False)
+        try:
+            probe.connect(path)
+        except OSError as error:
+            return error_text.describe(error)
+    return ""
+
+
+def _is_runtime_starting() -> bool:
+    try:
+        jobs = subprocess.run(["systemctl", "list-jobs"], capture_output=True, timeout=30, check=False)
+    except (OSError, subprocess.TimeoutExpired):
+        return False
+    return b" containerd.service " in jobs.stdout
+
+
+async def _wait_response(cri: CriClient) -> None:
+    """containerd listens a moment before its CRI plugin is initialized."""
+    async for _ in polling.Attempts(RUNTIME_RESPONSE_S_MAX, pause=RUNTIME_WAIT_S):
+        try:
+            await cri.version()
+            return
+        except CriError as error:
+            if error.code == "Unimplemented":
+                raise
+            failure = error
+    raise failure
 
 
 async def cgroup_driver(cri: CriClient, settings: config.Config) -> str:
     """Return the runtime's cgroup driver, or else the configured one. There is none without cgroupsPerQOS."""
     if not settings.cgroups_per_qos:
         return ""
-    async for failures in polling.Attempts(pause=RUNTIME_WAIT_S):
+    async for _ in polling.Attempts(RUNTIME_RESPONSE_S_MAX, pause=RUNTIME_WAIT_S):
         try:
-            driver = await cri.cgroup_driver()
-            break
+            return await cri.cgroup_driver() or settings.cgroup_driver
         except CriError as error:
-            if not failures:
-                log.info("Waiting for the container runtime", endpoint=settings.runtime_endpoint, err=str(error))
-    return driver or settings.cgroup_driver
+            failure = error
+    raise StartupError(f"{_RUN}: {failure}")
+
+
+def check_node(settings: config.Config, node: NodeState) -> None:
+    """Raise StartupError for settings that this node cannot have."""
+    _check_node_ips(settings.node_ips)
+    if settings.tls_cert_file and settings.enable_server and not settings.server_tls_bootstrap:
+        with _step(
+            _RUN,
+            "failed to create kubelet",
+            "failed to initialize file based certificate manager",
+            "unable to set up dynamic certificate manager for kubelet server cert files",
+        ):
+            tls.check_pair(settings.tls_cert_file, settings.tls_key_file)
+    for name, capacity in (("cpu", node.machine.cpus), ("memory", node.machine.memory_bytes)):
+        reserved = sum((quantity.parse(table.get(name, "0")) for table in node.reserved), quantity.zero())
+        if reserved.value > capacity:
+            raise FatalError(
+                "Failed to start ContainerManager",
+                f'invalid Node Allocatable configuration. Resource "{name}" has a reservation of {reserved} but '
+                f"capacity of {capacity}. Expected capacity >= reservation.",
+            )
+
+
+def _check_node_ips(addresses: tuple[str, ...]) -> None:
+    families = []
+    for address in addresses:
+        with contextlib.suppress(ValueError):
+            families.append(ipaddress.ip_address(address).version)
+    if len(families) != len(set(families)):
+        problem = "must contain either a single IP or a dual-stack pair of IPs"
+        raise StartupError(f'{_RUN}: bad --node-ip "{",".join(addresses)}": {problem}')

@@ -60,8 +60,6 @@ def test_a_typo_in_a_static_pods_manifest(cluster: Cluster, style: str) -> None:
         reason = found(cluster, "manifest-unparsable")
         assert "could not find expected ':'" in reason
         assert f"vi {file}" in reason
-        # what the kubelet cannot read takes nothing away
-        eventually(lambda: control_plane.is_up(cluster, "kube-scheduler"))
     with edited(cluster, "controlplane", file, "s/hostNetwork:/hostNetwrk:/"):
         assert 'unknown field "spec.hostNetwrk"' in found(cluster, "manifest-unknown-field")
     eventually(lambda: control_plane.is_up(cluster, "kube-scheduler"), timeout_s=40)

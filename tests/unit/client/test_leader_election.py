@@ -21,7 +21,7 @@ class ApiServer:
         self.starting = 0  # so many more requests find nobody listening
         self.back_off = Outage().back_off
 
-    async def get(self, _: Any, namespace: str, name: str) -> dict[str, Any]:
+    async def get(self, _: Any, namespace: str, name: str, **params: str) -> dict[str, Any]:
         if self.starting:
             self.starting -= 1
             raise TransportError("connection refused", definite=True)

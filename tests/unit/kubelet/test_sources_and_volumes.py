@@ -131,6 +131,11 @@ def test_files_come_change_break_and_go(tmp_path: Path) -> None:
     # A half-written manifest leaves the pod that runs alone.
     assert write("apiVersion: v1\nkind: Po") == []
     assert write(text % "two") == []
+    # One that stays broken loses its pod when the directory is next reread.
+    assert write("apiVersion: v1\nkind: Po") == []
+    source.scan(is_periodic=True)
+    assert told == [("remove", "two")]
+    assert write(text % "two") == [("put", "two")]
     assert write(text % "hidden", ".etcd.swp") == []
     (tmp_path / "etcd").unlink()
     told.clear()

@@ -18,6 +18,10 @@ class FlagError(Exception):
     """The command line is wrong; the text is what the user sees."""
 
 
+class LateValueError(ValueError):
+    """A flag's value is well formed, and upstream's programs refuse it only after they have parsed all flags."""
+
+
 class HelpRequested(Exception):
     """`--help` or `-h` was given."""
 
@@ -120,6 +124,16 @@ def parse_float(text: str) -> float:
         return float(text)
     except ValueError:
         raise ValueError(f'strconv.ParseFloat: parsing "{text}": invalid syntax') from None
+
+
+def parse_ip(text: str) -> str:
+    """Return the text if it is an IP address, or empty."""
+    import ipaddress
+
+    try:
+        return text and str(ipaddress.ip_address(text.strip()))
+    except ValueError:
+        raise ValueError(f'failed to parse IP: "{text}"') from None
 
 
 def _parse_slice(text: str) -> list[str]:
@@ -438,7 +452,7 @@ def _value_of(flag: Flag, text: str, is_go_flag: bool = False) -> Any:
         if is_go_flag:
             raise FlagError(_in_gos_words(flag, text, error)) from None
         names = f"-{flag.shorthand}, --{flag.name}" if flag.shorthand else f"--{flag.name}"
-        raise FlagError(f'invalid argument "{text}" for "{names}" flag: {error}') from None
+        raise FlagError(f'invalid argument "{text}" for "{names}" flag: {error}') from error
 
 
 def _kind(flag: Flag) -> str:

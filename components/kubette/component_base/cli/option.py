@@ -17,7 +17,7 @@ from collections.abc import Callable, Iterator, Sequence
 from dataclasses import dataclass
 from typing import Any, TypeVar, cast
 
-from kubette.component_base.cli.flags import FlagSet, Options
+from kubette.component_base.cli.flags import FlagSet, Options, parse_ip
 
 T = TypeVar("T")
 
@@ -63,6 +63,10 @@ def added_by(add: Callable[[FlagSet, str], None]) -> Any:
 
 def string(default: str = "", help: str = "", shorthand: str = "") -> str:
     return cast(str, added_by(lambda flags, name: flags.string(name, default, help, shorthand)))
+
+
+def ip(default: str = "", help: str = "") -> str:
+    return cast(str, added_by(lambda flags, name: flags.custom(name, default, parse_ip, help, kind="ip")))
 
 
 def boolean(default: bool = False, help: str = "", shorthand: str = "") -> bool:

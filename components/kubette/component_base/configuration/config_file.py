@@ -13,6 +13,8 @@ from kubette.stdx import go_yaml, nesting, saved_text
 
 log = logs.logger(__name__)
 
+_TYPE_META = r'struct { APIVersion string "json:\"apiVersion,omitempty\""; Kind string "json:\"kind,omitempty\"" }'
+
 
 class ConfigFileError(Exception):
     """A file cannot be read or parsed. The message names the file, and `cause` is for callers that name it too."""
@@ -28,8 +30,9 @@ def read_bytes(path: str | Path) -> bytes:
     try:
         return Path(path).read_bytes()
     except OSError as error:
+        call = "read" if isinstance(error, IsADirectoryError) else "open"
         raise ConfigFileError(
-            path, f"open {path}: {(error.strerror or str(error)).lower()}", is_unreadable=True
+            path, f"{call} {path}: {(error.strerror or str(error)).lower()}", is_unreadable=True
         ) from error
 
 
@@ -44,6 +47,34 @@ def read_text(path: str | Path) -> str:
 def read_document(path: str | Path, strict: bool = False) -> Any:
     """Return a YAML or JSON file's document, or None. `strict` refuses repeated keys. Raises ConfigFileError."""
     return parse_document(read_bytes(path), path, strict)
+
+
+def read_object(path: str | Path, kind: str, api_version: str, strict: bool = False) -> dict[str, Any]:
+    """Return a file's document, which must be of this kind. Raises ConfigFileError with the cause in Go's words."""
+    content = read_bytes(path)
+    document = as_mapping(parse_document(content, path, strict), path)
+    for key, label in (("kind", "Kind"), ("apiVersion", "apiVersion")):
+        if not document.get(key):
+            raise ConfigFileError(path, f"Object '{label}' is missing in '{saved_text.decode_leniently(content)}'")
+    check_kind(document, path, kind, api_version)
+    return document
+
+
+def as_mapping(document: object, path: str | Path) -> dict[str, Any]:
+    """Return an empty mapping for an empty file. Raises ConfigFileError for any other document but a mapping."""
+    if document is None or isinstance(document, dict):
+        return document or {}
+    found = {str: "string", list: "array", bool: "bool"}.get(type(document), "number")
+    problem = f"json: cannot unmarshal {found} into Go value of type {_TYPE_META}"
+    raise ConfigFileError(path, f"couldn't get version/kind; json parse error: {problem}")
+
+
+def check_kind(document: dict[str, Any], path: str | Path, kind: str, api_version: str) -> None:
+    """Raise ConfigFileError if the document names another kind or version."""
+    named_kind = document.get("kind") or kind
+    named_version = document.get("apiVersion") or api_version
+    if (named_kind, named_version) != (kind, api_version):
+        raise ConfigFileError(path, f'no kind "{named_kind}" is registered for version "{named_version}"')
 
 
 def parse_document(content: bytes | str, path: str | Path, strict: bool = False) -> Any:

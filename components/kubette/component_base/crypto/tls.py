@@ -28,16 +28,31 @@ class Connection(ssl.SSLObject):
     judges_dates = False
 
     def do_handshake(self) -> None:
-        super().do_handshake()
-        if not self.judges_dates:
-            return
+        try:
+            super().do_handshake()
+        except ssl.SSLCertVerificationError as error:
+            # Go says which dates and names the certificate has.
+            if error.verify_code in tls_words.OUT_OF_DATE_CODES and (out_of_date := self.date_error()):
+                raise out_of_date from None
+            if error.verify_code in tls_words.WRONG_NAME_CODES and (chain := self._chain()):
+                error.verify_message = tls_words.wrong_name(chain[0], self.server_hostname or "")
+            raise
+        if self.judges_dates and (out_of_date := self.date_error()):
+            raise out_of_date
+
+    def date_error(self) -> ssl.SSLCertVerificationError | None:
         now = SYSTEM_CLOCK.wall()
-        # `SSLObject.get_verified_chain` of Python 3.13, which is not public before.
-        for certificate in self._sslobj.get_verified_chain() or ():  # type: ignore[attr-defined]
-            begin = ssl.cert_time_to_seconds(certificate.get_info()["notBefore"])
-            end = ssl.cert_time_to_seconds(certificate.get_info()["notAfter"])
+        for certificate in self._chain():
+            begin = ssl.cert_time_to_seconds(certificate["notBefore"])
+            end = ssl.cert_time_to_seconds(certificate["notAfter"])
             if not begin <= now <= end:
-                raise tls_words.out_of_date(now, begin, end)
+                return tls_words.out_of_date(now, begin, end)
+        return None
+
+    def _chain(self) -> list[dict[str, Any]]:
+        """Return the chain that OpenSSL has built, also if it has refused it."""
+        # `SSLObject.get_verified_chain` of Python 3.13, which is not public before.
+        return [each.get_info() for each in self._sslobj.get_verified_chain() or ()]  # type: ignore[attr-defined]
 
 
 class Context(ssl.SSLContext):
@@ -65,34 +80,71 @@ class Context(ssl.SSLContext):
 def _load(context: ssl.SSLContext, cert_file: str, key_file: str) -> None:
     try:
         context.load_cert_chain(cert_file, key_file)
-    except FileNotFoundError as error:
-        missing = next((f for f in (cert_file, key_file) if not Path(f).exists()), error.filename)
-        raise StartupError(f"open {missing}: no such file or directory") from error
-    except (ssl.SSLError, OSError) as error:
-        raise StartupError(
-            f"failed to load key pair {cert_file}, {key_file}: {_pair_problem(error, cert_file, key_file)}"
-        ) from error
+    except OSError as error:
+        raise StartupError(pair_problem(error, read_pem(cert_file), read_pem(key_file))) from error
 
 
-def _pair_problem(error: OSError, cert_file: str, key_file: str) -> str:
-    """Return what Go's crypto/tls says of files that OpenSSL refuses."""
+def check_pair(cert_file: str, key_file: str) -> None:
+    """Raise StartupError unless the files are a certificate and its key."""
+    _load(ssl.SSLContext(ssl.PROTOCOL_TLS_SERVER), cert_file, key_file)
+
+
+def read_pem(path: str) -> str:
+    """Return a file's text, without the comments' letters that are not ASCII. Raises StartupError."""
+    try:
+        with open(path, encoding="ascii", errors="ignore") as file:
+            return file.read()
+    except OSError as error:
+        call = "read" if isinstance(error, IsADirectoryError) else "open"
+        raise StartupError(f"{call} {path}: {str(error.strerror).lower()}") from error
+
+
+def read_private_key(path: str) -> Any:
+    """Raises StartupError."""
+    from kubette.component_base.crypto import private_keys
+
+    try:
+        return private_keys.load(read_pem(path).encode())
+    except (ValueError, TypeError) as error:
+        problem = "data does not contain a valid RSA or ECDSA private key"
+        raise StartupError(f"error reading private key file {path}: {problem}") from error
+
+
+def read_authorities(path: str, failure: str) -> str:
+    """Return a CA bundle. Raises StartupError, which begins with `failure` if the file has no certificate."""
+    text = read_pem(path)
+    try:
+        ssl.SSLContext(ssl.PROTOCOL_TLS_CLIENT).load_verify_locations(cadata=text or "\n")
+    except ssl.SSLError as error:
+        raise StartupError(f"{failure}: data does not contain any valid RSA or ECDSA certificates") from error
+    return text
+
+
+def read_client_authorities(path: str, purpose: str = "client-ca-bundle") -> str:
+    return read_authorities(path, f'error loading CA bundle for "{purpose}::{path}"')
+
+
+def pair_problem(error: OSError, certificate: str, key: str) -> str:
+    """Return what Go's crypto/tls says of two PEM texts that OpenSSL refuses."""
     if not isinstance(error, ssl.SSLError):
         return str(error)
+    if error.reason in ("KEY_TYPE_MISMATCH", "NO_CERTIFICATE_ASSIGNED"):
+        return "tls: private key type does not match public key type"
     if error.reason == "KEY_VALUES_MISMATCH":
         return "tls: private key does not match public key"
     given = {
-        what: re.findall(rb"^-----BEGIN ([A-Z0-9 ]+)-----", Path(file).read_bytes(), re.MULTILINE)
-        for what, file in (("certificate", cert_file), ("key", key_file))
+        what: re.findall(r"^-----BEGIN ([A-Z0-9 ]+)-----", text, re.MULTILINE)
+        for what, text in (("certificate", certificate), ("key", key))
     }
     for what, blocks in given.items():
         if not blocks:
             return f"tls: failed to find any PEM data in {what} input"
-    if b"CERTIFICATE" not in given["certificate"]:
+    if "CERTIFICATE" not in given["certificate"]:
         return (
             "tls: failed to find certificate PEM data in certificate input, but did find a private key; PEM inputs may "
             "have been switched"
         )
-    if not any(block.endswith(b"PRIVATE KEY") for block in given["key"]):
+    if not any(block.endswith("PRIVATE KEY") for block in given["key"]):
         return "tls: found a certificate rather than a key in the PEM for the private key"
     return str(error)
 
@@ -138,12 +190,13 @@ def server_context(
     *,
     min_version: str = "",
     cipher_suites: Iterable[str] = (),
+    kind: type[Context] = Context,
 ) -> ssl.SSLContext:
     """Return a server's context. With `client_ca_file`, it verifies the certificates that clients send.
 
     The TLS version and the cipher suites have Go's names.
     """
-    context = Context(ssl.PROTOCOL_TLS_SERVER)
+    context = kind(ssl.PROTOCOL_TLS_SERVER)
     restrict(context, min_version, cipher_suites)
     _load(context, cert_file, key_file)
     if client_ca_file:
@@ -221,7 +274,7 @@ class ReloadingPair:
             return False
         try:
             # OpenSSL keeps a certificate also when its key is refused after that: tried elsewhere first.
-            _load(ssl.SSLContext(ssl.PROTOCOL_TLS_SERVER), self._cert_file, self._key_file)
+            check_pair(self._cert_file, self._key_file)
             _load(self._context, self._cert_file, self._key_file)
         except StartupError:
             return False

@@ -22,9 +22,14 @@ HANDSHAKES_MAX = 2048  # of one port; a thousand nodes that come back at once, w
 ACCEPT_RETRY_S = 0.5
 _HTTP_BEGINNINGS = (b"GET /", b"HEAD ", b"POST ", b"PUT /", b"OPTIO")
 _NOT_HTTPS = b"HTTP/1.0 400 Bad Request\r\n\r\nClient sent an HTTP request to an HTTPS server.\n"
+_INTERNAL_ERROR_ALERT = bytes.fromhex("15030300020250")  # RFC 8446 §6
 
 NewProtocol = Callable[[], asyncio.Protocol]
 CurrentContext = Callable[[], ssl.SSLContext]
+
+
+class NoCertificate(Exception):
+    """A `CurrentContext` raises this while the server has no certificate."""
 
 
 class Handshakes:
@@ -114,6 +119,11 @@ async def _greet(connection: socket.socket, peer: str, new_protocol: NewProtocol
                 log.info(f"http: TLS handshake error from {peer}: client sent an HTTP request to an HTTPS server")
                 return
             await secure(connection, new_protocol, context())
+    except NoCertificate as error:
+        log.info(f"http: TLS handshake error from {peer}: {error}")
+        with contextlib.suppress(OSError):
+            connection.recv(1 << 16)
+            connection.send(_INTERNAL_ERROR_ALERT)
     except OSError as error:
         log.v(2, f"http: TLS handshake error from {peer}", err=error)
     except RuntimeError:  # That is uvloop's word for a connection that was reset.

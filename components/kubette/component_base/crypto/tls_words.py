@@ -1,7 +1,10 @@
 """Why a TLS handshake failed, in the words of Go's crypto/tls and crypto/x509."""
 
+import ipaddress
 import ssl
 import time
+from collections.abc import Mapping
+from typing import Any
 
 # OpenSSL's reasons. An alert is what the other side said of us.
 _HANDSHAKE_FAILURES = {
@@ -12,20 +15,28 @@ _HANDSHAKE_FAILURES = {
     "UNSUPPORTED_PROTOCOL": "tls: client offered only unsupported versions",
     "NO_SHARED_CIPHER": "tls: no cipher suite supported by both client and server",
     "TLSV1_ALERT_UNKNOWN_CA": "remote error: tls: unknown certificate authority",
+    "TLSV1_ALERT_INTERNAL_ERROR": "remote error: tls: internal error",
+    "TLSV1_ALERT_PROTOCOL_VERSION": "remote error: tls: protocol version not supported",
+    "TLSV13_ALERT_CERTIFICATE_REQUIRED": "remote error: tls: certificate required",
+    "SSLV3_ALERT_HANDSHAKE_FAILURE": "remote error: tls: handshake failure",
     "SSLV3_ALERT_BAD_CERTIFICATE": "remote error: tls: bad certificate",
     "SSLV3_ALERT_CERTIFICATE_EXPIRED": "remote error: tls: expired certificate",
     "SSLV3_ALERT_CERTIFICATE_UNKNOWN": "remote error: tls: unknown certificate",
 }
 _NOT_OPENSSLS = -1
+UNKNOWN_AUTHORITY = "x509: certificate signed by unknown authority"
+OUT_OF_DATE_CODES = (9, 10)
+WRONG_NAME_CODES = (62, 64)
 # X509_V_ERR_… of the other side's certificate.
 _VERIFY_FAILURES = {
-    2: "x509: certificate signed by unknown authority",
+    2: UNKNOWN_AUTHORITY,
+    7: UNKNOWN_AUTHORITY,
     9: "x509: certificate has expired or is not yet valid",
     10: "x509: certificate has expired or is not yet valid",
-    18: "x509: certificate signed by unknown authority",
-    19: "x509: certificate signed by unknown authority",
-    20: "x509: certificate signed by unknown authority",
-    21: "x509: certificate signed by unknown authority",
+    18: UNKNOWN_AUTHORITY,
+    19: UNKNOWN_AUTHORITY,
+    20: UNKNOWN_AUTHORITY,
+    21: UNKNOWN_AUTHORITY,
     26: "x509: certificate specifies an incompatible key usage",
 }
 
@@ -41,6 +52,26 @@ def out_of_date(now: float, begin: float, end: float) -> ssl.SSLCertVerification
     error.verify_message = text
     error.reason = "CERTIFICATE_VERIFY_FAILED"
     return error
+
+
+def wrong_name(certificate: Mapping[str, Any], wanted: str) -> str:
+    """Say which names a certificate has instead of the wanted one. It has the form that `getpeercert` gives."""
+    alternatives = certificate.get("subjectAltName", ())
+    is_address = ":" in wanted or wanted.replace(".", "").isdecimal()
+    names = [name for kind, name in alternatives if kind == ("IP Address" if is_address else "DNS")]
+    if is_address:
+        names = [str(ipaddress.ip_address(name)) for name in names if name != "<invalid>"]
+    if names:
+        return f"certificate is valid for {', '.join(names)}, not {wanted}"
+    if is_address:
+        return f"cannot validate certificate for {wanted} because it doesn't contain any IP SANs"
+    if not alternatives and (("commonName", wanted),) in certificate.get("subject", ()):
+        return "certificate relies on legacy Common Name field, use SANs instead"
+    return f"certificate is not valid for any names, but wanted to match {wanted}"
+
+
+def verify_failure(code: int) -> str:
+    return _VERIFY_FAILURES.get(code, f"x509: certificate is not valid (OpenSSL's error {code})")
 
 
 def handshake_failure(error: ssl.SSLError) -> str:

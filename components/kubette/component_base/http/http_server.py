@@ -1,10 +1,12 @@
 """Serves an aiohttp application, with or without TLS, and limits the size of headers and the idle time."""
 
+import asyncio
 import contextlib
 import logging
 import os
+import socket
 import ssl
-from collections.abc import AsyncIterator
+from collections.abc import AsyncIterator, Iterator
 from typing import Any
 
 from aiohttp import web
@@ -18,6 +20,16 @@ KEEPALIVE_S = 90.0  # the idle timeout of upstream's servers
 _CLIENTS_DOING = (HttpProcessingError, ConnectionResetError, BrokenPipeError)
 
 Tls = ssl.SSLContext | tls_port.CurrentContext | None
+
+
+class ListenError(StartupError):
+    """A port cannot be opened. `cause` is what Go's net package says."""
+
+    def __init__(self, host: str, port: int, error: OSError) -> None:
+        address = f"[{host}]:{port}" if ":" in host else f"{host}:{port}"
+        reason = (os.strerror(error.errno) if error.errno and error.errno > 0 else str(error)).lower()
+        self.cause = f"listen tcp {address}: bind: {reason}"
+        super().__init__(f"failed to create listener: failed to listen on {address}: {self.cause}")
 
 
 class _Complaints(logging.Logger):
@@ -52,6 +64,27 @@ def split_host_port(address: str) -> tuple[str, int]:
     return host.strip("[]"), int(port)
 
 
+@contextlib.contextmanager
+def reserved(host: str, port: int, closed_s: float) -> Iterator[None]:
+    """Bind a port while the block runs. After `closed_s`, clients connect and get no response. Raises ListenError."""
+    with socket.socket(socket.AF_INET6 if ":" in host else socket.AF_INET) as holder:
+        holder.setsockopt(socket.SOL_SOCKET, socket.SO_REUSEADDR, 1)
+        try:
+            holder.bind((host, port))
+        except OSError as error:
+            raise ListenError(host, port, error) from error
+
+        def listen() -> None:
+            with contextlib.suppress(OSError):  # The real listener will meet the same error, and report it.
+                holder.listen(tls_port.BACKLOG)
+
+        timer = asyncio.get_running_loop().call_later(closed_s, listen)
+        try:
+            yield
+        finally:
+            timer.cancel()
+
+
 def serving(app: web.Application, host: str, port: int, tls: Tls = None) -> contextlib.AbstractAsyncContextManager[int]:
     """Serve `app` while the block runs; yields the port that is bound.
 
@@ -75,9 +108,5 @@ async def running(runner: web.AppRunner | web.ServerRunner, host: str, port: int
                 current = (lambda: tls) if isinstance(tls, ssl.SSLContext) else tls
                 bound = await stack.enter_async_context(tls_port.listening(runner.server, host, port, current))
         except OSError as error:
-            reason = (os.strerror(error.errno) if error.errno and error.errno > 0 else str(error)).lower()
-            raise StartupError(
-                f"failed to create listener: failed to listen on {host}:{port}: listen tcp "
-                f"{host}:{port}: bind: {reason}"
-            ) from error
+            raise ListenError(host, port, error) from error
         yield bound

@@ -144,8 +144,7 @@ def load(document: object) -> tuple[Policy, list[str]]:
     if api_version != API_VERSION or kind != "Policy":
         raise PolicyError(
             f'failed decoding: no kind "{kind}" is registered for version "{api_version}" in scheme '
-            '"k8s.io/apiserver/pkg/audit/scheme.go"',
-            ["kind" if kind != "Policy" else "apiVersion"],
+            '"pkg/audit/scheme.go:30"'
         )
     try:
         document, unknown = versioned_config.unmarshal(document, _POLICY, "v1")

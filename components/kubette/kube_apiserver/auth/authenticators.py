@@ -7,12 +7,12 @@ import hmac
 import re
 from collections.abc import Collection, Sequence
 from functools import lru_cache
-from pathlib import Path
 from urllib.parse import unquote
 
 from kubette.apimachinery import k8s, timestamps
 from kubette.component_base.configuration import config_file
 from kubette.component_base.configuration.config_file import ConfigFileError
+from kubette.component_base.crypto import tls, tls_clients
 from kubette.component_base.monitoring.metrics import Histogram
 from kubette.component_base.run import StartupError
 from kubette.kube_apiserver.auth import extra_keys
@@ -40,8 +40,8 @@ class CertificateAuthority:
         from cryptography import x509
 
         try:
-            self._certificates = x509.load_pem_x509_certificates(Path(ca_file).read_bytes())
-        except (OSError, ValueError) as error:
+            self._certificates = x509.load_pem_x509_certificates(tls.read_client_authorities(ca_file).encode())
+        except ValueError as error:
             raise StartupError(f"unable to load client CA provider: {error}") from error
         self._lifetimes = lifetimes
         self._read = lru_cache(maxsize=_CERTIFICATE_CACHE)(self._identity)
@@ -51,20 +51,17 @@ class CertificateAuthority:
 
         Raises Unauthorized when its time is over, or has not come.
         """
-        found = self._read(der)
-        if found is None:
-            return None
-        user, not_before, not_after = found
+        user, not_before, not_after = self._read(der)
         now = SYSTEM_CLOCK.wall()
         if not not_before <= now <= not_after:
             side, limit = ("before", not_before) if now < not_before else ("after", not_after)
             current = f"current time {timestamps.format_time(now)} is {side} {timestamps.format_time(limit)}"
             raise Unauthorized(f"x509: certificate has expired or is not yet valid: {current}")
-        if self._lifetimes is not None:
+        if user is not None and self._lifetimes is not None:
             self._lifetimes.observe(not_after - now)
         return user
 
-    def _identity(self, der: bytes) -> tuple[UserInfo, float, float] | None:
+    def _identity(self, der: bytes) -> tuple[UserInfo | None, float, float]:
         """CN, O, a credential id as upstream gives it, and the time in which they hold."""
         from cryptography import x509
         from cryptography.exceptions import InvalidSignature
@@ -72,6 +69,7 @@ class CertificateAuthority:
         from cryptography.x509.oid import NameOID
 
         certificate = x509.load_der_x509_certificate(der)
+        validity = certificate.not_valid_before_utc.timestamp(), certificate.not_valid_after_utc.timestamp()
         for authority in self._certificates:
             try:
                 certificate.verify_directly_issued_by(authority)
@@ -79,15 +77,15 @@ class CertificateAuthority:
             except (InvalidSignature, ValueError, TypeError):
                 continue
         else:
-            return None
+            return None, *validity
         names = certificate.subject.get_attributes_for_oid(NameOID.COMMON_NAME)
         if not names:
-            return None
+            return None, *validity
         groups = [str(a.value) for a in certificate.subject.get_attributes_for_oid(NameOID.ORGANIZATION_NAME)]
         fingerprint = certificate.fingerprint(hashes.SHA256()).hex()
         extra = {"authentication.kubernetes.io/credential-id": (f"X509SHA256={fingerprint}",)}
         user = UserInfo(str(names[0].value), groups=tuple(groups), extra=extra)
-        return user, certificate.not_valid_before_utc.timestamp(), certificate.not_valid_after_utc.timestamp()
+        return user, *validity
 
 
 class ClientCertificate:
@@ -97,7 +95,14 @@ class ClientCertificate:
         self._authority = authority
 
     async def authenticate(self, request: Credentials) -> UserInfo | None:
-        return self._authority.subject(request.peer_certificate) if request.peer_certificate else None
+        if request.refused_certificate:
+            raise Unauthorized(str(request.refused_certificate))
+        if not request.peer_certificate:
+            return None
+        try:
+            return self._authority.subject(request.peer_certificate)
+        except Unauthorized as error:
+            raise Unauthorized(str(tls_clients.Refusal(request.peer_certificate, str(error)))) from None
 
 
 class RequestHeader:
@@ -120,6 +125,8 @@ class RequestHeader:
         self._uids = uids
 
     async def authenticate(self, request: Credentials) -> UserInfo | None:
+        if request.refused_certificate:
+            raise Unauthorized(request.refused_certificate.reason)
         if not request.peer_certificate:
             return None
         proxy = self._authority.subject(request.peer_certificate)

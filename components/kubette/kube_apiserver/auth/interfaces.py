@@ -9,7 +9,7 @@ An authenticator looks at one kind of credential. `None` means "not mine, ask th
 from collections.abc import Mapping
 from dataclasses import dataclass, field
 from enum import StrEnum
-from typing import Protocol
+from typing import TYPE_CHECKING, Protocol
 
 from kubette.apimachinery import k8s
 
@@ -17,6 +17,9 @@ ANONYMOUS = "system:anonymous"
 ALL_AUTHENTICATED = "system:authenticated"
 ALL_UNAUTHENTICATED = "system:unauthenticated"
 PRIVILEGED_GROUP = "system:masters"
+
+if TYPE_CHECKING:
+    from kubette.component_base.crypto.tls_clients import Refusal
 
 
 @dataclass(frozen=True, slots=True)
@@ -59,6 +62,7 @@ class Credentials:
     remote: str = ""
     query: Mapping[str, str] = field(default_factory=dict)
     raw_path: str = ""
+    refused_certificate: "Refusal | None" = None
 
 
 class Authenticator(Protocol):

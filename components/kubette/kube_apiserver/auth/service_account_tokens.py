@@ -7,11 +7,10 @@ import base64
 import hashlib
 import uuid
 from collections.abc import Sequence
-from pathlib import Path
 from typing import Any
 
 from kubette.apimachinery import k8s
-from kubette.component_base.crypto import private_keys
+from kubette.component_base.crypto import private_keys, tls
 from kubette.component_base.run import StartupError
 from kubette.kube_apiserver.auth.authenticators import bearer_token
 from kubette.kube_apiserver.auth.interfaces import Credentials, Unauthorized, UserInfo
@@ -35,12 +34,7 @@ def _load_keys(paths: Sequence[str]) -> list[Any]:
 
     keys = []
     for path in paths:
-        try:
-            pem = Path(path).read_bytes()
-        except OSError as error:
-            raise StartupError(
-                f"failed to parse service-account-key-file: open {path}: {(error.strerror or str(error)).lower()}"
-            ) from error
+        pem = tls.read_pem(path).encode()
         try:
             if b"PRIVATE KEY" in pem:
                 keys.append(private_keys.load(pem).public_key())
@@ -49,7 +43,8 @@ def _load_keys(paths: Sequence[str]) -> list[Any]:
             else:
                 keys.append(serialization.load_pem_public_key(pem))
         except ValueError as error:
-            raise StartupError(f"failed to parse service-account-key-file {path}: {error}") from error
+            problem = "data does not contain any valid RSA or ECDSA public keys"
+            raise StartupError(f"error reading public key file {path}: {problem}") from error
     return keys
 
 
@@ -82,9 +77,9 @@ class TokenIssuer:
         self.issuer = issuer
         self._extended = frozenset(extended)
         try:
-            self._key = private_keys.load(Path(signing_key_file).read_bytes())
-        except (OSError, ValueError) as error:
-            raise StartupError(f"failed to build token generator: {error}") from error
+            self._key = tls.read_private_key(signing_key_file)
+        except StartupError as error:
+            raise StartupError(f"failed to parse service-account-issuer-key-file: {error}") from error
         public = self._key.public_key()
         self._kid = key_id(public)
         self._alg = _algorithm(public)

@@ -7,6 +7,7 @@ from aiohttp import web
 
 from kubette.apimachinery import status
 from kubette.component_base import logs
+from kubette.component_base.crypto import tls_clients
 from kubette.kube_apiserver.auth import extra_keys
 from kubette.kube_apiserver.auth.interfaces import (
     ALL_AUTHENTICATED,
@@ -35,7 +36,14 @@ def credentials_of(request: web.BaseRequest) -> Credentials:
     transport = request.transport
     tls = transport.get_extra_info("ssl_object") if transport is not None else None
     certificate = tls.getpeercert(True) if tls is not None else None
-    return Credentials(request.headers, certificate, request.remote or "", request.query, request.rel_url.raw_path)
+    return Credentials(
+        request.headers,
+        certificate,
+        request.remote or "",
+        request.query,
+        request.rel_url.raw_path,
+        tls_clients.refusal_of(tls),
+    )
 
 
 async def authenticate(authenticator: Authenticator, request: web.BaseRequest) -> UserInfo:

@@ -19,8 +19,10 @@ import orjson
 from aiohttp import web
 
 from kubette.apimachinery import status
+from kubette.component_base import error_text
 from kubette.component_base.crypto import tls
 from kubette.component_base.http import http1, tunnel
+from kubette.kube_apiserver import connections
 from kubette.kube_apiserver.audit import auditor as audit
 from kubette.kube_apiserver.auth import authenticators
 from kubette.kube_apiserver.filters.answer import Answer
@@ -51,6 +53,18 @@ Headers = Sequence[tuple[str, str]]
 PRIVATE = frozenset(
     {"authorization", "impersonate-user", "impersonate-group", "impersonate-uid", "host", "accept-encoding"}
 )
+
+
+class DialError(status.ApiError):
+    """A backend cannot be reached. `cause` is what Go's dialer says."""
+
+    def __init__(self, location: Location, error: OSError) -> None:
+        self.cause = error_text.describe(error)
+        if isinstance(error, TimeoutError):
+            self.cause = f"dial tcp {_address(location)}: i/o timeout"
+        elif not isinstance(error, ssl.SSLError):
+            self.cause = f"dial tcp {_address(location)}: connect: {self.cause}"
+        super().__init__(503, "ServiceUnavailable", f"error trying to reach service: {self.cause}")
 
 
 class Dialer:
@@ -100,12 +114,8 @@ async def connect(
                 ssl=context,
                 server_hostname=server_name if context else None,
             )
-    except TimeoutError:
-        raise _cannot_dial(location, "i/o timeout") from None
-    except ssl.SSLError as error:
-        raise _cannot_dial(location, f"tls: {error.reason or error}") from error
     except OSError as error:
-        raise _cannot_dial(location, (error.strerror or str(error)).lower()) from error
+        raise DialError(location, error) from error
     transports.keep_last_data(writer.transport)
     return reader, writer
 
@@ -128,12 +138,22 @@ async def checked(location: Location) -> Location:
     return dataclasses.replace(location, address=addresses[0])
 
 
-def _cannot_dial(location: Location, why: str) -> status.ApiError:
-    address = f"{location.host}:{location.port}"
-    if location.port == 10250 and not location.target.startswith("/apis/"):  # metrics-server has a kubelet's port
-        url = f"{location.scheme}://{address}{location.target}"
-        return status.ApiError(500, "", f'Get "{url}": dial tcp {address}: connect: {why}')
-    return status.service_unavailable(f"error trying to reach service: dial tcp {address}: connect: {why}")
+async def _open(dialer: Opener, location: Location, kubelet: bool, failure: str = "") -> http1.Asking:
+    """Connect. With `failure`, an error begins with those words, and has no reason that kubectl would print."""
+    try:
+        return http1.Asking(*await dialer.open(location, kubelet))
+    except DialError as error:
+        if not failure:
+            raise
+        raise status.ApiError(500, "", f"{failure}: {error.cause}") from error
+
+
+def _address(location: Location) -> str:
+    return f"[{location.host}]:{location.port}" if ":" in location.host else f"{location.host}:{location.port}"
+
+
+def _get(location: Location) -> str:
+    return f'Get "{location.scheme}://{_address(location)}{location.target}"'
 
 
 def _passed_on(request: web.BaseRequest, upgrade: bool) -> Iterator[tuple[str, str]]:
@@ -199,12 +219,12 @@ async def stream(
     """
     from kubette.kube_apiserver.proxying import proxied_links
 
-    backend = http1.Asking(*await dialer.open(location, kubelet))
+    backend = await _open(dialer, location, kubelet, _get(location) if checked else "")
     try:
         head = await _ask(backend, request, location, extra, upgrade=False, method=method)
         code = head.status
         if checked and not 200 <= code <= 206:
-            return _refusal(code, await backend.read_beginning(REFUSAL_BYTES_MAX))
+            return _log_refusal(request, code, await backend.read_beginning(REFUSAL_BYTES_MAX))
         if rejects_redirects and 300 <= code < 400 and any(name.lower() == "location" for name, _ in head.headers):
             return Answer(
                 b"the backend attempted to redirect this request, which is not permitted",
@@ -255,11 +275,11 @@ async def log_over_websocket(
     dialer: Opener, request: web.BaseRequest, location: Location
 ) -> Answer | web.StreamResponse:
     """Ask the kubelet for a log. The client's connection is upgraded only when the kubelet has agreed."""
-    backend = http1.Asking(*await dialer.open(location, True))
+    backend = await _open(dialer, location, True, _get(location))
     try:
         head = await _ask(backend, request, location, (), upgrade=False, method="GET")
         if not 200 <= head.status <= 206:
-            return _refusal(head.status, await backend.read_beginning(REFUSAL_BYTES_MAX))
+            return _log_refusal(request, head.status, await backend.read_beginning(REFUSAL_BYTES_MAX))
         return await websocket_log.send(request, backend)
     finally:
         backend.writer.close()
@@ -272,7 +292,7 @@ async def upgrade(
 
     Returns a response only when the backend refuses the upgrade.
     """
-    backend = http1.Asking(*await dialer.open(location, kubelet))
+    backend = await _open(dialer, location, kubelet, "error dialing backend" if kubelet else "")
     try:
         head = await _ask(backend, request, location, extra, upgrade=True)
         if head.status != 101:
@@ -281,6 +301,20 @@ async def upgrade(
         await tunnel.join(request, backend, head, IDLE_TIMEOUT_S)
     finally:
         backend.writer.close()
+
+
+def _log_refusal(request: web.BaseRequest, code: int, body: bytes) -> Answer:
+    """Word a kubelet's refusal of a log as upstream's GenericHttpResponseChecker does."""
+    if code == 400:
+        return _refusal(code, body)
+    if code == 500:
+        error = status.internal(body.decode(errors="replace").strip())
+    else:
+        pod = request.path.rstrip("/").split("/")[-2]
+        text = connections.refusal(connections.Reply(code, "", body, {}))
+        details = {"name": pod, "kind": "pods/log"}
+        error = status.ApiError(code, _REASONS.get(code, ""), f"{text} ( pods/log {pod})", details)
+    return Answer(orjson.dumps(error.to_status()), code)
 
 
 def _refusal(code: int, body: bytes) -> Answer:
@@ -294,4 +328,12 @@ def _refusal(code: int, body: bytes) -> Answer:
     return Answer(orjson.dumps(status.ApiError(code, _REASONS.get(code, ""), text).to_status()), code)
 
 
-_REASONS = {400: "BadRequest", 403: "Forbidden", 404: "NotFound", 429: "TooManyRequests", 500: "InternalError"}
+_REASONS = {
+    400: "BadRequest",
+    401: "Unauthorized",
+    403: "Forbidden",
+    404: "NotFound",
+    405: "MethodNotAllowed",
+    429: "TooManyRequests",
+    500: "InternalError",
+}

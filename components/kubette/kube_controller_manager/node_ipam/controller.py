@@ -5,8 +5,7 @@ from kubette.client import events, resources
 from kubette.client.controller import DONE, Result
 from kubette.client.informer import Handler
 from kubette.client.rest import FAILURES, PatchType
-from kubette.component_base.run import StartupError
-from kubette.kube_controller_manager import objects
+from kubette.kube_controller_manager import objects, startup
 from kubette.kube_controller_manager.context import Context, QueueController
 from kubette.kube_controller_manager.node_ipam import plan
 from kubette.kube_controller_manager.options import Options
@@ -20,12 +19,19 @@ class NodeIPAMController(QueueController):
         try:
             self._sets = plan.cidr_sets(options.cluster_cidr, options.service_cluster_ip_range, _mask_sizes(options))
         except plan.CIDRError as error:
-            raise StartupError(str(error)) from None
+            raise startup.failure(error) from None
         self._nodes = context.informer(resources.NODES)
         self._given: dict[str, list[str]] = {}  # by node name; decided, though perhaps not in the cache yet
         # One worker: subnets are handed out one after the other.
         self._controller = context.controller("node_ipam", self.reconcile, (self._nodes,), workers=1)
         self._nodes.add_handler(Handler(self._note, lambda _, new: self._note(new), self._deleted))
+
+    async def run(self) -> None:
+        await self._nodes.wait_synced()
+        for node in self._nodes.list():
+            if problem := plan.foreign_cidr(self._sets, meta.name(node), plan.pod_cidrs(objects.spec(node))):
+                raise startup.failure(problem)
+        await super().run()
 
     def _note(self, node: k8s.Node) -> None:
         """Occupy what a node has before anything is allocated: the queue is only worked on after the first list."""

@@ -102,6 +102,18 @@ def pod_cidrs(node_spec: k8s.NodeSpec) -> list[str]:
     return [node_spec["podCIDR"]] if node_spec.get("podCIDR") else []
 
 
+def foreign_cidr(sets: Sequence[CIDRSet], node: str, cidrs: Sequence[str]) -> str:
+    """Return why a node's subnets keep the allocator from starting, or an empty string."""
+    for index, (one, cidr) in enumerate(zip(sets, cidrs, strict=False)):
+        network = ipaddress.ip_network(cidr, strict=False)
+        if network.version != one.cluster.version or not network.overlaps(one.cluster):
+            return (
+                f"failed to mark cidr[{network}] at idx [{index}] as occupied for node: {node}: "
+                f"cidr {network} is out the range of cluster cidr {one.cluster}"
+            )
+    return ""
+
+
 def occupy_all(sets: Sequence[CIDRSet], cidrs: Sequence[str]) -> None:
     for one, cidr in zip(sets, cidrs, strict=False):
         one.occupy(ipaddress.ip_network(cidr, strict=False))

@@ -13,13 +13,13 @@ from pathlib import Path
 from typing import Any
 
 from kubette.api.priorities import SYSTEM_CRITICAL_PRIORITY
-from kubette.apimachinery import k8s, quantity
+from kubette.apimachinery import k8s, names, quantity
 from kubette.apimachinery.objects import Object
 from kubette.component_base import feature_gates, logs, version
 from kubette.component_base.cli import common_options, flags, option
 from kubette.component_base.configuration import config_file, config_shape, versioned_config
 from kubette.component_base.feature_gates import FeatureGates
-from kubette.component_base.run import StartupError, log_notices
+from kubette.component_base.run import PanicError, StartupError, log_notices
 from kubette.kubelet.configuration import config_fields, config_validation
 from kubette.kubelet.configuration.idle_gates import IDLE_GATES
 from kubette.kubelet.credential_providers.options import CredentialProviderOptions
@@ -271,7 +271,9 @@ def load(options: Options) -> Config:
             version.git_version(), {name: value for name, value in gates.items() if name not in idle_gates}
         )
     except ValueError as error:
-        raise StartupError(f"failed to set feature gates from initial flags-based config: {error}") from None
+        raise PanicError(
+            f"failed to merge global and in-flight KubeletConfiguration while setting defaults, error: {error}"
+        ) from None
     log_notices(config.features.notices)
     if problems := config_validation.problems(document, config.features):
         text = problems[0] if len(problems) == 1 else f"[{', '.join(problems)}]"
@@ -299,29 +301,30 @@ def _documents(options: Options) -> Object:
     """Decode and merge the configuration file and its drop-ins."""
     document = _read(options.config, "kubelet config file") if options.config else {}
     if options.config_dir:
+        if not os.path.lexists(options.config_dir):
+            raise StartupError(
+                "failed to merge kubelet configs: failed to walk through kubelet dropin directory "
+                f'"{options.config_dir}": lstat {options.config_dir}: no such file or directory'
+            )
         for path in sorted(Path(options.config_dir).rglob("*.conf")):
             document = mappings.merged(document, _read(str(path), "kubelet drop-in config file"))
     return document
 
 
 def _read(path: str, what: str) -> Object:
-    failed = f"failed to load {what}, path: {path}, error: failed to load Kubelet config file {path}, error failed to"
+    failed = f"failed to load {what}, path: {path}, error: failed to load Kubelet config file {path}, error"
+    absolute = os.path.abspath(path)
     try:
-        document = config_file.read_document(path)
+        if not config_file.read_bytes(absolute):
+            raise StartupError(f'{failed} kubelet config file "{absolute}" was empty')
+        document = config_file.read_object(absolute, "KubeletConfiguration", CONFIG_API_VERSION)
     except config_file.ConfigFileError as error:
-        text = f'read kubelet config file "{path}", error: {error}' if error.is_unreadable else f"decode: {error.cause}"
-        raise StartupError(f"{failed} {text}") from error
-    if not isinstance(document, dict) or not document.get("kind"):
-        raise StartupError(f"{failed} decode: Object 'Kind' is missing")
-    if document["kind"] != "KubeletConfiguration" or document.get("apiVersion") != CONFIG_API_VERSION:
-        raise StartupError(
-            f'{failed} decode: no kind "{document["kind"]}" is registered for version '
-            f'"{document.get("apiVersion", "")}"'
-        )
+        step = f'read kubelet config file "{absolute}", error' if error.is_unreadable else "decode"
+        raise StartupError(f"{failed} failed to {step}: {error.cause}") from error
     try:
         decoded, unknown = config_fields.decode(document, version.major_minor()[1])
     except config_shape.ShapeError as error:
-        raise StartupError(f"{failed} decode: {error}") from None
+        raise StartupError(f"{failed} failed to decode: {error}") from None
     if unknown:
         log.info(
             "Using lenient decoding as strict decoding failed", err=versioned_config.strict_decoding_error(unknown)
@@ -581,17 +584,15 @@ def _validate(config: Config) -> None:
             unknown.append(label)
     if unknown:
         raise StartupError(
+            "failed to validate kubelet flags: "
             f"unknown 'kubernetes.io' or 'k8s.io' labels specified with --node-labels: [{' '.join(sorted(unknown))}]\n"
             "--node-labels in the 'kubernetes.io' namespace must begin with an allowed prefix "
             f"({', '.join(_KUBELET_LABEL_PREFIXES)}) or be in the specifically allowed set "
             f"({', '.join(sorted(_KUBELET_LABELS))})"
         )
+    faults = [(key, names.qualified_name(key)) for key in config.node_labels]
+    faults += [(value, names.label_value(value)) for value in config.node_labels.values()]
+    if invalid := [f"'{text}' - {', '.join(reasons)}" for text, reasons in faults if reasons]:
+        raise StartupError(f"failed to validate kubelet flags: invalid node labels: {'; '.join(invalid)}")
     if config.authorization_mode not in ("AlwaysAllow", "Webhook"):
-        raise StartupError(f"unknown authorization mode {config.authorization_mode}")
-    if config.bootstrap_kubeconfig and not config.kubeconfig:
-        raise StartupError("--bootstrap-kubeconfig needs --kubeconfig: the obtained credentials are written there")
-    if config.client_ca_file and not os.path.exists(config.client_ca_file):
-        raise StartupError(
-            f"unable to load client CA file {config.client_ca_file}: open {config.client_ca_file}: no such "
-            "file or directory"
-        )
+        raise StartupError(f"failed to run Kubelet: unknown authorization mode {config.authorization_mode}")

@@ -44,15 +44,15 @@ class ContainerInputs:
         self.volume_paths: dict[str, dict[str, Path]] = {}
 
     def dns_of(self, pod: k8s.Pod) -> network_files.Dns:
-        """Return the pod's resolver configuration, and warn if the cluster DNS is missing."""
+        """Return the pod's resolver configuration, and warn if the cluster DNS is missing. Raises ValueError."""
         try:
             node = (
                 network_files.parse_resolv_conf(Path(self._config.resolv_conf).read_text())
                 if self._config.resolv_conf
                 else network_files.Dns()
             )
-        except OSError:
-            node = network_files.Dns()
+        except OSError as error:
+            raise ValueError(f"open {self._config.resolv_conf}: {str(error.strerror).lower()}") from error
         dns, warning = network_files.pod_dns(pod, node, self._config.cluster_dns, self._config.cluster_domain)
         if warning:
             self._recorder.pod(pod, WARNING, "MissingClusterDNS", f'pod: "{pod_spec.described(pod)}". {warning}')

@@ -13,7 +13,7 @@ from dataclasses import dataclass, field
 from pathlib import Path
 from typing import cast
 
-from kubette.apimachinery import k8s
+from kubette.apimachinery import go_values, k8s
 from kubette.component_base import logs
 from kubette.component_base.monitoring.metrics import Registry
 from kubette.cri import api_pb2
@@ -57,6 +57,12 @@ class _Sandbox:
     config: api_pb2.PodSandboxConfig
     ips: tuple[str, ...]
     image_volumes: dict[str, ImageInfo | StartError] = field(default_factory=dict)
+
+
+def _log_failure(pod: k8s.Pod, action: str, target: str, error: StartError) -> None:
+    """While the API is down, this line is the only place that says why a static pod does not start."""
+    cause = f'failed to "{action}" for "{target}" with {error.reason}: {go_values.quoted(error.message)}'
+    log.error("Error syncing pod, skipping", err=cause, pod=pod_spec.key(pod), podUID=pod_spec.uid(pod))
 
 
 class PodRunner:
@@ -147,14 +153,17 @@ class PodRunner:
                 users = await self._user_namespace(pod)
                 config.linux.security_context.namespace_options.userns_options.CopyFrom(users)
         except (ValueError, CriError, RuntimeClassError) as error:
-            raise self._sandbox_failed(pod, error) from error
+            raise self._sandbox_failed(pod, "generate sandbox config", error) from error
         if actions.create_sandbox:
             sandbox = await self._create_sandbox(pod, config)
         else:
             sandbox = _Sandbox(actions.sandbox_id, config, runtime.sandboxes[0].ips if runtime.sandboxes else ())
         return await self._start_all(pod, runtime, actions, sandbox)
 
-    def _sandbox_failed(self, pod: k8s.Pod, error: Exception) -> StartError:
+    def _sandbox_failed(self, pod: k8s.Pod, step: str, error: Exception) -> StartError:
+        name = pod_spec.described(pod)
+        failure = StartError("CreatePodSandboxError", f'Failed to {step} for pod "{name}": {error}')
+        _log_failure(pod, "CreatePodSandbox", name, failure)
         text = f"Failed to create pod sandbox: {error}"
         self._recorder.pod(pod, WARNING, "FailedCreatePodSandBox", text)
         return StartError("CreatePodSandboxError", text)
@@ -197,7 +206,7 @@ class PodRunner:
                 if error.reason != "CrashLoopBackOff":
                     self._measures.container_errors.inc(error.reason, kind)
                 retries.append(START_RETRY_S if error.retry_after_s is None else error.retry_after_s)
-                log.v(2, "Container start failed", pod=pod_spec.key(pod), container=name, err=error)
+                _log_failure(pod, "StartContainer", name, error)
                 # A sidecar in back-off must not keep the regular containers from restarting.
                 if name in actions.start_init and not pod_spec.is_sidecar(container):
                     break
@@ -236,7 +245,7 @@ class PodRunner:
             status = await self._cri.sandbox_status(sandbox_id)
         except (CriError, RuntimeClassError) as error:
             self._measures.pod_errors.inc()
-            raise self._sandbox_failed(pod, error) from error
+            raise self._sandbox_failed(pod, "create sandbox", error) from error
         ips = tuple(ip for ip in (status.network.ip, *(e.ip for e in status.network.additional_ips)) if ip)
         log.v(2, "Created pod sandbox", pod=pod_spec.key(pod), sandbox=sandbox_id, ips=",".join(ips))
         self._sandbox_ready(pod)

@@ -10,13 +10,15 @@ from collections.abc import Callable
 from kubette.apimachinery import k8s
 from kubette.client.rest import FAILURES, Client
 from kubette.component_base import logs, version
+from kubette.component_base.cli.flags import format_duration
+from kubette.component_base.configuration import config_file
 from kubette.kubelet.configuration.config import Config
 from kubette.kubelet.cri.cri_client import CriClient, CriError
 from kubette.kubelet.decisions import eviction
 from kubette.kubelet.node import node_status
 from kubette.kubelet.node.node_reporter import NodeReporter
 from kubette.kubelet.node.node_state import NodeState
-from kubette.kubelet.pods.recorder import NORMAL, EventRecorder
+from kubette.kubelet.pods.recorder import NORMAL, WARNING, EventRecorder
 from kubette.stdx import cluster_time
 from kubette.stdx.clock import Clock
 from kubette.stdx.mappings import get_in
@@ -27,6 +29,7 @@ log = logs.logger(__name__)
 RUNTIME_CHECK_S = 5.0  # upstream's updateRuntimeUp
 # a node that waits for its network is looked at more often, as upstream does while it starts
 RUNTIME_CHECK_NOT_READY_S = 0.5
+RUNTIME_AWAY_S_MAX = 30.0  # As upstream, a node stays Ready through a restart of its runtime.
 
 
 class NodeAgent:
@@ -55,6 +58,7 @@ class NodeAgent:
             state.informer.on_change(self._observed)
         self.runtime_version = ""
         self._runtime_failure = ""
+        self._logged_at = clock.monotonic()
         self._pod_cidr = ""
         self._is_cordoned = False
         self._extended: dict[str, str] = {}
@@ -70,34 +74,52 @@ class NodeAgent:
         if self._config.pod_cidr and self._client is None:
             self._pod_cidr = self._config.pod_cidr
         given = ""
+        responded_at = self._clock.monotonic()
+        is_away = False
         while True:
             before = self._state.runtime_conditions, self._runtime_failure
             try:
                 if not self.runtime_version:
                     answer = await self._cri.version()
                     self.runtime_version = f"{answer.runtime_name}://{answer.runtime_version}"
-                if self._pod_cidr != given or (self._pod_cidr and self._runtime_failure):
+                if self._pod_cidr != given or (self._pod_cidr and is_away):
                     await self._cri.update_pod_cidr(self._pod_cidr)
                     given = self._pod_cidr
                     log.info("Updating runtime config through cri with podcidr", CIDR=given)
                 self._state.runtime_conditions = await self._cri.status()
                 self._state.abilities = self._cri.abilities
-                self._runtime_failure = ""
+                responded_at = self._clock.monotonic()
+                is_away = False
             except CriError as error:
-                self._runtime_failure = "container runtime is down"
-                if before[1] != self._runtime_failure:
+                if not is_away:
                     log.error("Container runtime sanity check failed", err=error)
+                is_away = True
+            is_down = is_away and self._clock.monotonic() - responded_at > RUNTIME_AWAY_S_MAX
+            self._runtime_failure = "container runtime is down" if is_down else ""
+            self._log_not_ready()
             if (self._state.runtime_conditions, self._runtime_failure) != before:
                 self._state.changed.set()
                 if not self._state.network_error():
                     self._network_ready()
-            ready = not self._runtime_failure and not self._state.network_error()
+            ready = not is_away and not self._state.network_error()
             self._check_runtime.clear()
             try:
                 async with asyncio.timeout(RUNTIME_CHECK_S if ready else RUNTIME_CHECK_NOT_READY_S):
                     await self._check_runtime.wait()
             except TimeoutError:
                 continue
+
+    def _log_not_ready(self) -> None:
+        """Keep saying what is wrong, because people read only the end of the journal."""
+        if self._clock.monotonic() - self._logged_at < RUNTIME_CHECK_S:
+            return
+        self._logged_at = self._clock.monotonic()
+        is_ready, reason, message = self._state.runtime_conditions.get("NetworkReady", (True, "", ""))
+        if self._runtime_failure:
+            log.error("Skipping pod synchronization", err=self._runtime_failure)
+        elif not is_ready:
+            condition = f"NetworkReady=false reason:{reason} message:{message}"
+            log.error("Container runtime network not ready", networkReady=condition)
 
     def _observed(self, node: k8s.Node) -> None:
         extended = node_status.extended_resources(node.get("status") or {})
@@ -159,6 +181,7 @@ class NodeAgent:
             await self._reporter.register(self.facts, self._registration_refused)
         self._has_node.set()
         self._recorder.node(NORMAL, "Starting", "Starting kubelet.")
+        self._check_resolver()
         while True:
             self._state.changed.clear()
             try:
@@ -171,6 +194,13 @@ class NodeAgent:
                     await self._state.changed.wait()
             except TimeoutError:
                 continue
+
+    def _check_resolver(self) -> None:
+        try:
+            if self._config.resolv_conf:
+                config_file.read_bytes(self._config.resolv_conf)
+        except config_file.ConfigFileError as error:
+            self._recorder.node(WARNING, "CheckLimitsForResolvConf", str(error))
 
     def _registration_refused(self) -> None:
         """Admission can refuse the creation of a Node that exists. Upstream's kubelet renews its lease regardless."""
@@ -199,7 +229,12 @@ class NodeAgent:
             try:
                 await self._reporter.renew_lease()
                 failures = 0
+                delay_s = period_s
             except FAILURES as error:
                 failures += 1
-                log.error("Failed to update lease", err=error)
-            await cluster_time.sleep(period_s if failures == 0 else min(0.2 * 2**failures, 7.0, period_s))
+                delay_s = min(0.2 * 2 ** min(failures, 6), 7.0, period_s)
+                if failures == 1:
+                    log.error("Failed to update lease", err=error)
+                else:
+                    log.error("Failed to ensure lease exists, will retry", err=error, interval=format_duration(delay_s))
+            await cluster_time.sleep(delay_s)

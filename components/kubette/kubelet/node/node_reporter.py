@@ -13,6 +13,7 @@ from kubette.client import resources
 from kubette.client.rest import FAILURES, Client, PatchType
 from kubette.client.transport import TransportError
 from kubette.component_base import logs
+from kubette.component_base.cli.flags import format_duration
 from kubette.kubelet.configuration.config import Config
 from kubette.kubelet.node import node_status
 from kubette.kubelet.pods.recorder import NORMAL, WARNING, EventRecorder
@@ -55,7 +56,8 @@ class NodeReporter:
                 log.info("Successfully registered node", node=self._config.node_name)
                 return
             except ApiError as error:
-                if api_status.is_already_exists(error):
+                # A kubelet that may not create its Node may still have one.
+                if api_status.is_already_exists(error) or error.code == 403:
                     if await self._reconcile(node):
                         return
                 else:
@@ -81,7 +83,8 @@ class NodeReporter:
             log.info("Node was previously registered", node=self._config.node_name)
             return True
         except FAILURES as error:
-            log.error("Unable to register node with API server", err=error, node=self._config.node_name)
+            message = "Unable to register node with API server, error getting existing node"
+            log.error(message, err=error, node=self._config.node_name)
             return False
 
     async def report(self, facts: node_status.Facts, shown: k8s.Node | None) -> None:
@@ -133,7 +136,10 @@ class NodeReporter:
         }
         if lease is None:
             try:
-                lease = await self._client.get(resources.LEASES, LEASE_NAMESPACE, name)
+                timeout_s = min(self._config.status_update_s, self._config.lease_duration_s)
+                lease = await self._client.get(
+                    resources.LEASES, LEASE_NAMESPACE, name, timeout=format_duration(timeout_s)
+                )
             except ApiError as error:
                 if not api_status.is_not_found(error):
                     raise

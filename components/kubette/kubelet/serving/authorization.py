@@ -12,6 +12,7 @@ from kubette.client import resources
 from kubette.client.rest import Client
 from kubette.client.transport import TransportError
 from kubette.component_base import logs
+from kubette.component_base.crypto import tls_clients
 from kubette.kubelet.configuration.config import Config
 from kubette.stdx.clock import Clock
 from kubette.stdx.expiring_cache import ExpiringCache
@@ -76,7 +77,7 @@ class Gatekeeper:
                 if await self._allowed(user, verb, name):
                     return None
         except (ApiError, TransportError) as error:
-            text = f"Authorization error (user={user.name}, verb={verb}, resource=nodes, subresource(s)={_list(names)})"
+            text = f"Authorization error (user={user.name}, verb={verb}, resource=nodes, subresource={name})"
             log.error("Authorization error", err=error, user=user.name)
             return web.Response(status=500, text=text)
         text = f"Forbidden (user={user.name}, verb={verb}, resource=nodes, subresource(s)={_list(names)})"
@@ -91,6 +92,9 @@ class Gatekeeper:
         authorization = request.headers.get("Authorization", "")
         if authorization.lower().startswith("bearer ") and self._config.webhook_authentication:
             return await self._review_token(authorization[7:].strip())
+        if refusal := tls_clients.refusal_of(request.get_extra_info("ssl_object")):
+            log.error("Unable to authenticate the request due to an error", err=str(refusal))
+            return None
         if self._config.anonymous:
             return User("system:anonymous", "", ("system:unauthenticated",))
         return None

@@ -20,12 +20,12 @@ from typing import TYPE_CHECKING, Any
 
 from kubette.apimachinery import k8s
 from kubette.apimachinery.status import ApiError
-from kubette.client import kubeconfig, resources
+from kubette.client import kubeconfig, resources, transport
 from kubette.client.kubeconfig import ClientConfig
 from kubette.client.rest import Client
 from kubette.client.transport import TransportError
 from kubette.component_base import logs
-from kubette.component_base.crypto import private_keys
+from kubette.component_base.crypto import private_keys, tls, tls_port
 from kubette.component_base.run import StartupError
 from kubette.kubelet.configuration.config import Config
 from kubette.stdx import cluster_time, files, polling
@@ -175,14 +175,30 @@ class ClientCertificates(_Certificates):
 
     def _valid(self) -> bool:
         """Return whether the kubeconfig can be used as it is."""
-        if not Path(self._config.kubeconfig).exists():
+        if not os.path.exists(self._config.kubeconfig):
             return False
+        if problem := self._problem(self._config.kubeconfig):
+            log.error("Unhandled Error", err=problem, logger="UnhandledError")
+        return not problem
+
+    def _problem(self, path: str) -> str:
+        source = f"from existing bootstrap client config read from {path}"
         try:
-            found = kubeconfig.load(self._config.kubeconfig)
-            pem = found.cert_data.encode() or Path(found.cert_file).read_bytes()
-        except (kubeconfig.KubeconfigError, OSError):
-            return False
-        return _not_after(pem) > self._clock.wall()
+            found = kubeconfig.load(path)
+            transport.check(found)
+            end = _not_after((found.cert_data or (found.cert_file and tls.read_pem(found.cert_file))).encode())
+        except kubeconfig.KubeconfigError as error:
+            return f"unable to read existing bootstrap client config from {path}: {error}"
+        except StartupError as error:
+            return f"unable to load TLS configuration {source}: {error}"
+        if not end:
+            return (
+                f"unable to load TLS certificates {source}: data does not contain any valid RSA or ECDSA certificates"
+            )
+        if end <= self._clock.wall():
+            when = time.strftime("%Y-%m-%d %H:%M:%S +0000 UTC", time.gmtime(end))
+            return f"part of the existing bootstrap client certificate in {path} is expired: {when}"
+        return ""
 
     # Bootstrap
 
@@ -195,7 +211,8 @@ class ClientCertificates(_Certificates):
             found = kubeconfig.load(self._config.bootstrap_kubeconfig)
             document = kubeconfig.read_document(self._config.bootstrap_kubeconfig)
         except kubeconfig.KubeconfigError as error:
-            raise StartupError(f"failed to run Kubelet: unable to load bootstrap kubeconfig: {error}") from error
+            raise StartupError(f"unable to load bootstrap kubeconfig: {error}") from error
+        transport.check(found)
         log.info("Using bootstrap kubeconfig to generate TLS client cert, key and kubeconfig file")
         async with Client(found, "kubelet-bootstrap") as client:
             async for _ in polling.Attempts(pause=RETRY_S):
@@ -240,7 +257,7 @@ class ClientCertificates(_Certificates):
 
 
 class ServingCertificates(_Certificates):
-    """Implements serverTLSBootstrap. Unlike upstream's, the server uses a self-signed certificate until approval."""
+    """Implements serverTLSBootstrap. Until somebody approves the request, every handshake fails."""
 
     role = "server"
     signer = "kubernetes.io/kubelet-serving"
@@ -249,15 +266,24 @@ class ServingCertificates(_Certificates):
     def __init__(self, config: Config, clock: Clock, addresses: tuple[str, ...]) -> None:
         super().__init__(config, clock)
         self._addresses = addresses
+        self._context: ssl.SSLContext | None = None
+        self._valid_until = 0.0
 
     def _names(self) -> "list[x509.GeneralName]":
         return _alternatives(self._config.hostname, self._addresses)
 
-    async def serve(self, client: Client, context: ssl.SSLContext) -> None:
+    def context(self) -> ssl.SSLContext:
+        """Return the context for a new connection. Raises NoCertificate."""
+        if self._context is None or self._valid_until <= self._clock.wall():
+            raise tls_port.NoCertificate("no serving certificate available for the kubelet")
+        return self._context
+
+    async def serve(self, client: Client, new_context: Callable[[str, str], ssl.SSLContext]) -> None:
         """Get the certificate, let new connections see it, and renew it, for ever."""
 
         def load() -> None:
-            context.load_cert_chain(self.current)
+            self._context = new_context(str(self.current), str(self.current))
+            self._valid_until = _not_after(self.current.read_bytes())
 
         while not self.current.exists() or _not_after(self.current.read_bytes()) <= self._clock.wall():
             await self._maybe_renew(client)
@@ -370,5 +396,5 @@ def _make_serving_pair(cert_file: Path, key_file: Path, hostname: str, names: tu
     pem = serialization.Encoding.PEM
     cert_file.parent.mkdir(parents=True, exist_ok=True)
     key_bytes = key.private_bytes(pem, serialization.PrivateFormat.TraditionalOpenSSL, serialization.NoEncryption())
-    files.write_atomic(key_file, key_bytes, mode=0o600)
+    files.write_atomic(key_file, key_bytes, mode=0o600, durable=True)
     files.write_atomic(cert_file, leaf.public_bytes(pem) + ca.public_bytes(pem), mode=0o644)

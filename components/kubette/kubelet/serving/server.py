@@ -18,11 +18,12 @@ from aiohttp import web
 from kubette.apimachinery import k8s, timestamps
 from kubette.client.rest import Client
 from kubette.component_base import logs
-from kubette.component_base.crypto import tls
+from kubette.component_base.crypto import tls, tls_clients
 from kubette.component_base.http import http_server
 from kubette.component_base.monitoring import health
 from kubette.component_base.monitoring.metrics import Registry
 from kubette.component_base.monitoring.slis import Slis
+from kubette.component_base.run import FatalError
 from kubette.kubelet.agent import Agent
 from kubette.kubelet.configuration.config import Config, effective
 from kubette.kubelet.cri.cri_client import CriClient, CriError
@@ -34,6 +35,7 @@ from kubette.kubelet.serving import certificates, gauges, log_reader, stats, tun
 from kubette.kubelet.serving.authorization import Gatekeeper
 from kubette.kubelet.serving.stats import Statistics
 from kubette.kubelet.status import container_statuses
+from kubette.stdx import polling
 from kubette.stdx.clock import SYSTEM_CLOCK
 from kubette.stdx.mappings import get_in
 from kubette.stdx.tasks import Scope
@@ -43,6 +45,7 @@ log = logs.logger(__name__)
 METRICS_TYPE = "text/plain; version=0.0.4"
 Handler = Callable[[web.Request], Awaitable[web.StreamResponse]]
 RUNTIME_METRICS_TIMEOUT_S = 2.0
+HEALTH_PORT_RETRY_S = 5.0
 _ENDINGS = ("", "/")  # Upstream's router ignores a slash at the end of these paths.
 SANDBOX_IMAGE = "registry.k8s.io/pause:3.10"
 # logs, exec, attach, run and port-forward together; upstream counts only those that are not yet connected
@@ -87,6 +90,8 @@ class KubeletServer:
             return
         routes.add_get("/configz", self.configz)
         if not self._config.debugging_handlers:
+            for name in ("run", "exec", "attach", "portForward", "containerLogs", "logs"):
+                routes.add_route("*", f"/{name}/{{rest:.*}}", _refuse_debugging)
             return
         routes.add_get("/containerLogs/{namespace}/{pod}/{container}", self._counted(self.container_logs))
         if self._config.system_log_handler:
@@ -207,9 +212,9 @@ class KubeletServer:
         except ValueError as error:
             return web.Response(status=400, text=f"{error}\n")
         except CriError as error:
-            return web.Response(
-                status=400, text=f"unable to retrieve container logs for containerd://{container_id}: {error}\n"
-            )
+            # Upstream has sent its status 200 by now, so kubectl prints this as if it were the log.
+            log.v(4, "Failed to get container status", containerID=container_id, err=error)
+            return web.Response(text=f"unable to retrieve container logs for containerd://{container_id}")
 
         async def is_running() -> bool:
             try:
@@ -421,7 +426,7 @@ async def start(
     if config.healthz_port:
         local = web.Application()
         health.install(local, "/healthz", checks, slis)
-        await stack.enter_async_context(http_server.serving(local, config.healthz_address, config.healthz_port))
+        (await stack.enter_async_context(Scope())).start(_serve_health(local, config), name="healthz")
     if not config.enable_server:
         return
     gatekeeper = Gatekeeper(config, client, SYSTEM_CLOCK)
@@ -447,18 +452,8 @@ async def start(
         health.install(open_to_all, "/healthz", checks, slis)
         health.install_slis(open_to_all, slis)
         handlers.install(open_to_all, read_only=True)
-        await stack.enter_async_context(http_server.serving(open_to_all, config.address, config.read_only_port))
-    cert_file, key_file = certificates.serving_pair(config, node.addresses, SYSTEM_CLOCK.wall())
-    context = tls.server_context(
-        cert_file,
-        key_file,
-        config.client_ca_file,
-        min_version=config.tls_min_version,
-        cipher_suites=config.tls_cipher_suites,
-    )
-    if config.server_tls_bootstrap and client is not None:
-        signed = certificates.ServingCertificates(config, SYSTEM_CLOCK, node.addresses)
-        (await stack.enter_async_context(Scope())).start(signed.serve(client, context), name="serving certificate")
+        await _listen(stack, open_to_all, config.address, config.read_only_port)
+    cert_file, context = await _tls(stack, config, client, node)
     for name, path in (("server", cert_file), ("client", str(Path(config.cert_dir) / "kubelet-client-current.pem"))):
         metrics.function(
             f"kubelet_certificate_manager_{name}_ttl_seconds",
@@ -468,8 +463,50 @@ async def start(
             ),
             functools.partial(_certificate_ttl, path),
         )
-    await stack.enter_async_context(http_server.serving(app, config.address, config.port, context))
-    log.info("Started to listen", address=config.address, port=config.port)
+    log.info("Starting to listen", address=config.address, port=config.port)
+    await _listen(stack, app, config.address, config.port, context)
+
+
+async def _tls(
+    stack: contextlib.AsyncExitStack, config: Config, client: Client | None, node: NodeState
+) -> tuple[str, http_server.Tls]:
+    """Return the file of the serving certificate, and the TLS that shows it."""
+    new_context = functools.partial(
+        tls.server_context,
+        client_ca_file=config.client_ca_file,
+        min_version=config.tls_min_version,
+        cipher_suites=config.tls_cipher_suites,
+        kind=tls_clients.Context,
+    )
+    if config.server_tls_bootstrap and client is not None:
+        signed = certificates.ServingCertificates(config, SYSTEM_CLOCK, node.addresses)
+        (await stack.enter_async_context(Scope())).start(signed.serve(client, new_context), name="serving certificate")
+        return str(signed.current), signed.context
+    cert_file, key_file = certificates.serving_pair(config, node.addresses, SYSTEM_CLOCK.wall())
+    return cert_file, new_context(cert_file, key_file)
+
+
+async def _listen(
+    stack: contextlib.AsyncExitStack, app: web.Application, host: str, port: int, context: http_server.Tls = None
+) -> None:
+    try:
+        await stack.enter_async_context(http_server.serving(app, host, port, context))
+    except http_server.ListenError as error:
+        raise FatalError("Failed to listen and serve", error.cause) from error
+
+
+async def _serve_health(app: web.Application, config: Config) -> None:
+    """The kubelet works without this port, so it keeps trying as upstream's does."""
+    async for _ in polling.Attempts(pause=HEALTH_PORT_RETRY_S):
+        try:
+            async with http_server.serving(app, config.healthz_address, config.healthz_port):
+                await asyncio.Event().wait()
+        except http_server.ListenError as error:
+            log.error("Failed to start healthz server", err=error.cause)
+
+
+async def _refuse_debugging(request: web.Request) -> web.Response:
+    return web.Response(status=405, text="Debug endpoints are disabled.\n")
 
 
 def _certificate_ttl(path: str) -> float:

@@ -3,7 +3,7 @@
 The file source uses inotify, and also rereads the directory every `fileCheckFrequency` in case it missed an event.
 Every file whose name does not begin with a dot counts, even an editor's backup. If two files describe the same pod, the
 last by name wins. Both rules are upstream's and surprise people, so the log points them out. A file that cannot be
-parsed leaves its pod unchanged, because a half-written manifest must not kill etcd.
+parsed keeps its pod until the next of those rereadings, so a half-written manifest does not kill etcd.
 """
 
 import asyncio
@@ -70,16 +70,23 @@ class FileSource:
         self._rescan_s = max(rescan_s, RESCAN_S_MIN)
         self._told = Told(put, remove)
         self._by_file: dict[str, tuple[bytes, k8s.Pod | None]] = {}
+        self._unparsable: set[str] = set()
         self._doubles: dict[str, str] = {}  # file -> the one that counts in its place
         self.has_synced = False
 
-    def scan(self) -> None:
+    def scan(self, is_periodic: bool = False) -> None:
         """Read all files and report what is new, changed or gone."""
         present = self._read()
         by_file = {}
         for file, content in sorted(present.items()):
             before, old = self._by_file.get(file, (None, None))
-            by_file[file] = (content, old if before == content else self._parse(file, content) or old)
+            if before != content:
+                by_file[file] = (content, self._parse(file, content) or old)
+            elif is_periodic and file in self._unparsable:
+                by_file[file] = (content, self._parse(file, content))
+            else:
+                by_file[file] = (content, old)
+        self._unparsable &= present.keys()
         self._by_file = by_file
         self._told.follow(self._wanted())
         self.has_synced = True
@@ -136,7 +143,9 @@ class FileSource:
             pod = static_pods.from_manifest(document, file, self._node_name, now, may_reference=self._may_reference)
         except static_pods.InvalidManifest as error:
             log.error("Could not process manifest file", err=error, path=file)
+            self._unparsable.add(file)
             return None
+        self._unparsable.discard(file)
         if static_pods.is_backup(file):
             log.warning(
                 "A file that looks like a backup is a manifest like any other", path=file, pod=pod_spec.key(pod)
@@ -147,10 +156,12 @@ class FileSource:
         """Follow the directory until cancelled."""
         with inotify.Watcher() as watcher:
             watched: tuple[int, int] | None = None
+            has_event = False
             while True:
                 watched = self._watch(watcher, watched)
-                self.scan()
-                if await watcher.wait(self._rescan_s if watched else min(self._rescan_s, 1.0)):
+                self.scan(is_periodic=not has_event)
+                has_event = bool(await watcher.wait(self._rescan_s if watched else min(self._rescan_s, 1.0)))
+                if has_event:
                     await asyncio.sleep(SETTLE_S)
 
     def _watch(self, watcher: inotify.Watcher, watched: tuple[int, int] | None) -> tuple[int, int] | None:

@@ -15,6 +15,7 @@ PATTERNS = (
         "etc/kubernetes/*/*",
         "etc/kubernetes/pki/etcd/*",
         "etc/cni/net.d/*",
+        "etc/containerd/config.toml",
     ),
     *(
         "var/lib/kubelet/*.yaml",

@@ -72,7 +72,7 @@ def tell(wanted: Wanted, programs: Programs) -> int:
     """Print the machine's report. This runs on the machine itself."""
     _section("units")
     programs.call(["systemctl", "show", *(f"{unit}.service" for unit in UNITS), "-p", PROPERTIES])
-    for unit in _asked(wanted):
+    for unit in ("containerd", *_asked(wanted)):
         _section(f"journal {unit}")
         programs.call(["journalctl", "-u", unit, "-n", str(JOURNAL_LINES), "--no-pager", "-o", "cat"], silent=True)
     _section("containers")

@@ -4,7 +4,7 @@ import base64
 import difflib
 import math
 import re
-from collections.abc import Iterable
+from collections.abc import Iterable, Sequence
 from dataclasses import dataclass
 from datetime import datetime
 
@@ -81,17 +81,30 @@ def is_recent(line: str, now: float) -> bool:
     return stamp is not None and (now + _RECENT_S - int(stamp[1]) * 60 - int(stamp[2])) % 900 < 2 * _RECENT_S
 
 
+def last_run(journal: Sequence[str]) -> Sequence[str]:
+    """Return what a unit logged in its latest run that failed, or the whole journal if none did."""
+    ends = [index for index, line in enumerate(journal) if ".service: Failed with result" in line]
+    if not ends:
+        return journal
+    earlier = [index for index, line in enumerate(journal[: ends[-1]]) if index in ends or line.startswith("Stopped ")]
+    return journal[max(earlier, default=0) : ends[-1]]
+
+
 def last_error(lines: Iterable[str]) -> str:
     """Return the last line that tells of a failure: of a klog line its `err`, unquoted, where it has one."""
     told = ""
-    for line in lines:
+    for line in re.split(r"\n(?!\t| >)", "\n".join(lines)):  # klog indents the lines of a long value.
         if (
             re.match(r"^[EF]\d{4} ", line)
             or re.match(r"(?i)(error|fatal|panic)\b", line)
+            or re.match(r"containerd: |\S+\.service: Failed (at step|to load environment)", line)
             or '"level":"fatal"' in line
             or '"level":"error"' in line
         ):
             told = line
+    if " err=<\n" in told:
+        return told.split("\n")[1].strip()
+    told = told.partition("\n")[0]
     quoted = _ERR.search(told)
     if quoted and told[0] in "EF":
         return quoted[1].replace('\\"', '"')

@@ -159,7 +159,7 @@ def _of_json(line: Line) -> Incident | None:
         return None
     if end := _of_containers_end(line, str(entry.get("msg")), entry):
         return end
-    is_error = entry["level"] == "error" if "level" in entry else "v" not in entry
+    is_error = entry["level"] in ("error", "fatal") if "level" in entry else "v" not in entry
     cause = entry.get("err") or entry.get("error")
     text = f'"{entry.get("msg")}"' + (f' err="{cause}"' if cause else "")
     return _of_entry(line, text, is_error, is_internal="exception" in entry)

@@ -14,6 +14,7 @@ _PRIVATE = re.compile(
 )
 # Who must have signed what: certificate → CA, as kubeadm lays them out and as the hard way does.
 _SIGNERS = {
+    "/var/lib/kubelet/pki/kubelet-client-current.pem": "/etc/kubernetes/pki/ca.crt",
     "/etc/kubernetes/pki/apiserver.crt": "/etc/kubernetes/pki/ca.crt",
     "/etc/kubernetes/pki/apiserver-kubelet-client.crt": "/etc/kubernetes/pki/ca.crt",
     "/etc/kubernetes/pki/apiserver-etcd-client.crt": "/etc/kubernetes/pki/etcd/ca.crt",
@@ -84,7 +85,7 @@ def _renewal(facts: Facts, path: str) -> str:
 def _in_use(machine: Machine) -> Iterator[Certificate]:
     """Yield the certificates in use. The kubelet keeps old ones, but only `kubelet-client-current.pem` counts."""
     for certificate in machine.certificates:
-        if not re.search(r"/kubelet-client-\d{4}-", certificate.path):
+        if not re.search(r"/kubelet-(client|server)-\d{4}-", certificate.path):
             yield certificate
 
 

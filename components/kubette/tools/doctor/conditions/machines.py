@@ -53,9 +53,37 @@ def _units(facts: Facts, *names: str) -> Iterator[tuple[Machine, str, dict[str, 
         for name in names:
             unit = dict(machine.units.get(name) or {})
             if unit.get("LoadState") == "loaded" and (
-                unit["ActiveState"] not in ("active", "reloading") or unit.get("SubState") == "auto-restart"
+                unit["ActiveState"] not in ("active", "reloading")
+                or unit.get("SubState") == "auto-restart"
+                or _is_between_failures(machine, name)
             ):
                 yield machine, name, unit
+
+
+def _is_between_failures(machine: Machine, name: str) -> bool:
+    """A kubelet in a restart loop is active for a moment each time, but does not finish its start."""
+    if name != "kubelet" or machine.units[name].get("NRestarts", "0") == "0":
+        return False
+    marks = re.findall(r'Scheduled restart job|"Started kubelet"', "\n".join(machine.journals.get(name, ())))
+    return marks[-1:] == ["Scheduled restart job"]
+
+
+def _last_error(machine: Machine, name: str) -> str:
+    return reading.last_error(reading.last_run(machine.journals.get(name, ())))
+
+
+def _cause(machine: Machine, name: str, unit: dict[str, str]) -> str:
+    """Return a unit's last error, and what lies behind the errors that mislead."""
+    told = _last_error(machine, name) or "its journal says why"
+    if "unable to load bootstrap kubeconfig" in told:
+        run = reading.last_run(machine.journals.get(name, ()))
+        if first := reading.last_error(line for line in run if "existing bootstrap client" in line):
+            return f"{first}; {told}"
+    if "no client provided" in told:
+        return f"{told}, because it has no --kubeconfig"
+    if unit.get("User", "") not in ("", "root", "0"):
+        return f"{told}; its unit has User={unit['User']}"
+    return told
 
 
 def _state(name: str, unit: dict[str, str]) -> str:
@@ -70,15 +98,14 @@ def _stopped(machine: Machine, name: str, unit: dict[str, str], effect: str) -> 
         why = f"it was stopped, or never started: {effect}"
         remedy = f"systemctl start {name}"
     else:
-        told = reading.last_error(machine.journals.get(name, ()))
-        why = f"it exits as soon as it starts: {told or 'its journal says why'}; {effect}"
+        why = f"it exits as soon as it starts: {_cause(machine, name, unit)}; {effect}"
         remedy = f"journalctl -u {name} -n 20, repair what it names, then: systemctl restart {name}"
     return Seen(machine.name, _state(name, unit), why, remedy)
 
 
 def kubelet_config(facts: Facts) -> Iterator[Seen]:
-    for machine, name, _ in _units(facts, "kubelet"):
-        told = reading.last_error(machine.journals.get(name, ()))
+    for machine, name, unit in _units(facts, "kubelet"):
+        told = _last_error(machine, name) if unit["ActiveState"] != "inactive" else ""
         found = _CONFIG_ERROR.search(told)
         # A machine that has no configuration yet has not joined: that is said elsewhere.
         if found and "no such file or directory" not in told:
@@ -94,9 +121,9 @@ def kubelet_config(facts: Facts) -> Iterator[Seen]:
 
 
 def kubelet_flags(facts: Facts) -> Iterator[Seen]:
-    for machine, name, _ in _units(facts, "kubelet"):
-        for line in reversed(machine.journals.get(name, ())):
-            if found := _FLAG_ERROR.search(line):
+    for machine, name, unit in _units(facts, "kubelet"):
+        for line in reversed(reading.last_run(machine.journals.get(name, ()))):
+            if unit["ActiveState"] != "inactive" and (found := _FLAG_ERROR.search(reading.last_error([line]) or line)):
                 why = (
                     "the kubelet's command line has a flag it does not know: look into its unit, its drop-ins and "
                     "kubeadm-flags.env"

@@ -162,6 +162,16 @@ def proxy_missing(facts: Facts) -> Iterator[Seen]:
             )
 
 
+def proxy_crashing(facts: Facts) -> Iterator[Seen]:
+    for machine in facts.powered:
+        container = machine.container("kube-proxy")
+        if container and container.state == "CONTAINER_EXITED" and container.attempt:
+            if told := reading.last_error(container.log[-2:]):
+                why = "kube-proxy exits at each start, so the rules of this node no longer follow the Services"
+                remedy = "kubectl -n kube-system edit configmap/kube-proxy daemonset/kube-proxy"
+                yield Seen(machine.name, told, why, remedy)
+
+
 def _is_proxy(pod: k8s.Pod) -> bool:
     return meta.labels(pod).get("k8s-app") == "kube-proxy" and meta.namespace(pod) == "kube-system"
 
@@ -173,5 +183,6 @@ CONDITIONS = (
     Condition("node-without-pod-cidr", ERROR, "a node has no range of pod addresses", pod_cidr),
     Condition("node-cordoned", WARNING, "a node is cordoned", cordoned),
     Condition("dns-down", ERROR, "the cluster's DNS is missing, scaled to 0 or not available", dns_down),
+    Condition("kube-proxy-crash-loop", ERROR, "kube-proxy exits at each start", proxy_crashing),
     Condition("kube-proxy-missing", ERROR, "no kube-proxy runs on a node", proxy_missing),
 )

@@ -77,8 +77,17 @@ def _waiting(facts: Facts) -> Iterator[tuple[k8s.Pod, k8s.ContainerStatus, k8s.C
     for pod in facts.all(resources.PODS):
         for status in reading.container_statuses(pod):
             waiting = get_in(status, "state", "waiting")
+            ended = get_in(status, "state", "terminated") or {}
             if waiting:
                 yield pod, status, waiting
+            elif ended.get("exitCode") and status.get("restartCount") and _will_restart(pod):
+                # A container in a crash loop shows its exit for some seconds before it shows its back-off.
+                yield pod, {**status, "lastState": {"terminated": ended}}, {"reason": "CrashLoopBackOff"}
+
+
+def _will_restart(pod: k8s.Pod) -> bool:
+    is_over = get_in(pod, "status", "phase") in ("Succeeded", "Failed") or "deletionTimestamp" in pod["metadata"]
+    return not is_over and get_in(pod, "spec", "restartPolicy") != "Never"
 
 
 def _where(pod: k8s.Pod) -> str:

@@ -1,5 +1,6 @@
 """Pure: finds unreadable control plane manifests, misspelt fields, images and flags, and missing files."""
 
+import posixpath
 import re
 from collections.abc import Iterator
 
@@ -40,10 +41,7 @@ def unparsable(facts: Facts) -> Iterator[Seen]:
         for manifest in machine.manifests:
             if manifest.error:
                 what = f'"Could not process manifest file" err="{manifest.error}" path="{manifest.path}"'
-                why = (
-                    "the kubelet cannot parse this file; a pod from its earlier version keeps running, but "
-                    "no new pod is started"
-                )
+                why = "the kubelet cannot parse this file, so it stops the pod when it next rereads the directory"
                 yield Seen(
                     machine.name, what, why, f"vi {manifest.path}; the kubelet reads it again by itself within 20 s"
                 )
@@ -212,7 +210,8 @@ def host_path_missing(facts: Facts) -> Iterator[Seen]:
                         f"vi {manifest.path}",
                     )
             mounted = [
-                str(mount.get("mountPath", "")).rstrip("/") for mount in manifest.container.get("volumeMounts") or []
+                posixpath.normpath(str(mount.get("mountPath", ""))).rstrip("/")
+                for mount in manifest.container.get("volumeMounts") or []
             ]
             for flag, value in machine.flags(component).items():
                 if value in machine.files and not any(
@@ -229,6 +228,26 @@ def host_path_missing(facts: Facts) -> Iterator[Seen]:
                         why,
                         f"add a hostPath volume and a volumeMount for {value.rpartition('/')[0]} to {manifest.path}",
                     )
+
+
+def host_path_wrong(facts: Facts) -> Iterator[Seen]:
+    """Report a volume that puts another path of the machine where a crashed component misses a file."""
+    for machine in _kubeadm_control_planes(facts):
+        for container in _broken(machine):
+            manifest = machine.manifest(container.name)
+            if manifest is None or manifest.error or container.state != "CONTAINER_EXITED":
+                continue
+            told = reading.last_error(container.log)
+            volumes = get_in(manifest.document or {}, "spec", "volumes") or []
+            sources = {volume.get("name"): get_in(volume, "hostPath", "path") for volume in volumes}
+            for mount in manifest.container.get("volumeMounts") or []:
+                inside = posixpath.normpath(mount.get("mountPath") or "/")
+                source = posixpath.normpath(sources.get(mount.get("name")) or inside)
+                # A hostPath of the type FileOrCreate gives an empty kubeconfig, and that error names no file.
+                is_empty = "no configuration" in told and inside == machine.flags(container.name).get("kubeconfig")
+                if source != inside and (is_empty or (inside in told and "no such file" in told)):
+                    why = f"{container.name} sees the machine's {source} at {inside}"
+                    yield Seen(machine.name, told, why, f"correct that hostPath: vi {manifest.path}")
 
 
 def etcd_endpoint(facts: Facts) -> Iterator[Seen]:
@@ -333,6 +352,7 @@ CONDITIONS = (
         "a file a component needs is not mounted into its container",
         host_path_missing,
     ),
+    Condition("component-volume-wrong", ERROR, "a component's volume has the wrong hostPath", host_path_wrong),
     Condition("static-pod-crash-loop", ERROR, "a control plane container exits after each start", crash_loop),
     Condition("apiserver-etcd-endpoint-wrong", ERROR, "kube-apiserver has a wrong address for etcd", etcd_endpoint),
     Condition("admission-plugin-disabled", WARNING, "an essential admission plugin is off", plugin_disabled),

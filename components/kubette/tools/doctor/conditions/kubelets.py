@@ -1,0 +1,128 @@
+"""Pure: finds kubelets that run but cannot register, cannot serve the API server, or cannot start a static pod."""
+
+import re
+from collections.abc import Iterator
+from typing import Any
+
+from kubette.stdx import go_yaml
+from kubette.stdx.mappings import get_in
+from kubette.tools.doctor import reading
+from kubette.tools.doctor.facts import Facts, Machine
+from kubette.tools.doctor.finding import ERROR, WARNING, Condition, Seen
+
+_NO_STREAMS = "kubectl logs and kubectl exec fail for the pods of this node"
+_POD_FAILURE = re.compile(r"Error syncing pod|MountVolume\.SetUp failed")
+
+
+def _configured(facts: Facts) -> Iterator[tuple[Machine, str, dict[str, Any]]]:
+    """Yield each machine with the path and the content of its kubelet's configuration file."""
+    for machine in facts.powered:
+        path = machine.flags("kubelet").get("config", "/var/lib/kubelet/config.yaml")
+        try:
+            document = go_yaml.load(machine.files[path].text)
+        except (KeyError, go_yaml.YamlError):
+            continue  # The kubelet exits then, which other conditions report.
+        if isinstance(document, dict):
+            yield machine, path, document
+
+
+def _edit(path: str) -> str:
+    return f"vi {path}, then: systemctl restart kubelet"
+
+
+def not_registered(facts: Facts) -> Iterator[Seen]:
+    for machine in facts.powered if facts.knows("nodes") else ():
+        journal = machine.journals.get("kubelet", ())
+        outcomes = [
+            line for line in journal if re.search(r"Unable to register|(Successfully|previously) registered", line)
+        ]
+        if outcomes and "Unable" in outcomes[-1] and reading.is_recent(outcomes[-1], facts.now):
+            why = "the API server is up, but the kubelet has a wrong address, wrong credentials or a wrong node name"
+            remedy = "systemctl cat kubelet; check its --kubeconfig and --hostname-override; systemctl restart kubelet"
+            yield Seen(machine.name, reading.last_error(outcomes), why, remedy)
+
+
+def no_serving_certificate(facts: Facts) -> Iterator[Seen]:
+    for machine, _, config in _configured(facts):
+        flags = machine.flags("kubelet")
+        asks = config.get("serverTLSBootstrap") or flags.get("rotate-server-certificates") in ("", "true")
+        if asks and "cert-dir" not in flags and "/var/lib/kubelet/pki/kubelet-server-current.pem" not in machine.files:
+            why = (
+                f"with serverTLSBootstrap, the kubelet has no certificate until you approve its request; {_NO_STREAMS}"
+            )
+            remedy = "kubectl get csr; kubectl certificate approve NAME"
+            yield Seen(machine.name, "remote error: tls: internal error", why, remedy)
+
+
+def server_closed(facts: Facts) -> Iterator[Seen]:
+    for machine, path, config in _configured(facts):
+        address = str(machine.flags("kubelet").get("address") or config.get("address"))
+        if address.startswith("127.") or address == "::1":
+            why = f"the kubelet listens only on the loopback, so {_NO_STREAMS}"
+            yield Seen(machine.name, f"address: {address}", why, _edit(path))
+        for field in ("enableServer", "enableDebuggingHandlers"):
+            if config.get(field) is False:
+                yield Seen(machine.name, f"{field}: false", _NO_STREAMS, _edit(path))
+
+
+def client_ca_wrong(facts: Facts) -> Iterator[Seen]:
+    issuers = set()
+    for server in facts.control_planes:
+        shown = server.flags("kube-apiserver").get("kubelet-client-certificate")
+        issuers |= {each.issuer for each in server.certificates if each.path == shown}
+    for machine, path, config in _configured(facts) if issuers else ():
+        file = machine.flags("kubelet").get("client-ca-file") or _client_ca_file(config)
+        authority = next((each for each in machine.certificates if each.path == file), None)
+        # The facts have only the first certificate of a bundle.
+        if authority and authority.subject not in issuers and machine.files[file].text.count("BEGIN CERT") == 1:
+            why = f"this CA has not signed the API server's client certificate, so {_NO_STREAMS}"
+            yield Seen(machine.name, f"clientCAFile: {file}", why, _edit(path))
+
+
+def _client_ca_file(config: dict[str, Any]) -> str:
+    try:
+        return str(get_in(config, "authentication", "x509", "clientCAFile"))
+    except (AttributeError, TypeError):
+        return ""
+
+
+def cri_disabled(facts: Facts) -> Iterator[Seen]:
+    path = "/etc/containerd/config.toml"
+    for machine in facts.powered:
+        text = machine.files[path].text if path in machine.files else ""
+        found = re.search(r"""^\s*disabled_plugins\s*=\s*\[[^\]]*\bcri["'][^\]]*\]""", text, re.MULTILINE)
+        if found and not machine.containers:
+            why = "containerd runs without its CRI plugin, so neither the kubelet nor crictl can use it"
+            yield Seen(machine.name, " ".join(found[0].split()), why, f"vi {path}, then: systemctl restart containerd")
+
+
+def static_pod_not_started(facts: Facts) -> Iterator[Seen]:
+    """Report a container that never ran. It has no log, so only the kubelet's journal has the cause."""
+    for machine in facts.powered:
+        for manifest in machine.manifests:
+            pod = f"{manifest.name}-{machine.name}"
+            if manifest.error or any(c.pod == pod and c.state == "CONTAINER_RUNNING" for c in machine.containers):
+                continue
+            told = [
+                line for line in machine.journals.get("kubelet", ()) if f'/{pod}"' in line and _POD_FAILURE.search(line)
+            ]
+            # An edit makes a new pod, and the failures of the earlier ones no longer count.
+            uid = told[-1].rpartition("podUID=")[2] if told else ""
+            causes = [
+                line for line in told if line.endswith(uid) and not re.search(r"with \w+BackOff|ErrImagePull", line)
+            ]
+            if causes:
+                why = f"the kubelet cannot start the pod of {manifest.path}"
+                yield Seen(machine.name, reading.last_error(causes), why, f"vi {manifest.path}")
+
+
+CONDITIONS = (
+    Condition("runtime-cri-disabled", ERROR, "containerd's CRI plugin is disabled", cri_disabled),
+    Condition("kubelet-not-registered", ERROR, "a kubelet runs, but cannot register its node", not_registered),
+    Condition(
+        "kubelet-certificate-pending", ERROR, "a kubelet waits for its serving certificate", no_serving_certificate
+    ),
+    Condition("kubelet-client-ca-wrong", ERROR, "a kubelet does not trust the API server", client_ca_wrong),
+    Condition("kubelet-server-closed", WARNING, "a kubelet does not serve logs and exec", server_closed),
+    Condition("static-pod-not-started", ERROR, "a static pod's container cannot be started", static_pod_not_started),
+)
