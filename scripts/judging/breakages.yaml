@@ -131,6 +131,28 @@ kubelet:
     setting systemReserved '{memory: 900Ti}'
   line: invalid Node Allocatable
   cause: reservation
+- name: kubelet-foreign-address
+  script: kubelet_flag --node-ip=192.0.2.7
+  line: Failed to set some node status
+  cause: 192.0.2.7
+- name: kubelet-eviction-signal
+  script: edit $config s/memory.available/memory.free/
+  line: command failed
+  cause: memory.free
+- name: static-pod-undefined-volume
+  script: |
+    write /etc/kubernetes/manifests/web.yaml 'apiVersion: v1' 'kind: Pod' 'metadata: {name: web}' \
+      'spec: {containers: [{name: web, image: nginx, volumeMounts: [{name: pages, mountPath: /pages}]}]}'
+  line: Could not process manifest
+  cause: pages
+  restarts: false
+- name: static-pod-number-argument
+  script: |
+    write /etc/kubernetes/manifests/nap.yaml 'apiVersion: v1' 'kind: Pod' 'metadata: {name: nap}' \
+      'spec: {containers: [{name: nap, image: busybox, command: [sleep, 1000]}]}'
+  line: Could not process manifest
+  cause: cannot unmarshal number
+  restarts: false
 - name: kubelet-resolv-conf
   script: setting resolvConf /etc/none.conf; systemctl restart kubelet; new_pod new
   line: Error syncing pod.*new-

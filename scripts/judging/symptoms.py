@@ -34,6 +34,7 @@ _ACCIDENTS = (
     (r' reflector="\S+\.go:\d+"', ""),
     (r',"(ts|caller|stacktrace)":"[^"]*"', ""),
     (r'BalancerAttributes: {.*?" }', ""),
+    (r"( m=\S+)? \(durationBeforeRetry \S+\)", ""),
     (r"Channel #\d+", "Channel"),
     (r'interval="[\w.]+"', "interval"),
 )
@@ -76,6 +77,8 @@ def _is_symptom(event: str) -> bool:
     """Normal events also follow a healthy restart, and so does upstream's warning about a host with cgroup v1."""
     if re.search(r"(Startup|Readiness) probe failed: .*(connection refused|connection reset|EOF|timeout)", event):
         return False  # The first probes of any container may come before it listens.
+    if re.search("kube-apiserver.*Startup probe failed: .*statuscode: (403|500)", event):
+        return False  # A healthy API server responds like this until its hooks have run.
     kind, reason, _ = event.split(" ", 2)
     return reason == "NodeNotReady" or (kind == "Warning" and reason != "CgroupV1")
 

@@ -24,6 +24,8 @@ _SIGNATURES = {
     "SSL_CTX_get_verify_mode": (ctypes.c_int, (_POINTER,)),
     "SSL_CTX_set_verify": (None, (_POINTER, ctypes.c_int, _VERIFY_CALLBACK)),
     "X509_STORE_CTX_get_error": (ctypes.c_int, (_POINTER,)),
+    "X509_STORE_CTX_get_current_cert": (_POINTER, (_POINTER,)),
+    "i2d_X509": (ctypes.c_int, (_POINTER, _POINTER)),
     "OPENSSL_sk_new_null": (_POINTER, ()),
     "ERR_clear_error": (None, ()),
 }
@@ -53,10 +55,10 @@ def name_client_authorities(context: ssl.SSLContext, ca_files: Iterable[str]) ->
     library.SSL_CTX_set_client_CA_list(pointer, names)  # The context now owns the list.
 
 
-def on_verify_error(context: ssl.SSLContext, tolerates: Callable[[int], bool]) -> object:
-    """Let a handshake go on if `tolerates` says so of an X509_V_ERR code. Nothing changes if OpenSSL is out of reach.
+def on_verify_error(context: ssl.SSLContext, tolerates: Callable[[int, bytes], bool]) -> object:
+    """Let a handshake go on if `tolerates` says so of an X509_V_ERR code and the certificate (DER) that has it.
 
-    OpenSSL calls the result, so keep it for as long as the context lives.
+    OpenSSL calls the result, so keep it for as long as the context lives. Nothing changes if OpenSSL is out of reach.
     """
     library = _library()
     if library is None or (pointer := _pointer(library, context)) is None:
@@ -64,13 +66,23 @@ def on_verify_error(context: ssl.SSLContext, tolerates: Callable[[int], bool]) -
 
     def verify(is_good: int, store: int) -> int:
         try:
-            return is_good or tolerates(library.X509_STORE_CTX_get_error(store))
+            return is_good or tolerates(library.X509_STORE_CTX_get_error(store), _current_certificate(library, store))
         except BaseException:  # ctypes would hand OpenSSL an undefined result.
             return 0
 
     callback = _VERIFY_CALLBACK(verify)
     library.SSL_CTX_set_verify(pointer, library.SSL_CTX_get_verify_mode(pointer), callback)
     return callback
+
+
+def _current_certificate(library: ctypes.PyDLL, store: int) -> bytes:
+    certificate = library.X509_STORE_CTX_get_current_cert(store)
+    size = library.i2d_X509(certificate, None) if certificate else 0
+    if size <= 0:
+        return b""
+    buffer = ctypes.create_string_buffer(size)
+    library.i2d_X509(certificate, ctypes.byref(_POINTER(ctypes.addressof(buffer))))
+    return buffer.raw
 
 
 def _pointer(library: ctypes.PyDLL, context: ssl.SSLContext) -> int | None:

@@ -32,6 +32,7 @@ from kubette.kubelet.pods.start_error import StartError
 from kubette.kubelet.probes.prober import Prober
 from kubette.kubelet.status import container_statuses, pod_status, status_patch
 from kubette.kubelet.status.status_manager import StatusManager
+from kubette.kubelet.volumes import failure_line
 from kubette.kubelet.volumes.csi_volumes import AttachLimitError
 from kubette.kubelet.volumes.manager import VolumeManager
 from kubette.kubelet.volumes.stats import VolumeStats
@@ -429,10 +430,10 @@ class Agent:
         if not failures:
             self._mount_failures.pop(uid, None)
             return True, None
+        count = self._mount_failures.get(uid, 0)
         for failure in failures:
             self._recorder.pod(pod, WARNING, "FailedMount", failure)
-            log.error("Error syncing pod, skipping", err=failure, pod=pod_spec.key(pod), podUID=uid)
-        count = self._mount_failures.get(uid, 0)
+            log.unstructured("E", failure_line.of_event(pod, failure, self._clock.wall(), MOUNT_BACKOFF.delay(count)))
         self._mount_failures[uid] = count + 1
         return all(volume["name"] in paths for volume in volumes), MOUNT_BACKOFF.delay(count)
 

@@ -90,7 +90,7 @@ def test_certificates_that_have_expired(cluster: Cluster, style: str, tmp_path: 
     pki.expire(certificate, root / AUTHORITY[style])
     said = cluster.kubectl.run("get", "nodes", f"--client-certificate={certificate}", f"--client-key={key}")
     assert said.stderr == "error: You must be logged in to the server (Unauthorized)\n"
-    why = '"Unable to authenticate the request" err="x509: certificate has expired or is not yet valid: current time '
+    why = " failed: x509: certificate has expired or is not yet valid: current time "
     eventually(lambda: cluster.typed("controlplane", LOG[style]), lambda log: why in log, what=why)
 
     file, authority = (root / path for path in CLIENT[style])

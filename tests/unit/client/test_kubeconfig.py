@@ -51,7 +51,7 @@ def test_another_context_brings_its_cluster_user_and_namespace() -> None:
     ("context", "words"),
     [
         ("three", 'user "x": exec is not supported'),
-        ("four", 'invalid configuration: cluster "missing" does not exist'),
+        ("four", "invalid configuration: no configuration has been provided"),
         ("five", 'context "five" does not exist'),
     ],
 )

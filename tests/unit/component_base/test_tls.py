@@ -59,7 +59,7 @@ def test_files_that_are_no_pair_are_named_with_the_cause(tmp_path: Path) -> None
     def problem(cert: str, key: str) -> str:
         with pytest.raises(StartupError) as raised:
             tls.server_context(str(tmp_path / cert), str(tmp_path / key))
-        return str(raised.value).removeprefix(f"failed to load key pair {tmp_path / cert}, {tmp_path / key}: tls: ")
+        return str(raised.value).removeprefix("tls: ")
 
     assert problem("wide", "key") == "failed to find any PEM data in certificate input"
     assert problem("cert", "text") == "failed to find any PEM data in key input"

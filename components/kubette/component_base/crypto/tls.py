@@ -1,5 +1,6 @@
 """Builds TLS contexts as upstream's programs do, and reloads them when a certificate file changes."""
 
+import functools
 import os
 import re
 import ssl
@@ -17,6 +18,24 @@ from kubette.stdx.clock_setting import UNSET
 log = logs.logger(__name__)
 
 NO_CHECK_TIME = 0x200000  # X509_V_FLAG_NO_CHECK_TIME, which the standard library does not name
+_INVALID_PURPOSE = 26  # X509_V_ERR_INVALID_PURPOSE
+# These are extended key usages (RFC 5280 §4.2.1.12).
+SERVER_AUTH = "1.3.6.1.5.5.7.3.1"
+CLIENT_AUTH = "1.3.6.1.5.5.7.3.2"
+_ANY_USAGE = "2.5.29.37.0"
+
+
+def is_fine_for_go(usage: str, code: int, der: bytes) -> bool:
+    """Go judges a certificate's purpose by its extended key usage. OpenSSL also looks at nsCertType and keyUsage."""
+    if code != _INVALID_PURPOSE:
+        return False
+    from cryptography import x509
+
+    try:
+        allowed = x509.load_der_x509_certificate(der).extensions.get_extension_for_class(x509.ExtendedKeyUsage)
+    except x509.ExtensionNotFound:
+        return True
+    return any(each.dotted_string in (usage, _ANY_USAGE) for each in allowed.value)
 
 
 class Connection(ssl.SSLObject):
@@ -61,7 +80,11 @@ class Context(ssl.SSLContext):
     sslobject_class = Connection
 
     def __init__(self, protocol: int) -> None:  # the base class takes the protocol in `__new__`
+        from kubette.kernel import openssl_library
+
         tls_groups.prefer_as_go_does(self)
+        usage = SERVER_AUTH if protocol == ssl.PROTOCOL_TLS_CLIENT else CLIENT_AUTH
+        self._callback = openssl_library.on_verify_error(self, functools.partial(is_fine_for_go, usage))
 
     def wrap_bio(self, *args: Any, **kwargs: Any) -> ssl.SSLObject:
         if SYSTEM_CLOCK.setting is UNSET or self.verify_mode == ssl.CERT_NONE or self.verify_flags & NO_CHECK_TIME:

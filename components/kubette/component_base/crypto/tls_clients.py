@@ -84,7 +84,9 @@ class Context(tls.Context):
         self.verified: dict[bytes, None] = {}  # This is a set, with the oldest first.
         self._callback = openssl_library.on_verify_error(self, self._maybe_tolerate)
 
-    def _maybe_tolerate(self, code: int) -> bool:
+    def _maybe_tolerate(self, code: int, der: bytes) -> bool:
+        if tls.is_fine_for_go(tls.CLIENT_AUTH, code, der):
+            return True
         if self.shaking is None:  # Nobody would look at the result, for example of a renegotiation.
             return False
         self.shaking.error_code = self.shaking.error_code or code or -1

@@ -1,6 +1,7 @@
 """Each condition named in a cluster that is broken so, and none in one that is whole."""
 
 import base64
+import time
 from collections.abc import Callable
 from dataclasses import replace
 from typing import Any
@@ -130,6 +131,15 @@ def manifest(component: str, **changes: Any) -> Break:
 def egress(*rules: dict[str, Any]) -> Break:
     limited = {"podSelector": {}, "policyTypes": ["Egress"], "egress": list(rules)}
     return listed("networkpolicies", obj("out", "default", spec=limited))
+
+
+def journal(index: int, *lines: str) -> Break:
+    now = time.strftime("%m%d %H:%M:%S", time.gmtime(NOW))
+    return on(index, journals={"kubelet": tuple(line.replace("ERROR", f"E{now}.1 3 a.py]") for line in lines)})
+
+
+def kubelet_config(text: str) -> Break:
+    return file(0, "/var/lib/kubelet/config.yaml", text)
 
 
 def oidc_failed(seconds_ago: float) -> Break:
@@ -285,6 +295,65 @@ STORIES: list[tuple[str, Break, str]] = [
         "kubelet-cluster-dns-wrong",
         file(1, "/var/lib/kubelet/config.yaml", "clusterDNS:\n- 10.96.0.100\n"),
         "10.96.0.100",
+    ),
+    ("kubelet-certificate-pending", kubelet_config("serverTLSBootstrap: true"), "certificate approve"),
+    ("kubelet-server-closed", kubelet_config("address: 127.0.0.1"), "loopback"),
+    (
+        "kubelet-client-ca-wrong",
+        both(
+            kubelet_config("authentication: {x509: {clientCAFile: /other.crt}}"),
+            file(0, "/other.crt", "-----BEGIN CERTIFICATE-----"),
+            certified("/other.crt", subject="CN=other"),
+            certified("/client.crt"),
+            flag("kube-apiserver", "kubelet-client-certificate", "/client.crt"),
+        ),
+        "/other.crt",
+    ),
+    ("kubelet-not-registered", journal(1, 'ERROR "Unable to register node" err="Unauthorized"'), "Unauthorized"),
+    (
+        "kubelet-not-running",
+        both(
+            unit(1, "kubelet", NRestarts="2"),
+            journal(
+                1,
+                'ERROR "command failed" err="failed to parse kubelet flag: repaired since"',
+                "kubelet.service: Failed with result 'exit-code'.",
+                'ERROR "command failed" err="dial unix /run/wrong.sock"',
+                "kubelet.service: Failed with result 'exit-code'.",
+                "kubelet.service: Scheduled restart job, restart counter is at 2.",
+            ),
+        ),
+        "wrong.sock",
+    ),
+    (
+        "runtime-cri-disabled",
+        both(file(1, "/etc/containerd/config.toml", 'disabled_plugins = ["cri"]'), on(1, containers=())),
+        "disabled_plugins",
+    ),
+    (
+        "static-pod-not-started",
+        both(
+            container("etcd", "CONTAINER_EXITED", 1),
+            journal(0, 'ERROR "Error syncing pod" err="no etcdd" pod="kube-system/etcd-controlplane" podUID="1"'),
+        ),
+        "no etcdd",
+    ),
+    ("kube-proxy-crash-loop", container("kube-proxy", "CONTAINER_EXITED", 1, "Error: no config"), "no config"),
+    (
+        "component-volume-wrong",
+        both(
+            container("etcd", "CONTAINER_EXITED", 1, "Error: open /pki/ca.crt: no such file or directory"),
+            manifest(
+                "etcd",
+                document={
+                    "spec": {
+                        "containers": [{"volumeMounts": [{"name": "pki", "mountPath": "/pki"}]}],
+                        "volumes": [{"name": "pki", "hostPath": {"path": "/wrong"}}],
+                    }
+                },
+            ),
+        ),
+        "/wrong at /pki",
     ),
     ("manifest-unparsable", manifest("etcd", error="did not find expected key, line 5"), "line 5"),
     ("manifest-unknown-field", manifest("etcd", unknown=("spec.hostNetwrk",)), 'unknown field "spec.hostNetwrk"'),

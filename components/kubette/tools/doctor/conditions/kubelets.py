@@ -1,7 +1,7 @@
 """Pure: finds kubelets that run but cannot register, cannot serve the API server, or cannot start a static pod."""
 
 import re
-from collections.abc import Iterator
+from collections.abc import Iterator, Sequence
 from typing import Any
 
 from kubette.stdx import go_yaml
@@ -103,17 +103,19 @@ def static_pod_not_started(facts: Facts) -> Iterator[Seen]:
             pod = f"{manifest.name}-{machine.name}"
             if manifest.error or any(c.pod == pod and c.state == "CONTAINER_RUNNING" for c in machine.containers):
                 continue
-            told = [
-                line for line in machine.journals.get("kubelet", ()) if f'/{pod}"' in line and _POD_FAILURE.search(line)
-            ]
-            # An edit makes a new pod, and the failures of the earlier ones no longer count.
-            uid = told[-1].rpartition("podUID=")[2] if told else ""
-            causes = [
-                line for line in told if line.endswith(uid) and not re.search(r"with \w+BackOff|ErrImagePull", line)
-            ]
-            if causes:
+            if cause := _start_failure(machine.journals.get("kubelet", ()), pod):
                 why = f"the kubelet cannot start the pod of {manifest.path}"
-                yield Seen(machine.name, reading.last_error(causes), why, f"vi {manifest.path}")
+                yield Seen(machine.name, cause, why, f"vi {manifest.path}")
+
+
+def _start_failure(journal: Sequence[str], pod: str) -> str:
+    """Return the last cause for the newest pod of this name. An edit of its manifest gives it a new UID."""
+    naming = re.compile(rf'["/]{re.escape(pod)}" (?:podUID=|\(UID: )"([^"]+)"')
+    failures = [found for line in journal if _POD_FAILURE.search(line) and (found := naming.search(line))]
+    newest = [found.string for found in failures if found[1] == failures[-1][1]]
+    # A back-off is no cause, and a failed pull has a condition of its own.
+    causes = [line for line in newest if not re.search(r"with \w+BackOff|ErrImagePull", line)]
+    return reading.last_error(causes).rpartition("). Error: ")[2]
 
 
 CONDITIONS = (
