@@ -131,6 +131,28 @@ kubelet:
     setting systemReserved '{memory: 900Ti}'
   line: invalid Node Allocatable
   cause: reservation
+- name: kubelet-foreign-address
+  script: kubelet_flag --node-ip=192.0.2.7
+  line: Failed to set some node status
+  cause: 192.0.2.7
+- name: kubelet-eviction-signal
+  script: edit $config s/memory.available/memory.free/
+  line: command failed
+  cause: memory.free
+- name: static-pod-undefined-volume
+  script: |
+    write /etc/kubernetes/manifests/web.yaml 'apiVersion: v1' 'kind: Pod' 'metadata: {name: web}' \
+      'spec: {containers: [{name: web, image: nginx, volumeMounts: [{name: pages, mountPath: /pages}]}]}'
+  line: Could not process manifest
+  cause: pages
+  restarts: false
+- name: static-pod-number-argument
+  script: |
+    write /etc/kubernetes/manifests/nap.yaml 'apiVersion: v1' 'kind: Pod' 'metadata: {name: nap}' \
+      'spec: {containers: [{name: nap, image: busybox, command: [sleep, 1000]}]}'
+  line: Could not process manifest
+  cause: cannot unmarshal number
+  restarts: false
 - name: kubelet-resolv-conf
   script: setting resolvConf /etc/none.conf; systemctl restart kubelet; new_pod new
   line: Error syncing pod.*new-
@@ -327,16 +349,17 @@ kube-apiserver:
   restarts: false
   ask: kubectl --kubeconfig=/etc/kubernetes/admin.conf get nodes
 
+# The judge may be etcd 3.4, which needs --logger=zap to log as later releases do.
 etcd:
 - name: etcd-unknown-flag
   script: flag --data-dri=/var/lib/etcd
   line: not defined
   cause: data-dri
 - name: etcd-certificate-path
-  script: flag --peer-cert-file=$pki/etcd/none.crt
+  script: flag --logger=zap; flag --peer-cert-file=$pki/etcd/none.crt
   line: 'none.crt: no such'
   cause: none.crt
 - name: etcd-listen-address
-  script: flag --listen-peer-urls=https://192.0.2.1:2380
+  script: flag --logger=zap; flag --listen-peer-urls=https://192.0.2.1:2380
   line: cannot assign
   cause: 192.0.2.1
