@@ -102,3 +102,12 @@ async def test_a_certificate_key_opens_nothing_after_the_next_upload_or_after_tw
         with pytest.raises(ConfigError, match="This Secret might have expired"):
             await join._download_certs(machine(tmp_path / "late", first.certificate_key), kubeconfig)
     assert not (tmp_path / "late").exists()
+
+
+def test_a_missing_file_is_skipped_and_a_missing_entry_is_named(tmp_path: Path) -> None:
+    key = shared_certs.new_key()
+    shared = {"ca.key": tmp_path / "ca.key"}
+    shared_certs.decrypt(shared, key, shared_certs.encrypt(shared, key))
+    assert not shared["ca.key"].exists()
+    with pytest.raises(ConfigError, match="does not include the required certificate or key"):
+        shared_certs.decrypt(shared, key, {})

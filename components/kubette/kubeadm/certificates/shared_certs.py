@@ -70,7 +70,8 @@ def encrypt(shared: Mapping[str, Path], key: str) -> dict[str, str]:
     data = {}
     for name, path in shared.items():
         nonce = secrets.token_bytes(_NONCE_BYTES)
-        sealed = nonce + cipher.encrypt(nonce, path.read_bytes(), None)
+        # As upstream, a missing file gives an empty entry. With an external CA, the keys are elsewhere.
+        sealed = nonce + cipher.encrypt(nonce, path.read_bytes(), None) if path.exists() else b""
         data[name] = base64.b64encode(sealed).decode()
     return data
 
@@ -79,7 +80,13 @@ def decrypt(shared: Mapping[str, Path], key: str, data: Mapping[str, str]) -> No
     """Write the shared files. Raises ConfigError for a wrong key."""
     cipher = _cipher(key)
     for name, path in shared.items():
-        sealed = base64.b64decode(data.get(name, ""))
+        if name not in data:
+            raise ConfigError(
+                f"the Secret does not include the required certificate or key - name: {name}, path: {path}"
+            )
+        sealed = base64.b64decode(data[name] or "")
+        if not sealed:
+            continue
         try:
             content = cipher.decrypt(sealed[:_NONCE_BYTES], sealed[_NONCE_BYTES:], None)
         except (InvalidTag, ValueError) as error:
