@@ -113,7 +113,7 @@ def test_an_installation_that_was_interrupted_is_mended_by_the_next(
     machine: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     with monkeypatch.context() as patched:
-        patched.setattr(Database, "_write_status", lambda *_: (_ for _ in ()).throw(KeyboardInterrupt))
+        patched.setattr(Database, "_record", lambda *_: (_ for _ in ()).throw(KeyboardInterrupt))
         assert run(machine, "apt-get install -y kubeadm=1.30.6-1.1", monkeypatch).endswith("[exit status 130]\n")
     assert "kubeadm/unknown,now 1.30.0-1.1 amd64" in run(machine, "apt list -a kubeadm", monkeypatch)
     assert "Setting up kubeadm (1.30.6-1.1)" in run(machine, "apt-get install -y kubeadm=1.30.6-1.1", monkeypatch)

@@ -275,7 +275,12 @@ def _run_dpkg(call: Invocation, *words: str) -> None:
     """The caller holds the frontend lock."""
     if shutil.which("dpkg") is None:
         raise AptError("E: This needs dpkg, which the host does not have.")
-    command = ["dpkg", *call.dpkg_options, *(["--dry-run"] if call.has("simulate") else []), *words]
+    command = [
+        *call.database.dpkg_command(),
+        *call.dpkg_options,
+        *(["--dry-run"] if call.has("simulate") else []),
+        *words,
+    ]
     sys.stdout.flush()
     if code := subprocess.run(command, env=os.environ | {"DPKG_FRONTEND_LOCKED": "1"}, check=False).returncode:
         raise AptError(f"E: Sub-process /usr/bin/dpkg returned an error code ({code})")

@@ -41,6 +41,10 @@ class Database:
         self._status = root / "var/lib/dpkg/status"
         self._lists = root / "var/lib/apt/lists"
 
+    def dpkg_command(self) -> list[str]:
+        """Return the words that run the real dpkg on this database."""
+        return ["dpkg"] if self._root == Path("/") else ["dpkg", f"--root={self._root}"]
+
     def exists(self) -> bool:
         """Return whether this is one of our machines. The commands must not run on the host."""
         return (self._root / repository.RELEASES_DIRECTORY.lstrip("/") / "default").exists()

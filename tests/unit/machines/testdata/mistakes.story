@@ -18,9 +18,9 @@ E: Release 'stable' for 'kubeadm' was not found
 N: curl is here already: /usr/bin/curl, the host's.
 N: This machine downloads only Kubernetes' packages. Install another one from its .deb file, or install it on the host and reboot the machine.
 [exit status 100]
-$ apt-get remove kubelet
-E: Invalid operation remove
-N: Here apt-get knows: update, install, upgrade, autoremove, dist-upgrade.
+$ apt-get source kubelet
+E: Invalid operation source
+N: Here apt-get knows: update, install, remove, purge, clean, upgrade, autoremove, dist-upgrade.
 [exit status 100]
 $ apt-get install --frob kubelet
 E: Command line option --frob is not understood in combination with the other options
