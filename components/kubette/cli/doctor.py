@@ -6,6 +6,7 @@ Facts are gathered first (`gather`), all judgement is pure (`conditions/`). Exit
 
 import json
 
+from kubette.cluster import host_programs
 from kubette.cli import common_flags
 from kubette.component_base.cli import option
 from kubette.component_base.cli.flags import FlagSet
@@ -41,7 +42,8 @@ def run(options: Options) -> int:
         print(table(report.known(conditions.TABLE)))
         return 0
     if options.apparmor_profile:
-        print(apparmor.profile(interpreter.installed_program("kubette", "kubette").resolve()), end="")
+        program = interpreter.installed_program("kubette", "kubette").resolve()
+        print(apparmor.profile(program, host_programs.kind_path().resolve()), end="")
         return 0
     spec.check_name(options.name)
     cluster_dir = layout.of(options.name)

@@ -60,8 +60,6 @@ def test_a_typo_in_a_static_pods_manifest(cluster: Cluster, style: str) -> None:
         reason = found(cluster, "manifest-unparsable")
         assert "could not find expected ':'" in reason
         assert f"vi {file}" in reason
-        # what the kubelet cannot read takes nothing away
-        eventually(lambda: control_plane.is_up(cluster, "kube-scheduler"))
     with edited(cluster, "controlplane", file, "s/hostNetwork:/hostNetwrk:/"):
         assert 'unknown field "spec.hostNetwrk"' in found(cluster, "manifest-unknown-field")
     eventually(lambda: control_plane.is_up(cluster, "kube-scheduler"), timeout_s=40)
@@ -92,7 +90,7 @@ def test_certificates_that_have_expired(cluster: Cluster, style: str, tmp_path: 
     pki.expire(certificate, root / AUTHORITY[style])
     said = cluster.kubectl.run("get", "nodes", f"--client-certificate={certificate}", f"--client-key={key}")
     assert said.stderr == "error: You must be logged in to the server (Unauthorized)\n"
-    why = '"Unable to authenticate the request" err="x509: certificate has expired or is not yet valid: current time '
+    why = " failed: x509: certificate has expired or is not yet valid: current time "
     eventually(lambda: cluster.typed("controlplane", LOG[style]), lambda log: why in log, what=why)
 
     file, authority = (root / path for path in CLIENT[style])

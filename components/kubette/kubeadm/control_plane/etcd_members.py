@@ -145,10 +145,10 @@ async def _promote(etcd: EtcdClient, member_id: int, deadline: patience.Deadline
 
 async def leave(pki: Path, peer_address: str, others: list[str]) -> None:
     """Remove this machine's member; the last one stays, because then the cluster ends with it."""
-    own = ip_family.host_port(ip_family.of(peer_address).loopback, 2379)
-    async with connect(pki, [f"https://{own}", *others]) as etcd:
+    local = ip_family.host_port(ip_family.of(peer_address).loopback, 2379)
+    async with connect(pki, [f"https://{local}", *others]) as etcd:
         listed = await etcd.member_list()
-        own = next((m for m in listed.members if any(peer_address in url for url in m.peerURLs)), None)
+        own = next((m for m in listed.members if any(f"//{ip_family.bracketed(peer_address)}:" in url for url in m.peerURLs)), None)
         if own is not None and len(listed.members) > 1:
             await _remove(etcd, own.ID, patience.Deadline(_LEAVE_TIMEOUT_S))
 

@@ -148,7 +148,7 @@ class Images:
         return Pulled(image.id, names, entry, stored=image, layers=self.host.layers(image))
 
     def _unpinned(self, text: str) -> str:
-        """Drop upstream's digest from the name of one of the cluster's own images. Ours has another, and stands for it."""
+        """Drop upstream's digest from the name of one of the cluster's own images. Ours has another digest."""
         key = _key(text) if "@" in text else ""
         known = self._catalogue.get(key.partition("@")[0])
         if known is None or not image_catalogue.is_the_clusters_own(known) or any(key in one.names for one in self):

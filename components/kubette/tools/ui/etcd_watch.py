@@ -17,7 +17,6 @@ from kubette.tools.ui.machine_ports import MachinePorts
 from kubette.tools.ui.world import Thing, World
 
 ASK_EVERY_S = 0.5
-_URL = "https://127.0.0.1:2379"
 # Without the ending. A member's own certificate is a client's too; where the user may not read it, the API server's
 # will do.
 _OWN_PAIRS = ("etc/kubernetes/pki/etcd/server", "etc/etcd/etcd-server")
@@ -28,6 +27,7 @@ class EtcdWatch:
     def __init__(self, cluster_dir: layout.Layout, cluster: spec.Cluster, world: World, ports: MachinePorts) -> None:
         self._cluster_dir = cluster_dir
         self._cluster = cluster
+        self._url = cluster.local_etcd_url
         self._world = world
         self._ports = ports
         self._sessions: dict[str, aiohttp.ClientSession] = {}
@@ -42,7 +42,7 @@ class EtcdWatch:
         """Return when the member wrote and applied each entry since it was first asked, if it tells that."""
         if member in self._sessions:
             with contextlib.suppress(*machine_ports.FAILURES, LookupError):
-                async with self._sessions[member].get(f"{_URL}/debug/entries", params={"after": after}) as answer:
+                async with self._sessions[member].get(f"{self._url}/debug/entries", params={"after": after}) as answer:
                     return list((await answer.json())["entries"])
         return []
 
@@ -54,7 +54,7 @@ class EtcdWatch:
                     self._sessions[name] = session
                     try:
                         while True:
-                            async with session.post(f"{_URL}/v3/maintenance/status", json={}) as answer:
+                            async with session.post(f"{self._url}/v3/maintenance/status", json={}) as answer:
                                 self._put(key, _member(name, await answer.json()))
                             await asyncio.sleep(ASK_EVERY_S)
                     finally:

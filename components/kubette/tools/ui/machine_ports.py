@@ -25,10 +25,10 @@ class MachinePorts:
     async def session(self, machine: str, tls: ssl.SSLContext | None = None) -> AsyncIterator[aiohttp.ClientSession]:
         """Open an HTTP session in a machine's network. A failed request raises one of FAILURES."""
 
-        def make(_: object) -> socket.socket:
+        def make(address_info: Sequence[object]) -> socket.socket:
             if machine not in self._pids():
                 raise OSError("the machine does not run")
-            return self._sockets.make(self._pids()[machine])
+            return self._sockets.make(self._pids()[machine], IPV6 if address_info[0] == IPV6.number else IPV4)
 
         async with http_client.session(TIMEOUT_S, tls, make, raise_for_status=True) as session:
             yield session
