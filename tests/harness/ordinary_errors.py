@@ -54,6 +54,7 @@ MESSAGES = (
     "Failed to remove orphaned pod dir",
     "Failed to remove sandbox",
     "Failed to rotate log for container",
+    "Failed to set some node status fields",
     "Failed to start healthz server",
     "Failed to stop sandbox before removing",
     "GenericPLEG: Unable to retrieve pods",

@@ -80,7 +80,7 @@ async def connect_to_api(settings: config.Config, stack: contextlib.AsyncExitSta
     ):
         transport.check(found)
     client = await stack.enter_async_context(
-        Client(found, f"kubelet/{version.git_version()} ({version.go_platform()}) kubernetes", "kubelet")
+        Client(found, f"kubelet/{version.git_version()} ({version.go_platform()}) kubernetes")
     )
     if rotates:
         scope = await stack.enter_async_context(Scope())

@@ -81,6 +81,44 @@ def test_a_typo_in_the_kubelets_configuration(cluster: Cluster, style: str) -> N
     cluster.kubectl.wait("condition=Ready", "node/node01", timeout_s=60)
 
 
+@contextmanager
+def kubelet_with(cluster: Cluster, flag: str) -> Iterator[None]:
+    cluster.typed("node01", f"echo KUBELET_EXTRA_ARGS={flag} >/etc/default/kubelet; systemctl restart kubelet")
+    try:
+        yield
+    finally:
+        cluster.typed("node01", "rm /etc/default/kubelet; systemctl restart kubelet")
+        eventually(lambda: cluster.kubectl.run("get", "--raw=/api/v1/nodes/node01/proxy/healthz").stdout == "ok")
+        cluster.kubectl.wait("condition=Ready", "node/node01")
+
+
+@pytest.mark.style("kubeadm")
+def test_a_kubelet_without_its_runtime_exits(cluster: Cluster, style: str) -> None:
+    with kubelet_with(cluster, "--container-runtime-endpoint=unix:///run/typo.sock"):
+        eventually(lambda: "auto-restart" in cluster.typed("node01", "systemctl show kubelet -p SubState"))
+        assert 'CRI v1 runtime API for endpoint "unix:///run/typo.sock"' in found(cluster, "kubelet-not-running")
+
+
+@pytest.mark.style("kubeadm")
+def test_a_kubelet_serves_nothing_until_its_certificate_is_approved(cluster: Cluster, style: str) -> None:
+    here = ("--selector=k8s-app=kube-proxy", "--field-selector=spec.nodeName=node01")
+    logs = (
+        "logs",
+        "-n",
+        "kube-system",
+        cluster.kubectl("get", "pods", "-n", "kube-system", *here, "-o", "name").strip(),
+    )
+    serving = "--field-selector=spec.signerName=kubernetes.io/kubelet-serving"
+    with kubelet_with(cluster, "--rotate-server-certificates"):
+        eventually(lambda: cluster.kubectl.run(*logs).stderr.endswith(": remote error: tls: internal error\n"))
+        assert "certificate approve" in found(cluster, "kubelet-certificate-pending")
+        requests = eventually(lambda: cluster.kubectl("get", "csr", serving, "-o", "name").split())
+        cluster.kubectl("certificate", "approve", *requests)
+        eventually(lambda: not cluster.kubectl.run(*logs).stderr)
+    cluster.kubectl("delete", *requests)
+    cluster.typed("node01", "rm /var/lib/kubelet/pki/kubelet-server-*")
+
+
 def test_certificates_that_have_expired(cluster: Cluster, style: str, tmp_path: Path) -> None:
     root = cluster.home / cluster.name / "machines" / "controlplane"
     admin = json.loads(cluster.kubectl("config", "view", "--raw", "-o", "json"))["users"][0]["user"]

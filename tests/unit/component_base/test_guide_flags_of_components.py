@@ -33,7 +33,9 @@ def test_flags_set_what_the_configuration_files_set() -> None:
 
 
 def test_a_field_without_effect_must_still_have_its_type(tmp_path: Path) -> None:
-    (tmp_path / "proxy.yaml").write_text("kind: KubeProxyConfiguration\nconntrack: {min: many}")
+    (tmp_path / "proxy.yaml").write_text(
+        "apiVersion: kubeproxy.config.k8s.io/v1alpha1\nkind: KubeProxyConfiguration\nconntrack: {min: many}"
+    )
     with pytest.raises(StartupError, match=r"conntrack\.min: .* must be an integer"):
         proxy.load(proxy.flag_set().parse([f"--config={tmp_path}/proxy.yaml"]))
 

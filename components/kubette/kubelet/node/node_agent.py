@@ -5,6 +5,9 @@ differs or the last report is `nodeStatusReportFrequency` old. The lease is the 
 """
 
 import asyncio
+import errno
+import ipaddress
+import socket
 from collections.abc import Callable
 
 from kubette.apimachinery import k8s
@@ -15,7 +18,7 @@ from kubette.component_base.configuration import config_file
 from kubette.kubelet.configuration.config import Config
 from kubette.kubelet.cri.cri_client import CriClient, CriError
 from kubette.kubelet.decisions import eviction
-from kubette.kubelet.node import node_status
+from kubette.kubelet.node import machine, node_status
 from kubette.kubelet.node.node_reporter import NodeReporter
 from kubette.kubelet.node.node_state import NodeState
 from kubette.kubelet.pods.recorder import NORMAL, WARNING, EventRecorder
@@ -30,6 +33,17 @@ RUNTIME_CHECK_S = 5.0  # upstream's updateRuntimeUp
 # a node that waits for its network is looked at more often, as upstream does while it starts
 RUNTIME_CHECK_NOT_READY_S = 0.5
 RUNTIME_AWAY_S_MAX = 30.0  # As upstream, a node stays Ready through a restart of its runtime.
+
+
+def _is_foreign(address: str) -> bool:
+    try:
+        with socket.socket(socket.AF_INET6 if ":" in address else socket.AF_INET, socket.SOCK_DGRAM) as probe:
+            probe.bind((str(ipaddress.ip_address(address)), 0))
+    except ValueError:
+        return True
+    except OSError as error:
+        return error.errno == errno.EADDRNOTAVAIL
+    return False
 
 
 class NodeAgent:
@@ -177,6 +191,7 @@ class NodeAgent:
         """Register, then report until cancelled."""
         if self._reporter is None:
             return
+        self._check_addresses()
         if self._config.register_node:
             await self._reporter.register(self.facts, self._registration_refused)
         self._has_node.set()
@@ -184,6 +199,7 @@ class NodeAgent:
         self._check_resolver()
         while True:
             self._state.changed.clear()
+            self._check_addresses()
             try:
                 await self._list_images()
                 await self._reporter.report(self.facts(), self._state.registered())
@@ -194,6 +210,20 @@ class NodeAgent:
                     await self._state.changed.wait()
             except TimeoutError:
                 continue
+
+    def _check_addresses(self) -> None:
+        """Report a --node-ip only while the machine has it. Until then, the Node keeps the addresses that it has."""
+        if not self._config.node_ips:
+            return
+        foreign = next(filter(_is_foreign, self._config.node_ips), "")
+        if not foreign:
+            self._state.addresses = self._config.node_ips
+            return
+        cause = f'failed to validate nodeIP: node IP: "{foreign}" not found in the host\'s network interfaces'
+        log.error("Failed to set some node status fields", err=cause, node=self._config.node_name)
+        shown = get_in(self._state.registered(), "status", "addresses") or ()
+        kept = tuple(each["address"] for each in shown if each["type"] == "InternalIP")
+        self._state.addresses = kept or (machine.default_address(),)
 
     def _check_resolver(self) -> None:
         try:

@@ -14,6 +14,7 @@ from kubette.api import pod_references, priorities
 from kubette.apimachinery import k8s, meta
 from kubette.component_base.feature_gates import FeatureGates
 from kubette.kubelet.pods import pod_spec
+from kubette.kubelet.sources import manifest_checks
 from kubette.stdx.mappings import get_in
 
 BACKUPS = ("~", ".bak", ".backup", ".old", ".orig", ".save", ".swp", ".swo", ".swx", ".rpmsave", ".dpkg-old")
@@ -76,10 +77,15 @@ def from_manifest(
 ) -> k8s.Pod:
     """Build the static pod of one manifest. `path` is its URL when `source` is http. Raises InvalidManifest."""
     try:
+        manifest_checks.check_types(document)
         pod = _pod(document, path, node_name, now_text, source)
+        if problems := list(manifest_checks.problems(pod)):
+            raise InvalidManifest(f"invalid pod: [{' '.join(map(str, problems))}]")
         if not may_reference and (resource := _referenced(pod)):
             raise InvalidManifest(f"static pods may not reference {resource}")
         return pod
+    except ValueError as error:
+        raise no_pod(path, str(error)) from None
     except (AttributeError, LookupError, TypeError) as error:  # a kubelet has no schemas to hold the file against
         raise no_pod(path, f"a field is missing or of the wrong type: {error}") from None
 

@@ -75,6 +75,8 @@ def tell(wanted: Wanted, programs: Programs) -> int:
     for unit in ("containerd", *_asked(wanted)):
         _section(f"journal {unit}")
         programs.call(["journalctl", "-u", unit, "-n", str(JOURNAL_LINES), "--no-pager", "-o", "cat"], silent=True)
+    _section("kubelet")
+    print(*_running_kubelet(), sep="\n")
     _section("containers")
     programs.call(["crictl", "--timeout=3s", "ps", "-a", "-o", "json"], silent=True)
     for folder in Path("/var/log/pods").glob("kube-system_*/*"):
@@ -84,6 +86,15 @@ def tell(wanted: Wanted, programs: Programs) -> int:
     if wanted.is_control_plane:
         _tell_etcd(_CLIENTS[wanted.style], programs)
     return 0
+
+
+def _running_kubelet() -> list[str]:
+    """Return the kubelet's command line. Its unit takes flags from several files, which the host may not see."""
+    for pid in filter(str.isdecimal, os.listdir("/proc")):
+        words = read_text(f"/proc/{pid}/cmdline").replace("\0", " ").split()
+        if words and os.path.basename(words[0]) == "kubelet":
+            return words
+    return []
 
 
 def _section(name: str) -> None:
@@ -172,6 +183,7 @@ def read(output: str) -> Report:
             if name.startswith("journal ")
         },
         containers=_containers(sections),
+        command_lines={"kubelet": tuple(sections["kubelet"])} if any(sections.get("kubelet", ())) else {},
         etcd=_etcd(sections) if "members" in sections else None,
     )
 

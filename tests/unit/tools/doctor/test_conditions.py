@@ -297,6 +297,7 @@ STORIES: list[tuple[str, Break, str]] = [
         "10.96.0.100",
     ),
     ("kubelet-certificate-pending", kubelet_config("serverTLSBootstrap: true"), "certificate approve"),
+    ("kubelet-node-ip-wrong", journal(1, 'ERROR "Failed" err="failed to validate nodeIP: x"'), "--node-ip"),
     ("kubelet-server-closed", kubelet_config("address: 127.0.0.1"), "loopback"),
     (
         "kubelet-client-ca-wrong",

@@ -42,6 +42,23 @@ def not_registered(facts: Facts) -> Iterator[Seen]:
             yield Seen(machine.name, reading.last_error(outcomes), why, remedy)
 
 
+def _recent_error(machine: Machine, now: float, *words: str) -> str:
+    """Return an error that the running kubelet keeps repeating."""
+    journal = machine.journals.get("kubelet", ())
+    start = max((index for index, line in enumerate(journal) if line.startswith("Started kubelet.service")), default=0)
+    told = [line for line in journal[start:] if reading.is_recent(line, now)]
+    for word in words:
+        told = [line for line in told if word in line]
+    return reading.last_error(told)
+
+
+def node_ip_wrong(facts: Facts) -> Iterator[Seen]:
+    for machine in facts.powered:
+        if told := _recent_error(machine, facts.now, "failed to validate nodeIP"):
+            why = f"the kubelet has a wrong --node-ip; this machine's address is {machine.address}"
+            yield Seen(machine.name, told, why, _edit("/etc/default/kubelet /var/lib/kubelet/kubeadm-flags.env"))
+
+
 def no_serving_certificate(facts: Facts) -> Iterator[Seen]:
     for machine, _, config in _configured(facts):
         flags = machine.flags("kubelet")
@@ -103,7 +120,8 @@ def static_pod_not_started(facts: Facts) -> Iterator[Seen]:
             pod = f"{manifest.name}-{machine.name}"
             if manifest.error or any(c.pod == pod and c.state == "CONTAINER_RUNNING" for c in machine.containers):
                 continue
-            if cause := _start_failure(machine.journals.get("kubelet", ()), pod):
+            refusal = _recent_error(machine, facts.now, "Could not process manifest", f'path="{manifest.path}"')
+            if cause := refusal or _start_failure(machine.journals.get("kubelet", ()), pod):
                 why = f"the kubelet cannot start the pod of {manifest.path}"
                 yield Seen(machine.name, cause, why, f"vi {manifest.path}")
 
@@ -123,6 +141,9 @@ CONDITIONS = (
     Condition("kubelet-not-registered", ERROR, "a kubelet runs, but cannot register its node", not_registered),
     Condition(
         "kubelet-certificate-pending", ERROR, "a kubelet waits for its serving certificate", no_serving_certificate
+    ),
+    Condition(
+        "kubelet-node-ip-wrong", WARNING, "a kubelet's --node-ip is not an address of its machine", node_ip_wrong
     ),
     Condition("kubelet-client-ca-wrong", ERROR, "a kubelet does not trust the API server", client_ca_wrong),
     Condition("kubelet-server-closed", WARNING, "a kubelet does not serve logs and exec", server_closed),
