@@ -34,6 +34,7 @@ LESS = (
     (re.compile(r"^(kubette (up .*--upstream|swap) [^#]*).*"), r"\1 --help"),
     (re.compile(r"^(scripts/simulate [^#]*) 20\b"), r"\1 2"),  # tests/simulation runs the other seeds.
     (re.compile(r"^scripts/hosts\b.*"), "scripts/hosts --list"),
+    (re.compile(r"^scripts/judge-breakages\b.*"), "scripts/judge-breakages --list"),
     (re.compile(r"^scripts/judge-controllers\b.*"), "scripts/judge-controllers --help"),
     (re.compile(r"^scripts/ui\b.*"), "scripts/ui --help"),  # one needs a registry, and both write into the checkout
     (re.compile(r"^scripts/docs\b.*"), "scripts/docs --help"),  # The linters build the site.

@@ -47,6 +47,14 @@ _LEVELS = {"trace": 6, "debug": 4, "info": 0, "warn": 0, "error": 0, "fatal": 0,
 VERSION_LINE = f"containerd (kubette) v{config.RUNTIME_VERSION}"
 
 
+class _Refusal(run.StartupError):
+    """containerd does not use klog, and ends with a plain line."""
+
+    def report(self) -> int:
+        print(f"containerd: {self}", file=sys.stderr)
+        return 1
+
+
 def _configured(options: Options) -> document.Values:
     if "config" not in options.changed and not Path(options.config).exists():
         return known.OF_MACHINE
@@ -90,10 +98,10 @@ async def serve(options: Options) -> None:
         values = _configured(options)
         settings = _settings(options, values)
     except ValueError as error:
-        raise run.StartupError(str(error)) from error
+        raise _Refusal(str(error)) from error
     level = options.log_level if "log-level" in options.changed else str(values.get(("debug", "level")) or "info")
     if level not in _LEVELS:
-        raise run.StartupError(f'not a valid logrus Level: "{level}"')
+        raise _Refusal(f'not a valid logrus Level: "{level}"')
     logs.set_verbosity(max(options.v, _LEVELS[level]))
     for keys in known.unknown(values):
         log.warning("Ignoring unknown key in TOML", file=options.config, key=document.dotted(keys))

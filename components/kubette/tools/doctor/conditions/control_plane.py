@@ -61,6 +61,8 @@ def administrator_forbidden(facts: Facts) -> Iterator[Seen]:
 def leader_lost(facts: Facts) -> Iterator[Seen]:
     leases = {meta.key(lease): lease.get("spec") or {} for lease in facts.all(resources.LEASES)}
     for name in LEADERS if facts.knows("leases") else ():
+        if any(machine.flags(name).get("leader-elect") == "false" for machine in facts.control_planes):
+            continue
         spec = leases.get(f"kube-system/{name}")
         limit = 2 * float((spec or {}).get("leaseDurationSeconds") or 15)
         renewed = reading.moment((spec or {}).get("renewTime"))
