@@ -106,9 +106,10 @@ class BrokenMachine:
         for _ in polling.Attempts(SETTLE_S_MAX, 3):
             before = symptoms.states(breakage, seen)
             seen = self._look(breakage)
-            if before == symptoms.states(breakage, seen) == symptoms.states(
-                breakage, expected or seen
-            ) and symptoms.is_final(seen):
+            now = symptoms.states(breakage, seen)
+            # A component that exits after a timeout alternates between two states, so one look cannot confirm another.
+            is_steady = now == before or bool(expected and breakage.hold_s)
+            if is_steady and now == symptoms.states(breakage, expected or seen) and symptoms.is_final(seen):
                 break
         return seen
 

@@ -26,7 +26,9 @@ class Access(NamedTuple):
     def client(self, timeout_s: float = CALL_TIMEOUT_S) -> Client:
         """Return a client. With several endpoints, it fails over to another one."""
         files = {"ca_file": self.ca_file, "cert_file": self.cert_file, "key_file": self.key_file}
-        return Client(self.urls, timeout_s=timeout_s, patience_s=timeout_s if self.urls[1:] else 0.0, **files)
+        return Client(
+            self.urls, timeout_s=timeout_s, patience_s=timeout_s if self.urls[1:] else 0.0, logs_outages=False, **files
+        )
 
 
 class EtcdServer:

@@ -26,6 +26,7 @@ PROPERTIES = (
 JOURNAL_LINES = 200
 LOG_LINES = 20
 _MARK = "=====kubette:"
+_LAST_WORDS = re.compile(r'\] "command failed"|\] "Error \w+ controllers"|"level":"fatal"|--help\' for usage')
 _UNKNOWN_FLAG = re.compile(r"unknown flag: --|flag provided but not defined: -")
 # etcdctl's own patience (5 s) would be felt: a member that is there answers in milliseconds.
 _ETCDCTL = ("etcdctl", "--dial-timeout=1s", "--command-timeout=2s")
@@ -213,9 +214,11 @@ def _containers(sections: Mapping[str, list[str]]) -> tuple[Container, ...]:
         created.setdefault((pod, name), []).append(int(each["createdAt"]))
         attempt = int(each["metadata"].get("attempt", 0))
         stand_in = get_in(each, "annotations", "kubette.dev/stand-in", default="")
-        found.append(
-            Container(name, pod, namespace, each["state"], attempt, tuple(map(diagnosis.content, log)), stand_in)
-        )
+        lines = tuple(map(diagnosis.content, log))
+        # In a crash loop, the next attempt runs for a moment before it has written anything.
+        is_looping = attempt and lines and _LAST_WORDS.search(lines[-1])
+        state = "CONTAINER_EXITED" if is_looping else each["state"]
+        found.append(Container(name, pod, namespace, state, attempt, lines, stand_in))
     # A static pod that was edited is a new pod: the newest of its name counts.
     found.sort(key=lambda c: -max(created[c.pod, c.name]))
     return tuple({(c.namespace, c.pod, c.name): c for c in reversed(found)}.values())
