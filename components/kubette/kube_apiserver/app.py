@@ -117,7 +117,7 @@ class App:
         self.feed = Feed(self.client, options.etcd_prefix, is_sealed=self.at_rest is not None)
         self._leases = Leases(self.client, ClusterClock(self.clock))
         self.feed.when_reset(self._leases.forget)
-        catalogue = self._catalogue()
+        catalogue = self._catalogue(features)
         lister = CacheLister(catalogue)
         self.identity = identity.build(options, lister, request_metrics.certificate_lifetimes(registry), registry)
         resolver = Resolver(lister, random.Random(), routes_to_endpoints=options.enable_aggregator_routing)
@@ -147,11 +147,13 @@ class App:
             self.core, self.identity.authenticator, subresources.build(), others, custom, self.gate, recent
         )
 
-    def _catalogue(self) -> Catalogue:
+    def _catalogue(self, features: FeatureGates) -> Catalogue:
         cfg = self.config
         _, minor = version.major_minor()
         schemas = Schemas.load(f"v1.{minor}")
-        definitions = built_in.definitions(kinds.KindTable(minor), schemas, self._store_of, cfg.disabled_group_versions)
+        definitions = built_in.definitions(
+            kinds.KindTable(minor), schemas, self._store_of, cfg.disabled_group_versions, features
+        )
         return Catalogue(minor, schemas, f"{cfg.advertise_address}:{cfg.options.secure_port}", definitions)
 
     def _store_of(self, kind: kinds.Kind) -> Store:

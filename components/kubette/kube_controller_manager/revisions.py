@@ -7,6 +7,7 @@ import orjson
 
 from kubette.apimachinery import k8s, meta, names
 from kubette.apimachinery.objects import Object
+from kubette.stdx import fnv
 from kubette.stdx.mappings import get_in
 
 HASH_LABEL = "controller-revision-hash"
@@ -54,10 +55,7 @@ def hash_data(data: Mapping[str, object], collision_count: int | None) -> str:
     encoded = orjson.dumps(data, option=orjson.OPT_SORT_KEYS)
     if collision_count is not None:
         encoded += collision_count.to_bytes(8, "little")
-    value = 0x811C9DC5
-    for byte in encoded:
-        value = ((value ^ byte) * 0x01000193) & 0xFFFFFFFF
-    return names.safe_suffix(str(value))
+    return names.safe_suffix(str(fnv.hash32(encoded)))
 
 
 def new_revision(

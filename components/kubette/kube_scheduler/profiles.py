@@ -115,7 +115,7 @@ def build(
         for name in _POINTS_OF
         if name != "DynamicResources" or features["DynamicResourceAllocation"]
     }
-    if not is_from_1_36:
+    if not features["NodeDeclaredFeatures"]:
         del defaults["NodeDeclaredFeatures"]
     everywhere = _kept(defaults, changes.get("multiPoint", {})) | _named(changes.get("multiPoint", {}), "enabled")
     enabled = {}

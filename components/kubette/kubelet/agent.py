@@ -98,7 +98,7 @@ class Agent:
         self._rejected: set[str] = set()
         self._orphans: set[str] = set()  # Pods that no source has, and that the runtime had at the last look.
         self._mount_failures: dict[str, int] = {}
-        self._allocations = Allocations(recorder, release)
+        self._allocations = Allocations(recorder, release, runner.node.pinned_resources)
         self._resizer = PodResizer(cri, runner, groups, self._allocations)
         self.housekeeping_wake = asyncio.Event()
         self.measures = measures
@@ -293,6 +293,7 @@ class Agent:
             resize_progress=allocation.progress if allocation else None,
             actuated=allocation.actuated if allocation and allocation.progress else None,
             has_recursive_read_only=self._node.abilities.has_recursive_read_only or not self._node.runtime_conditions,
+            shows_pod_resources=self._features["InPlacePodLevelResourcesVerticalScaling"],
             shows_stop_signal=self._features["ContainerStopSignals"],
         )
 
@@ -378,13 +379,13 @@ class Agent:
 
     async def _maybe_assign_devices(self, pod: k8s.Pod, runtime: PodRuntime) -> bool:
         """This part of admission waits for device plugins, so the pod's own worker does it."""
-        refusal = await self._devices.admit(pod, runtime.ready_sandbox is not None) if self._devices else ""
-        if refusal:
-            reason = "UnexpectedAdmissionError"
-            self.measures.rejections.inc(reason)
-            self._recorder.pod(pod, WARNING, reason, refusal)
-            self.workers.terminate(pod_spec.uid(pod), Termination(reason=(reason, f"Pod was rejected: {refusal}")))
-        return not refusal
+        rejection = await self._devices.admit(pod, runtime.ready_sandbox is not None) if self._devices else None
+        if rejection is not None:
+            self.measures.rejections.inc(rejection.reason)
+            self._recorder.pod(pod, WARNING, rejection.reason, rejection.message)
+            reason = (rejection.reason, f"Pod was rejected: {rejection.message}")
+            self.workers.terminate(pod_spec.uid(pod), Termination(reason=reason))
+        return rejection is None
 
     async def _act(self, pod: k8s.Pod, runtime: PodRuntime) -> SyncOutcome:
         """Stop, start and resize the pod's containers."""
@@ -412,7 +413,8 @@ class Agent:
         ):
             # A short init container is over already.
             retry_after_s = 0.0
-        return SyncOutcome(after_s=retry_after_s)
+        shown_s = (container_statuses.still_shown_s(one, self._clock.wall()) for one in runtime.containers)
+        return SyncOutcome(after_s=_soonest(retry_after_s, *filter(None, shown_s)))
 
     def _past_deadline(self, pod: k8s.Pod, status: k8s.PodStatus) -> float | None:
         deadline = pod["spec"].get("activeDeadlineSeconds")

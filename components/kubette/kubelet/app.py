@@ -2,6 +2,7 @@
 
 import contextlib
 from pathlib import Path
+from typing import TYPE_CHECKING
 
 from kubette.client import resources
 from kubette.client.events import Recorder
@@ -32,6 +33,7 @@ from kubette.kubelet.measures import Measures
 from kubette.kubelet.node import iptables_chains
 from kubette.kubelet.node.node_agent import NodeAgent
 from kubette.kubelet.node.node_state import NodeState
+from kubette.kubelet.placement.state_files import StateFile
 from kubette.kubelet.plugins.manager import PluginManager
 from kubette.kubelet.pods.pod_manager import PodManager
 from kubette.kubelet.pods.recorder import EventRecorder
@@ -51,6 +53,10 @@ from kubette.stdx.cluster_time import ClusterClock
 from kubette.stdx.control_groups import Tree
 from kubette.stdx.tasks import Scope
 from kubette.stdx.token_bucket import TokenBucket
+
+if TYPE_CHECKING:
+    from kubette.kubelet.containers.node_allocatable import NodeAllocatable
+    from kubette.kubelet.placement.placer import Placer
 
 log = logs.logger(__name__)
 
@@ -146,10 +152,15 @@ class _Kubelet:
         self.volumes = VolumeManager(
             settings.root_dir, tokens, self.objects.of_pod, claims, self.node, metrics, self.recorder, self.csi
         )
+        self.placer = self._placer(metrics)
         self.devices = self._devices(metrics)
+        cgroups = Tree.of_machine()
+        facts = _node_facts(settings, node, cgroups, cgroup_driver)
+        self.groups = PodGroups(cgroups, facts, settings.pod_pids_limit, measures)
+        self.allocatable = self._allocatable(cgroups)
         self.mirrors = MirrorPods(client, self.pods, self.node.registered, self._sources_ready) if client else None
-        self.agent: Agent = self._agent(self._images(provided), cgroup_driver, measures)
-        self.pleg = Pleg(cri, SYSTEM_CLOCK, self._wake, measures)
+        self.agent: Agent = self._agent(self._images(provided), facts, measures)
+        self.pleg = Pleg(cri, SYSTEM_CLOCK, self._wake, measures, reports_events=settings.features["EventedPLEG"])
         self.files, self.web, self.api = _sources(settings, client, self.agent)
 
     def _wake(self, uid: str) -> None:
@@ -171,6 +182,26 @@ class _Kubelet:
             registry=metrics,
         )
 
+    def _placer(self, metrics: Registry) -> "Placer | None":
+        if not self.settings.needs_topology:
+            for manager in ("CPU", "memory"):
+                StateFile(self.settings.root_dir, manager).start_without_policy()
+            return None
+        from kubette.kubelet.placement import placer
+
+        return placer.Placer(self.settings, placer.topology_of(self.node.machine), metrics)
+
+    def _allocatable(self, cgroups: Tree) -> "NodeAllocatable | None":
+        settings = self.settings
+        self.groups.lift_top_limits()
+        if not any(self.node.reserved) and set(settings.enforced) <= {"pods", "none"}:
+            return None
+        from kubette.kubelet.containers.node_allocatable import NodeAllocatable
+
+        allocatable = NodeAllocatable(settings, self.node.machine, cgroups, self.groups.top, self.recorder)
+        allocatable.limit_daemons()
+        return allocatable
+
     def _devices(self, metrics: Registry) -> DeviceManager:
         services = NodeServices(
             Path(self.settings.root_dir),
@@ -184,7 +215,7 @@ class _Kubelet:
             wake=self._wake,
             metrics=metrics,
         )
-        return DeviceManager(services)
+        return DeviceManager(services, self.placer)
 
     def _images(self, provided: ProvidedCredentials | None) -> ImageManager:
         return ImageManager(
@@ -198,11 +229,9 @@ class _Kubelet:
             provided,
         )
 
-    def _agent(self, images: ImageManager, cgroup_driver: str, measures: Measures) -> Agent:
+    def _agent(self, images: ImageManager, facts: NodeFacts, measures: Measures) -> Agent:
         settings = self.settings
         release = version.major_minor()
-        cgroups = Tree.of_machine()
-        facts = _node_facts(settings, self.node, cgroups, cgroup_driver)
         inputs = ContainerInputs(settings, self.objects, self.services, self.recorder, self.node)
         runner = PodRunner(
             self.cri,
@@ -232,7 +261,7 @@ class _Kubelet:
             release,
             settings.features,
             self.node,
-            PodGroups(cgroups, facts, settings.pod_pids_limit, measures),
+            self.groups,
             self.mirrors.poke if self.mirrors else lambda: None,
             scope=self.scope,
             client=self.client,
@@ -246,6 +275,7 @@ class _Kubelet:
         scope = self.scope
         agent = self.agent
         clock = ClusterClock(SYSTEM_CLOCK)
+        _log_feature_gates(settings)
         reporter = NodeAgent(
             settings, self.client, self.cri, self.recorder, clock, self.node, self.pleg.healthy, agent.wake_all
         )
@@ -260,7 +290,12 @@ class _Kubelet:
             self.volumes.usage,
             self.recorder,
             collector.free_all,
+            self.allocatable.memory_signal if self.allocatable else lambda: None,
         )
+        if self.allocatable is not None:
+            scope.start(self.allocatable.limit_pods(), name="node allocatable")
+        if self.placer is not None and self.placer.cpus is not None:
+            scope.start(self.placer.run(self.cri), name="cpu manager")
         if self.web is not None:
             scope.start(self.web.run(), name="url source")
         self._start_plugins()
@@ -303,6 +338,7 @@ class _Kubelet:
 
 
 def _node_facts(settings: config.Config, node: NodeState, cgroups: Tree, cgroup_driver: str) -> NodeFacts:
+    policies = {"cpu": settings.cpu_policy, "memory": settings.memory_policy}
     return NodeFacts(
         settings.cluster_domain,
         settings.pod_logs_dir,
@@ -317,7 +353,16 @@ def _node_facts(settings: config.Config, node: NodeState, cgroups: Tree, cgroup_
         allows_user_namespaces=settings.features["UserNamespacesSupport"],
         ids_per_pod=settings.ids_per_pod,
         max_pods=settings.max_pods,
+        pinned_resources=tuple(name for name, policy in policies.items() if policy.lower() == "static"),
+        throttles_own_cpus=not settings.features["DisableCPUQuotaWithExclusiveCPUs"],
     )
+
+
+def _log_feature_gates(settings: config.Config) -> None:
+    """Guides tell users to search the log for a gate that they have set."""
+    if gates := settings.raw.get("featureGates"):
+        shown = " ".join(f"{name}:{str(value).lower()}" for name, value in sorted(gates.items()))
+        log.v(1, f"feature gates: {{map[{shown}]}}")
 
 
 def _crash_loop_backoff(settings: config.Config) -> KeyedBackoff:

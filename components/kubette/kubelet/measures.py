@@ -28,10 +28,21 @@ _IMAGE_SIZES = {
 }
 
 
+class StreamMeasures:
+    """Holds the metrics of the runtime's event stream."""
+
+    def __init__(self, registry: Registry) -> None:
+        prefix = "kubelet_evented_pleg_connection"
+        self.connections = registry.counter(f"{prefix}_success_count", "[ALPHA] The number of opened event streams.")
+        self.errors = registry.counter(f"{prefix}_error_count", "[ALPHA] The number of failed event streams.")
+        self.latency = registry.histogram(f"{prefix}_latency_seconds", "[ALPHA] The age of an event when it arrives.")
+
+
 class Measures:
     """Holds the metrics of the whole process. `now` is a monotonic clock."""
 
     def __init__(self, registry: Registry, now: Callable[[], float]) -> None:
+        self._registry = registry
         self._now = now
         self._seen: dict[str, float] = {}
         self._relisted_at: float | None = None
@@ -141,6 +152,9 @@ class Measures:
             "[ALPHA] Cumulative number of pod preemptions by preemption resource",
             ("preemption_signal",),
         )
+
+    def of_event_stream(self) -> StreamMeasures:
+        return StreamMeasures(self._registry)
 
     def called(self, request: str, seconds: float, failed: bool) -> None:
         """Record a finished call to the runtime. `RunPodSandboxRequest` is counted as run_podsandbox."""

@@ -180,10 +180,12 @@ def _chdir(process: "specs.Process", create: bool) -> None:
 
 
 def set_limits(process: "specs.Process") -> None:
-    """Set the OOM score and the resource limits. This must come before the process enters a user namespace."""
+    """Set the OOM score, the affinity and the resource limits, before the process enters a user namespace."""
     if process["oom_score_adj"] is not None:
         with contextlib.suppress(OSError):  # lowering it needs a right that a user namespace does not have
             _write("/proc/self/oom_score_adj", str(process["oom_score_adj"]))
+    if "cpus" in process:
+        os.sched_setaffinity(0, process["cpus"])
     for kind, soft, hard in process.get("rlimits", ()):
         with contextlib.suppress(OSError, ValueError):  # Raising a hard limit needs a privilege.
             resource.setrlimit(kind, (soft, hard))

@@ -174,6 +174,21 @@ class Tree:
         for name, value in values.items():
             self._write(group, name, value)
 
+    def adjust(self, group: str, limits: Limits) -> None:
+        """Set the CPU shares, memory and tasks that `limits` has, and leave all else as it is. Raises OSError."""
+        given = {
+            ("cpu.shares", "cpu.weight"): limits.cpu_shares,
+            ("memory.limit_in_bytes", "memory.max"): limits.memory_bytes,
+            ("pids.max", "pids.max"): limits.tasks,
+        }
+        for names, amount in given.items():
+            name = names[self.version - 1]
+            if amount:
+                self._write(group, name, limits.files(self.version)[name])
+
+    def has_cpuset(self, group: str) -> bool:
+        return any((hierarchy / _relative(group) / "cpuset.cpus").exists() for hierarchy in self._hierarchies())
+
     def _enable_controllers(self, group: str) -> None:
         """cgroup v2: give the cgroup every controller that the machine has."""
         for root in self.folders(""):
@@ -243,6 +258,13 @@ class Tree:
     def has_killed_for_memory(self, group: str) -> bool:
         lines = self._lines("memory", group, "memory.events" if self.version == 2 else "memory.oom_control")
         return any(name == "oom_kill" and count != "0" for name, count in lines)
+
+    def working_set_bytes(self, group: str) -> int:
+        """Return the memory in use, without the page cache that the kernel would drop first."""
+        usage = self._lines("memory", group, "memory.current" if self.version == 2 else "memory.usage_in_bytes")
+        counted = {name: int(count) for name, count in self._lines("memory", group, "memory.stat")}
+        inactive = counted.get("inactive_file" if self.version == 2 else "total_inactive_file", 0)
+        return max(int(usage[0][0]) - inactive, 0) if usage else 0
 
     def throttling(self, group: str) -> tuple[int, int, float] | None:
         """Return the periods, throttled periods and throttled seconds, or None if the cgroup never had a quota."""

@@ -71,14 +71,14 @@ def test_every_field_has_a_flag_that_sets_it_alone(tmp_path: Path) -> None:
 SAMPLES: dict[str, Any] = {
     "string": "x", "bool": True, "int32": 3, "int64": 65536, "float64": 0.9, "duration": "5m", "[]string": ["x"],
     "[]int32": [29], "[]object": [], "map[string]string": {}, "map[string]bool": {},
-    "map[string][]string": {"a": ["b"]}, "any": {},
+    "map[string][]string": {"a": ["b"]}, "any": {}, "[]MemoryReservation": [{"limits": {"memory": 1}}],
 }  # fmt: skip
 # Where not every value of the type is valid.
 VALID: dict[str, Any] = {"tlsMinVersion": "VersionTLS13", "tlsCipherSuites": ["TLS_RSA_WITH_AES_128_CBC_SHA"],
     "apiVersion": config.CONFIG_API_VERSION, "kind": "KubeletConfiguration", "imageGCHighThresholdPercent": 90,
     "podLogsDir": "/logs", "runOnce": False, "enforceNodeAllocatable": ["pods"], "hairpinMode": "none",
     "topologyManagerPolicy": "restricted", "topologyManagerScope": "pod", "maxParallelImagePulls": 5,
-    "serializeImagePulls": False, "reservedSystemCPUs": "0-1", "containerLogMaxSize": "5Mi", "imageMaximumGCAge": "24h",
+    "serializeImagePulls": False, "reservedSystemCPUs": "", "containerLogMaxSize": "5Mi", "imageMaximumGCAge": "24h",
     "cgroupRoot": "/", "clientCAFile": "", "mode": "AlwaysAllow", "swapBehavior": "LimitedSwap",
     "shutdownGracePeriodCriticalPods": "10s", "maxContainerRestartPeriod": "1m",
 }  # fmt: skip
@@ -138,10 +138,10 @@ def test_defaults_ask_for_nothing() -> None:
         == {}
     )
     assert list(
-        config_fields.without_effect({"memorySwap": {"swapBehavior": "LimitedSwap"}, "cpuManagerPolicy": "static"})
+        config_fields.without_effect({"memorySwap": {"swapBehavior": "LimitedSwap"}, "hairpinMode": "none"})
     ) == [
         "memorySwap.swapBehavior",
-        "cpuManagerPolicy",
+        "hairpinMode",
     ]
 
 

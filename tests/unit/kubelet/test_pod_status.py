@@ -220,7 +220,9 @@ def test_a_pod_shows_what_it_has_as_a_whole() -> None:
         container("a", resources={"requests": {"cpu": "100m"}}),
         container("b", resources={"requests": {"cpu": "1"}, "limits": {"cpu": "2"}}),
     )
-    found = compute_status(a_pod, runtime(ran("a"), ran("b")), Inputs(now=NOW, release=(1, 36)))
+    found = compute_status(
+        a_pod, runtime(ran("a"), ran("b")), Inputs(now=NOW, release=(1, 36), shows_pod_resources=True)
+    )
     assert (found["resources"], found["allocatedResources"]) == ({"requests": {"cpu": "1100m"}}, {"cpu": "1100m"})
-    pending = compute_status(a_pod, runtime(), Inputs(now=NOW, release=(1, 36)))
+    pending = compute_status(a_pod, runtime(), Inputs(now=NOW, release=(1, 36), shows_pod_resources=True))
     assert pending["resources"]["limits"] == {"cpu": "2"}

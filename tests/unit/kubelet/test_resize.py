@@ -114,6 +114,8 @@ def test_new_limits_of_the_pod_reach_the_containers_that_have_none() -> None:
             asks("1"), container("free"), resources={"limits": {"memory": memory}, "requests": {"memory": memory}}
         )
 
-    status = compute_status(limited("128Mi"), runtime(ran("web"), ran("free")), Inputs(now=0, release=(1, 36)))
+    status = compute_status(
+        limited("128Mi"), runtime(ran("web"), ran("free")), Inputs(now=0, release=(1, 36), shows_pod_resources=True)
+    )
     found = resize.plan({**limited("256Mi"), "status": status}, list, ALLOCATABLE)
     assert found.changes == [resize.Change("free", restarts=False)]

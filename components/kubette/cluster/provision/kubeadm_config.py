@@ -24,7 +24,8 @@ _AUDIT_VOLUMES = (
     {
         "name": "audit-policy",
         "hostPath": f"/{AUDIT_POLICY}",
-        "mountPath": f"/{AUDIT_POLICY}",
+        # Guides tell users to add a mount of this file, and a pod is invalid if two mounts spell their path alike.
+        "mountPath": "/etc/kubernetes/./audit-policy.yaml",
         "readOnly": True,
         "pathType": "File",
     },

@@ -129,6 +129,9 @@ C     controllers strings
 A     cors-allowed-origins strings
 K     cpu-cfs-quota bool
 K     cpu-cfs-quota-period duration
+K     cpu-manager-policy string
+K     cpu-manager-policy-options mapStringString
+K     cpu-manager-reconcile-period duration
 A     default-not-ready-toleration-seconds int
 A     default-unreachable-toleration-seconds int
 A     default-watch-cache-size int hidden
@@ -144,6 +147,7 @@ K     enable-server bool
 A     encryption-provider-config string
 A     encryption-provider-config-automatic-reload bool
 A     endpoint-reconciler-type string
+K     enforce-node-allocatable strings
 A     etcd-cafile string
 A     etcd-certfile string
 A     etcd-compaction-interval duration
@@ -186,6 +190,7 @@ P     iptables-sync-period duration
 S     kube-api-burst int32
 S     kube-api-qps float32
 K     kube-reserved mapStringString
+K     kube-reserved-cgroup string
 CSKP  kubeconfig string
 A     kubelet-certificate-authority string
 A     kubelet-client-certificate string
@@ -214,6 +219,7 @@ C     max-endpoints-per-slice int32
 A     max-mutating-requests-inflight int
 K     max-pods int32
 A     max-requests-inflight int
+K     memory-manager-policy string
 P     metrics-bind-address ipport
 P     metrics-port int32 hidden
 A     min-request-timeout int
@@ -267,6 +273,7 @@ ACS   requestheader-group-headers strings
 ACS   requestheader-uid-headers strings since=32
 ACS   requestheader-username-headers strings
 K     reserved-cpus string
+K     reserved-memory reserved-memory
 K     resolv-conf string
 C     resource-quota-sync-period duration
 C     root-ca-file string
@@ -296,12 +303,16 @@ K     streaming-connection-idle-timeout duration
 A     strict-transport-security-directives strings
 K     sync-frequency duration
 K     system-reserved mapStringString
+K     system-reserved-cgroup string
 C     terminated-pod-gc-threshold int32
 ACSK  tls-cert-file string
 ACSK  tls-cipher-suites strings
 ACSK  tls-min-version string
 ACSK  tls-private-key-file string
 A     token-auth-file string
+K     topology-manager-policy string
+K     topology-manager-policy-options mapStringString
+K     topology-manager-scope string
 C     unhealthy-zone-threshold float32
 C     use-service-account-credentials bool
 ACSKP v Level short=v
@@ -401,11 +412,7 @@ E     watch-progress-notify-interval duration
 
 [field]
 K     contention-profiling bool
-K     cpu-manager-policy string
-K     cpu-manager-policy-options mapStringString
-K     cpu-manager-reconcile-period duration
 K     enable-controller-attach-detach bool
-K     enforce-node-allocatable strings
 K     event-burst int32
 K     event-qps int32
 K     fail-cgroupv1 bool since=31
@@ -415,17 +422,11 @@ K     kernel-memcg-notification bool
 K     kube-api-burst int32
 K     kube-api-content-type string
 K     kube-api-qps int32
-K     kube-reserved-cgroup string
 K     kubelet-cgroups string
 K     max-open-files int
-K     memory-manager-policy string
 K     oom-score-adj int32
 K     qos-reserved mapStringString
 K     system-cgroups string
-K     system-reserved-cgroup string
-K     topology-manager-policy string
-K     topology-manager-policy-options mapStringString
-K     topology-manager-scope string
 K     volume-plugin-dir string
 K     volume-stats-agg-period duration
 
@@ -590,9 +591,6 @@ P     iptables-masquerade-bit int32
 
 [idle] kube-proxy takes its address from its Node
 P     bind-address ip
-
-[idle] there are no CPU, memory or topology managers
-K     reserved-memory reserved-memory
 
 [idle] there is no discovery service; name the members with --initial-cluster
 E     discovery-dial-timeout duration

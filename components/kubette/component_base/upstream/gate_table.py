@@ -23,7 +23,10 @@ ClusterTrustBundleProjection: 30 alpha off, 33 beta off, 37 ga on
 ContainerRestartRules: 34 alpha off, 35 beta on
 ContainerStopSignals: 33 alpha off
 CoordinatedLeaderElection: 31 alpha off, 33 beta off
+CPUManagerPolicyAlphaOptions: 30 alpha off
+CPUManagerPolicyBetaOptions: 30 beta on
 DeploymentReplicaSetTerminatingReplicas: 33 alpha off, 35 beta on
+DisableCPUQuotaWithExclusiveCPUs: 33 beta on, 36 deprecated on, 37 deprecated on locked
 DRAAdminAccess: 32 alpha off, 34 beta on, 36 ga on locked
 DRAConsumableCapacity: 34 alpha off, 36 beta on
 DRADerivedAttributes: 37 alpha off
@@ -41,11 +44,13 @@ DRAResourceClaimDeviceStatus: 32 alpha off, 33 beta on, 37 ga on locked
 DRAResourceClaimGranularStatusAuthorization: 36 beta on
 DynamicResourceAllocation: 30 alpha off, 32 beta off, 34 ga on, 35 ga on locked
 EnvFiles: 34 alpha off, 35 beta on
+EventedPLEG: 30 alpha off
 GracefulNodeShutdown: 30 beta on
 GracefulNodeShutdownBasedOnPodPriority: 30 beta on
 HostnameOverride: 34 alpha off, 35 beta on, 37 ga on locked
 HPAConfigurableTolerance: 33 alpha off, 35 beta on, 37 ga on locked
 ImageVolume: 31 alpha off, 33 beta off, 35 beta on, 36 ga on locked
+InPlacePodLevelResourcesVerticalScaling: 35 alpha off, 36 beta on
 KubeletCrashLoopBackOffMax: 32 alpha off, 35 beta on
 KubeletFineGrainedAuthz: 32 alpha off, 33 beta on, 36 ga on locked
 KubeletPodResourcesDynamicResources: 30 alpha off, 34 beta on, 36 ga on locked
@@ -54,6 +59,7 @@ KubeletServiceAccountTokenForCredentialProviders: 33 alpha off, 34 beta on
 MatchLabelKeysInPodTopologySpread: 30 beta on
 MaxUnavailableStatefulSet: 30 alpha off, 35 beta off, 37 beta on
 MutableCSINodeAllocatableCount: 33 alpha off, 34 beta off, 35 beta on, 36 ga on locked
+NodeDeclaredFeatures: 35 alpha off, 36 beta on, 37 ga on locked
 PodCertificateRequest: 34 alpha off, 35 beta off, 37 ga on
 PodLevelResources: 32 alpha off, 34 beta on
 PodObservedGenerationTracking: 33 alpha off, 34 beta on, 35 ga on locked
@@ -70,6 +76,8 @@ StorageCapacityScoring: 33 alpha off, 37 beta on
 StructuredAuthenticationConfiguration: 30 beta on, 34 ga on locked, 37 removed
 StructuredAuthenticationConfigurationJWKSMetrics: 35 beta on
 StructuredAuthorizationConfiguration: 30 beta on, 32 ga on locked, 36 removed
+TopologyManagerPolicyAlphaOptions: 30 alpha off
+TopologyManagerPolicyBetaOptions: 30 beta on
 UserNamespacesSupport: 30 beta off, 33 beta on, 36 ga on locked
 WatchList: 30 alpha off, 32 beta on, 33 beta off, 34 beta on
 VolumeLimitScaling: 35 alpha off, 37 beta on
@@ -130,7 +138,6 @@ StatefulSetSemanticRevisionComparison: 34 beta on
 
 [idle] the kubelet has one way to follow the runtime and to measure pods
 CRIListStreaming: 36 alpha off
-EventedPLEG: 30 alpha off
 KubeletSeparateDiskGC: 30 alpha off, 31 beta on
 LocalStorageCapacityIsolationFSQuotaMonitoring: 30 alpha off, 31 beta off
 NewVolumeManagerReconstruction: 30 ga on locked, 32 removed
@@ -140,18 +147,13 @@ PodAndContainerStatsFromCRI: 30 alpha off, 37 beta off
 [idle] kube-proxy always writes nftables rules through netlink
 NFTablesNetlink: 37 beta on
 
-[idle] there are no CPU, memory or topology managers
+[idle] the resource managers follow their policies alone, and give nothing to whole pods or to resized containers
 CPUManager: 30 ga on locked, 33 removed
-CPUManagerPolicyAlphaOptions: 30 alpha off
-CPUManagerPolicyBetaOptions: 30 beta on
 CPUManagerPolicyOptions: 30 beta on, 33 ga on locked
-DisableCPUQuotaWithExclusiveCPUs: 33 beta on, 36 deprecated on, 37 deprecated on locked
 InPlacePodVerticalScalingExclusiveCPUs: 32 alpha off
 InPlacePodVerticalScalingExclusiveMemory: 34 alpha off
 MemoryManager: 30 beta on, 32 ga on locked, 36 removed
 PodLevelResourceManagers: 36 alpha off, 37 beta off
-TopologyManagerPolicyAlphaOptions: 30 alpha off
-TopologyManagerPolicyBetaOptions: 30 beta on
 TopologyManagerPolicyOptions: 30 beta on, 32 ga on, 33 ga on locked
 
 [idle] memory is not throttled or reserved by QoS class, and swap and huge pages are left to the host
@@ -330,7 +332,6 @@ HPAContainerMetrics: 30 ga on locked, 32 removed
 HPAScaleToZero: 30 alpha off, 37 beta on
 HonorPVReclaimPolicy: 30 alpha off, 31 beta on, 33 ga on locked, 36 removed
 ImageMaximumGCAge: 30 beta on, 35 ga on locked
-InPlacePodLevelResourcesVerticalScaling: 35 alpha off, 36 beta on
 InPlacePodVerticalScaling: 30 alpha off, 33 beta on, 35 ga on locked
 InPlacePodVerticalScalingAllocatedStatus: 32 alpha off, 33 deprecated off, 36 removed
 InPlacePodVerticalScalingInitContainers: 36 beta on, 37 ga on locked
@@ -359,7 +360,6 @@ MutablePodResourcesForSuspendedJobs: 35 alpha off, 36 beta on
 MutableSchedulingDirectivesForSuspendedJobs: 35 alpha off, 36 beta on
 MutatingAdmissionPolicy: 30 alpha off, 34 beta off, 36 ga on
 NFTablesProxyMode: 30 alpha off, 31 beta on, 33 ga on locked
-NodeDeclaredFeatures: 35 alpha off, 36 beta on, 37 ga on locked
 NodeInclusionPolicyInPodTopologySpread: 30 beta on, 33 ga on locked
 NodeOutOfServiceVolumeDetach: 30 ga on locked, 32 removed
 NominatedNodeNameForExpectation: 34 alpha off, 35 beta on

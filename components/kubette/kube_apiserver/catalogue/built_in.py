@@ -4,6 +4,7 @@ from collections.abc import Callable, Iterator
 
 from kubette.api.kinds import Kind, KindTable
 from kubette.apimachinery.schema import Schemas
+from kubette.component_base.feature_gates import FeatureGates
 from kubette.kube_apiserver import deprecation
 from kubette.kube_apiserver.catalogue.definition import Definition
 from kubette.kube_apiserver.kinds import lookup
@@ -11,7 +12,11 @@ from kubette.kube_apiserver.storage.store import Store
 
 
 def definitions(
-    table: KindTable, schemas: Schemas, store_of: Callable[[Kind], Store], disabled: frozenset[str]
+    table: KindTable,
+    schemas: Schemas,
+    store_of: Callable[[Kind], Store],
+    disabled: frozenset[str],
+    features: FeatureGates | None = None,
 ) -> Iterator[Definition]:
     """Yield the built-in definitions. `disabled` has the group-versions and resources that --runtime-config omits."""
     stores: dict[str, Store] = {}
@@ -20,7 +25,7 @@ def definitions(
         if kind.stored and stored.storage_prefix not in stores:
             stores[stored.storage_prefix] = store_of(stored)
         schema = schemas.for_gvk(*kind.gvk)
-        strategy = lookup.strategy_for(stored, kind, table.minor)
+        strategy = lookup.strategy_for(stored, kind, table.minor, features)
         yield Definition(
             kind,
             stored,

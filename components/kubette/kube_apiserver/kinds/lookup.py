@@ -8,12 +8,15 @@ import re
 
 from kubette.api.kinds import Kind
 from kubette.api.releases import NEWEST_MINOR
+from kubette.component_base.feature_gates import FeatureGates
 from kubette.kube_apiserver.kinds.strategy import Strategy
 
 _BETWEEN_WORDS = re.compile(r"(?<=[a-z])(?=[A-Z])|(?<=[A-Z])(?=[A-Z][a-z])")
 
 
-def strategy_for(kind: Kind, served: Kind | None = None, minor: int = NEWEST_MINOR) -> Strategy:
+def strategy_for(
+    kind: Kind, served: Kind | None = None, minor: int = NEWEST_MINOR, features: FeatureGates | None = None
+) -> Strategy:
     """Return the strategy of a stored kind; kinds without a file (reviews, bindings) get the common one.
 
     `served` is the kind of the request, where it is another: one group may ask more of the same objects.
@@ -28,4 +31,4 @@ def strategy_for(kind: Kind, served: Kind | None = None, minor: int = NEWEST_MIN
             raise
         return Strategy(kind, minor)
     found: type[Strategy] = getattr(module, f"{named.kind}Strategy")
-    return found(kind, minor)
+    return found(kind, minor, features)

@@ -75,7 +75,8 @@ class Strategy(Generic[Stored]):
     # What `kubectl get` prints; `cells` fills them.
     printer_columns: tuple[Column, ...] = (Column("Name"), Column("Created At", "date"))
 
-    def __init__(self, kind: Kind, minor: int = NEWEST_MINOR) -> None:
+    def __init__(self, kind: Kind, minor: int = NEWEST_MINOR, features: FeatureGates | None = None) -> None:
+        self.features = features  # None stands for the defaults of the release.
         self.minor = minor
         self.kind = kind
         self.struct = "" if kind.is_custom else go_structs.name_of(kind.group, kind.kind)

@@ -24,7 +24,7 @@ from kubette.kubelet.configuration import config_fields, config_validation
 from kubette.kubelet.configuration.idle_gates import IDLE_GATES
 from kubette.kubelet.credential_providers.options import CredentialProviderOptions
 from kubette.kubelet.decisions import eviction
-from kubette.stdx import mappings
+from kubette.stdx import cpu_lists, mappings
 from kubette.stdx.mappings import get_in
 
 log = logs.logger(__name__)
@@ -115,6 +115,18 @@ class Config:
     log_check_s: float = 10.0
     system_reserved: dict[str, str] = field(default_factory=dict)
     kube_reserved: dict[str, str] = field(default_factory=dict)
+    enforced: tuple[str, ...] = ("pods",)
+    system_reserved_cgroup: str = ""
+    kube_reserved_cgroup: str = ""
+    reserved_cpus: frozenset[int] = frozenset()
+    reserved_memory: list[Object] = field(default_factory=list)
+    cpu_policy: str = "none"
+    cpu_options: dict[str, str] = field(default_factory=dict)
+    cpu_reconcile_s: float = 10.0
+    memory_policy: str = "None"
+    topology_policy: str = "none"
+    topology_scope: str = "container"
+    topology_options: dict[str, str] = field(default_factory=dict)
     pods_per_core: int = 0
     node_images_max: int = 50
     provider_id: str = ""
@@ -132,6 +144,17 @@ class Config:
     def eviction_hard(self) -> dict[str, str]:
         """Return the hard eviction thresholds. The node keeps these amounts free, so pods cannot use them."""
         return {one.signal: one.limit for one in self.evictions if one.grace_s is None}
+
+    @property
+    def needs_topology(self) -> bool:
+        """Return whether anything is asked of the CPU, memory or topology manager."""
+        policies = (self.cpu_policy, self.memory_policy, self.topology_policy)
+        return policies != ("none", "None", "none") or bool(self.cpu_options or self.reserved_cpus)
+
+    def reserved(self, resource: str) -> quantity.Quantity:
+        """Return how much of a resource is reserved for the system and for Kubernetes together."""
+        for_system = quantity.parse(self.system_reserved.get(resource, "0"))
+        return for_system + quantity.parse(self.kube_reserved.get(resource, "0"))
 
     def pods_max(self, processors: int) -> int:
         """Return how many pods the node takes."""
@@ -208,6 +231,9 @@ def _add_field_flag(known: flags.FlagSet, name: str, kind: Any, text: str) -> No
         known.custom(name, [], _parse_taints, text, kind="string")
     elif name == "manifest-url-header":
         known.custom(name, {}, _parse_headers, text, kind="colonSeparatedMultimapStringString")
+    elif name == "reserved-memory":
+        known.custom(name, [], _parse_reserved_memory, text, kind="reserved-memory")
+        known.flags[name].appends = True
     elif name == "logging-format":
         known.string(name, "text", text)
     elif kind == config_fields.BOOL:
@@ -233,6 +259,20 @@ def _parse_headers(text: str) -> dict[str, list[str]]:
             raise ValueError("malformed pair, expect string:string")
         headers.setdefault(name.strip(), []).append(value.strip())
     return headers
+
+
+def _parse_reserved_memory(text: str) -> list[Object]:
+    """Parse the reservations of NUMA nodes in the form `0:memory=1Gi,hugepages-2Mi=2Gi;1:memory=2Gi`."""
+    found = []
+    for part in filter(None, text.split(";")):
+        node, colon, limits = part.partition(":")
+        if not colon or not node.isdecimal():
+            raise ValueError(
+                "the reserved memory has incorrect format, expected numaNodeID:type=quantity[,type=quantity...], "
+                f"got {part}"
+            )
+        found.append({"numaNode": int(node), "limits": flags.parse_map(limits)})
+    return found
 
 
 def _parse_taints(text: str) -> list[k8s.Taint]:
@@ -386,6 +426,8 @@ def _apply(config: Config, document: Object) -> None:
     config.static_pod_url_header = dict(document.get("staticPodURLHeader") or {})
     config.tls_cipher_suites = tuple(document.get("tlsCipherSuites") or ())
     config.unsafe_sysctls = tuple(document.get("allowedUnsafeSysctls") or ())
+    config.cpu_options = dict(document.get("cpuManagerPolicyOptions") or {})
+    config.topology_options = dict(document.get("topologyManagerPolicyOptions") or {})
     config.taints = list(document.get("registerWithTaints") or [])
     parallel = document.get("maxParallelImagePulls")
     one_by_one = document.get("serializeImagePulls", parallel is None or parallel < 2)
@@ -423,6 +465,7 @@ _DURATIONS = {
     "image_maximum_age_s": "imageMaximumGCAge",
     "runtime_timeout_s": "runtimeRequestTimeout",
     "pressure_transition_s": "evictionPressureTransitionPeriod",
+    "cpu_reconcile_s": "cpuManagerReconcilePeriod",
     "log_check_s": "containerLogMonitorInterval",
 }
 _PLAIN = {
@@ -445,6 +488,12 @@ _PLAIN = {
     "cgroup_driver": "cgroupDriver",
     "pod_pids_limit": "podPidsLimit",
     "cgroup_root": "cgroupRoot",
+    "system_reserved_cgroup": "systemReservedCgroup",
+    "kube_reserved_cgroup": "kubeReservedCgroup",
+    "cpu_policy": "cpuManagerPolicy",
+    "memory_policy": "memoryManagerPolicy",
+    "topology_policy": "topologyManagerPolicy",
+    "topology_scope": "topologyManagerScope",
     "cgroups_per_qos": "cgroupsPerQOS",
     "single_process_oom_kill": "singleProcessOOMKill",
     "seccomp_default": "seccompDefault",
@@ -480,6 +529,7 @@ def effective(config: Config) -> Object:
         if getattr(config, attribute) != "":
             document[name] = getattr(config, attribute)
     document.setdefault("evictionHard", config.eviction_hard)
+    document.setdefault("enforceNodeAllocatable", list(config.enforced))
     document.setdefault("cpuCFSQuota", True)
     document.setdefault("containerLogMaxSize", str(quantity.of(config.log_bytes_max, quantity.BINARY_SI)))
     document["resolvConf"] = config.resolv_conf
@@ -516,21 +566,13 @@ def _apply_reservations(config: Config, document: Object) -> None:
         dict(document.get("kubeReserved") or {}),
         dict(document.get("systemReserved") or {}),
     )
-    if processors := document.get("reservedSystemCPUs"):
+    config.enforced = tuple(document.get("enforceNodeAllocatable", config.enforced))
+    config.reserved_memory = list(document.get("reservedMemory") or ())
+    config.reserved_cpus = cpu_lists.parse(document.get("reservedSystemCPUs") or "")
+    if config.reserved_cpus:
         # A list of processors takes the place of both amounts.
         config.kube_reserved.pop("cpu", None)
-        config.system_reserved["cpu"] = str(len(_processors(processors)))
-
-
-def _processors(text: str) -> set[int]:
-    """Parse a list of CPUs such as `0-3,7`. Raises ValueError."""
-    found: set[int] = set()
-    for part in text.split(","):
-        first, dash, last = part.strip().partition("-")
-        if not first.isdigit() or (dash and not last.isdigit()):
-            raise ValueError(f"unable to parse reservedSystemCPUs (--reserved-cpus) {text}")
-        found.update(range(int(first), int(last or first) + 1))
-    return found
+        config.system_reserved["cpu"] = str(len(config.reserved_cpus))
 
 
 def _shutdown_periods(document: Object) -> tuple[tuple[int, int], ...]:

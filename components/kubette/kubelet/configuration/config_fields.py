@@ -3,7 +3,7 @@ what has no effect here.
 
 A field that the release does not know is passed over, as upstream's lenient decoding
 does; a value of the wrong type is an error in the words of Go's JSON decoder. A field whose matter does not exist on a
-machine of ours (NUMA, swap) is taken, and `without_effect` names it for the log when it asks
+machine of ours (swap, for example) is taken, and `without_effect` names it for the log when it asks
 for something. If such a field concerns security, `refusals` names it instead, and no new cluster may have it.
 """
 
@@ -25,6 +25,7 @@ MAP = "map[string]string"
 GATES = "map[string]bool"
 NUMBERS = "[]int32"
 OBJECTS = "[]object"
+RESERVATIONS = "[]MemoryReservation"
 ANY = "any"
 
 
@@ -44,7 +45,6 @@ class Field(NamedTuple):
     accepted: tuple[Any, ...] = ()
 
 
-_NO_NUMA = "pods share the host's processors and memory nodes"
 _NO_GROUPS = "only pods and containers have cgroups"
 _NO_SWAP = "swap is left to the host"
 _NO_CREDENTIALS = "all images are those of one user of the host, and every pod may use what a machine has"
@@ -126,17 +126,17 @@ FIELDS: dict[str, Field] = {
     "cgroupRoot": Field(TEXT, "cgroup-root"),
     "cgroupsPerQOS": Field(BOOL, "cgroups-per-qos"),
     "cgroupDriver": Field(TEXT, "cgroup-driver"),
-    "cpuManagerPolicy": Field(TEXT, "cpu-manager-policy", idle=_NO_NUMA, default="none"),
+    "cpuManagerPolicy": Field(TEXT, "cpu-manager-policy"),
     "singleProcessOOMKill": Field(BOOL, since=32),
-    "cpuManagerPolicyOptions": Field(MAP, "cpu-manager-policy-options", idle=_NO_NUMA),
-    "cpuManagerReconcilePeriod": Field(DURATION, "cpu-manager-reconcile-period", idle=_NO_NUMA, default="10s"),
+    "cpuManagerPolicyOptions": Field(MAP, "cpu-manager-policy-options"),
+    "cpuManagerReconcilePeriod": Field(DURATION, "cpu-manager-reconcile-period"),
     "draManagerReconcilePeriod": Field(
         DURATION, since=36, idle="unused claims are looked for every 10 seconds", default="60s"
     ),
-    "memoryManagerPolicy": Field(TEXT, "memory-manager-policy", idle=_NO_NUMA, default="None"),
-    "topologyManagerPolicy": Field(TEXT, "topology-manager-policy", idle=_NO_NUMA, default="none"),
-    "topologyManagerScope": Field(TEXT, "topology-manager-scope", idle=_NO_NUMA, default="container"),
-    "topologyManagerPolicyOptions": Field(MAP, "topology-manager-policy-options", idle=_NO_NUMA),
+    "memoryManagerPolicy": Field(TEXT, "memory-manager-policy"),
+    "topologyManagerPolicy": Field(TEXT, "topology-manager-policy"),
+    "topologyManagerScope": Field(TEXT, "topology-manager-scope"),
+    "topologyManagerPolicyOptions": Field(MAP, "topology-manager-policy-options"),
     "qosReserved": Field(MAP, "qos-reserved", idle=_NO_GROUPS),
     "runtimeRequestTimeout": Field(DURATION, "runtime-request-timeout"),
     "hairpinMode": Field(
@@ -188,9 +188,9 @@ FIELDS: dict[str, Field] = {
     "kubeReserved": Field(MAP, "kube-reserved"),
     "reservedSystemCPUs": Field(TEXT, "reserved-cpus"),
     "showHiddenMetricsForVersion": Field(TEXT, idle="no metric is hidden"),
-    "systemReservedCgroup": Field(TEXT, "system-reserved-cgroup", idle=_NO_GROUPS),
-    "kubeReservedCgroup": Field(TEXT, "kube-reserved-cgroup", idle=_NO_GROUPS),
-    "enforceNodeAllocatable": Field(TEXTS, "enforce-node-allocatable", idle=_NO_GROUPS, default=["pods"]),
+    "systemReservedCgroup": Field(TEXT, "system-reserved-cgroup"),
+    "kubeReservedCgroup": Field(TEXT, "kube-reserved-cgroup"),
+    "enforceNodeAllocatable": Field(TEXTS, "enforce-node-allocatable"),
     "allowedUnsafeSysctls": Field(TEXTS, "allowed-unsafe-sysctls"),
     "volumePluginDir": Field(
         TEXT,
@@ -215,7 +215,7 @@ FIELDS: dict[str, Field] = {
     "shutdownGracePeriodCriticalPods": Field(DURATION),
     "shutdownGracePeriodByPodPriority": Field(OBJECTS),
     "crashLoopBackOff": Field({"maxContainerRestartPeriod": Field(DURATION)}, since=32),
-    "reservedMemory": Field(OBJECTS, idle=_NO_NUMA),
+    "reservedMemory": Field(RESERVATIONS, "reserved-memory"),
     "enableProfilingHandler": Field(BOOL, refused=_PROFILE, default=True),
     "enableDebugFlagsHandler": Field(BOOL, refused=_PROFILE, default=True),
     "seccompDefault": Field(BOOL, "seccomp-default"),
@@ -257,6 +257,7 @@ _SHAPES: dict[str, object] = {
     "map[string][]string": {str: [str]},
     NUMBERS: [versioned_config.INT32],
     OBJECTS: [dict],
+    RESERVATIONS: [{"numaNode": versioned_config.INT32, "limits": {str: object}}],
     ANY: object,
 }
 

@@ -3,9 +3,11 @@
 from collections.abc import Iterator, Mapping
 from typing import Any
 
+from kubette.apimachinery import quantity
 from kubette.component_base.cli import flags
 from kubette.component_base.crypto import tls_names
 from kubette.component_base.feature_gates import FeatureGates
+from kubette.stdx import cpu_lists
 from kubette.stdx.mappings import get_in
 
 _ENFORCEMENTS = (
@@ -51,6 +53,8 @@ def problems(document: Mapping[str, Any], features: FeatureGates) -> list[str]:
         *_numbers(document),
         *_images(document),
         *_words(document),
+        *_reserved_cpus(document),
+        *_reserved_memory(document),
         *_shutdown(document),
         *_logs(document),
         *_user_namespaces(document),
@@ -172,6 +176,40 @@ def _enforcements(document: Mapping[str, Any]) -> Iterator[str]:
                     f"{field} (--{flag}) must be specified when {both} included in enforceNodeAllocatable "
                     "(--enforce-node-allocatable)"
                 )
+
+
+def _reserved_cpus(document: Mapping[str, Any]) -> Iterator[str]:
+    text = document.get("reservedSystemCPUs") or ""
+    if text and (document.get("systemReservedCgroup") or document.get("kubeReservedCgroup")):
+        yield (
+            "can't use reservedSystemCPUs (--reserved-cpus) with systemReservedCgroup (--system-reserved-cgroup) or "
+            "kubeReservedCgroup (--kube-reserved-cgroup)"
+        )
+    try:
+        cpu_lists.parse(text)
+    except ValueError as error:
+        yield f"unable to parse reservedSystemCPUs (--reserved-cpus) {text}, error: {error}"
+
+
+def _reserved_memory(document: Mapping[str, Any]) -> Iterator[str]:
+    seen = set()
+    for entry in document.get("reservedMemory") or ():
+        node = entry.get("numaNode", 0)
+        for kind, amount in entry.get("limits", {}).items():
+            subject = f'NUMA node {node} and resource "{kind}"'
+            if kind != "memory" and not kind.startswith("hugepages-"):
+                yield (
+                    f'the limit type "{kind}" for NUMA node {node} is not supported, only '
+                    "[memory hugepages-<HugePageSize>] is accepted"
+                )
+            try:
+                if not quantity.parse(str(amount)).value:
+                    yield f"reserved memory may not be zero for {subject}"
+            except ValueError as error:
+                yield f"reserved memory for {subject}: {error}"
+            if subject in seen:
+                yield f"the reserved memory has a duplicate value for {subject}"
+            seen.add(subject)
 
 
 def _shutdown(document: Mapping[str, Any]) -> Iterator[str]:

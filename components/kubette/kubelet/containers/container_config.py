@@ -13,7 +13,7 @@ from kubette.apimachinery import k8s, meta, quantity
 from kubette.cri import api_pb2, services
 from kubette.kubelet.containers import network_files
 from kubette.kubelet.cri.runtime_state import Container
-from kubette.kubelet.decisions import app_armor, environment, quality_of_service, sysctls
+from kubette.kubelet.decisions import app_armor, environment, exclusive, quality_of_service, sysctls
 from kubette.kubelet.decisions.environment import InvalidEnvironment
 from kubette.kubelet.pods import pod_spec
 from kubette.stdx.mappings import get_in
@@ -60,6 +60,14 @@ class NodeFacts:
     allows_user_namespaces: bool = True  # The feature gate UserNamespacesSupport.
     ids_per_pod: int = 65536  # The size of a pod's user namespace.
     max_pods: int = 110
+    pinned_resources: tuple[str, ...] = ()  # Those whose manager has its static policy.
+    throttles_own_cpus: bool = False
+
+    def lifts_quota(self, pod: k8s.Pod, container: k8s.Container) -> bool:
+        """Return whether the container owns its CPUs, so that a quota would only delay it."""
+        return (
+            "cpu" in self.pinned_resources and not self.throttles_own_cpus and exclusive.cpu_count(pod, container) > 0
+        )
 
 
 @dataclass(frozen=True, slots=True)
@@ -337,10 +345,11 @@ def linux_resources(pod: k8s.Pod, container: k8s.Container, node: NodeFacts) -> 
     if "cpu" not in requests:
         cpu_request = cpu_limit
     period_us = int(node.cpu_quota_period_s * 1_000_000)
+    has_quota = period_us and not node.lifts_quota(pod, container)
     return api_pb2.LinuxContainerResources(
         cpu_shares=quality_of_service.cpu_shares(cpu_request),
         cpu_period=period_us,
-        cpu_quota=quality_of_service.cpu_quota_us(cpu_limit, period_us) if period_us else 0,
+        cpu_quota=quality_of_service.cpu_quota_us(cpu_limit, period_us) if has_quota else 0,
         memory_limit_in_bytes=quantity.parse(limits.get("memory", "0")).value,
         oom_score_adj=quality_of_service.oom_score_adj(pod, container, node.memory_capacity),
         unified={"memory.oom.group": "1"} if node.oom_kills_container else None,

@@ -4,6 +4,7 @@ It has the pod's total requests and limits, and `podPidsLimit`. The cgroups of t
 weigh as much as their pods request together (upstream's QoS container manager).
 """
 
+import contextlib
 import dataclasses
 import fnmatch
 import posixpath
@@ -38,6 +39,17 @@ class PodGroups:
         # Requested millicores, by the class's cgroup and then by pod.
         self._class_members: dict[str, dict[str, int]] = {}
 
+    @property
+    def top(self) -> str:
+        """Return the cgroup that holds all pods, or an empty string if they have none."""
+        return posixpath.dirname(self._path_of("", qos.GUARANTEED)) if self._is_used else ""
+
+    def lift_top_limits(self) -> None:
+        """Undo what a kubelet with reservations has set."""
+        if self.top and any(directory.is_dir() for directory in self._tree.folders(self.top)):
+            with contextlib.suppress(OSError):
+                self._tree.make(self.top, control_groups.Limits())
+
     def _path(self, pod: k8s.Pod) -> str:
         return self._path_of(pod_spec.uid(pod), qos.qos_class(pod))
 
@@ -50,6 +62,8 @@ class PodGroups:
         limits = control_groups.Limits(cpu_period_us=period_us or control_groups.CPU_PERIOD_US, tasks=self._pids_max)
         given = resize.pod_limits(pod)
         milli_cpu = given["cpu"].milli_value if "cpu" in given and period_us else 0
+        if any(self._node.lifts_quota(pod, container) for container in pod_spec.all_containers(pod)):
+            milli_cpu = 0
         return dataclasses.replace(
             limits,
             cpu_shares=quality_of_service.cpu_shares(admission.requests_of(pod).get("cpu", 0)),

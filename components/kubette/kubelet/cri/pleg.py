@@ -24,11 +24,20 @@ UNHEALTHY_AFTER_S = 180.0  # upstream's relistThreshold
 
 
 class Pleg:
-    """`changed(uid)` is called for every pod that may have changed."""
+    """`changed(uid)` is called for every pod that may have changed.
+
+    `reports_events` is the feature gate EventedPLEG, which adds the log lines and the metrics of the stream.
+    """
 
     def __init__(
-        self, cri: CriClient, clock: Clock, changed: Callable[[str], None], measures: Measures | None = None
+        self,
+        cri: CriClient,
+        clock: Clock,
+        changed: Callable[[str], None],
+        measures: Measures | None = None,
+        reports_events: bool = False,
     ) -> None:
+        self._stream = measures.of_event_stream() if measures and reports_events else None
         self._cri = cri
         self._clock = clock
         self._changed = changed
@@ -75,6 +84,8 @@ class Pleg:
                     await self._follow()
                 told = ""
             except CriError as error:
+                if self._stream is not None and self._streaming:
+                    self._stream.errors.inc()
                 self._has_events = error.code != "Unimplemented"  # after an outage it may be another runtime
                 if not self._has_events:
                     log.info("Container runtime has no events, listing instead")
@@ -88,8 +99,13 @@ class Pleg:
         async with Scope() as scope:
             self._streaming = True
             scope.start(self._relist_now_and_then())
+            if self._stream is not None:
+                self._stream.connections.inc()
             async for event in self._cri.events():
                 if uid := event.pod_sandbox_status.metadata.uid:
+                    if self._stream is not None:
+                        self._stream.latency.observe(max(self._clock.wall() - event.created_at / 1e9, 0))
+                        log.v(4, "Evented PLEG: Generated pod status from the received event", podUID=uid)
                     self._changed(uid)
                 else:
                     await self.relist()

@@ -20,6 +20,7 @@ from kubette.stdx.mappings import get_in
 RESIZABLE = ("cpu", "memory")
 PENDING = "PodResizePending"
 IN_PROGRESS = "PodResizeInProgress"
+_STATIC_POLICIES = {"cpu": 'CPU Manager policy "static"', "memory": 'Memory Manager policy "Static"'}
 _Owner = TypeVar("_Owner", k8s.Container, k8s.PodSpec)
 _Side = Literal["requests", "limits"]
 
@@ -141,18 +142,27 @@ def _amounts(resources: k8s.ResourceRequirements, side: _Side) -> dict[str, quan
 
 
 def plan(
-    pod: k8s.Pod, active: Callable[[], Iterable[k8s.Pod]], allocatable: Mapping[str, str], held: k8s.Pod | None = None
+    pod: k8s.Pod,
+    active: Callable[[], Iterable[k8s.Pod]],
+    allocatable: Mapping[str, str],
+    held: k8s.Pod | None = None,
+    pinned: Collection[str] = (),
 ) -> Resize:
     """Decide whether the pod gets the resources that its spec now asks for.
 
     `held` has the resources that are allocated so far. By default they come from the pod's status. `active` returns the
-    node's pods with their allocations.
+    node's pods with their allocations. The `pinned` resources have a static policy.
     """
     before = allocated(pod) if held is None else with_resources(pod, held)
     if before is pod or pod_spec.is_deleted(pod):
         return Resize(before)
     if pod_spec.is_static(pod):
         return Resize(before, pending=("Infeasible", "In-place resize of static pods is not supported"))
+    for name in pinned if qos.qos_class(pod) == qos.GUARANTEED else ():
+        pairs = zip(pod_spec.all_containers(before), pod_spec.all_containers(pod), strict=True)
+        if any(name in _changed(old.get("resources") or {}, new.get("resources") or {}) for old, new in pairs):
+            text = f"Resize is infeasible for Guaranteed Pods alongside {_STATIC_POLICIES[name]}"
+            return Resize(before, pending=("Infeasible", text))
     wanted = pod_resources.total(pod["spec"], "requests")
     for name in ("memory", "cpu"):
         if name in wanted and wanted[name] > quantity.parse(allocatable.get(name, "0")):

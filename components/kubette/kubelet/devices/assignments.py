@@ -1,9 +1,12 @@
 """Which container has which devices of device plugins, and what the plugins said that it needs to use them."""
 
 import asyncio
+import contextlib
 import dataclasses
+import functools
 import time
 from collections import defaultdict
+from collections.abc import AsyncIterator
 from dataclasses import dataclass
 
 from google.protobuf import json_format
@@ -12,11 +15,14 @@ from kubette.apimachinery import k8s, meta, quantity
 from kubette.apimachinery.objects import Object
 from kubette.component_base import logs
 from kubette.cri import api_pb2
+from kubette.kubelet.decisions import exclusive
 from kubette.kubelet.devices import checkpoint
 from kubette.kubelet.devices import device_plugin_pb2 as pb
 from kubette.kubelet.devices.device_plugins import DevicePlugins
 from kubette.kubelet.devices.node_services import NodeServices
 from kubette.kubelet.node.node_state import DeviceCount
+from kubette.kubelet.placement import hints
+from kubette.kubelet.placement.topology import Nodes
 from kubette.kubelet.plugins.handler import PluginError
 from kubette.kubelet.pods import pod_spec
 from kubette.stdx.mappings import get_in
@@ -102,9 +108,9 @@ class Assignments:
             return
         # A pod that runs keeps what it has, even if its plugin has not come back after a restart of the kubelet.
         if not is_running:
-            for resource in self._wanted(pod):
-                async with self._locks[resource]:
-                    await self._assign(pod, resource)
+            async with self.turn(pod):
+                for container in [*pod_spec.init_containers(pod), *pod_spec.containers(pod)]:
+                    await self.assign_near(pod, container, frozenset())
         self._admitted.add(meta.uid(pod))
 
     def _wanted(self, pod: k8s.Pod) -> list[str]:
@@ -115,29 +121,60 @@ class Assignments:
         limits -= {mapping["resourceName"] for mapping in claimed}
         return sorted(limits & self.plugins.resources.keys())
 
-    async def _assign(self, pod: k8s.Pod, resource: str) -> None:
-        self._release_inactive()
-        # The devices of an init container are free for the containers that follow it.
-        reusable: list[str] = []
-        initial = pod_spec.init_containers(pod)
-        for container in [*initial, *pod_spec.containers(pod)]:
-            count = quantity.parse(get_in(container, "resources", "limits", resource) or "0").value
-            if not count:
-                continue
-            device_ids = await self._assign_container(pod, container["name"], resource, count, reusable)
-            reusable = [one for one in reusable if one not in device_ids]
-            if container in initial and not pod_spec.is_sidecar(container):
-                reusable += device_ids
+    @contextlib.asynccontextmanager
+    async def turn(self, pod: k8s.Pod) -> AsyncIterator[None]:
+        """Keep other pods from taking the resources that this one wants."""
+        async with contextlib.AsyncExitStack() as stack:
+            for resource in self._wanted(pod):  # They are sorted, so two pods cannot wait for each other.
+                await stack.enter_async_context(self._locks[resource])
+                for uid in self._services.inactive(self.pod_uids()):
+                    self.release(uid)
+            yield
 
-    def _release_inactive(self) -> None:
-        """Admission counts only the active pods, so the devices of all others must be free."""
-        if self._services.sources_ready():
-            for uid in self.pod_uids() - set(map(meta.uid, self._services.active())):
-                self.release(uid)
+    def _free(self, resource: str) -> list[str]:
+        in_use = self._in_use(resource)
+        return [one for one in self.plugins.resources[resource].healthy() if one not in in_use]
 
-    async def _assign_container(
-        self, pod: k8s.Pod, name: str, resource: str, count: int, reusable: list[str]
-    ) -> list[str]:
+    def _held(self, pod: k8s.Pod, resource: str) -> dict[str, list[str]]:
+        own = (one for one in self._assignments if (one.pod_uid, one.resource) == (meta.uid(pod), resource))
+        return {one.container: one.device_ids for one in own}
+
+    def _reusable(self, pod: k8s.Pod, resource: str) -> set[str]:
+        return exclusive.reusable(pod, self._held(pod, resource))
+
+    def _missing(self, pod: k8s.Pod, resource: str, container: k8s.Container) -> int:
+        return 0 if container["name"] in self._held(pod, resource) else _count(container, resource)
+
+    def _on(self, resource: str, nodes: Nodes) -> set[str]:
+        devices = self.plugins.resources[resource].devices
+        return {name for name, device in devices.items() if nodes.intersection(device.numa_nodes)}
+
+    def offers(self, pod: k8s.Pod, demand: hints.Demand, nodes: Nodes) -> dict[str, list[hints.Hint]]:
+        """Return the hints of each resource whose plugin names NUMA nodes."""
+        found = {}
+        for resource in self._wanted(pod):
+            count = demand(functools.partial(self._missing, pod, resource))
+            if count and any(device.numa_nodes for device in self.plugins.resources[resource].devices.values()):
+                found[resource] = self._offer(pod, resource, count, nodes)
+        return found
+
+    def _offer(self, pod: k8s.Pod, resource: str, count: int, nodes: Nodes) -> list[hints.Hint]:
+        reusable = self._reusable(pod, resource) & self._on(resource, nodes)
+        available = reusable.union(self._free(resource))
+
+        def has_room(chosen: Nodes) -> bool:
+            devices = self._on(resource, chosen)
+            return reusable <= devices and len(devices & available) >= count
+
+        return hints.offer(nodes, lambda chosen: len(self._on(resource, chosen)) >= count, has_room)
+
+    async def assign_near(self, pod: k8s.Pod, container: k8s.Container, nodes: Nodes) -> None:
+        """Give a container its devices, from these NUMA nodes if possible. It must be the pod's `turn`."""
+        for resource in self._wanted(pod):
+            if count := _count(container, resource):
+                await self._assign(pod, container["name"], resource, count, nodes)
+
+    async def _assign(self, pod: k8s.Pod, name: str, resource: str, count: int, nodes: Nodes) -> None:
         healthy = self.plugins.resources[resource].healthy()
         if not healthy:
             raise PluginError(f"no healthy devices present; cannot allocate unhealthy devices {resource}")
@@ -148,10 +185,8 @@ class Assignments:
                 raise PluginError(
                     f"previously allocated devices are no longer healthy; cannot allocate unhealthy devices {resource}"
                 )
-            return known.device_ids
-        in_use = self._in_use(resource)
-        free = [one for one in healthy if one not in in_use]
-        device_ids = await self._choose(resource, count, reusable[:count], free)
+            return
+        device_ids = await self._choose(resource, count, sorted(self._reusable(pod, resource))[:count], nodes)
         request = pb.AllocateRequest(containers=[pb.DeviceIds(ids=device_ids)])
         began = time.monotonic()
         try:
@@ -164,16 +199,23 @@ class Assignments:
         self._assignments.append(Assignment(meta.uid(pod), name, resource, device_ids, allocation))
         self._save()
         self._publish()
-        return device_ids
 
-    async def _choose(self, resource: str, count: int, reused: list[str], free: list[str]) -> list[str]:
+    async def _choose(self, resource: str, count: int, reused: list[str], nodes: Nodes) -> list[str]:
+        free = self._free(resource)
         missing = count - len(reused)
         if missing > len(free):
             raise PluginError(
                 f"requested number of devices unavailable for {resource}. Requested: {missing}, Available: {len(free)}"
             )
+        on_nodes = self._on(resource, nodes)
+        near = [one for one in free if one in on_nodes]
+        if len(near) > missing:
+            free = near
+        else:
+            reused = reused + near
+            free = [one for one in free if one not in on_nodes]
         preferred = []
-        if missing and self.plugins.resources[resource].options.get_preferred_allocation_available:
+        if len(reused) < count and self.plugins.resources[resource].options.get_preferred_allocation_available:
             choice = pb.Choice(available=reused + free, must_include=reused, size=count)
             request = pb.PreferredAllocationRequest(containers=[choice])
             response = await self.plugins.call(
@@ -202,6 +244,10 @@ class Assignments:
             ]
             statuses.append({"name": assignment.resource, "resources": devices})
         return statuses
+
+
+def _count(container: k8s.Container, resource: str) -> int:
+    return quantity.parse(get_in(container, "resources", "limits", resource) or "0").value
 
 
 def _apply(allocation: pb.ContainerAllocation, config: api_pb2.ContainerConfig) -> None:

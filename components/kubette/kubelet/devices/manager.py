@@ -1,4 +1,7 @@
-"""The kubelet's one entrance to devices. It loads the code for claims and for device plugins on first use."""
+"""The kubelet's one entrance to devices, and to the CPUs and memory that are placed beside them.
+
+It loads the code for claims and for device plugins on first use.
+"""
 
 import asyncio
 import contextlib
@@ -9,6 +12,7 @@ from kubette.api import device_claims
 from kubette.apimachinery import k8s, meta
 from kubette.component_base import logs
 from kubette.cri import api_pb2
+from kubette.kubelet.decisions.admission import Rejection
 from kubette.kubelet.devices import lazy_server
 from kubette.kubelet.devices.node_services import NodeServices
 from kubette.kubelet.plugins.handler import Handler, PluginError
@@ -21,6 +25,7 @@ from kubette.stdx.backoff import Backoff
 if TYPE_CHECKING:
     from kubette.kubelet.devices.assignments import Assignments
     from kubette.kubelet.devices.claims import Claims
+    from kubette.kubelet.placement.placer import Placer
 
 log = logs.logger(__name__)
 
@@ -29,9 +34,10 @@ ORPHAN_CHECK_S = 10.0
 
 
 class DeviceManager:
-    def __init__(self, services: NodeServices) -> None:
+    def __init__(self, services: NodeServices, placer: "Placer | None" = None) -> None:
         """Raises StartupError if a checkpoint cannot be read."""
         self._services = services
+        self._placer = placer
         self._claims: Claims | None = None
         self._assignments: Assignments | None = None
         self._prepare_failures: dict[str, int] = {}
@@ -81,7 +87,7 @@ class DeviceManager:
     def _pod_resources_handler(self) -> object:
         from kubette.kubelet.devices.pod_resources import PodResources
 
-        return PodResources(self._services, self.assignments(), self.claims()).grpc_handler()
+        return PodResources(self._services, self.assignments(), self.claims(), self._placer).grpc_handler()
 
     async def _wipe_stale_slices(self) -> None:
         """Delete the node's slices, since a driver may have left while no kubelet ran. Live drivers republish."""
@@ -96,19 +102,30 @@ class DeviceManager:
             except PluginError as error:
                 log.error("Failed to release the devices of a deleted pod", podUID=uid, err=error)
 
-        parts = [part for part in (self._claims, self._assignments) if part is not None]
+        parts = [part for part in (self._claims, self._assignments, self._placer) if part is not None]
         uids = {uid for part in parts for uid in part.pod_uids()}
         await asyncio.gather(*(release(uid) for uid in uids if not is_known(uid)))
 
-    async def admit(self, pod: k8s.Pod, is_running: bool) -> str:
-        """Give the pod its devices of device plugins. Return why it is rejected, if it is."""
-        if self._assignments is None:
-            return ""
+    async def admit(self, pod: k8s.Pod, is_running: bool) -> Rejection | None:
+        """Give the pod its CPUs, its memory and its devices of device plugins. Return why it is rejected, if it is."""
         try:
-            await self._assignments.admit(pod, is_running)
+            rejection = await self._place(pod, is_running)
+            if rejection is None and self._assignments is not None:
+                await self._assignments.admit(pod, is_running)
         except PluginError as error:
-            return f"Allocate failed due to {error}, which is unexpected"
-        return ""
+            return Rejection("UnexpectedAdmissionError", f"Allocate failed due to {error}, which is unexpected")
+        return rejection
+
+    async def _place(self, pod: k8s.Pod, is_running: bool) -> Rejection | None:
+        placer = self._placer
+        if placer is None or placer.has_admitted(meta.uid(pod)):
+            return None
+        for uid in self._services.inactive(placer.pod_uids()):
+            placer.release(uid)
+        if self._assignments is None or is_running:
+            return await placer.admit(pod)
+        async with self._assignments.turn(pod):
+            return await placer.admit(pod, self._assignments)
 
     async def prepare(self, pod: k8s.Pod, has_sandbox: bool) -> float | None:
         """Have the pod's claims prepared. If that fails, return in how many seconds to try again."""
@@ -141,6 +158,8 @@ class DeviceManager:
 
     async def _release(self, uid: str) -> None:
         self._prepare_failures.pop(uid, None)
+        if self._placer is not None:
+            self._placer.release(uid)
         if self._assignments is not None:
             self._assignments.release(uid)
         if self.must_unprepare(uid):
@@ -149,6 +168,8 @@ class DeviceManager:
 
     async def configure(self, pod: k8s.Pod, container: k8s.Container, config: api_pb2.ContainerConfig) -> None:
         """Add the container's devices to its configuration. Raises StartError."""
+        if self._placer is not None:
+            self._placer.configure(pod, container, config.linux.resources)
         if self._assignments is not None:
             try:
                 await self._assignments.configure(pod, config)

@@ -4,7 +4,7 @@ from collections.abc import Callable
 from dataclasses import dataclass, field
 from pathlib import Path
 
-from kubette.apimachinery import k8s, status
+from kubette.apimachinery import k8s, meta, status
 from kubette.client import resources
 from kubette.client.rest import FAILURES, Client
 from kubette.component_base import logs
@@ -45,6 +45,10 @@ class NodeServices:
     @property
     def plugin_directory(self) -> Path:
         return self.root / "device-plugins"
+
+    def inactive(self, uids: set[str]) -> set[str]:
+        """Admission counts only the active pods, so whatever the others hold must be freed first."""
+        return uids - set(map(meta.uid, self.active())) if self.sources_ready() else set()
 
     async def wipe_slices(self, driver: str = "") -> bool:
         """Delete the node's ResourceSlices, or those of one driver. Return whether that is done."""

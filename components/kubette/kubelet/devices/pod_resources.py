@@ -1,4 +1,6 @@
-"""The pod resources API, from which monitoring agents learn which container has which device."""
+"""The pod resources API, from which monitoring agents learn which container has which devices, CPUs and memory."""
+
+from collections.abc import Iterable
 
 import grpc
 
@@ -8,6 +10,7 @@ from kubette.kubelet.devices import pod_resources_pb2 as pb
 from kubette.kubelet.devices.assignments import Assignments
 from kubette.kubelet.devices.claims import Claims, Use
 from kubette.kubelet.devices.node_services import NodeServices
+from kubette.kubelet.placement.placer import Placer
 from kubette.kubelet.pods import pod_spec
 
 _COUNTERS = {
@@ -20,7 +23,11 @@ _COUNTERS = {
 
 
 class PodResources:
-    def __init__(self, services: NodeServices, assignments: Assignments, claims: Claims) -> None:
+    def __init__(
+        self, services: NodeServices, assignments: Assignments, claims: Claims, placer: Placer | None = None
+    ) -> None:
+        self._cpus = placer.cpus if placer else None
+        self._memory = placer.memory if placer else None
         self._services = services
         self._assignments = assignments
         self._claims = claims
@@ -52,6 +59,10 @@ class PodResources:
         response = pb.AllocatableResponse()
         for name, resource in self._assignments.plugins.resources.items():
             response.devices.extend(self._device(name, device_id) for device_id in resource.healthy())
+        if self._cpus is not None:
+            response.cpu_ids.extend(sorted(self._cpus.allocatable))
+        if self._memory is not None:
+            response.memory.extend(_memory(size, [node]) for node, size in self._memory.allocatable.items() if size)
         return response
 
     async def _get(self, request: pb.GetRequest, context: grpc.aio.ServicerContext) -> pb.GetResponse:
@@ -75,6 +86,10 @@ class PodResources:
         found = pb.ContainerResources(name=container["name"])
         for assignment in self._assignments.of_container(pod, container["name"]):
             found.devices.extend(self._device(assignment.resource, one) for one in assignment.device_ids)
+        if self._cpus is not None:
+            found.cpu_ids.extend(sorted(self._cpus.of_container(meta.uid(pod), container["name"])))
+        if self._memory is not None and (block := self._memory.of_container(meta.uid(pod), container["name"])):
+            found.memory.append(_memory(block.size, block.nodes))
         if self._services.features["KubeletPodResourcesDynamicResources"]:
             found.dynamic_resources.extend(map(_dynamic_resource, self._claims.uses(pod, container)))
         return found
@@ -85,6 +100,11 @@ class PodResources:
         for node in device.numa_nodes if device else ():
             found.topology.nodes.add(id=node)
         return found
+
+
+def _memory(size: int, nodes: Iterable[int]) -> pb.ContainerMemory:
+    topology = pb.Topology(nodes=[pb.NumaNode(id=node) for node in sorted(nodes)])
+    return pb.ContainerMemory(memory_type="memory", size=size, topology=topology)
 
 
 def _dynamic_resource(use: Use) -> pb.DynamicResource:

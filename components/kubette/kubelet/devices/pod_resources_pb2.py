@@ -24,7 +24,7 @@ _sym_db = _symbol_database.Default()
 
 
 
-DESCRIPTOR = _descriptor_pool.Default().AddSerializedFile(b'\n+kubette/kubelet/devices/pod_resources.proto\x12\x14kubette.podresources\"\x07\n\x05\x45mpty\"\x16\n\x08NumaNode\x12\n\n\x02id\x18\x01 \x01(\x03\"9\n\x08Topology\x12-\n\x05nodes\x18\x01 \x03(\x0b\x32\x1e.kubette.podresources.NumaNode\"o\n\x10\x43ontainerDevices\x12\x15\n\rresource_name\x18\x01 \x01(\t\x12\x12\n\ndevice_ids\x18\x02 \x03(\t\x12\x30\n\x08topology\x18\x03 \x01(\x0b\x32\x1e.kubette.podresources.Topology\"\x19\n\tCdiDevice\x12\x0c\n\x04name\x18\x01 \x01(\t\"\xa6\x01\n\rClaimResource\x12\x34\n\x0b\x63\x64i_devices\x18\x01 \x03(\x0b\x32\x1f.kubette.podresources.CdiDevice\x12\x13\n\x0b\x64river_name\x18\x02 \x01(\t\x12\x11\n\tpool_name\x18\x03 \x01(\t\x12\x13\n\x0b\x64\x65vice_name\x18\x04 \x01(\t\x12\x15\n\x08share_id\x18\x05 \x01(\tH\x00\x88\x01\x01\x42\x0b\n\t_share_id\"|\n\x0f\x44ynamicResource\x12\x12\n\nclaim_name\x18\x02 \x01(\t\x12\x17\n\x0f\x63laim_namespace\x18\x03 \x01(\t\x12<\n\x0f\x63laim_resources\x18\x04 \x03(\x0b\x32#.kubette.podresources.ClaimResource\"\x9d\x01\n\x12\x43ontainerResources\x12\x0c\n\x04name\x18\x01 \x01(\t\x12\x37\n\x07\x64\x65vices\x18\x02 \x03(\x0b\x32&.kubette.podresources.ContainerDevices\x12@\n\x11\x64ynamic_resources\x18\x05 \x03(\x0b\x32%.kubette.podresources.DynamicResource\"m\n\x0cPodResources\x12\x0c\n\x04name\x18\x01 \x01(\t\x12\x11\n\tnamespace\x18\x02 \x01(\t\x12<\n\ncontainers\x18\x03 \x03(\x0b\x32(.kubette.podresources.ContainerResources\"I\n\x0cListResponse\x12\x39\n\rpod_resources\x18\x01 \x03(\x0b\x32\".kubette.podresources.PodResources\"N\n\x13\x41llocatableResponse\x12\x37\n\x07\x64\x65vices\x18\x01 \x03(\x0b\x32&.kubette.podresources.ContainerDevices\"5\n\nGetRequest\x12\x10\n\x08pod_name\x18\x01 \x01(\t\x12\x15\n\rpod_namespace\x18\x02 \x01(\t\"H\n\x0bGetResponse\x12\x39\n\rpod_resources\x18\x01 \x01(\x0b\x32\".kubette.podresources.PodResourcesb\x06proto3')
+DESCRIPTOR = _descriptor_pool.Default().AddSerializedFile(b'\n+kubette/kubelet/devices/pod_resources.proto\x12\x14kubette.podresources\"\x07\n\x05\x45mpty\"\x16\n\x08NumaNode\x12\n\n\x02id\x18\x01 \x01(\x03\"9\n\x08Topology\x12-\n\x05nodes\x18\x01 \x03(\x0b\x32\x1e.kubette.podresources.NumaNode\"o\n\x10\x43ontainerDevices\x12\x15\n\rresource_name\x18\x01 \x01(\t\x12\x12\n\ndevice_ids\x18\x02 \x03(\t\x12\x30\n\x08topology\x18\x03 \x01(\x0b\x32\x1e.kubette.podresources.Topology\"f\n\x0f\x43ontainerMemory\x12\x13\n\x0bmemory_type\x18\x01 \x01(\t\x12\x0c\n\x04size\x18\x02 \x01(\x04\x12\x30\n\x08topology\x18\x03 \x01(\x0b\x32\x1e.kubette.podresources.Topology\"\x19\n\tCdiDevice\x12\x0c\n\x04name\x18\x01 \x01(\t\"\xa6\x01\n\rClaimResource\x12\x34\n\x0b\x63\x64i_devices\x18\x01 \x03(\x0b\x32\x1f.kubette.podresources.CdiDevice\x12\x13\n\x0b\x64river_name\x18\x02 \x01(\t\x12\x11\n\tpool_name\x18\x03 \x01(\t\x12\x13\n\x0b\x64\x65vice_name\x18\x04 \x01(\t\x12\x15\n\x08share_id\x18\x05 \x01(\tH\x00\x88\x01\x01\x42\x0b\n\t_share_id\"|\n\x0f\x44ynamicResource\x12\x12\n\nclaim_name\x18\x02 \x01(\t\x12\x17\n\x0f\x63laim_namespace\x18\x03 \x01(\t\x12<\n\x0f\x63laim_resources\x18\x04 \x03(\x0b\x32#.kubette.podresources.ClaimResource\"\xe5\x01\n\x12\x43ontainerResources\x12\x0c\n\x04name\x18\x01 \x01(\t\x12\x37\n\x07\x64\x65vices\x18\x02 \x03(\x0b\x32&.kubette.podresources.ContainerDevices\x12\x0f\n\x07\x63pu_ids\x18\x03 \x03(\x03\x12\x35\n\x06memory\x18\x04 \x03(\x0b\x32%.kubette.podresources.ContainerMemory\x12@\n\x11\x64ynamic_resources\x18\x05 \x03(\x0b\x32%.kubette.podresources.DynamicResource\"m\n\x0cPodResources\x12\x0c\n\x04name\x18\x01 \x01(\t\x12\x11\n\tnamespace\x18\x02 \x01(\t\x12<\n\ncontainers\x18\x03 \x03(\x0b\x32(.kubette.podresources.ContainerResources\"I\n\x0cListResponse\x12\x39\n\rpod_resources\x18\x01 \x03(\x0b\x32\".kubette.podresources.PodResources\"\x96\x01\n\x13\x41llocatableResponse\x12\x37\n\x07\x64\x65vices\x18\x01 \x03(\x0b\x32&.kubette.podresources.ContainerDevices\x12\x0f\n\x07\x63pu_ids\x18\x02 \x03(\x03\x12\x35\n\x06memory\x18\x03 \x03(\x0b\x32%.kubette.podresources.ContainerMemory\"5\n\nGetRequest\x12\x10\n\x08pod_name\x18\x01 \x01(\t\x12\x15\n\rpod_namespace\x18\x02 \x01(\t\"H\n\x0bGetResponse\x12\x39\n\rpod_resources\x18\x01 \x01(\x0b\x32\".kubette.podresources.PodResourcesb\x06proto3')
 
 _globals = globals()
 _builder.BuildMessageAndEnumDescriptors(DESCRIPTOR, _globals)
@@ -39,22 +39,24 @@ if not _descriptor._USE_C_DESCRIPTORS:
   _globals['_TOPOLOGY']._serialized_end=159
   _globals['_CONTAINERDEVICES']._serialized_start=161
   _globals['_CONTAINERDEVICES']._serialized_end=272
-  _globals['_CDIDEVICE']._serialized_start=274
-  _globals['_CDIDEVICE']._serialized_end=299
-  _globals['_CLAIMRESOURCE']._serialized_start=302
-  _globals['_CLAIMRESOURCE']._serialized_end=468
-  _globals['_DYNAMICRESOURCE']._serialized_start=470
-  _globals['_DYNAMICRESOURCE']._serialized_end=594
-  _globals['_CONTAINERRESOURCES']._serialized_start=597
-  _globals['_CONTAINERRESOURCES']._serialized_end=754
-  _globals['_PODRESOURCES']._serialized_start=756
-  _globals['_PODRESOURCES']._serialized_end=865
-  _globals['_LISTRESPONSE']._serialized_start=867
-  _globals['_LISTRESPONSE']._serialized_end=940
-  _globals['_ALLOCATABLERESPONSE']._serialized_start=942
-  _globals['_ALLOCATABLERESPONSE']._serialized_end=1020
-  _globals['_GETREQUEST']._serialized_start=1022
-  _globals['_GETREQUEST']._serialized_end=1075
-  _globals['_GETRESPONSE']._serialized_start=1077
-  _globals['_GETRESPONSE']._serialized_end=1149
+  _globals['_CONTAINERMEMORY']._serialized_start=274
+  _globals['_CONTAINERMEMORY']._serialized_end=376
+  _globals['_CDIDEVICE']._serialized_start=378
+  _globals['_CDIDEVICE']._serialized_end=403
+  _globals['_CLAIMRESOURCE']._serialized_start=406
+  _globals['_CLAIMRESOURCE']._serialized_end=572
+  _globals['_DYNAMICRESOURCE']._serialized_start=574
+  _globals['_DYNAMICRESOURCE']._serialized_end=698
+  _globals['_CONTAINERRESOURCES']._serialized_start=701
+  _globals['_CONTAINERRESOURCES']._serialized_end=930
+  _globals['_PODRESOURCES']._serialized_start=932
+  _globals['_PODRESOURCES']._serialized_end=1041
+  _globals['_LISTRESPONSE']._serialized_start=1043
+  _globals['_LISTRESPONSE']._serialized_end=1116
+  _globals['_ALLOCATABLERESPONSE']._serialized_start=1119
+  _globals['_ALLOCATABLERESPONSE']._serialized_end=1269
+  _globals['_GETREQUEST']._serialized_start=1271
+  _globals['_GETREQUEST']._serialized_end=1324
+  _globals['_GETRESPONSE']._serialized_start=1326
+  _globals['_GETRESPONSE']._serialized_end=1398
 # @@protoc_insertion_point(module_scope)

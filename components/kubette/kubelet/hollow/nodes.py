@@ -75,6 +75,7 @@ class Nodes:
             addresses=config.node_ips,
             port=config.port,
             declared=wanted.capacity,
+            declared_features=node_status.declared_features(config.features),
         )
         events = Recorder(client, "kubelet", wanted.name)
         recorder = EventRecorder(events if self._plan.has_events else None, wanted.name)

@@ -128,6 +128,7 @@ class Pods:
             node.facts.release,
             self._common.features["PodObservedGenerationTracking"],
             host_ips=node.facts.addresses,
+            shows_pod_resources=self._common.features["InPlacePodLevelResourcesVerticalScaling"],
         )
         status = book.sync(pod, behaviour.settings, inputs)
         for mistake in set(behaviour.mistakes) - set(entry.mistakes):

@@ -26,7 +26,8 @@ class Allocation:
 
 
 class Allocations:
-    def __init__(self, recorder: EventRecorder, release: tuple[int, int]) -> None:
+    def __init__(self, recorder: EventRecorder, release: tuple[int, int], pinned: Collection[str] = ()) -> None:
+        self._pinned = pinned
         self._recorder = recorder
         self._release = release
         self._by_uid: dict[str, Allocation] = {}
@@ -71,7 +72,7 @@ class Allocations:
         for pod in sorted(self._waiting.values(), key=lambda pod: resize.urgency(pod, self.applied(pod))):
             uid = pod_spec.uid(pod)
             allocation = self._by_uid[uid]
-            plan = resize.plan(pod, active, allocatable(), allocation.allocated)
+            plan = resize.plan(pod, active, allocatable(), allocation.allocated, self._pinned)
             if plan.pending is None:
                 log.v(
                     2,

@@ -7,6 +7,7 @@ from collections.abc import Iterable, Mapping
 from dataclasses import dataclass, field
 
 from kubette.apimachinery import k8s, quantity, timestamps
+from kubette.component_base.feature_gates import FeatureGates
 from kubette.kubelet.cri.runtime_state import Abilities
 from kubette.kubelet.decisions import admission, eviction
 
@@ -58,6 +59,11 @@ class Facts:
     images: tuple[k8s.ContainerImage, ...] = ()
     declared: Mapping[str, str] = field(default_factory=dict)  # resources that the node has, whatever its machine has
     healthy: Mapping[str, str] = field(default_factory=dict)  # how much of them is allocatable, if not all
+    declared_features: tuple[str, ...] = ()
+
+
+def declared_features(gates: FeatureGates) -> tuple[str, ...]:
+    return tuple(name for name in DECLARED_FEATURES if gates[name] and gates["NodeDeclaredFeatures"])
 
 
 def capacity(machine: Machine, max_pods: int) -> dict[str, str]:
@@ -153,7 +159,7 @@ def compute_status(facts: Facts, old: k8s.NodeStatus, now: float) -> k8s.NodeSta
         for name, read_only, users in facts.abilities.handlers
     ]
     extended = {**extended_resources(old), **facts.declared}
-    status: k8s.NodeStatus = {"declaredFeatures": list(DECLARED_FEATURES)} if facts.release >= (1, 36) else {}
+    status: k8s.NodeStatus = {"declaredFeatures": list(facts.declared_features)} if facts.declared_features else {}
     if handlers and facts.release >= (1, 31):
         status["runtimeHandlers"] = handlers
     if handlers and facts.release >= (1, 33):
@@ -261,9 +267,11 @@ def status_patch(old: k8s.NodeStatus, new: k8s.NodeStatus) -> dict[str, object]:
         changes |= dict.fromkeys(filter(admission.is_extended, shown.keys() - new[name].keys()))
         if changes:
             patch[name] = changes
-    for whole in ("daemonEndpoints", "nodeInfo", "images", "runtimeHandlers", "features", "declaredFeatures"):
+    for whole in ("daemonEndpoints", "nodeInfo", "images", "runtimeHandlers", "features"):
         if whole in new and old.get(whole) != new[whole]:
             patch[whole] = new[whole]
+    if old.get("declaredFeatures") != new.get("declaredFeatures"):
+        patch["declaredFeatures"] = new.get("declaredFeatures")
     if old.get("addresses") != new["addresses"]:
         patch["addresses"] = [{"$patch": "replace"}, *new["addresses"]]
     return patch

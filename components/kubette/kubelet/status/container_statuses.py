@@ -18,6 +18,7 @@ CONTAINER_CREATING = "ContainerCreating"
 POD_INITIALIZING = "PodInitializing"
 RUNTIME_PREFIX = "containerd://"
 MESSAGES_MAX = 12 * 1024  # characters of all termination messages of a pod
+OOM_SHOWN_S = 10.0  # Upstream shows an exit until the next sync, which comes no sooner than this.
 RESTARTING_ALL = "RestartingAllContainers"
 _REMOVED = "The container is removed because RestartAllContainers in place"
 _NOT_LOCATED = "The container could not be located when the pod was terminated"
@@ -54,6 +55,7 @@ class Inputs:
     release: tuple[int, int]
     is_generation_tracked: bool = True
     shows_stop_signal: bool = False
+    shows_pod_resources: bool = False
     host_ips: tuple[str, ...] = ()
     # container name -> reason, message of the last failed start
     waiting: Mapping[str, tuple[str, str]] = field(default_factory=dict)
@@ -182,14 +184,23 @@ def _was_restarting_all(pod: k8s.Pod) -> bool:
     return any(c["type"] == "AllContainersRestarting" and c.get("status") == "True" for c in conditions)
 
 
+def still_shown_s(container: Container, now: float) -> float:
+    """Return how much longer the status says OOMKilled before it says CrashLoopBackOff."""
+    age_s = now - container.finished_at
+    return OOM_SHOWN_S - age_s if container.reason == "OOMKilled" and 0 <= age_s < OOM_SHOWN_S else 0.0
+
+
 def _apply_waiting(pod: k8s.Pod, spec: k8s.Container, status: Status, runtime: PodRuntime, inputs: Inputs) -> None:
     """Mark a container that could not start as waiting, with the reason. Its last termination moves to lastState."""
     waiting = inputs.waiting.get(spec["name"])
     if waiting is None or inputs.is_terminal or not pod_actions.should_be_restarted(pod, spec, runtime):
         return
+    reason, message = waiting
+    latest = runtime.latest(spec["name"])
+    if reason == "CrashLoopBackOff" and latest is not None and still_shown_s(latest, inputs.now):
+        return
     if status["state"].get("terminated"):
         status["lastState"] = status["state"]
-    reason, message = waiting
     status["state"] = {"waiting": {"reason": reason, "message": message} if message else {"reason": reason}}
 
 

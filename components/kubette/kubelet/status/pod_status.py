@@ -50,7 +50,7 @@ def compute_status(pod: k8s.Pod, runtime: PodRuntime, inputs: Inputs) -> Status:
         status["observedGeneration"] = pod["metadata"]["generation"]
     status["qosClass"] = old.get("qosClass") or qos.qos_class(pod)
     status["startTime"] = old.get("startTime") or timestamps.format_time(inputs.now)
-    if inputs.release >= (1, 36):
+    if inputs.shows_pod_resources:
         _pod_resources(pod, status, inputs)
     _addresses(pod, runtime, inputs, old, status)
     status["conditions"] = conditions(pod, runtime, status, old.get("conditions") or [], inputs)

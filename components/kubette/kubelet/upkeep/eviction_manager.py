@@ -7,6 +7,7 @@ when it is cleaned up.
 
 import asyncio
 import contextlib
+import dataclasses
 from collections.abc import Awaitable, Callable, Mapping
 
 from kubette.apimachinery import k8s
@@ -32,10 +33,14 @@ PERIOD_S = 10.0  # upstream's monitoringInterval
 CLEANUP_TIMEOUT_S = 30.0
 IMMEDIATE_GRACE_S = 1
 MEMORY = "memory.available"
+PODS_MEMORY = "allocatableMemory.available"
 
 
 class EvictionManager:
-    """`volumes_of(pod)` measures a pod's local volumes by name, and `free_images()` removes unused images."""
+    """`volumes_of(pod)` measures a pod's local volumes by name, and `free_images()` removes unused images.
+
+    `pods_memory()` measures the cgroup of all pods, if that has a limit.
+    """
 
     def __init__(
         self,
@@ -48,7 +53,11 @@ class EvictionManager:
         volumes_of: Callable[[k8s.Pod], Awaitable[Mapping[str, Usage]]],
         recorder: EventRecorder | None = None,
         free_images: Callable[[], Awaitable[None]] | None = None,
+        pods_memory: Callable[[], eviction.Signal | None] = lambda: None,
     ) -> None:
+        self._pods_memory = pods_memory
+        of_memory = [one for one in config.evictions if one.signal == MEMORY and one.grace_s is None]
+        self._thresholds = [*config.evictions, *(dataclasses.replace(one, signal=PODS_MEMORY) for one in of_memory)]
         self._config = config
         self._agent = agent
         self._pods = pods
@@ -94,9 +103,15 @@ class EvictionManager:
 
     # For the node's sake
 
+    def _signals(self) -> dict[str, eviction.Signal]:
+        signals = machine.signals(self._config.root_dir)
+        if of_pods := self._pods_memory():
+            signals[PODS_MEMORY] = of_pods
+        return signals
+
     def _observe(self) -> list[eviction.Threshold]:
         """Update the node's conditions, and return the thresholds that evict now, the most urgent first."""
-        met = eviction.thresholds_met(self._config.evictions, machine.signals(self._config.root_dir), self._met_since)
+        met = eviction.thresholds_met(self._thresholds, self._signals(), self._met_since)
         now = self._clock.monotonic()
         self._met_since = {threshold: self._met_since.get(threshold, now) for threshold in met}
         before = self._node.pressure.conditions(now)
@@ -108,7 +123,7 @@ class EvictionManager:
         self._node.evicting.observe(evicting, now)
         due = [one for one in evicting if now - self._met_since[one] >= (one.grace_s or 0.0)]
         # Memory comes first, and then hard thresholds, which leave the pod no time.
-        return sorted(due, key=lambda one: (one.signal != MEMORY, one.grace_s is not None))
+        return sorted(due, key=lambda one: (one.resource != "memory", one.grace_s is not None))
 
     async def _relieve(self, due: list[eviction.Threshold]) -> list[k8s.Pod]:
         """Free the resource of the first threshold, and return the pod that was evicted for it, if one was."""
@@ -119,7 +134,7 @@ class EvictionManager:
         self._recorder.node(WARNING, "EvictionThresholdMet", f"Attempting to reclaim {resource}")
         if eviction.CONDITION_OF[threshold.signal] == "DiskPressure" and self._free_images is not None:
             await self._free_images()
-        signals = machine.signals(self._config.root_dir)
+        signals = self._signals()
         if not eviction.thresholds_met([threshold], signals, [threshold]):
             return []
         usage = await self._usage.of(self._candidates(), resource)

@@ -42,6 +42,11 @@ nginx:x:101:
 nogroup:x:65534:
 """
 CATALOGUE_ACCOUNTS = accounts.Tables(_PASSWD, _GROUP)
+# The documentation of supplementalGroupsPolicy relies on this user of the real image.
+_AGNHOST_ACCOUNTS = accounts.Tables(
+    _PASSWD + "user-defined-in-image:x:1000:1000::/home/user-defined-in-image:/bin/sh\n",
+    _GROUP + "user-defined-in-image:x:1000:\ngroup-defined-in-image:x:50000:user-defined-in-image\n",
+)
 _NSSWITCH = "passwd: files\ngroup: files\nhosts: files dns\n"
 DIRECTORIES = {
     "/etc": 0o755, "/home": 0o755, "/media": 0o755, "/mnt": 0o755, "/opt": 0o755, "/root": 0o700, "/run": 0o755,
@@ -255,11 +260,15 @@ def program_files(
     return files, warm
 
 
+def _accounts(image: image_catalogue.Image) -> accounts.Tables:
+    return _AGNHOST_ACCOUNTS if image.repository.endswith("/agnhost") else CATALOGUE_ACCOUNTS
+
+
 def image_files(image: image_catalogue.Image) -> dict[str, specs.File]:
     """Return the entry's own files, and those that every image has in /etc."""
     files: dict[str, specs.File] = {
-        "/etc/passwd": {"content": _PASSWD},
-        "/etc/group": {"content": _GROUP},
+        "/etc/passwd": {"content": _accounts(image).passwd},
+        "/etc/group": {"content": _accounts(image).group},
         "/etc/nsswitch.conf": {"content": _NSSWITCH},
         "/etc/mtab": {"link": "/proc/mounts"},
         "/var/run": {"link": "/run"},
@@ -293,7 +302,7 @@ def catalogue_content(
     return Content(
         {"directories": directories, "binds": binds, "files": {**image_files(image), **program}},
         warm,
-        CATALOGUE_ACCOUNTS,
+        _accounts(image),
         tuple(image_catalogue.PATH.split(":")) if image_catalogue.has_no_shell(image) else (),
     )
 

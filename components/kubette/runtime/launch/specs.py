@@ -19,6 +19,7 @@ class Process(TypedDict, total=False):
     capabilities: list[str]
     no_new_privs: bool
     oom_score_adj: int | None
+    cpus: list[int]  # The affinity, on a machine without the cpuset controller.
     rlimits: list[list[int]]
     seccomp: str  # The BPF program, in hexadecimal.
     seccomp_logs: bool

@@ -28,9 +28,9 @@ from kubette.runtime.errors import CriError
 from kubette.runtime.image import images
 from kubette.runtime.launch import accounts, device_access, launch_spec, seccomp, specs
 from kubette.runtime.one_id import interception
-from kubette.runtime.pods import cgroups, records, sandboxes, units, volume_sources
+from kubette.runtime.pods import cgroups, records, sandboxes, stats, units, volume_sources
 from kubette.runtime.user_namespaces import requests as user_namespaces
-from kubette.stdx import clock, control_groups, files, id_maps, polling, tree_removal
+from kubette.stdx import clock, control_groups, cpu_lists, files, id_maps, polling, tree_removal
 
 log = logs.logger(__name__)
 
@@ -294,11 +294,22 @@ class Containers:
         directories = self._cgroups.make_in_all_hierarchies(group)
         self._cgroups.make(group, cgroups.limits(resources, bool(spec["programs"])))
         spec["cgroups"] = [str(directory) for directory in directories]
+        if cpus := self._affinity(container, resources):
+            spec["process"]["cpus"] = cpus
         granted = [device_access.Granted(**device) for device in spec.get("devices", ())]
         # A user namespace cannot create devices. Elsewhere only the device rules make CAP_MKNOD harmless.
         if not spec["privileged"] and id_maps.is_whole() and not device_access.maybe_restrict(directories, granted):
             process = spec["process"]
             process["capabilities"] = [name for name in process["capabilities"] if name != "MKNOD"]
+
+    def _affinity(self, container: records.Container, resources: api_pb2.LinuxContainerResources) -> list[int]:
+        """Return the container's CPUs if no cgroup confines it to them. Hosts rarely delegate cpusets to a user."""
+        if not resources.cpuset_cpus or self._cgroups.has_cpuset(self._group(container)):
+            return []
+        try:
+            return sorted(cpu_lists.parse(resources.cpuset_cpus))
+        except ValueError as error:
+            raise CriError("INVALID_ARGUMENT", f"invalid cpuset: {error}") from None
 
     async def stop(self, container: records.Container, timeout_s: float) -> None:
         """StopContainer: the stop signal, then SIGKILL when the time is up. Idempotent."""
@@ -385,6 +396,12 @@ class Containers:
         if container.status.state == api_pb2.CONTAINER_RUNNING:
             spec = json.loads(self.spec_path(container).read_text())
             self._cgroups.make(self._group(container), cgroups.limits(merged, bool(spec["programs"])))
+            if cpus := self._affinity(container, resources):
+                for thread in stats.Collector(self._clock).threads(container.status.pid):
+                    with contextlib.suppress(ProcessLookupError):
+                        os.sched_setaffinity(thread, cpus)
+                spec["process"]["cpus"] = cpus  # An exec reads it.
+                files.write_atomic(self.spec_path(container), json.dumps(spec))
         container.status.resources = json_format.MessageToDict(merged)
         self.store.save(container)
 

@@ -5,6 +5,7 @@ Processes belong to a container by its PID namespace, or, where it shares one, b
 others (a warm-started program shares most of it) counts proportionally.
 """
 
+import contextlib
 import os
 from pathlib import Path
 
@@ -90,6 +91,14 @@ class Collector:
                 break
             members = grown
         return [p for p in processes if p.pid in members]
+
+    def threads(self, pid: int) -> list[int]:
+        """Return all threads of the container whose first process this is."""
+        found: list[int] = []
+        for process in self._members(pid):
+            with contextlib.suppress(OSError):  # It has ended.
+                found += map(int, os.listdir(f"/proc/{process.pid}/task"))
+        return found
 
     def _usage(self, key: str, pid: int) -> tuple[api_pb2.CpuUsage, api_pb2.MemoryUsage, api_pb2.SwapUsage, int]:
         members = self._members(pid) if pid else []

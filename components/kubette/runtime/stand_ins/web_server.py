@@ -1,8 +1,8 @@
 """A static web server in the place of nginx and httpd: port 80, the document root, the access log in combined format,
 the signals.
 
-    nginx -g 'daemon off;'      SIGTERM, SIGINT stop at once; SIGQUIT finishes open requests; SIGHUP reopens nothing and
-                                stays; -v -V -t -s as nginx's
+    nginx -g 'daemon off;'      SIGTERM, SIGINT stop at once; SIGQUIT finishes open requests; SIGHUP reloads the
+                                configuration in a new worker process; -v -V -t -s as nginx's
     httpd-foreground            SIGTERM stops, SIGWINCH finishes open requests
 
 nginx's configuration is read for what a page needs: `listen`, `root`, `index`, `return`, `location` prefixes,
@@ -10,6 +10,7 @@ nginx's configuration is read for what a page needs: `listen`, `root`, `index`, 
 """
 
 import asyncio
+import contextlib
 import email.utils
 import html
 import mimetypes
@@ -24,6 +25,7 @@ from collections.abc import Sequence
 from dataclasses import dataclass, field
 
 from kubette.kernel import process_title
+from kubette.runtime.stand_ins import nginx_master
 
 HEAD_BYTES_MAX = 32 << 10
 IDLE_S = 75.0
@@ -116,7 +118,7 @@ def _directive(words: list[str], stack: list[tuple[str, object]], sites: list[Si
         raise ConfigurationError(f'nginx: [emerg] invalid number of arguments in "{name}" directive in {where}')
     if name == "listen" and sites:
         port = values[0].rpartition(":")[2]
-        if port.isdecimal() and len(port) <= 5:
+        if port.isdecimal() and len(port) <= 5 and int(port) < 1 << 16:
             sites[-1].ports.append(int(port))
     elif name == "root" and isinstance(target, Site | Location):
         target.root = values[0]
@@ -234,7 +236,7 @@ class _Server:
         self._idle = asyncio.Event()
         self._idle.set()
 
-    async def run(self, graceful: Sequence[signal.Signals]) -> None:
+    async def run(self, listeners: Sequence[socket.socket], graceful: signal.Signals) -> None:
         loop = asyncio.get_running_loop()
         stop: asyncio.Future[bool] = loop.create_future()
 
@@ -244,13 +246,10 @@ class _Server:
 
         for which in (signal.SIGTERM, signal.SIGINT):
             loop.add_signal_handler(which, on, False)
-        for which in graceful:
-            loop.add_signal_handler(which, on, True)
+        loop.add_signal_handler(graceful, on, True)
         loop.add_signal_handler(signal.SIGHUP, lambda: None)
-        servers = [
-            await asyncio.start_server(self._connection, None, port, limit=HEAD_BYTES_MAX)
-            for port in self._site.ports or [80]
-        ]
+        signal.pthread_sigmask(signal.SIG_UNBLOCK, nginx_master.SIGNALS)
+        servers = [await asyncio.start_server(self._connection, sock=one, limit=HEAD_BYTES_MAX) for one in listeners]
         gracefully = await stop
         for server in servers:
             server.close()
@@ -338,7 +337,7 @@ def nginx(argv: Sequence[str] | None = None) -> int:
         return _signal_running(words[words.index("-s") + 1 :][:1])
     path = words[words.index("-c") + 1] if "-c" in words[:-1] else "/etc/nginx/nginx.conf"
     try:
-        site = _nginx_site(path)
+        _nginx_site(path)
     except (OSError, ConfigurationError) as error:
         print(error, file=sys.stderr)
         return 1
@@ -361,7 +360,42 @@ def nginx(argv: Sequence[str] | None = None) -> int:
             file.write(f"{os.getpid()}\n")
     except OSError:
         pass  # a read-only root
-    return _serve(site, [signal.SIGQUIT], "nginx: [emerg] bind() to 0.0.0.0:{port} failed ({reason})")
+    server = _Nginx(path)
+    return nginx_master.run(server.work, server.maybe_load, _notice) if server.maybe_load() else 1
+
+
+class _Nginx:
+    """Holds the configuration and the sockets that a new worker process inherits."""
+
+    def __init__(self, path: str) -> None:
+        self._path = path
+        self._site = Site()
+        self._listeners: dict[int, list[socket.socket]] = {}
+
+    def maybe_load(self) -> bool:
+        """Read the configuration and open its ports. After a failure the old ones remain."""
+        try:
+            site = _nginx_site(self._path)
+        except (OSError, ValueError, ConfigurationError) as error:
+            print(error, file=sys.stderr)
+            return False
+        listeners = {}
+        for port in set(site.ports or [80]):
+            try:
+                listeners[port] = self._listeners.get(port) or _listen(port)
+            except OSError as error:
+                reason = f"{error.errno}: {os.strerror(error.errno or 0)}"
+                print(f"nginx: [emerg] bind() to 0.0.0.0:{port} failed ({reason})", file=sys.stderr)
+                return False
+        self._site = site
+        self._listeners = listeners  # This drops the last reference to the other sockets, which closes them.
+        return True
+
+    def work(self) -> int:
+        _title("nginx: worker process")
+        listeners = [one for of_port in self._listeners.values() for one in of_port]
+        asyncio.run(_Server(self._site).run(listeners, signal.SIGQUIT))
+        return 0
 
 
 def _nginx_site(path: str) -> Site:
@@ -410,11 +444,14 @@ def httpd(argv: Sequence[str] | None = None) -> int:
         flush=True,
     )
     site = Site([80], "/usr/local/apache2/htdocs", locations=[Location("/", autoindex=True)], product=HTTPD_VERSION)
-    return _serve(
-        site,
-        [signal.SIGWINCH],
-        "(98)Address already in use: AH00072: make_sock: could not bind to address 0.0.0.0:{port}",
-    )
+    try:
+        listeners = _listen(80)
+    except OSError as error:
+        reason = f"({error.errno}){os.strerror(error.errno or 0)}"
+        print(f"{reason}: AH00072: make_sock: could not bind to address 0.0.0.0:80", file=sys.stderr)
+        return 1
+    asyncio.run(_Server(site).run(listeners, signal.SIGWINCH))
+    return 0
 
 
 def httpd_foreground(argv: Sequence[str] | None = None) -> int:
@@ -422,13 +459,8 @@ def httpd_foreground(argv: Sequence[str] | None = None) -> int:
     return httpd(["-DFOREGROUND", *(sys.argv[1:] if argv is None else argv)])
 
 
-def _serve(site: Site, graceful: Sequence[signal.Signals], in_use: str) -> int:
-    try:
-        asyncio.run(_Server(site).run(graceful))
-    except OSError as error:
-        print(
-            in_use.format(port=(site.ports or [80])[0], reason=f"{error.errno}: {os.strerror(error.errno or 0)}"),
-            file=sys.stderr,
-        )
-        return 1
-    return 0
+def _listen(port: int) -> list[socket.socket]:
+    listeners = [socket.create_server(("", port))]
+    with contextlib.suppress(OSError):  # The kernel may have no IPv6.
+        listeners.append(socket.create_server(("", port), family=socket.AF_INET6))
+    return listeners

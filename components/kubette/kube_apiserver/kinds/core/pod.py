@@ -106,7 +106,7 @@ class PodStrategy(Strategy[k8s.Pod]):
             for container in added or []:
                 pod_defaults.default_container(container)
         elif subresource == "resize":
-            obj["spec"] = pod_resize.resized_spec(obj["spec"], old["spec"], self.minor)
+            obj["spec"] = pod_resize.resized_spec(obj["spec"], old["spec"], self.minor, self.features)
         if subresource in ("ephemeralcontainers", "resize"):
             restore(obj, old, "status")
 
@@ -137,7 +137,7 @@ class PodStrategy(Strategy[k8s.Pod]):
         if subresource in ("ephemeralcontainers", "resize", "binding"):
             errors = self.validate_metadata_update(obj, old) + self.new_violations(obj, old)
             if subresource == "resize":
-                return errors + self.validate_spec(obj) + pod_resize.validate(obj, old, self.minor)
+                return errors + self.validate_spec(obj) + pod_resize.validate(obj, old, self.minor, self.features)
             return errors + (
                 container_validation.ephemeral_containers(obj, old) if subresource == "ephemeralcontainers" else []
             )

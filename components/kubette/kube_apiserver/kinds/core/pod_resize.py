@@ -6,6 +6,7 @@ from kubette.api import qos
 from kubette.apimachinery import k8s, meta
 from kubette.apimachinery.field_errors import Errors
 from kubette.apimachinery.validation import copy
+from kubette.component_base.feature_gates import FeatureGates
 from kubette.kube_apiserver.kinds.pod_spec.container_lists import ContainerList
 from kubette.kube_apiserver.kinds.shared.walk import Field
 from kubette.kube_apiserver.kinds.strategy import restore
@@ -19,7 +20,9 @@ _POD_LEVEL_SINCE_MINOR = 36
 _ONLY_CPU_AND_MEMORY = "only cpu and memory resources are mutable"
 
 
-def resized_spec(wanted: k8s.PodSpec, old: k8s.PodSpec, minor: int) -> k8s.PodSpec:
+def resized_spec(
+    wanted: k8s.PodSpec, old: k8s.PodSpec, minor: int, features: FeatureGates | None = None
+) -> k8s.PodSpec:
     """Return the old spec with the resources of the wanted one.
 
     A request that names other containers is left as it is, for validation to refuse.
@@ -31,16 +34,20 @@ def resized_spec(wanted: k8s.PodSpec, old: k8s.PodSpec, minor: int) -> k8s.PodSp
         for container, new in zip(spec.get(name, ()), wanted.get(name, ()), strict=True):
             restore(container, new, "resources")
             restore(container, new, "resizePolicy")
-    if minor >= _POD_LEVEL_SINCE_MINOR:
+    if _resizes_pods(minor, features):
         restore(spec, wanted, "resources")
     return spec
+
+
+def _resizes_pods(minor: int, features: FeatureGates | None) -> bool:
+    return minor >= _POD_LEVEL_SINCE_MINOR if features is None else features["InPlacePodLevelResourcesVerticalScaling"]
 
 
 def _names(spec: k8s.PodSpec, list_name: ContainerList) -> list[str | None]:
     return [container.get("name") for container in spec.get(list_name, ())]
 
 
-def validate(pod: k8s.Pod, old: k8s.Pod, minor: int) -> Errors:
+def validate(pod: k8s.Pod, old: k8s.Pod, minor: int, features: FeatureGates | None = None) -> Errors:
     # Upstream reports some of these errors under a path with an empty name.
     nowhere = Field(pod).entry("")
     if "kubernetes.io/config.mirror" in meta.annotations(old):
@@ -52,7 +59,7 @@ def validate(pod: k8s.Pod, old: k8s.Pod, minor: int) -> Errors:
     if qos.qos_class({"spec": spec.value}) != qos.qos_class(old):
         errors += spec.showing(qos.qos_class(old)).invalid("Pod QOS Class may not change as a result of resizing")
     if spec.value.get("resources") or old["spec"].get("resources"):
-        if minor < _POD_LEVEL_SINCE_MINOR:
+        if not _resizes_pods(minor, features):
             return errors + nowhere.forbidden(_no_pod_level_resize(minor))
         errors += _pod_level(spec, old["spec"].get("resources"))
     if other_containers := _other_containers(spec, old["spec"]):

@@ -7,6 +7,7 @@ from kubette.api.kinds import Kind
 from kubette.api.releases import NEWEST_MINOR
 from kubette.apimachinery import k8s
 from kubette.apimachinery.field_errors import Errors
+from kubette.component_base.feature_gates import FeatureGates
 from kubette.kube_apiserver.kinds import cells
 from kubette.kube_apiserver.kinds.core import service_validation
 from kubette.kube_apiserver.kinds.core.service_validation import NEEDS_NODE_PORT
@@ -25,8 +26,8 @@ class ServiceStrategy(Strategy[k8s.Service]):
     selectable = ("spec.clusterIP", "spec.type")
     printer_columns = cells.columns("Name", "Type", "Cluster-IP", "External-IP", "Port(s)", "Age", "Selector*")
 
-    def __init__(self, kind: Kind, minor: int = NEWEST_MINOR) -> None:
-        super().__init__(kind, minor)
+    def __init__(self, kind: Kind, minor: int = NEWEST_MINOR, features: FeatureGates | None = None) -> None:
+        super().__init__(kind, minor, features)
         self.name_check = service_validation.name_check(minor)
 
     def default(self, obj: k8s.Service) -> None:
