@@ -1,9 +1,7 @@
 """Loads units from fragments, drop-ins, aliases, masks, templates and `.wants` directories (systemd.unit(5)).
 
-Searched are /etc, /run and /usr/local/lib, in systemd's order of precedence. /usr is a view of the host's, and the
-host's services are its own business; but on a machine a copy of our `systemd/` directory is bound over
-/usr/lib/systemd/system (machines/disk/system_directories.py). So it counts exactly when it is a mount of its own, which
-a host's never is.
+Searched are /etc, /run and /usr/local/lib, in systemd's order of precedence. /usr/lib/systemd/system counts only on a
+machine, where it holds our units (machines/disk/system_directories.py). Anywhere else it has the host's services.
 """
 
 import os
@@ -12,7 +10,7 @@ from collections.abc import Sequence
 from dataclasses import dataclass, replace
 from pathlib import Path
 
-from kubette.init.unit_files import builtin_units, service_spec, timer_spec, unit_file
+from kubette.init.unit_files import builtin_units, service_spec, socket_spec, timer_spec, unit_file
 from kubette.init.unit_files.service_spec import ServiceSpec, UnitSpec
 from kubette.init.unit_files.timer_spec import TimerSpec
 from kubette.stdx import boot_id, saved_text
@@ -23,7 +21,7 @@ SEARCH_PATH = ("/etc/systemd/system", "/run/systemd/system", "/usr/local/lib/sys
 VENDOR_DIRECTORY = "/usr/lib/systemd/system"
 # Where `systemctl enable` links to, and transient units would be.
 CONFIG_DIRECTORY, RUNTIME_DIRECTORY = SEARCH_PATH[:2]
-UNIT_SUFFIXES = ("service", "target", "scope", "slice", "timer")
+UNIT_SUFFIXES = ("service", "target", "scope", "slice", "timer", "socket")
 NAME_PATTERN = re.compile(
     r"[A-Za-z0-9:_.\\@-]{1,250}\.(service|target|scope|slice|socket|timer|mount|path|device|swap|automount)"
 )
@@ -32,9 +30,7 @@ UNIT_FILE_BYTES_MAX = 1 << 20
 
 def search_path() -> tuple[str, ...]:
     """Return the directories to read on this machine."""
-    # Not os.path.ismount: a bind mount may be on the same device as its parent.
-    with open("/proc/self/mountinfo") as file:
-        own = any(line.split()[4] == VENDOR_DIRECTORY for line in file)
+    own = os.path.exists(boot_id.OF_MACHINE)
     return (*CONTROL_DIRECTORIES, *SEARCH_PATH, *([VENDOR_DIRECTORY] if own else []))
 
 
@@ -52,6 +48,7 @@ class LoadedUnit:
     error: str = ""
     # (path, mtime) of all files read: a later difference is "changed on disk".
     stamps: tuple[tuple[str, int], ...] = ()
+    socket: socket_spec.SocketSpec | None = None
 
 
 @dataclass(frozen=True, slots=True)
@@ -161,15 +158,18 @@ class Loader:
                     dependencies["After"] = tuple(dict.fromkeys((*dependencies["After"], *linked)))
         spec = replace(spec, dependencies=dependencies)
         path = str(fragment) if fragment else ""
-        service = timer = None
+        service = timer = socket = None
         try:
             if name.endswith(".service"):
                 service = service_spec.service_spec(parsed, values)
             elif name.endswith(".timer"):
                 timer = timer_spec.read(name, parsed, values)
+            elif name.endswith(".socket"):
+                socket = socket_spec.read(name, parsed, values)
+                spec = replace(spec, dependencies={**dependencies, "Before": (*spec.of("Before"), socket.service)})
         except ValueError as error:
             return LoadedUnit(name, "bad-setting", spec, None, None, path, drop_ins, f"{name}: {error}", stamps)
-        return LoadedUnit(name, "loaded", spec, service, timer, path, drop_ins, stamps=stamps)
+        return LoadedUnit(name, "loaded", spec, service, timer, path, drop_ins, stamps=stamps, socket=socket)
 
     def changed_on_disk(self, loaded: LoadedUnit) -> bool:
         """Return whether reading the unit again could give something else."""
