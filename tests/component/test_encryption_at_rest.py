@@ -197,6 +197,16 @@ def test_a_plugin_keeps_the_key_of_everything(site: Site, tmp_path: Path) -> Non
         assert plugin.asked["Decrypt"] < 5  # however many objects there are
 
 
+def test_kms_v1_works_behind_its_feature_gate(site: Site, tmp_path: Path) -> None:
+    flags = [site.flags[0], "--feature-gates=KMSv1=true"]
+    with serving(KmsPlugin(), tmp_path / "kms.sock") as endpoint:
+        site.configure(f"kms: {{name: old, endpoint: '{endpoint}', cachesize: -1}}", resources="secrets")
+        with apiserver.running(tmp_path / "server", flags, etcd=site.etcd) as server:
+            kubectl_of(server)("create", "secret", "generic", "sealed", "--from-literal=mykey=mydata")
+            assert site.in_etcd("sealed", "secrets").startswith(b"k8s:enc:kms:v1:old:")
+            assert kubectl_of(server).jsonpath("{.data.mykey}", "secret", "sealed") == "bXlkYXRh"
+
+
 def test_a_server_does_not_start_with_a_configuration_that_is_wrong(site: Site, tmp_path: Path) -> None:
     site.file.write_text("apiVersion: apiserver.config.k8s.io/v1\nkind: EncryptionConfiguration\nresources: []\n")
     server = apiserver.start(tmp_path, site.etcd, site.flags)

@@ -1,4 +1,4 @@
-"""A KMS v2 plugin for tests: encrypts with the key that `key_id` names, by exclusive or,
+"""A KMS plugin of both versions for tests: encrypts with the key that `key_id` names, by exclusive or,
 and counts what it is asked.
 """
 
@@ -42,6 +42,13 @@ class KmsPlugin:
         self.asked["Decrypt"] += 1
         return pb.DecryptResponse(plaintext=self._crypt(request.ciphertext, request.key_id))
 
+    def handler_v1(self, method: str) -> grpc.RpcMethodHandler:
+        def respond(request: bytes, context: Any) -> bytes:
+            data = self._crypt(pb.V1Request.FromString(request).data, self.key_id)
+            return pb.V1Response(data=b"v1beta1" if method == "Version" else data).SerializeToString()
+
+        return grpc.unary_unary_rpc_method_handler(respond)
+
 
 @contextmanager
 def serving(plugin: KmsPlugin, socket: Path) -> Iterator[str]:
@@ -57,6 +64,8 @@ def serving(plugin: KmsPlugin, socket: Path) -> Iterator[str]:
         )
     }
     server = grpc.server(ThreadPoolExecutor(2))
+    old = {name: plugin.handler_v1(name) for name in ("Version", "Encrypt", "Decrypt")}
+    server.add_generic_rpc_handlers((grpc.method_handlers_generic_handler("v1beta1.KeyManagementService", old),))
     server.add_generic_rpc_handlers((grpc.method_handlers_generic_handler(SERVICE, methods),))
     server.add_insecure_port(f"unix:{socket}")
     server.start()

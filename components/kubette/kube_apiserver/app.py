@@ -113,7 +113,7 @@ class App:
         features = FeatureGates(version.git_version(), options.feature_gates)
         features.show(registry)
         process_metrics.register_component(registry)
-        self.at_rest = self._at_rest(registry) if options.encryption_provider_config else None
+        self.at_rest = self._at_rest(registry, features) if options.encryption_provider_config else None
         self.feed = Feed(self.client, options.etcd_prefix, is_sealed=self.at_rest is not None)
         self._leases = Leases(self.client, ClusterClock(self.clock))
         self.feed.when_reset(self._leases.forget)
@@ -218,10 +218,11 @@ class App:
             checks["poststarthook/crd-informer-synced"] = custom.check
         return Health(checks, self._readiness(), not_of_life=encryption)
 
-    def _at_rest(self, registry: metrics.Registry) -> AtRest:
+    def _at_rest(self, registry: metrics.Registry, features: FeatureGates) -> AtRest:
         options = self.config.options
         found = encryption_metrics.Metrics(registry, self.clock, socket.gethostname())
-        return AtRest(options.encryption_provider_config, options.encryption_provider_config_automatic_reload, found)
+        is_reloaded = options.encryption_provider_config_automatic_reload
+        return AtRest(options.encryption_provider_config, is_reloaded, found, features["KMSv1"])
 
     def _encryption_checks(self) -> dict[str, Check]:
         """Return the health check of the KMS plugins. A configuration that is reloaded may add plugins at any time."""

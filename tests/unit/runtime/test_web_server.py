@@ -1,9 +1,15 @@
 """nginx's stand-in: its configuration as far as it goes, and its answers."""
 
+import signal
+import subprocess
+import sys
+import urllib.request
 from pathlib import Path
 
 import pytest
 
+from harness.eventually import eventually
+from harness.ports import free_port
 from kubette.runtime.stand_ins import web_server
 
 
@@ -34,3 +40,32 @@ def test_pages_redirects_and_errors(tmp_path: Path) -> None:
     assert web_server.answer(site, "GET", "/none").status == 404
     assert web_server.answer(site, "GET", "/../../etc/passwd").status == 404
     assert web_server.answer(site, "POST", "/").status == 405
+
+
+@pytest.mark.slow
+def test_a_reload_replaces_the_worker_unless_the_configuration_is_wrong(tmp_path: Path) -> None:
+    port = free_port()
+    conf = tmp_path / "nginx.conf"
+    conf.write_text(f"server {{ listen {port}; return 200 one; }}")
+    script = f"import {web_server.__name__} as s; s.PID_FILE = '{tmp_path}/pid'; exit(s.nginx())"
+    with subprocess.Popen([sys.executable, "-c", script, "-c", conf], stderr=subprocess.PIPE, text=True) as master:
+
+        def page_after(logged: str) -> bytes:
+            assert any(logged in line for line in master.stderr or ())
+            return page()
+
+        def page() -> bytes:
+            with urllib.request.urlopen(f"http://127.0.0.1:{port}", timeout=10) as response:
+                return bytes(response.read())
+
+        try:
+            assert page_after("start worker process ") == b"one"
+            conf.write_text("nonsense;")
+            master.send_signal(signal.SIGHUP)
+            assert page_after("unknown directive") == b"one"
+            conf.write_text(f"server {{ listen {port}; return 200 two; }}")
+            master.send_signal(signal.SIGHUP)
+            eventually(page, lambda body: body == b"two")
+        finally:
+            master.send_signal(signal.SIGQUIT)
+        assert master.wait(10) == 0

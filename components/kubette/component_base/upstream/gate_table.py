@@ -51,6 +51,7 @@ HostnameOverride: 34 alpha off, 35 beta on, 37 ga on locked
 HPAConfigurableTolerance: 33 alpha off, 35 beta on, 37 ga on locked
 ImageVolume: 31 alpha off, 33 beta off, 35 beta on, 36 ga on locked
 InPlacePodLevelResourcesVerticalScaling: 35 alpha off, 36 beta on
+KMSv1: 30 deprecated off
 KubeletCrashLoopBackOffMax: 32 alpha off, 35 beta on
 KubeletFineGrainedAuthz: 32 alpha off, 33 beta on, 36 ga on locked
 KubeletPodResourcesDynamicResources: 30 alpha off, 34 beta on, 36 ga on locked
@@ -341,7 +342,6 @@ JobPodFailurePolicy: 30 beta on, 31 ga on locked, 33 removed
 JobPodReplacementPolicy: 30 beta on, 34 ga on locked, 37 removed
 JobReadyPods: 30 ga on locked, 31 removed
 JobSuccessPolicy: 30 alpha off, 31 beta on, 33 ga on locked, 37 removed
-KMSv1: 30 deprecated off
 KMSv2: 30 ga on locked, 32 removed
 KMSv2KDF: 30 ga on locked, 32 removed
 KubeProxyDrainingTerminatingNodes: 30 beta on, 31 ga on locked, 33 removed

@@ -18,7 +18,6 @@ from kubette.component_base.configuration.config_shape import ShapeError
 from kubette.component_base.run import StartupError
 from kubette.kube_apiserver.encryption import configuration
 from kubette.kube_apiserver.encryption.configuration import ANY, EVERYTHING, GroupResource, Provider
-from kubette.kube_apiserver.encryption.kms import PREFIX as KMS_PREFIX
 from kubette.kube_apiserver.encryption.kms import Plugin
 from kubette.kube_apiserver.encryption.metrics import Metrics
 from kubette.kube_apiserver.encryption.transformers import (
@@ -88,7 +87,7 @@ def _content(path: str) -> tuple[bytes, str]:
     return content, f"sha256:{hashlib.sha256(content).hexdigest()}"
 
 
-def read(path: str, is_reloaded: bool, metrics: Metrics) -> Reading:
+def read(path: str, is_reloaded: bool, metrics: Metrics, allows_kms_v1: bool = False) -> Reading:
     """Read the configuration file and build its transformers. Raises ShapeError."""
     try:
         content, digest = _content(path)
@@ -101,13 +100,13 @@ def read(path: str, is_reloaded: bool, metrics: Metrics) -> Reading:
     except ShapeError as error:
         raise ShapeError(f"error while parsing file: {error}") from error
     try:
+        configuration.check_together(rules, allows_kms_v1)
         return _build(rules, digest, metrics)
     except ShapeError as error:
         raise ShapeError(f"error while building transformers: {error}") from error
 
 
 def _build(rules: Sequence[configuration.Rule], digest: str, metrics: Metrics) -> Reading:
-    configuration.check_together(rules)
     plugins: list[Plugin] = []
     links: dict[GroupResource, list[tuple[bytes, Transformer]]] = {}
     for rule in rules:
@@ -124,8 +123,11 @@ def _build(rules: Sequence[configuration.Rule], digest: str, metrics: Metrics) -
 def _link(provider: Provider, plugins: list[Plugin], metrics: Metrics) -> tuple[bytes, Transformer]:
     """Return the prefix of a provider's values, and its transformer."""
     if provider.kms is not None:
-        plugins.append(Plugin(provider.kms, metrics))
-        return KMS_PREFIX + provider.kms.name.encode() + b":", plugins[-1]
+        from kubette.kube_apiserver.encryption import kms_v1
+
+        kind = kms_v1.Plugin if provider.kms.api_version == "v1" else Plugin
+        plugins.append(kind(provider.kms, metrics))
+        return plugins[-1].prefix + provider.kms.name.encode() + b":", plugins[-1]
     if provider.kind not in CIPHERS:
         return PREFIXES[provider.kind], _IDENTITY
     cipher, called = CIPHERS[provider.kind]
@@ -138,12 +140,13 @@ def _link(provider: Provider, plugins: list[Plugin], metrics: Metrics) -> tuple[
 class AtRest:
     """Holds the current transformer of each resource. Raises StartupError when the file cannot be used."""
 
-    def __init__(self, path: str, is_reloaded: bool, metrics: Metrics) -> None:
+    def __init__(self, path: str, is_reloaded: bool, metrics: Metrics, allows_kms_v1: bool = False) -> None:
+        self._allows_kms_v1 = allows_kms_v1
         self._path = path
         self.is_reloaded = is_reloaded
         self._metrics = metrics
         try:
-            self._reading = read(path, is_reloaded, metrics)
+            self._reading = read(path, is_reloaded, metrics, allows_kms_v1)
         except ShapeError as error:
             raise StartupError(str(error)) from error
         metrics.in_force(self._reading.digest)
@@ -185,7 +188,7 @@ class AtRest:
         try:
             if _content(self._path)[1] == self._reading.digest:
                 return True
-            reading = read(self._path, True, self._metrics)
+            reading = read(self._path, True, self._metrics, self._allows_kms_v1)
             try:
                 await _wait_healthy(reading)
             except BaseException:

@@ -23,6 +23,7 @@ KINDS = (("apiserver.config.k8s.io/v1", "EncryptionConfiguration"), ("v1", "Encr
 PROVIDERS = {"aesgcm": "AESGCM", "aescbc": "AESCBC", "secretbox": "Secretbox", "identity": "Identity", "kms": "KMS"}
 KEY_SIZES = {"aesgcm": (16, 24, 32), "aescbc": (16, 24, 32), "secretbox": (32,)}
 KMS_TIMEOUT = "3s"
+KMS_CACHE_SIZE = 1000
 ANY = "*"
 _WITHOUT_API = ("apiserveripinfo", "serviceipallocations", "servicenodeportallocations")
 
@@ -75,6 +76,7 @@ class Kms:
     name: str
     endpoint: str
     timeout_s: float
+    cache_size: int = KMS_CACHE_SIZE
 
 
 @dataclass(frozen=True, slots=True)
@@ -105,8 +107,8 @@ def load(document: object, is_reloaded: bool = False) -> list[Rule]:
     return [_rule(one) for one in document["resources"]]
 
 
-def check_together(rules: Sequence[Rule]) -> None:
-    """Raise ShapeError if a rule is masked by an earlier one, or uses KMSv1."""
+def check_together(rules: Sequence[Rule], allows_kms_v1: bool = False) -> None:
+    """Raise ShapeError if a rule is masked by an earlier one, or uses KMSv1 without its feature gate."""
     seen: set[GroupResource] = set()
     for rule in rules:
         for resource in rule.resources:
@@ -114,9 +116,11 @@ def check_together(rules: Sequence[Rule]) -> None:
                 if earlier in seen:
                     raise ShapeError(f'resource "{resource}" is masked by earlier rule "{earlier}"')
             seen.add(resource)
-        if any(provider.kms is not None and provider.kms.api_version == "v1" for provider in rule.providers):
+        versions = {provider.kms.api_version for provider in rule.providers if provider.kms is not None}
+        if "v1" in versions and not allows_kms_v1:
             raise ShapeError(
-                "KMSv1 is deprecated and will only receive security updates going forward. Use KMSv2 instead."
+                "KMSv1 is deprecated and will only receive security updates going forward. Use KMSv2 instead.  "
+                "Set --feature-gates=KMSv1=true to use the deprecated KMSv1 feature."
             )
 
 
@@ -129,7 +133,8 @@ def _provider(provider: dict[str, Any]) -> Provider:
     if kind == "kms":
         api_version = given.get("apiVersion") or "v1"
         timeout_s = flags.parse_duration(given.get("timeout") or KMS_TIMEOUT)
-        return Provider(kind, kms=Kms(api_version, given["name"], given["endpoint"], timeout_s))
+        cache_size = given.get("cachesize", KMS_CACHE_SIZE)
+        return Provider(kind, kms=Kms(api_version, given["name"], given["endpoint"], timeout_s, cache_size))
     return Provider(kind, tuple(Key(key["name"], base64.b64decode(key["secret"])) for key in given.get("keys", ())))
 
 

@@ -79,6 +79,9 @@ class Writing:
 class Plugin:
     """One plugin, and the transformer of the values that it has the key of. `keep` must run."""
 
+    prefix = PREFIX
+    _service = SERVICE
+
     def __init__(self, config: Kms, metrics: Metrics) -> None:
         self.name = config.name
         self.timeout_s = config.timeout_s
@@ -101,7 +104,7 @@ class Plugin:
     async def _call(self, method: str, request: Any, response: Any) -> Any:
         """Raises TransformError with the plugin's answer."""
         call = self._channel.unary_unary(
-            SERVICE + method,
+            self._service + method,
             request_serializer=type(request).SerializeToString,
             response_deserializer=response.FromString,
         )
@@ -113,7 +116,7 @@ class Plugin:
             code = Code(error.code().value[0]).name.title().replace("_", "")
             raise TransformError(f"rpc error: code = {code} desc = {error.details()}", code) from error
         finally:
-            self._metrics.called(self.name, SERVICE + method, code, SYSTEM_CLOCK.monotonic() - began)
+            self._metrics.called(self.name, self._service + method, code, SYSTEM_CLOCK.monotonic() - began)
 
     # --- its health, and which key it has
     # ---------------------------------------------------------------------------------------

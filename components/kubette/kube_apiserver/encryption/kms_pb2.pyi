@@ -98,3 +98,17 @@ class EncryptedObject(_message.Message):
     annotations: _containers.ScalarMap[str, bytes]
     encryptedDEKSourceType: EncryptedDEKSourceType
     def __init__(self, encryptedData: _Optional[bytes] = ..., keyID: _Optional[str] = ..., encryptedDEKSource: _Optional[bytes] = ..., annotations: _Optional[_Mapping[str, bytes]] = ..., encryptedDEKSourceType: _Optional[_Union[EncryptedDEKSourceType, str]] = ...) -> None: ...
+
+class V1Request(_message.Message):
+    __slots__ = ("version", "data")
+    VERSION_FIELD_NUMBER: _ClassVar[int]
+    DATA_FIELD_NUMBER: _ClassVar[int]
+    version: str
+    data: bytes
+    def __init__(self, version: _Optional[str] = ..., data: _Optional[bytes] = ...) -> None: ...
+
+class V1Response(_message.Message):
+    __slots__ = ("data",)
+    DATA_FIELD_NUMBER: _ClassVar[int]
+    data: bytes
+    def __init__(self, data: _Optional[bytes] = ...) -> None: ...

@@ -139,6 +139,7 @@ class NodeAgent:
             runtime_version=self.runtime_version,
             addresses=self._state.addresses,
             port=self._config.port,
+            declared_features=node_status.declared_features(self._config.features),
             max_pods=self._state.pods_max,
             reserved=self._state.reserved,
             eviction_hard=self._config.eviction_hard,

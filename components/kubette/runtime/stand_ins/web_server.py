@@ -30,6 +30,7 @@ from kubette.runtime.stand_ins import nginx_master
 HEAD_BYTES_MAX = 32 << 10
 IDLE_S = 75.0
 CONNECTIONS_MAX = 1024  # nginx's worker_connections
+PID_FILE = "/run/nginx.pid"
 NGINX_VERSION = "nginx/1.27.3"
 HTTPD_VERSION = "Apache/2.4.62 (Unix)"
 
@@ -356,7 +357,7 @@ def nginx(argv: Sequence[str] | None = None) -> int:
     ):
         _notice(line)
     try:
-        with open("/run/nginx.pid", "w") as file:
+        with open(PID_FILE, "w") as file:
             file.write(f"{os.getpid()}\n")
     except OSError:
         pass  # a read-only root
@@ -423,7 +424,7 @@ def _signal_running(names: list[str]) -> int:
         print('nginx: invalid option: "-s ' + "".join(names) + '"', file=sys.stderr)
         return 1
     try:
-        with open("/run/nginx.pid") as file:
+        with open(PID_FILE) as file:
             os.kill(int(file.read()), signals[names[0]])
     except (OSError, ValueError):
         print('nginx: [error] invalid PID number "" in "/run/nginx.pid"', file=sys.stderr)

@@ -130,7 +130,8 @@ OVERLAP = (
         ),
         (
             document(providers=[{"kms": {**PLUGIN, "apiVersion": "v1"}}]),
-            "KMSv1 is deprecated and will only receive security updates going forward. Use KMSv2 instead.",
+            "KMSv1 is deprecated and will only receive security updates going forward. Use KMSv2 instead.  "
+            "Set --feature-gates=KMSv1=true to use the deprecated KMSv1 feature.",
         ),
         (
             document(providers=[{"aescbc": {"key": [KEY]}}]),
