@@ -65,6 +65,7 @@ class Node:
         self.kubelet: warm_programs.AnyProcess | None = None
 
     def start(self, *flags: str, program: tuple[str, str] = ("-m", "kubette.kubelet")) -> None:
+        eventually(lambda: os.path.exists(self.socket))
         argv = [
             f"--config={self.directory}/config.yaml",
             f"--kubeconfig={self.server.kubeconfig}",
