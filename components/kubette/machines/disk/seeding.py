@@ -96,6 +96,7 @@ COPIED_FROM_ETC = (
 
 # A machine cannot work without these, so they come back.
 _INDISPENSABLE = ("etc/machine-id", "etc/hosts", "var/lib/kubette/releases/default")
+_ADDED_SINCE = {"etc/containerd/certs.d/gcr.io/hosts.toml"}  # Machines of format 2 never had it.
 
 
 class _Disk:
@@ -138,15 +139,15 @@ def seed(root: Path, machine: spec.Machine, cluster: spec.Cluster) -> None:
     recorded = _read_record(root)
     was_booted = Path(layers.inside(str(root), machine_size.FILE)).exists()
     # Earlier releases kept no record, but what they gave is known.
-    given = recorded or ({*links, *first_files} if was_booted else set())
+    given = recorded or ({*links, *first_files} - _ADDED_SINCE if was_booted else set())
     disk = _Disk(root, given.difference(_INDISPENSABLE))
-    _add_directories(disk, cluster, is_new=not was_booted)
     for name, target in links.items():
         if path := disk.claim(name):
             path.symlink_to(target)
     for name in COPIED_FROM_ETC:
         if os.path.lexists(f"/etc/{name}") and (path := disk.claim(f"etc/{name}")):
             _copy_entry(f"/etc/{name}", str(path))
+    _add_directories(disk, cluster, is_new=not was_booted)  # An existing directory would not have been copied.
     disk.add_files(first_files | server_files.files())
     if cluster.is_bare:
         disk.add_files(server_files.BARE_FILES)
@@ -216,7 +217,8 @@ def _copy_entry(source: str, target: str) -> None:
             names = os.listdir(source)
             os.mkdir(target)
             for name in names:
-                if name != "private" and not name.endswith((".key", ".rpmsave")):
+                # The hooks in update.d serve packages whose configuration a machine lacks.
+                if name not in ("private", "update.d") and not name.endswith((".key", ".rpmsave")):
                     _copy_entry(f"{source}/{name}", f"{target}/{name}")
             shutil.copystat(source, target)
         else:
