@@ -1,6 +1,8 @@
 """The CPU, memory and topology managers, from a configuration file to the cpusets of containers."""
 
+import asyncio
 import json
+import types
 from collections.abc import Callable
 from pathlib import Path
 from typing import Any
@@ -12,6 +14,10 @@ from kubette.component_base.monitoring.metrics import Registry
 from kubette.component_base.run import StartupError
 from kubette.cri import api_pb2
 from kubette.kubelet.configuration import config
+from kubette.kubelet.devices import device_plugin_pb2
+from kubette.kubelet.devices.assignments import Assignments
+from kubette.kubelet.devices.device_plugins import Device
+from kubette.kubelet.devices.node_services import NodeServices
 from kubette.kubelet.placement import sysfs
 from kubette.kubelet.placement.hints import Hint, Policy
 from kubette.kubelet.placement.placer import Placer
@@ -42,11 +48,13 @@ def container(cpu: object, memory: str = "200Mi", name: str = "c", **more: str) 
     return {"name": name, "resources": {"requests": amounts, "limits": amounts}, **more}
 
 
-async def place(placer: Placer, uid: str, *containers: Object, init: tuple[Object, ...] = ()) -> str:
+async def place(
+    placer: Placer, uid: str, *containers: Object, init: tuple[Object, ...] = (), devices: Assignments | None = None
+) -> str:
     """Return the reason of the pod's rejection, or `CPUS/MEMORY NODES` of each container."""
     spec = {"containers": list(containers), "initContainers": list(init)}
     pod: Any = {"metadata": {"name": "p", "namespace": "default", "uid": uid}, "spec": spec}
-    if rejection := await placer.admit(pod):
+    if rejection := await placer.admit(pod, devices):
         return rejection.reason
     found = []
     for one in pod["spec"]["initContainers"] + pod["spec"]["containers"]:
@@ -160,3 +168,22 @@ def test_the_closest_nodes_win_only_with_their_option() -> None:
     topology = Topology({}, dict.fromkeys(range(3), GI), {(0, 1): 30, (0, 2): 12})
     offer = [Hint(frozenset({0, 1}), True), Hint(frozenset({0, 2}), True)]
     assert [Policy("restricted", topology, closest).merge([offer]) for closest in (False, True)] == offer
+
+
+async def test_cpus_follow_the_devices_of_a_plugin(start: Start, tmp_path: Path) -> None:
+    placer = start(f"{STATIC} --topology-manager-policy=single-numa-node")
+    anything: Any = types.SimpleNamespace(devices={}, changed=asyncio.Event())
+    services = NodeServices(tmp_path, None, anything, anything, anything, anything, list, bool, print)
+    devices = Assignments(services)
+    devices.plugins.remember("a.test/gpu", [])
+    devices.plugins.resources["a.test/gpu"].devices = {f"gpu{n}": Device(True, [min(n, 1)]) for n in range(4)}
+
+    async def allocate(*_: object) -> device_plugin_pb2.AllocateResponse:
+        return device_plugin_pb2.AllocateResponse(containers=[{}])
+
+    devices.plugins.call = allocate  # type: ignore[method-assign,assignment]
+    wanting = container(2)
+    wanting["resources"]["limits"]["a.test/gpu"] = "2"
+    assert await place(placer, "a", wanting, devices=devices) == "3,9"
+    assert devices.of_container({"metadata": {"uid": "a"}}, "c")[0].device_ids == ["gpu1", "gpu2"]
+    assert await place(placer, "b", wanting, devices=devices) == "TopologyAffinityError"

@@ -226,3 +226,10 @@ def test_a_pod_shows_what_it_has_as_a_whole() -> None:
     assert (found["resources"], found["allocatedResources"]) == ({"requests": {"cpu": "1100m"}}, {"cpu": "1100m"})
     pending = compute_status(a_pod, runtime(), Inputs(now=NOW, release=(1, 36), shows_pod_resources=True))
     assert pending["resources"]["limits"] == {"cpu": "2"}
+
+
+def test_a_container_shows_that_it_ran_out_of_memory_before_it_shows_its_back_off() -> None:
+    for age_s, expected in ((1, "terminated"), (11, "waiting")):
+        killed = dataclasses.replace(ran("web", EXITED, 137), reason="OOMKilled", finished_at=NOW - age_s)
+        shown = status(pod(), runtime(killed), waiting={"web": ("CrashLoopBackOff", "")})
+        assert list(shown["containerStatuses"][0]["state"]) == [expected]

@@ -3,6 +3,7 @@
 import asyncio
 import functools
 import os
+import posixpath
 from pathlib import Path
 
 from kubette.api import releases
@@ -106,7 +107,8 @@ def _volumes(pod: k8s.Pod, container: k8s.Container) -> list[Volume]:
         if source := sources.get(mount.get("name")):
             path_type = source.get("type") or ""
             is_read_only = bool(mount.get("readOnly"))
-            volumes.append(Volume(mount["name"], source["path"], mount["mountPath"], path_type, is_read_only))
+            inside = posixpath.normpath(mount["mountPath"])
+            volumes.append(Volume(mount["name"], source["path"], inside, path_type, is_read_only))
     return volumes
 
 
