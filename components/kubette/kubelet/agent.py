@@ -398,7 +398,7 @@ class Agent:
             retry_after_s = await self._runner.sync(self.shown(pod), runtime, actions)
         except StartError as error:
             log.error("CreatePodSandbox for pod failed", err=error.message, pod=pod_spec.key(pod))
-            retry_after_s = SANDBOX_RETRY_S
+            retry_after_s = error.retry_after_s or SANDBOX_RETRY_S
         if changes is not None and not await self._resizer.finish(pod, runtime, changes, actions.killed(runtime)):
             retry_after_s = _soonest(retry_after_s, RESIZE_RETRY_S)
         if changes is None and actions.is_empty():

@@ -46,6 +46,7 @@ log = logs.logger(__name__)
 
 MINIMUM_GRACE_S = container_stopper.MINIMUM_GRACE_S
 START_RETRY_S = 10.0  # upstream's backOffPeriod of a failed sync
+QUICK_SANDBOX_RETRIES = 3  # A network that is just coming up should not cost upstream's whole period.
 DEAD_ATTEMPTS_KEPT = 1  # for `kubectl logs --previous` (upstream's maximum-dead-containers-per-container)
 
 
@@ -108,11 +109,13 @@ class PodRunner:
         # uid -> container name -> why it waits
         self.waiting: dict[str, dict[str, tuple[str, str]]] = {}
         self._told: dict[str, set[shortfalls.Shortfall]] = {}  # by uid
+        self._sandbox_failures: dict[str, int] = {}  # by uid
 
     def forget(self, uid: str) -> None:
         """Drop the state that was kept for a removed pod."""
         self.waiting.pop(uid, None)
         self._told.pop(uid, None)
+        self._sandbox_failures.pop(uid, None)
         self._backoff.forget(f"{uid}/")
         self._images.forget(uid)
 
@@ -166,7 +169,10 @@ class PodRunner:
         _log_failure(pod, "CreatePodSandbox", name, failure)
         text = f"Failed to create pod sandbox: {error}"
         self._recorder.pod(pod, WARNING, "FailedCreatePodSandBox", text)
-        return StartError("CreatePodSandboxError", text)
+        uid = pod_spec.uid(pod)
+        self._sandbox_failures[uid] = self._sandbox_failures.get(uid, 0) + 1
+        is_lasting = self._sandbox_failures[uid] > QUICK_SANDBOX_RETRIES
+        return StartError("CreatePodSandboxError", text, START_RETRY_S if is_lasting else None)
 
     async def _user_namespace(self, pod: k8s.Pod) -> api_pb2.UserNamespace:
         from kubette.kubelet.containers import user_namespaces

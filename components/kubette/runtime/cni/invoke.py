@@ -8,6 +8,7 @@ from collections.abc import Mapping, Sequence
 from pathlib import Path
 
 from kubette.kernel import descriptors
+from kubette.runtime import config
 from kubette.runtime.cni import protocol
 from kubette.runtime.cni.protocol import CniError
 
@@ -22,7 +23,9 @@ def find(name: str, directories: Sequence[Path]) -> Path:
     for directory in directories:
         if (directory / name).is_file():
             return directory / name
-    raise CniError(f'failed to find plugin "{name}" in path [{" ".join(map(str, directories))}]')
+    # The host's directories are only a fallback. Like containerd, name those into which the plugin should be put.
+    configured = [each for each in directories if each not in config.CNI_PROGRAMS_OF_HOST] or directories
+    raise CniError(f'failed to find plugin "{name}" in path [{" ".join(map(str, configured))}]')
 
 
 async def run(program: Path, variables: Mapping[str, str], document: bytes) -> bytes:
