@@ -77,8 +77,8 @@ def _is_symptom(event: str) -> bool:
     """Normal events also follow a healthy restart, and so does upstream's warning about a host with cgroup v1."""
     if re.search(r"(Startup|Readiness) probe failed: .*(connection refused|connection reset|EOF|timeout)", event):
         return False  # The first probes of any container may come before it listens.
-    if re.search("kube-apiserver.*Startup probe failed: .*statuscode: (403|500)", event):
-        return False  # A healthy API server responds like this until its hooks have run.
+    if re.search("kube-apiserver.*(Startup|Readiness) probe failed: .*statuscode: (403|500)", event):
+        return False  # A healthy API server responds like this while it starts and stops.
     kind, reason, _ = event.split(" ", 2)
     return reason == "NodeNotReady" or (kind == "Warning" and reason != "CgroupV1")
 
