@@ -73,6 +73,16 @@ def install_plugins(root: Path, is_complete: bool = False) -> None:
             shutil.copy(source / name, target)
 
 
+def link_plugins(root: Path) -> None:
+    """Show the host's CNI plugins in /opt/cni/bin. Copying them would slow a start that hardly ever needs them."""
+    source = _cni_folder()
+    target = root / "opt/cni/bin"
+    if source is not None and source.is_relative_to("/usr") and not target.exists():
+        target.mkdir(parents=True)
+        for plugin in source.iterdir():
+            (target / plugin.name).symlink_to(plugin)
+
+
 def equip() -> None:
     """Cover the host-wide sysctls with plain files, so that the kubelet and kube-proxy cannot change the host."""
     folder = Path("/run/kubette/settings")

@@ -26,6 +26,7 @@ PROPERTIES = (
 JOURNAL_LINES = 200
 LOG_LINES = 20
 _MARK = "=====kubette:"
+_LAST_WORDS = re.compile(r'\] "command failed"|\] "Error \w+ controllers"|"level":"fatal"|--help\' for usage')
 _UNKNOWN_FLAG = re.compile(r"unknown flag: --|flag provided but not defined: -")
 # etcdctl's own patience (5 s) would be felt: a member that is there answers in milliseconds.
 _ETCDCTL = ("etcdctl", "--dial-timeout=1s", "--command-timeout=2s")
@@ -75,6 +76,8 @@ def tell(wanted: Wanted, programs: Programs) -> int:
     for unit in ("containerd", *_asked(wanted)):
         _section(f"journal {unit}")
         programs.call(["journalctl", "-u", unit, "-n", str(JOURNAL_LINES), "--no-pager", "-o", "cat"], silent=True)
+    _section("kubelet")
+    print(*_running_kubelet(), sep="\n")
     _section("containers")
     programs.call(["crictl", "--timeout=3s", "ps", "-a", "-o", "json"], silent=True)
     for folder in Path("/var/log/pods").glob("kube-system_*/*"):
@@ -84,6 +87,15 @@ def tell(wanted: Wanted, programs: Programs) -> int:
     if wanted.is_control_plane:
         _tell_etcd(_CLIENTS[wanted.style], programs)
     return 0
+
+
+def _running_kubelet() -> list[str]:
+    """Return the kubelet's command line. Its unit takes flags from several files, which the host may not see."""
+    for pid in filter(str.isdecimal, os.listdir("/proc")):
+        words = read_text(f"/proc/{pid}/cmdline").replace("\0", " ").split()
+        if words and os.path.basename(words[0]) == "kubelet":
+            return words
+    return []
 
 
 def _section(name: str) -> None:
@@ -173,6 +185,7 @@ def read(output: str) -> Report:
             if name.startswith("journal ")
         },
         containers=_containers(sections),
+        command_lines={"kubelet": tuple(sections["kubelet"])} if any(sections.get("kubelet", ())) else {},
         etcd=_etcd(sections) if "members" in sections else None,
     )
 
@@ -202,9 +215,11 @@ def _containers(sections: Mapping[str, list[str]]) -> tuple[Container, ...]:
         created.setdefault((pod, name), []).append(int(each["createdAt"]))
         attempt = int(each["metadata"].get("attempt", 0))
         stand_in = get_in(each, "annotations", "kubette.dev/stand-in", default="")
-        found.append(
-            Container(name, pod, namespace, each["state"], attempt, tuple(map(diagnosis.content, log)), stand_in)
-        )
+        lines = tuple(map(diagnosis.content, log))
+        # In a crash loop, the next attempt runs for a moment before it has written anything.
+        is_looping = attempt and lines and _LAST_WORDS.search(lines[-1])
+        state = "CONTAINER_EXITED" if is_looping else each["state"]
+        found.append(Container(name, pod, namespace, state, attempt, lines, stand_in))
     # A static pod that was edited is a new pod: the newest of its name counts.
     found.sort(key=lambda c: -max(created[c.pod, c.name]))
     return tuple({(c.namespace, c.pod, c.name): c for c in reversed(found)}.values())

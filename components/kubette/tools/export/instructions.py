@@ -2,6 +2,10 @@
 
 from collections.abc import Iterator, Sequence
 
+import json
+from kubette.apimachinery import k8s, meta
+from kubette.client import resources
+from kubette.machines.gateway.service_balancers.plan import FINALIZER, address_of
 from kubette.api import releases
 from kubette.kubeadm.configuration.config import ETCD_DATA_DIR
 from kubette.stdx.mappings import get_in
@@ -64,3 +68,16 @@ def _deletions(facts: Facts) -> Iterator[str]:
             # While an APIService is unavailable, no namespace can be deleted.
             yield f"kubectl delete apiservice {service['metadata']['name']}"
             yield "kubectl delete --namespace kube-system service metrics-api"
+    for balanced in facts.all(resources.SERVICES):
+        if FINALIZER in meta.finalizers(balanced) and not balanced["spec"].get("loadBalancerClass"):
+            yield from _release(balanced)
+
+
+def _release(service: k8s.Service) -> Iterator[str]:
+    """Nobody on the new servers would remove our load balancer's finalizer, so the Service could never be deleted."""
+    patch = f"kubectl patch --namespace {meta.namespace(service)} service {meta.name(service)}"
+    if address_of(service):
+        without_address = {"status": {"loadBalancer": {"ingress": None}}}
+        yield f"{patch} --subresource=status --patch '{json.dumps(without_address)}'"
+    without_finalizer = {"metadata": {"$deleteFromPrimitiveList/finalizers": [FINALIZER]}}
+    yield f"{patch} --patch '{json.dumps(without_finalizer)}'"

@@ -28,9 +28,9 @@ class MachineSockets:
         self._channel.close()
         os.waitpid(self._helper, 0)
 
-    def make(self, init_pid: int) -> socket.socket:
+    def make(self, init_pid: int, family: Family = IPV4) -> socket.socket:
         """Return a socket that is not connected yet. Raises OSError."""
-        question = str(init_pid).encode()
+        question = f"{init_pid} {family.number}".encode()
         self._channel.send(question)
         while True:
             answer, fds, _, _ = socket.recv_fds(self._channel, 32, 1, socket.MSG_CMSG_CLOEXEC)
@@ -53,14 +53,14 @@ def _serve(channel: socket.socket, parents_end: socket.socket) -> None:
 def _send_socket(channel: socket.socket, question: bytes) -> None:
     fds = []
     with contextlib.suppress(OSError):
-        fds.append(_socket_of(int(question)))
+        fds.append(_socket_of(*map(int, question.split())))
     socket.send_fds(channel, [question], fds)
 
 
-def _socket_of(pid: int) -> int:
+def _socket_of(pid: int, family: int) -> int:
     # Not `enter.join`: in the cgroup of a paused machine this would be paused too.
     user, network = (os.open(f"/proc/{pid}/ns/{kind}", os.O_RDONLY) for kind in ("user", "net"))
     if os.fstat(user).st_ino != os.stat("/proc/self/ns/user").st_ino:
         namespaces.setns(user, namespaces.CLONE_NEWUSER)
     namespaces.setns(network, namespaces.CLONE_NEWNET)
-    return socket.socket().detach()
+    return socket.socket(family).detach()
