@@ -59,6 +59,9 @@ def test_a_guaranteed_pod_owns_a_cpu_once_the_old_state_is_removed(new_cluster: 
     metrics = kubectl("get", "--raw", f"/api/v1/nodes/{NODE}/proxy/metrics")
     assert "kubelet_cpu_manager_exclusive_cpu_allocation_count 1\n" in metrics
 
+    kubectl.apply(pod("large", {"cpu": str(len(everything)), "memory": "64Mi"}))
+    kubectl.wait("jsonpath={.status.reason}=TopologyAffinityError", "pod/large")
+
     smaller = {"name": "main", "resources": {"limits": {"cpu": "500m"}, "requests": {"cpu": "500m"}}}
     kubectl("patch", "pod/owner", "--subresource=resize", "-p", json.dumps({"spec": {"containers": [smaller]}}))
     kubectl.wait("condition=PodResizePending", "pod/owner")

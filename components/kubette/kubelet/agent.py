@@ -186,6 +186,8 @@ class Agent:
 
     def _reject(self, pod: k8s.Pod, rejection: admission.Rejection) -> None:
         uid = pod_spec.uid(pod)
+        if self._devices is not None:
+            rejection = self._devices.first_reason(pod, rejection)
         self._rejected.add(uid)
         self.measures.rejections.inc("OutOfExtendedResources" if "/" in rejection.reason else rejection.reason)
         self._recorder.pod(pod, WARNING, rejection.reason, rejection.message)

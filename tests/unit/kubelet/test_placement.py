@@ -172,7 +172,7 @@ def test_the_closest_nodes_win_only_with_their_option() -> None:
 
 async def test_cpus_follow_the_devices_of_a_plugin(start: Start, tmp_path: Path) -> None:
     placer = start(f"{STATIC} --topology-manager-policy=single-numa-node")
-    anything: Any = types.SimpleNamespace(devices={}, changed=asyncio.Event())
+    anything: Any = types.SimpleNamespace(devices={}, changed=asyncio.Event(), start=lambda work, _: work.close())
     services = NodeServices(tmp_path, None, anything, anything, anything, anything, list, bool, print)
     devices = Assignments(services)
     devices.plugins.remember("a.test/gpu", [])

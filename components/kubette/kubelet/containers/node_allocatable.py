@@ -75,7 +75,8 @@ class NodeAllocatable:
             group = control_groups.slice_path(posixpath.basename(name.rstrip("/")))
             parts = parts[-1].removesuffix(".slice").split("-")
         failed = f'Failed to enforce {title} Cgroup Limits on "{name}"'
-        if missing := [str(directory) for directory in self._tree.folders(group) if not directory.is_dir()]:
+        needed = [directory for directory in self._tree.folders(group) if "blkio" not in directory.parts]
+        if missing := [str(directory) for directory in needed if not directory.is_dir()]:
             shown = " ".join(f'"{part}"' for part in parts)
             raise _failure(f"{failed}: cgroup [{shown}] has some missing paths: {', '.join(missing)}")
         try:

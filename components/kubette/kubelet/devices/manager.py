@@ -116,6 +116,12 @@ class DeviceManager:
             return Rejection("UnexpectedAdmissionError", f"Allocate failed due to {error}, which is unexpected")
         return rejection
 
+    def first_reason(self, pod: k8s.Pod, rejection: Rejection) -> Rejection:
+        """Return the rejection that upstream gives, which places a pod before it checks that the pod fits the node."""
+        if self._placer is None or not rejection.reason.startswith("OutOf"):
+            return rejection
+        return self._placer.objection(pod) or rejection
+
     async def _place(self, pod: k8s.Pod, is_running: bool) -> Rejection | None:
         placer = self._placer
         if placer is None or placer.has_admitted(meta.uid(pod)):

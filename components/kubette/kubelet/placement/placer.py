@@ -4,7 +4,7 @@ import asyncio
 import contextlib
 import functools
 import os
-from collections.abc import Callable
+from collections.abc import Callable, Iterator
 from typing import Protocol
 
 from kubette.apimachinery import k8s, meta
@@ -101,7 +101,9 @@ class Placer:
         """Give the pod's containers what they do not have yet. The errors of `devices` pass through."""
         try:
             with self._measures.request("topology"):
-                await self._place(pod, devices)
+                for container, hint in self._place(pod, devices):
+                    if devices is not None:
+                        await devices.assign_near(pod, container, hint.nodes)
         except PlacementError as error:
             self.release(meta.uid(pod))
             return Rejection(error.reason, str(error))
@@ -109,7 +111,19 @@ class Placer:
         self._save()
         return None
 
-    async def _place(self, pod: k8s.Pod, devices: Devices | None) -> None:
+    def objection(self, pod: k8s.Pod) -> Rejection | None:
+        """Return why CPUs or memory cannot be placed for a pod that is rejected anyway. It keeps nothing."""
+        try:
+            with self._measures.request("topology"):
+                list(self._place(pod, None))
+        except PlacementError as error:
+            return Rejection(error.reason, str(error))
+        finally:
+            self.release(meta.uid(pod))
+        return None
+
+    def _place(self, pod: k8s.Pod, devices: Devices | None) -> Iterator[tuple[k8s.Container, Hint]]:
+        """Yield each container when it has its CPUs and memory. Its devices must follow before the next is placed."""
         of_pod = self._affinity(pod, None, devices) if self._config.topology_scope == "pod" else None
         for container in [*pod_spec.init_containers(pod), *pod_spec.containers(pod)]:
             hint = of_pod or self._affinity(pod, container, devices)
@@ -118,8 +132,7 @@ class Placer:
             if self.memory is not None and (size := self.memory.missing(pod, container)):
                 with self._measures.request("memory"):
                     self.memory.assign(pod, container["name"], size, hint)
-            if devices is not None:
-                await devices.assign_near(pod, container, hint.nodes)
+            yield container, hint
 
     def _assign_cpus(self, pool: CpuPool, pod: k8s.Pod, name: str, count: int, hint: Hint) -> None:
         outcome = self._measures.misaligned
