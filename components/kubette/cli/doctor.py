@@ -6,8 +6,8 @@ Facts are gathered first (`gather`), all judgement is pure (`conditions/`). Exit
 
 import json
 
-from kubette.cluster import host_programs
 from kubette.cli import common_flags
+from kubette.cluster import host_programs
 from kubette.component_base.cli import option
 from kubette.component_base.cli.flags import FlagSet
 

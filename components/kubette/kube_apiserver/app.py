@@ -163,7 +163,9 @@ class App:
         definitions = built_in.definitions(
             kinds.KindTable(minor), schemas, self._store_of, cfg.disabled_group_versions, features
         )
-        return Catalogue(minor, schemas, ip_family.host_port(cfg.advertise_address, cfg.options.secure_port), definitions)
+        return Catalogue(
+            minor, schemas, ip_family.host_port(cfg.advertise_address, cfg.options.secure_port), definitions
+        )
 
     def _store_of(self, kind: kinds.Kind) -> Store:
         resource = GroupResource(kind.group, kind.resource)

@@ -14,7 +14,7 @@ from aiohttp.http import HttpProcessingError
 
 from kubette.component_base.crypto import tls_port
 from kubette.component_base.run import StartupError
-from kubette.stdx import ip_family, own_addresses
+from kubette.stdx import own_addresses
 
 KEEPALIVE_S = 90.0  # the idle timeout of upstream's servers
 

@@ -14,6 +14,7 @@ from kubette.kubeadm.configuration import timeouts
 from kubette.kubeadm.phases import control_plane
 from kubette.kubeadm.phases.context import Context, PhaseError
 from kubette.stdx import ip_family, patience
+from kubette.stdx.ip_family import IPV4, IPV6
 
 _ANNOTATION = "kubeadm.kubernetes.io/etcd.advertise-client-urls"
 _PAUSE_S = 0.1

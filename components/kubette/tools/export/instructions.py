@@ -1,13 +1,13 @@
 """Pure: the text that `kubette export` prints and saves: what does not move, and the steps on the new servers."""
 
+import json
 from collections.abc import Iterator, Sequence
 
-import json
+from kubette.api import releases
 from kubette.apimachinery import k8s, meta
 from kubette.client import resources
-from kubette.machines.gateway.service_balancers.plan import FINALIZER, address_of
-from kubette.api import releases
 from kubette.kubeadm.configuration.config import ETCD_DATA_DIR
+from kubette.machines.gateway.service_balancers.plan import FINALIZER, address_of
 from kubette.stdx.mappings import get_in
 from kubette.tools.export import left_behind
 from kubette.tools.export.facts import Facts

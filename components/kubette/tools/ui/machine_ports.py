@@ -3,11 +3,12 @@
 import contextlib
 import socket
 import ssl
-from collections.abc import AsyncIterator, Callable, Mapping
+from collections.abc import AsyncIterator, Callable, Mapping, Sequence
 
 import aiohttp
 
 from kubette.component_base.http import http_client
+from kubette.stdx.ip_family import IPV4, IPV6
 from kubette.tools.ui.machine_sockets import MachineSockets
 
 TIMEOUT_S = 3.0

@@ -12,6 +12,7 @@ import socket
 
 from kubette.machines.isolation import namespaces
 from kubette.stdx import forking
+from kubette.stdx.ip_family import IPV4, Family
 
 ANSWER_TIMEOUT_S = 5.0
 
