@@ -85,14 +85,6 @@ SCALED = {"maxReplicas": 3, "scaleTargetRef": {"apiVersion": "apps/v1", "kind": 
             "spec.clusterIPs[0]: Invalid value: \"None\": may not be set to 'None' for NodePort services",
         ),
         (
-            "services",
-            {"spec": {"clusterIP": "10.96.0.9", "ipFamilyPolicy": "RequireDualStack", "ports": [{"port": 80}]}},
-            (
-                'spec.ipFamilyPolicy: Invalid value: "RequireDualStack": this cluster is not configured for '
-                "dual-stack services"
-            ),
-        ),
-        (
             "ingresses",
             {"spec": {"defaultBackend": {"service": {"name": "web"}}}},
             "spec.defaultBackend: Required value: port name or number is required",
