@@ -143,7 +143,8 @@ def load(options: Options) -> Config:
 
 
 def _service_ranges(options: Options, faults: list[str]) -> tuple[ip_family.Network | None, ip_family.Network | None]:
-    first, *others = [_network(text.strip(), faults) for text in options.service_cluster_ip_range.split(",")]
+    texts = options.service_cluster_ip_range.split(",")
+    first, *others = [_network(text.strip(), index, faults) for index, text in enumerate(texts)]
     second = others[0] if others else None
     if len(others) > 1:
         faults.append("--service-cluster-ip-range must not contain more than two entries")
@@ -155,11 +156,11 @@ def _service_ranges(options: Options, faults: list[str]) -> tuple[ip_family.Netw
     return first, second
 
 
-def _network(text: str, faults: list[str]) -> ipaddress.IPv4Network | ipaddress.IPv6Network | None:
+def _network(text: str, index: int, faults: list[str]) -> ipaddress.IPv4Network | ipaddress.IPv6Network | None:
     try:
         network = ipaddress.ip_network(text, strict=False)
     except ValueError:
-        faults.append("service-cluster-ip-range[0] is not a valid cidr")
+        faults.append(f"service-cluster-ip-range[{index}] is not {'an ip net' if index else 'a valid cidr'}")
         return None
     if network.num_addresses < 8:
         faults.append(

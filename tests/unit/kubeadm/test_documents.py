@@ -117,12 +117,8 @@ INIT = "apiVersion: kubeadm.k8s.io/v1beta4\nkind: InitConfiguration\n"
             "expected one (IPv4 or IPv6) CIDR or two CIDRs from each family",
         ),
         (
-            HEAD + "networking: {podSubnet: '10.0.0.0/16,2001:db8::/56'}\n",
-            "this cluster is IPv4 only: IPv6 and dual-stack networking",
-        ),
-        (
-            HEAD + "networking: {serviceSubnet: '2001:db8::/112'}\n",
-            "this cluster is IPv4 only: IPv6 and dual-stack networking",
+            HEAD + "networking: {podSubnet: '10.0.0.0/16,2001:db8::/72'}\n",
+            "mask 72 is smaller than the size of node subnet with mask 64",
         ),
         (
             HEAD + "networking: {podSubnet: 10.0.0.0/25}\n",

@@ -146,7 +146,7 @@ def test_flags_win_and_paths_start_at_the_file_however_it_was_saved(saved, tmp_p
         ("mounts: [src]", "HOST_PATH:MACHINE_PATH"),
         ("ports: ['80:80']\nmachines: [{ports: ['0.0.0.0:80:81']}]", "host port 80/TCP is mapped twice"),
         ("podNetwork: 10.96.0.0/16", "overlaps the service network"),
-        ("podNetwork: 192.168.0.0/16", "overlaps the machines' network"),
+        ("machineNetwork: 10.244.0.0/24", "overlaps the machines' network"),
         ("podNetwork: 10.1.0.0/23", "is too small"),
         ("featureGates: {CBORServingAndStorage: true}", "CBORServingAndStorage=true is valid upstream, but not"),
         ("runtimeConfig: {api/all: false}", "invalid runtime-config with only api/all=false"),
@@ -169,10 +169,10 @@ def test_flags_win_and_paths_start_at_the_file_however_it_was_saved(saved, tmp_p
         (KIND + "nodes: [{image: 'mine:v1.33.0'}]", "nodes[0].image"),
         (KIND + "nodes: [{extraPortMappings: [{containerPort: 1, protocol: SCTP}]}]", "[0].protocol: SCTP"),
         (KIND + "nodes: [{extraMounts: [{hostPath: /a, containerPath: /a, propagation: Bidirectional}]}]", "propagat"),
-        (KIND + "networking: {ipFamily: dual}", "networking.ipFamily: dual is not supported"),
-        (KIND + "networking: {kubeProxyMode: none}", "networking.kubeProxyMode: "),
+        (KIND + "networking: {ipFamily: ipv5}", "networking.ipFamily"),
+        (KIND + "networking: {kubeProxyMode: ipvs}", "networking.kubeProxyMode: "),
         (KIND + "networking: {kubeProxyMode: ipvs}", "networking.kubeProxyMode"),
-        (KIND + "containerdConfigPatches: ['debug.level = 1']", "containerdConfigPatches[0]: debug.level"),
+        (KIND + "containerdConfigPatches: ['debug.level = 1']", "debug.level must be a string"),
         (KIND + "kubeadmConfigPatches: ['a: [']", "kubeadmConfigPatches[0]"),
     ],
 )
@@ -202,7 +202,9 @@ def test_a_full_pod_network_takes_no_further_machine():
 def test_extra_arguments_replace_those_of_a_unit():
     flags = {"kube-apiserver": {"v": 4, "event-ttl": "2h", "service-account-issuer": "a b%"}}
     cluster = config.plan(ClusterConfig(style="systemd", extra_args=flags, service_network="10.7.0.0/16"))
-    unit = hard_way_files._unit(cluster, "kube-apiserver.service", hard_way.unit_texts()["kube-apiserver.service"])
+    unit = hard_way_files._unit(
+        cluster, cluster.machines[0], "kube-apiserver.service", hard_way.unit_texts()["kube-apiserver.service"]
+    )
     assert '  --v=4 \\\n  --event-ttl=2h \\\n  "--service-account-issuer=a b%%"\nRestart=' in unit
     assert (unit.count("--v="), unit.count("--event-ttl"), unit.count("=10.7.0.0/16")) == (1, 1, 1)
 

@@ -50,9 +50,9 @@ def test_a_bandwidth_annotation_becomes_a_rate():
             protocol.capability_values(config)
 
 
-def test_the_address_is_the_first_ipv4_of_the_pods_own_interface():
+def test_the_addresses_are_the_first_of_each_family_on_the_pods_own_interface():
     ips = [{"address": "10.0.0.1/24", "interface": 0}, {"address": "fd00::2/64"}, {"address": "10.0.0.2/24"}]
-    assert protocol.pod_address({"interfaces": [{"name": "cni0"}], "ips": ips}) == "10.0.0.2"
+    assert protocol.pod_address({"interfaces": [{"name": "cni0"}], "ips": ips}) == "10.0.0.2,fd00::2"
     assert protocol.pod_address({"ip4": {"ip": "10.0.0.3/24"}}) == "10.0.0.3"
 
 

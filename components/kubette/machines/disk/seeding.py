@@ -151,9 +151,11 @@ def seed(root: Path, machine: spec.Machine, cluster: spec.Cluster) -> None:
     disk.add_files(first_files | server_files.files())
     if cluster.is_bare:
         disk.add_files(server_files.BARE_FILES)
-    if cluster.has_containerd:
+    if cluster.has_containerd or not (cluster.has_default_cni or cluster.is_bare):
         real_node.install_plugins(root, is_complete=not cluster.has_default_cni)
-    else:
+    elif not cluster.by_hand:
+        real_node.link_plugins(root)
+    if not cluster.has_containerd:
         disk.add_files(containerd_files.embedded_files(cluster))
     host_packages.merge_into(root)
     if disk.given != recorded:

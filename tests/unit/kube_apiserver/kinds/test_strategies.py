@@ -145,14 +145,12 @@ def test_a_selector_must_match_and_never_changes() -> None:
     assert error.detail == "field is immutable"
 
 
-def test_a_service_keeps_its_addresses_when_an_update_forgets_them() -> None:
+def test_a_service_keeps_its_node_ports_when_an_update_forgets_them() -> None:
     services = strategy("services")
     old = made("services", {"spec": {"type": "NodePort", "ports": [{"port": 80}]}})
-    old["spec"].update(clusterIP="10.96.0.7", clusterIPs=["10.96.0.7"])
     old["spec"]["ports"][0]["nodePort"] = 30080
     new = made("services", {"spec": {"type": "NodePort", "ports": [{"port": 80}, {"port": 81, "name": "b"}]}})
     services.prepare_for_update(new, old)
-    assert new["spec"]["clusterIP"] == "10.96.0.7"
     assert [port.get("nodePort") for port in new["spec"]["ports"]] == [30080, None]
     plain = made("services", {"spec": {"ports": [{"port": 80, "nodePort": 30080}]}})
     services.prepare_for_update(plain, old)

@@ -207,7 +207,7 @@ def serving_names(facts: Facts) -> Iterator[Seen]:
     for machine in facts.control_planes:
         path = machine.flags("kube-apiserver").get("tls-cert-file", "")
         certificate = _by_path(machine).get(path)
-        wanted = [machine.address, facts.endpoint.rpartition(":")[0], "kubernetes.default.svc"]
+        wanted = [machine.address, ip_family.split_port(facts.endpoint)[0], "kubernetes.default.svc"]
         for name in dict.fromkeys(filter(None, wanted if certificate else ())):
             if certificate and name not in certificate.names:
                 kind = "IP SANs" if name[0].isdigit() else "SANs"
