@@ -39,7 +39,7 @@ def cluster_of(owner: str, new_cluster: Callable[..., Cluster]) -> Iterator[Clus
         prefix = () if owner == "root" else users.as_nobody()
         if owner == USER:
             stack.enter_context(users.temporary(USER))
-            prefix = ("runuser", "-u", USER, "--", "env", "-C", "/")
+            prefix = ("/usr/bin/env", "runuser", "-u", USER, "--", "env", "-C", "/")
         directory = Path(stack.enter_context(tempfile.TemporaryDirectory()))
         shutil.chown(directory, owner)
         cluster = new_cluster(owner, directory, as_user=prefix)
