@@ -104,6 +104,7 @@ def test_an_account_may_do_what_sudoers_allows(server: Cluster) -> None:
         return f"su - ann -c {shlex.quote(line)}"
 
     server.typed(MACHINE, "useradd -m ann && echo ann:secret | chpasswd")
+    assert "new user: name=ann" in server.typed(MACHINE, "journalctl -t useradd")
     assert server.typed(MACHINE, "sudo -u ann whoami") == "ann\n"
     said = server.refused(MACHINE, as_ann("systemctl is-active containerd && systemctl stop containerd"))
     assert said == "active\nFailed to stop containerd.service: Access denied\n"

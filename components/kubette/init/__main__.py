@@ -16,9 +16,10 @@ from kubette.component_base import logs
 from kubette.component_base.installation import programs
 from kubette.init import control, manager
 from kubette.init.execution import cgroup, notify, spawn
+from kubette.init.output import syslog
 from kubette.init.output.journal import DIRECTORY, Journal
 from kubette.init.unit_files.loader import Loader, search_path
-from kubette.stdx import cluster_time, tasks
+from kubette.stdx import boot_id, cluster_time, tasks
 from kubette.stdx.clock import SYSTEM_CLOCK
 
 log = logs.logger(__name__)
@@ -61,6 +62,9 @@ async def _run(ready: Callable[[], None]) -> int:
     for directory in ("/run/systemd/system", "/run/lock", "/var/log", "/etc/systemd/system"):
         os.makedirs(directory, exist_ok=True)  # /run/systemd/system is what sd_booted(3) looks at
     journal = Journal(DIRECTORY, SYSTEM_CLOCK, os.uname().nodename)
+    # Outside a machine, /dev is the host's. A user may also have mounted another socket there.
+    if os.path.exists(boot_id.OF_MACHINE) and not os.path.lexists(syslog.PATH):
+        syslog.listen(journal)
     init = manager.Manager(SYSTEM_CLOCK, journal, Loader(search_path()), cgroup.find_root(), programs.PROGRAMS)
     init.base_environment = base_environment()
     for number, verb in SIGNALS.items():

@@ -12,14 +12,13 @@ from pathlib import Path
 from kubette.machines.disk import overlays, programs, usr_layers
 from kubette.machines.packages import dpkg_status, repository
 from kubette.oci import layers
-from kubette.runtime.config import RUNTIME_VERSION
 from kubette.stdx import files
 
 DATABASE = "var/lib/dpkg"
 STATUS = f"{DATABASE}/status"
 _SHARED = ("alternatives", "arch", "diversions", "info")
 RECORD = "var/lib/kubette/host-packages.json"
-# Our programs take the place of these packages, whose versions in Debian 12 they follow.
+# Our programs take the place of these packages, and follow these versions.
 _OF_KUBETTE = {
     "apt": "2.6+kubette",
     "apt-transport-https": "2.6+kubette",
@@ -27,7 +26,7 @@ _OF_KUBETTE = {
     "openssh-client": "1:9.2+kubette",
     "sudo": "1.9+kubette",
     "systemd": "252+kubette",
-    "containerd": RUNTIME_VERSION,
+    "containerd": "2.1+kubette",
 }
 # A host without dpkg has these packages if it has the program of the same name, or the one that is named here.
 _BY_PROGRAM = {
