@@ -63,14 +63,14 @@ def _mismatch(certificate: x509.Certificate, wanted: str) -> str:
     try:
         alternatives = certificate.extensions.get_extension_for_class(x509.SubjectAlternativeName).value
     except x509.ExtensionNotFound:
-        alternatives = x509.SubjectAlternativeName([])
+        alternatives = None
     try:
         accepted = {str(ipaddress.ip_address(wanted))}
-        names = [str(address) for address in alternatives.get_values_for_type(x509.IPAddress)]
+        names = [str(address) for address in alternatives.get_values_for_type(x509.IPAddress)] if alternatives else []
         without_names = f"cannot validate certificate for {wanted} because it doesn't contain any IP SANs"
     except ValueError:
         accepted = {wanted.lower(), f"*.{wanted.lower().partition('.')[2]}"}
-        names = alternatives.get_values_for_type(x509.DNSName)
+        names = alternatives.get_values_for_type(x509.DNSName) if alternatives else []
         without_names = f"certificate is not valid for any names, but wanted to match {wanted}"
     if any(name.lower() in accepted for name in names):
         return ""
