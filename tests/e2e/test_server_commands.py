@@ -39,7 +39,7 @@ def cluster_of(owner: str, new_cluster: Callable[..., Cluster]) -> Iterator[Clus
         prefix = () if owner == "root" else users.as_nobody()
         if owner == USER:
             stack.enter_context(users.temporary(USER))
-            prefix = ("runuser", "-u", USER, "--", "env", "-C", "/")
+            prefix = ("/usr/bin/env", "runuser", "-u", USER, "--", "env", "-C", "/")
         directory = Path(stack.enter_context(tempfile.TemporaryDirectory()))
         shutil.chown(directory, owner)
         cluster = new_cluster(owner, directory, as_user=prefix)
@@ -104,6 +104,7 @@ def test_an_account_may_do_what_sudoers_allows(server: Cluster) -> None:
         return f"su - ann -c {shlex.quote(line)}"
 
     server.typed(MACHINE, "useradd -m ann && echo ann:secret | chpasswd")
+    assert "new user: name=ann" in server.typed(MACHINE, "journalctl -t useradd")
     assert server.typed(MACHINE, "sudo -u ann whoami") == "ann\n"
     said = server.refused(MACHINE, as_ann("systemctl is-active containerd && systemctl stop containerd"))
     assert said == "active\nFailed to stop containerd.service: Access denied\n"
