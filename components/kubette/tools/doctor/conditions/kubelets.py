@@ -120,8 +120,11 @@ def static_pod_not_started(facts: Facts) -> Iterator[Seen]:
             pod = f"{manifest.name}-{machine.name}"
             if manifest.error or any(c.pod == pod and c.state == "CONTAINER_RUNNING" for c in machine.containers):
                 continue
-            refusal = _recent_error(machine, facts.now, "Could not process manifest", f'path="{manifest.path}"')
-            if cause := refusal or _start_failure(machine.journals.get("kubelet", ()), pod):
+            journal = machine.journals.get("kubelet", ())
+            of_file = f'path="{manifest.path}"'
+            latest = next((line for line in reversed(journal) if of_file in line or f'{pod}"' in line), "")
+            refusal = _recent_error(machine, facts.now, "Could not process manifest", of_file)
+            if cause := (refusal if of_file in latest else _start_failure(journal, pod)):
                 why = f"the kubelet cannot start the pod of {manifest.path}"
                 yield Seen(machine.name, cause, why, f"vi {manifest.path}")
 
