@@ -116,7 +116,7 @@ def parse_thresholds(
 
 def _check_signal(signal: str) -> None:
     if signal not in CONDITION_OF:
-        raise ValueError(f"unrecognized eviction signal {signal}")
+        raise ValueError(f"unsupported eviction signal {signal}")
 
 
 def _checked(signal: str, limit: str) -> bool:
