@@ -80,6 +80,8 @@ class BrokenMachine:
             self.shell(_REPAIR_NODE, target)
         else:
             self.replace_pod(target)
+        if target == "etcd":  # The failed liveness probes of the API server would count towards the next breakage.
+            self.replace_pod("kube-apiserver")
 
     def replace_pod(self, target: str, change: str = "") -> None:
         """Start a component from its original manifest with this change, and wait until it is healthy."""

@@ -269,7 +269,7 @@ PARSERS: dict[str, Parser] = {
         [
             (
                 "apiVersion: v1\nkind: Pod\nmetadata:\n name: a\nspec:\n containers:\n - name: c\n   image: x\n"
-                "   ports: []\n volumes:\n - hostPath: {}\n"
+                "   ports: []\n volumes:\n - name: v\n   hostPath: {path: /v}\n"
             )
         ],
     ),

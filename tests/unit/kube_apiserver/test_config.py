@@ -18,7 +18,7 @@ def load(*argv: str) -> config.Config:
     [
         (["--authorization-mode=RBAC,Foo"], '"Foo" is not a valid mode'),
         (["--authorization-mode=RBAC,RBAC"], "more than once"),
-        (["--service-cluster-ip-range=10.96.0.0/99"], "invalid CIDR"),
+        (["--service-cluster-ip-range=10.96.0.0/99"], "not a valid cidr"),
         (["--service-node-port-range=5-3"], "service-node-port-range"),
         (["--apiserver-count=0"], "--apiserver-count should be a positive number, but value '0' provided"),
         (["--tls-cert-file=x"], "must be specified together"),

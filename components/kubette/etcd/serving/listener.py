@@ -212,6 +212,7 @@ async def listen(
         return _waiting(server) if later else server
     except OSError as error:
         reason = "address already in use" if error.errno == errno.EADDRINUSE else (error.strerror or str(error)).lower()
+        reason = reason.rpartition("): ")[2]  # The event loop puts the address before the cause.
         raise StartupError(f"listen tcp {await _resolved(host)}:{port}: bind: {reason}") from error
 
 
