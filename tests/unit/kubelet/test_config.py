@@ -197,7 +197,7 @@ def test_what_the_release_does_not_know_is_passed_over(tmp_path: Path) -> None:
             "enforceNodeAllocatable: [pods]\ncgroupsPerQOS: false",
             'must be set to true when "pods" contained in enforceNodeAllocatable',
         ),
-        ("evictionHard: {memory: 1Gi}", "failed to run Kubelet: eviction signal memory"),
+        ("evictionHard: {memory: 1Gi}", "failed to run Kubelet: unsupported eviction signal memory"),
         (
             "evictionSoft: {memory.available: 1Gi}",
             "grace period must be specified for the soft eviction threshold memory.available",
