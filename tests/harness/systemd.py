@@ -19,6 +19,7 @@ PROGRAMS = (
     "kubette-modules-load",
     "kubette-python",
     "sysctl",
+    "systemd-tmpfiles",
     "uname",
 )
 VENDOR, INSTALLED = "usr/lib/systemd/system", "etc/systemd/system"

@@ -30,6 +30,7 @@ SYSTEM_DIRECTORIES = host_paths.SYSTEM_DIRECTORIES  # A released name, which not
 _ALWAYS_WANTED = {
     "systemd-modules-load.service": "sysinit.target",
     "systemd-sysctl.service": "sysinit.target",
+    "systemd-tmpfiles-setup.service": "sysinit.target",
     "sudo.socket": "sockets.target",
 }
 DEVICES = ("null", "zero", "full", "random", "urandom", "tty")

@@ -19,9 +19,11 @@ LOCAL_PROGRAMS = "usr/local/bin"
 _OF_HOSTS_BOOT = (
     "usr/lib/systemd/system",
     "usr/lib/sysctl.d",
+    "usr/lib/tmpfiles.d",
     "usr/lib/modules-load.d",
     "usr/local/lib/systemd/system",
     "usr/local/lib/sysctl.d",
+    "usr/local/lib/tmpfiles.d",
     "usr/local/lib/modules-load.d",
 )
 # Guides copy files there without creating the directory first.
