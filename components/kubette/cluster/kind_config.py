@@ -15,8 +15,8 @@ from kubette.cluster import setting_types
 from kubette.cluster.errors import ConfigError
 from kubette.cluster.machine_config import Role
 from kubette.cluster.setting_types import Text
+from kubette.component_base.configuration.containerd import document as toml_document
 from kubette.machines.attachments import LOOPBACK, Mount, PortMapping
-from kubette.runtime.config_toml import document as toml_document
 from kubette.stdx import nesting
 
 API_VERSION = "kind.x-k8s.io/v1alpha4"

@@ -7,9 +7,9 @@ from pathlib import Path
 
 from kubette.component_base import logs, run
 from kubette.component_base.cli import flags, option
+from kubette.component_base.configuration.containerd import document, known
 from kubette.component_base.node import init_client
-from kubette.runtime import config
-from kubette.runtime.config_toml import document, known, loading
+from kubette.runtime import config, config_toml
 
 log = logs.logger(__name__)
 
@@ -17,7 +17,7 @@ log = logs.logger(__name__)
 class Options(flags.Options):
     """The command line of containerd."""
 
-    config: str = option.string(loading.PATH, "Path to the configuration file", shorthand="c")
+    config: str = option.string(config_toml.PATH, "Path to the configuration file", shorthand="c")
     address: str = option.string(
         "/run/containerd/containerd.sock", "Address for containerd's GRPC server", shorthand="a"
     )
@@ -58,7 +58,7 @@ class _Refusal(run.StartupError):
 def _configured(options: Options) -> document.Values:
     if "config" not in options.changed and not Path(options.config).exists():
         return known.OF_MACHINE
-    return loading.read(Path(options.config))
+    return config_toml.read(Path(options.config))
 
 
 def _command_output(options: Options) -> str:
@@ -72,7 +72,7 @@ def _command_output(options: Options) -> str:
 
 def _settings(options: Options, values: document.Values) -> config.Settings:
     """A flag that was given wins over the file."""
-    of_file = loading.settings(values)
+    of_file = config_toml.settings(values)
     given = options.changed
     cni_programs = (Path(options.cni_bin_dir), *config.CNI_PROGRAMS_OF_HOST)
     return dataclasses.replace(

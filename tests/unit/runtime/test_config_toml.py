@@ -6,13 +6,14 @@ from pathlib import Path
 import pytest
 
 from harness import judges
-from kubette.runtime.config_toml import document, known, loading
+from kubette.component_base.configuration.containerd import document, known
+from kubette.runtime import config_toml
 
 CRI = 'plugins."io.containerd.grpc.v1.cri"'
 
 
 def settings(text):
-    return loading.settings(document.parse(text))
+    return config_toml.settings(document.parse(text))
 
 
 def test_the_printed_defaults_can_be_read_again_and_edited_as_guides_do():
@@ -76,4 +77,4 @@ def test_an_imported_file_wins_and_a_circle_of_imports_ends(tmp_path):
     (tmp_path / "conf.d").mkdir()
     (tmp_path / "config.toml").write_bytes(b'\xef\xbb\xbfimports = ["conf.d/*.toml"]\r\noom_score = 1\r\n')
     (tmp_path / "conf.d/more.toml").write_text('imports = ["../config.toml"]\noom_score = 2\n')
-    assert loading.settings(loading.read(tmp_path / "config.toml")).oom_score == 2
+    assert config_toml.settings(config_toml.read(tmp_path / "config.toml")).oom_score == 2

@@ -7,9 +7,9 @@ import json
 from collections.abc import Sequence
 
 from kubette.api import releases
+from kubette.component_base.configuration.containerd import document, known
 from kubette.component_base.node import load_balancer_network
 from kubette.machines import spec
-from kubette.runtime.config_toml import document, known
 from kubette.stdx.ip_family import IPV4
 
 CATALOGUE_PORT = 10270

@@ -4,8 +4,8 @@ import json
 import subprocess
 from dataclasses import dataclass
 
+from kubette.component_base.configuration.containerd import document, known
 from kubette.cri import api_pb2
-from kubette.runtime.config_toml import document, known
 from kubette.runtime.crictl.client import Client, Failure
 from kubette.runtime.ctr import output
 from kubette.runtime.ctr.options import NAMESPACE, Options

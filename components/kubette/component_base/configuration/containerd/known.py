@@ -2,8 +2,16 @@
 
 from collections.abc import Iterator
 
-from kubette.runtime.config_toml import document
-from kubette.runtime.config_toml.document import HANDLERS, IMAGES, REGISTRY, RUNTIME, SERVER, Keys, Values
+from kubette.component_base.configuration.containerd import document
+from kubette.component_base.configuration.containerd.document import (
+    HANDLERS,
+    IMAGES,
+    REGISTRY,
+    RUNTIME,
+    SERVER,
+    Keys,
+    Values,
+)
 
 RUNC = "io.containerd.runc.v2"
 _HANDLER = (*HANDLERS, "runc")

@@ -6,10 +6,18 @@ from pathlib import Path
 from typing import Any
 
 from kubette.component_base.configuration import config_file
+from kubette.component_base.configuration.containerd import document, known
+from kubette.component_base.configuration.containerd.document import (
+    HANDLERS,
+    IMAGES,
+    REGISTRY,
+    RUNTIME,
+    SERVER,
+    Keys,
+    Values,
+)
 from kubette.oci import credentials, errors, hosts
 from kubette.runtime import config
-from kubette.runtime.config_toml import document, known
-from kubette.runtime.config_toml.document import HANDLERS, IMAGES, REGISTRY, RUNTIME, SERVER, Keys, Values
 from kubette.runtime.image.registries import Registries
 from kubette.runtime.launch import launch_spec
 

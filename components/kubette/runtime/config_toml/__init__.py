@@ -1,1 +1,0 @@
-"""Gives containerd's config.toml its meaning for the embedded runtime."""
