@@ -59,7 +59,7 @@ class Backend:
                 raise names.ChaosError(f"cannot stand in for the API server: it runs without --{flag}")
             return site.server_files[flag]
 
-        self._address = site.cluster.load_balancer_address
+        self._address = site.cluster_dir.load().load_balancer_address
         self.etcd = site.etcd
         self.etcd_prefix = site.etcd_prefix
         trusted = site.balanced.ca_data
