@@ -7,6 +7,7 @@ from pathlib import Path
 
 from kubette.machines import spec
 from kubette.machines.spec import DEFAULT_NAME
+from kubette.stdx.ip_family import IPV6
 
 
 class Typed:
@@ -40,12 +41,16 @@ def by_hand(cluster: spec.Cluster, typed: Typed) -> list[str]:
     kubette = typed("kubette")
     if cluster.is_bare:
         return [f"  {kubette} ssh{name} {first}", '  then follow "Kubernetes The Hard Way".']
-    several = f" --control-plane-endpoint={cluster.endpoint} --upload-certs" if len(cluster.control_planes) > 1 else ""
+    more = f" --control-plane-endpoint={cluster.endpoint} --upload-certs" if len(cluster.control_planes) > 1 else ""
+    if cluster.service_network != spec.SERVICE_NETWORK:
+        more += f" --service-cidr={cluster.service_network}"
+    if cluster.families[0] == IPV6:
+        more += f" --apiserver-advertise-address={cluster.control_planes[0].address}"
     return [
         f"  {kubette} ssh{name} {first}",
         (
             f"    kubeadm init --pod-network-cidr={cluster.pod_network} "
-            f"--kubernetes-version={cluster.kubernetes_version}{several}"
+            f"--kubernetes-version={cluster.kubernetes_version}{more}"
         ),
         "  then run the kubeadm join command that it prints on the other machines, and on the host:",
         f"  {kubette} kubeconfig{name} > config && {kubectl} --kubeconfig=config get nodes",

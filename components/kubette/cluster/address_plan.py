@@ -15,6 +15,8 @@ FAMILIES = {"ipv4": [IPV4], "ipv6": [IPV6], "dual": [IPV4, IPV6]}
 # The IPv6 defaults are kind's.
 POD_NETWORKS = {IPV4: spec.POD_NETWORK, IPV6: "fd00:10:244::/56"}
 SERVICE_NETWORKS = {IPV4: spec.SERVICE_NETWORK, IPV6: "fd00:10:96::/112"}
+# Kubernetes refuses larger ranges.
+_IPV6_PREFIX_MIN = {"the pod network": 48, "the service network": 108}
 _PREFIXES = {4: (8, 28), 6: (16, 124)}
 
 
@@ -86,6 +88,11 @@ def check(cluster: spec.Cluster) -> None:
     networks = []
     for name, setting in (("the pod network", cluster.pod_network), ("the service network", cluster.service_network)):
         networks += [(name, ipaddress.ip_network(text)) for text in ip_family.listed(setting)]
+    for name, network in networks:
+        if network.version == 6 and network.prefixlen < _IPV6_PREFIX_MIN[name]:
+            raise ConfigError(f"{name} {network} is too large: the most is a /{_IPV6_PREFIX_MIN[name]}")
+    if cluster.network.is_link_local or cluster.network.network_address.packed[0] == 0:
+        raise ConfigError(f"the machines' network {cluster.network} cannot be routed")
     last = max(cluster.machines, key=lambda machine: machine.index)
     for network, address in zip(cluster.networks, last.addresses, strict=True):
         networks.append(("the machines' network", network))

@@ -412,7 +412,7 @@ def changed(cluster: spec.Cluster, changes: Mapping[str, object]) -> spec.Cluste
     A new value for a fixed setting is refused, not ignored. The API port is left to whoever opens it, and machines
     that the cluster lacks are left to `missing_machines`.
     """
-    wanted = ClusterConfig.from_dict(changes)
+    wanted = _wanted(cluster, changes)
     settings = stored_settings(cluster)
     for name, current in settings.items():
         value = getattr(wanted, name)
@@ -445,7 +445,7 @@ def changed(cluster: spec.Cluster, changes: Mapping[str, object]) -> spec.Cluste
 
 def missing_machines(cluster: spec.Cluster, changes: Mapping[str, Any]) -> list[MachineConfig]:
     """Return the machines that the settings ask for and the cluster lacks. Settings never remove a machine."""
-    wanted = ClusterConfig.from_dict(changes)
+    wanted = _wanted(cluster, changes)
     if listed := _listed_machines(wanted):
         for machine in cluster.staying:
             if listed.pop(machine.name, None) is None:
@@ -465,6 +465,11 @@ def missing_machines(cluster: spec.Cluster, changes: Mapping[str, Any]) -> list[
             )
         missing += [MachineConfig(role=role)] * (count - current)
     return missing
+
+
+def _wanted(cluster: spec.Cluster, changes: Mapping[str, object]) -> ClusterConfig:
+    """Check changed settings. Networks can be judged only together with the cluster's family."""
+    return ClusterConfig.from_dict({"ip_family": address_plan.family_name(cluster), **changes})
 
 
 def _listed_machines(config: ClusterConfig) -> dict[str, MachineConfig]:

@@ -77,6 +77,7 @@ def write(
     offered = option.rclass if option is not None else messages.UDP_BYTES_MIN
     header = dnslib.DNSHeader.parse(dnslib.DNSBuffer(answer))
     remote, _, port = client.rpartition(":")
+    remote = remote.strip("[]")
     values = {
         "remote": f"[{remote}]" if ":" in remote else remote,
         "port": port,

@@ -3,7 +3,7 @@
 import asyncio
 import contextlib
 import json
-from collections.abc import Iterable, Sequence
+from collections.abc import Sequence
 
 from aiohttp import web
 
@@ -63,7 +63,7 @@ async def serve(options: config.Options) -> None:
         proxier = Proxier(client, backends, settings, SYSTEM_CLOCK, registry)
         for failure, address, app in (
             ("Healthz server failed", settings.healthz_address, _health(proxier, settings, registry)),
-            ("Starting metrics server failed", settings.metrics_address, _metrics(registry, mode, backends.values())),
+            ("Starting metrics server failed", settings.metrics_address, _metrics(registry, mode, *backends.values())),
         ):
             scope.start(_serve(app, *http_server.split_host_port(address), failure, settings.hard_fail))
         log.info(f"Using {mode} Proxier", node=settings.node, ipFamilies=[family.name for family in families])
@@ -159,7 +159,7 @@ def _health(proxier: Proxier, settings: Config, registry: metrics.Registry) -> w
     return app
 
 
-def _metrics(registry: metrics.Registry, mode: str, backends: Iterable[Backend]) -> web.Application:
+def _metrics(registry: metrics.Registry, mode: str, *backends: Backend) -> web.Application:
     async def show(_: web.Request) -> web.Response:
         return web.Response(
             text=registry.render(), headers={"Content-Type": "text/plain; version=0.0.4; charset=utf-8"}

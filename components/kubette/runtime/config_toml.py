@@ -69,7 +69,7 @@ def settings(given: Values) -> config.Settings:
         state=state,
         cni_configuration=Path(values[*RUNTIME, "cni", "conf_dir"]),
         network_namespaces=state / SERVER[1] / "netns" if is_below_state else Path("/run/netns"),
-        cni_programs=(*map(Path, cni_programs), *config.CNI_PROGRAMS_OF_HOST),
+        cni_programs=(*(Path(str(name)) for name in cni_programs), *config.CNI_PROGRAMS_OF_HOST),
         serves_cri={IMAGES[1], RUNTIME[1], SERVER[1]}.isdisjoint(values["disabled_plugins",]),
         socket_owner=(values["grpc", "uid"], values["grpc", "gid"]),
         request_bytes_max=values["grpc", "max_recv_message_size"],

@@ -12,6 +12,7 @@ import secrets
 import socket
 import sys
 from collections.abc import Callable, Sequence
+from pathlib import Path
 
 from kubette.client import rest
 from kubette.cluster.access.machine_commands import Batch
@@ -121,6 +122,8 @@ class HardWay(BringUp):
         """Write our programs' scripts at each start, because kubette may have moved. A user's programs stay."""
         for machine in self.cluster.machines:
             root = self._cluster_dir.machine_root(machine.name)
+            if any(map(_is_replaced, (root / "usr/local", root / "usr/local/bin"))):
+                continue
             made = hard_way_files.Tree()
             for name in hard_way_files.programs_of(machine):
                 path = root / "usr/local/bin" / name
@@ -159,3 +162,8 @@ class HardWay(BringUp):
 
 def _labels(machine: spec.Machine) -> dict[str, str]:
     return {**(LABELS if machine.role == "control-plane" else {}), **machine.labels}
+
+
+def _is_replaced(directory: Path) -> bool:
+    """Return whether the user has deleted a machine's directory, or made it a link that would lead us to the host."""
+    return directory.is_symlink() or (directory.exists() and not directory.is_dir())

@@ -17,6 +17,7 @@ from kubette.component_base.crypto import tls_port
 from kubette.component_base.run import StartupError
 from kubette.etcd.serving import http1, tcp
 from kubette.etcd.serving.http2 import PREFACE, Connection, Handler
+from kubette.stdx import own_addresses
 from kubette.stdx.tasks import Scope
 
 BACKLOG = 1024
@@ -199,7 +200,7 @@ async def listen(
     try:
         server = await loop.create_server(
             protocol if context is None else lambda: _Greeter(handshakes, protocol, context),
-            host,
+            own_addresses.listen_hosts(host) if host else host,
             port,
             family=socket.AF_UNSPEC,
             backlog=BACKLOG,

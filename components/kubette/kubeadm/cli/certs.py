@@ -9,6 +9,7 @@ from kubette.kubeadm.cli.command_line import say
 from kubette.kubeadm.cli.options import Options
 from kubette.kubeadm.configuration import config, documents
 from kubette.kubeadm.configuration.config import Cluster, ConfigError
+from kubette.stdx import ip_family
 from kubette.stdx.mappings import get_in
 
 _RESTART = (
@@ -109,7 +110,8 @@ def kubeconfig_user(flag_set: FlagSet, words: list[str]) -> int:
     from kubette.kubeadm.host import local_address
     from kubette.stdx import go_yaml
 
-    endpoint = config.Local("", "" if cluster.control_plane_endpoint else local_address.default()).endpoint(cluster)
+    address = "" if cluster.control_plane_endpoint else local_address.default(ip_family.of(cluster.service_ip))
+    endpoint = config.Local("", address).endpoint(cluster)
     name = options.client_name
     server = f"https://{endpoint}"
     directory = Path(cluster.certificates_dir)

@@ -5,6 +5,8 @@ import socket
 
 from kubette.component_base import logs
 from kubette.kubeadm.configuration.config import ConfigError
+from kubette.stdx import ip_family
+from kubette.stdx.ip_family import IPV4, Family
 
 UNSPECIFIED = "0.0.0.0"
 
@@ -23,7 +25,7 @@ def chosen(wanted: str) -> str:
         ) from None
     if address.is_loopback:
         raise ConfigError("unable to select an IP from lo network interface")
-    return default() if address.is_unspecified else wanted
+    return default(ip_family.of(wanted)) if address.is_unspecified else wanted
 
 
 def check(address: str) -> None:
@@ -33,11 +35,11 @@ def check(address: str) -> None:
         raise ConfigError(f'cannot use "{address}" as the bind address for the API Server')
 
 
-def default() -> str:
+def default(family: Family = IPV4) -> str:
     """Return the address of the default route's interface, or warn. Connecting a UDP socket sends no packet."""
-    with socket.socket(socket.AF_INET, socket.SOCK_DGRAM) as probe:
+    with socket.socket(family.number, socket.SOCK_DGRAM) as probe:
         try:
-            probe.connect(("192.0.2.1", 9))
+            probe.connect(("192.0.2.1" if family == IPV4 else "2001:db8::1", 9))
         except OSError as error:
             log.line(
                 "W",

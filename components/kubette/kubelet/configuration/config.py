@@ -115,18 +115,6 @@ class Config:
     log_check_s: float = 10.0
     system_reserved: dict[str, str] = field(default_factory=dict)
     kube_reserved: dict[str, str] = field(default_factory=dict)
-    enforced: tuple[str, ...] = ("pods",)
-    system_reserved_cgroup: str = ""
-    kube_reserved_cgroup: str = ""
-    reserved_cpus: frozenset[int] = frozenset()
-    reserved_memory: list[Object] = field(default_factory=list)
-    cpu_policy: str = "none"
-    cpu_options: dict[str, str] = field(default_factory=dict)
-    cpu_reconcile_s: float = 10.0
-    memory_policy: str = "None"
-    topology_policy: str = "none"
-    topology_scope: str = "container"
-    topology_options: dict[str, str] = field(default_factory=dict)
     pods_per_core: int = 0
     node_images_max: int = 50
     provider_id: str = ""
@@ -139,6 +127,18 @@ class Config:
     verbosity: int = 0
     features: FeatureGates = field(default_factory=lambda: FeatureGates(version.git_version()))
     raw: Object = field(default_factory=dict)
+    enforced: tuple[str, ...] = ("pods",)
+    system_reserved_cgroup: str = ""
+    kube_reserved_cgroup: str = ""
+    reserved_cpus: frozenset[int] = frozenset()
+    reserved_memory: list[Object] = field(default_factory=list)
+    cpu_policy: str = "none"
+    cpu_options: dict[str, str] = field(default_factory=dict)
+    cpu_reconcile_s: float = 10.0
+    memory_policy: str = "None"
+    topology_policy: str = "none"
+    topology_scope: str = "container"
+    topology_options: dict[str, str] = field(default_factory=dict)
 
     @property
     def eviction_hard(self) -> dict[str, str]:

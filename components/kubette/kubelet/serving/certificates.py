@@ -278,11 +278,14 @@ class ServingCertificates(_Certificates):
             raise tls_port.NoCertificate("no serving certificate available for the kubelet")
         return self._context
 
-    async def serve(self, client: Client, new_context: Callable[[str, str], ssl.SSLContext]) -> None:
-        """Get the certificate, let new connections see it, and renew it, for ever."""
+    async def serve(self, client: Client, context: ssl.SSLContext | Callable[[str, str], ssl.SSLContext]) -> None:
+        """Get the certificate and renew it, for ever. `context` gets each one, or makes a context for it."""
 
         def load() -> None:
-            self._context = new_context(str(self.current), str(self.current))
+            if isinstance(context, ssl.SSLContext):
+                context.load_cert_chain(self.current)
+            else:
+                self._context = context(str(self.current), str(self.current))
             self._valid_until = _not_after(self.current.read_bytes())
 
         while not self.current.exists() or _not_after(self.current.read_bytes()) <= self._clock.wall():

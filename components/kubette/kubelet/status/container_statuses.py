@@ -55,7 +55,6 @@ class Inputs:
     release: tuple[int, int]
     is_generation_tracked: bool = True
     shows_stop_signal: bool = False
-    shows_pod_resources: bool = False
     host_ips: tuple[str, ...] = ()
     # container name -> reason, message of the last failed start
     waiting: Mapping[str, tuple[str, str]] = field(default_factory=dict)
@@ -70,6 +69,7 @@ class Inputs:
     actuated: k8s.Pod | None = None
     disruption_message: str = ""  # of the DisruptionTarget condition, if it differs from the pod's message
     has_recursive_read_only: bool = True  # whether the runtime can make such mounts
+    shows_pod_resources: bool = False
 
 
 def unknown_end(message: str = _NOT_LOCATED) -> k8s.ContainerStateTerminated:

@@ -37,8 +37,8 @@ class Destination:
     user: str = "root"
     terminal: bool | None = None  # -t and -T
     no_input: bool = False
-    can_log_in: bool = True
     command: list[str] = field(default_factory=list)
+    can_log_in: bool = True
 
 
 def parse(words: Sequence[str]) -> Destination:

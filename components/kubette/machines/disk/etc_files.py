@@ -1,6 +1,7 @@
 """Pure: the files of a new machine's /etc that are its own (the rest is copied from the host, see `seeding`)."""
 
 from kubette.machines import spec
+from kubette.stdx.ip_family import IPV6
 
 PATH = "/usr/local/sbin:/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bin"
 
@@ -73,6 +74,17 @@ def _resolv_conf(cluster: spec.Cluster) -> str:
     return f"nameserver {cluster.switch_addresses[0]}\n{search}"
 
 
+def _kubelet_defaults(machine: spec.Machine, cluster: spec.Cluster) -> dict[str, tuple[str, int]]:
+    """Return the file with what a kubelet needs when the user runs kubeadm, at the start or after a reset."""
+    flags = []
+    if cluster.by_hand:
+        eviction = ",".join(f"{signal}<{limit}" for signal, limit in spec.DISK_IS_SHARED["evictionHard"].items())
+        flags.append(f"--eviction-hard={eviction}")
+    if IPV6 in cluster.families and "node-ip" not in cluster.components.extra_args.get("kubelet", {}):
+        flags.append(f"--node-ip={','.join(cluster.node_addresses(machine))}")
+    return {"etc/default/kubelet": (f"KUBELET_EXTRA_ARGS={' '.join(flags)}\n", 0o644)} if flags else {}
+
+
 def files(machine: spec.Machine, cluster: spec.Cluster, machine_id: str) -> dict[str, tuple[str, int]]:
     """Return the text and the mode of each file, by its path below the machine's root."""
     own = machine.role == "etcd"
@@ -83,14 +95,8 @@ def files(machine: spec.Machine, cluster: spec.Cluster, machine_id: str) -> dict
     )
     shadow = "".join(f"{name}:*:19000:0:99999:7:::\n" for name, *_ in accounts)  # "*": nobody logs in by password
     group = "".join(f"{name}:x:{gid}:\n" for name, gid in groups)
-    eviction = ",".join(f"{signal}<{limit}" for signal, limit in spec.DISK_IS_SHARED["evictionHard"].items())
     return {
-        # Where somebody else writes the kubelet's configuration file.
-        **(
-            {"etc/default/kubelet": (f"KUBELET_EXTRA_ARGS=--eviction-hard={eviction}\n", 0o644)}
-            if cluster.by_hand
-            else {}
-        ),
+        **_kubelet_defaults(machine, cluster),
         "etc/passwd": (passwd, 0o644),
         "etc/shadow": (shadow, 0o640),
         "etc/group": (group, 0o644),

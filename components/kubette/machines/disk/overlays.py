@@ -1,5 +1,6 @@
 """Mounts overlays whose changes go to a machine's own disk."""
 
+import contextlib
 import os
 from collections.abc import Sequence
 from pathlib import Path
@@ -20,6 +21,8 @@ def mount_writable(root: Path, directory: str, upper: Path, lowers: Sequence[Pat
     features = "index=off,metacopy=off," + ("redirect_dir=off" if namespaces.is_hosts_root() else "userxattr")
     options = f"lowerdir={_quoted(lowers)},upperdir={_quoted([upper])},workdir={_quoted([work])},{features}"
     namespaces.mount("overlay", root / directory, "overlay", 0, options)
+    with contextlib.suppress(OSError):
+        (work / "work").chmod(0o700)  # The kernel gives it no permissions, so its owner could not copy the cluster.
 
 
 def mount_read_only(target: Path, lowers: Sequence[Path]) -> None:

@@ -64,19 +64,21 @@ def snapshotter(root: Path) -> str:
 
 
 def install_plugins(root: Path, is_complete: bool = False) -> None:
-    """Copy CNI plugins to /opt/cni/bin: those of the default network, or all, since an add-on may need any."""
+    copy_plugins(root / "opt/cni/bin", is_complete)
+
+
+def copy_plugins(target: Path, is_complete: bool) -> None:
+    """Copy CNI plugins to a new directory: those of the default network, or all, since an add-on may need any."""
     source = _cni_folder()
-    target = root / "opt/cni/bin"
     if source is not None and not target.exists():
         target.mkdir(parents=True)
         for name in os.listdir(source) if is_complete else containerd_files.CNI_PLUGINS:
             shutil.copy(source / name, target)
 
 
-def link_plugins(root: Path) -> None:
-    """Show the host's CNI plugins in /opt/cni/bin. Copying them would slow a start that hardly ever needs them."""
+def link_plugins(target: Path) -> None:
+    """Show the host's CNI plugins in a new directory. Copies would slow a start that hardly ever needs them."""
     source = _cni_folder()
-    target = root / "opt/cni/bin"
     if source is not None and source.is_relative_to("/usr") and not target.exists():
         target.mkdir(parents=True)
         for plugin in source.iterdir():

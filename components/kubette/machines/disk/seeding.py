@@ -151,16 +151,31 @@ def seed(root: Path, machine: spec.Machine, cluster: spec.Cluster) -> None:
     disk.add_files(first_files | server_files.files())
     if cluster.is_bare:
         disk.add_files(server_files.BARE_FILES)
-    if cluster.has_containerd or not (cluster.has_default_cni or cluster.is_bare):
-        real_node.install_plugins(root, is_complete=not cluster.has_default_cni)
-    elif not cluster.by_hand:
-        real_node.link_plugins(root)
+    _add_cni_plugins(disk, cluster)
+    if not recorded:
+        _open_up_usr(root)
     if not cluster.has_containerd:
         disk.add_files(containerd_files.embedded_files(cluster))
     host_packages.merge_into(root)
     if disk.given != recorded:
         files.write_atomic(disk.path(RECORD), json.dumps(sorted(disk.given)))
     files.write_atomic(disk.path(machine_size.FILE), machine_size.Size(machine.cpus, machine.memory_bytes).to_text())
+
+
+def _add_cni_plugins(disk: _Disk, cluster: spec.Cluster) -> None:
+    if cluster.has_containerd or not (cluster.has_default_cni or cluster.is_bare):
+        if target := disk.claim("opt/cni/bin"):
+            real_node.copy_plugins(target, is_complete=not cluster.has_default_cni)
+    elif not cluster.by_hand and (target := disk.claim("opt/cni/bin")):
+        real_node.link_plugins(target)
+
+
+def _open_up_usr(root: Path) -> None:
+    """The host may have made these directories with a strict umask, and the overlay shows their modes."""
+    for name in ("usr", "usr/local", "usr/local/bin"):
+        if (root / name).is_symlink() or not (root / name).is_dir():
+            return
+        (root / name).chmod(0o755)
 
 
 def _read_record(root: Path) -> set[str]:

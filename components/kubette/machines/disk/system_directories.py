@@ -129,18 +129,22 @@ def _notice(read_only: list[str]) -> str:
     return f"The host has mounts below these directories, so they are read-only on this machine: {names}\n"
 
 
+def lay_units(root: Path, layer: Path) -> None:
+    """Put our unit files into the machine's /run if its /usr has no place for them."""
+    if not (root / UNITS).is_dir() and not (root / RUNTIME_UNITS).exists():
+        shutil.copytree(layer / UNITS, root / RUNTIME_UNITS, symlinks=True)
+
+
 def _lay_read_only(root: Path, layer: Path, own_usr: Path) -> None:
     """Add our programs and unit files to those directories that have got no writable overlay."""
     for directory in (LOCAL_PROGRAMS, UNITS):
         _add_mount_point(root, layer, directory)
-    own_programs = _own_directory(own_usr, LOCAL_PROGRAMS)
     for directory in PROGRAM_DIRECTORIES:
         if (layer / directory).is_dir() and not _is_writable(root / directory):
-            _lay_programs(root, layer, directory, own_programs)
+            _lay_programs(root, layer, directory, _own_directory(own_usr, LOCAL_PROGRAMS))
     if not _is_writable(root / "usr/local"):
         _show_own_local_directories(root, own_usr)
-    if not (root / UNITS).is_dir():
-        shutil.copytree(layer / UNITS, root / RUNTIME_UNITS, symlinks=True)
+    lay_units(root, layer)
     for directory in usr_layers.hidden_directories():
         if (root / directory).is_dir() and not _is_writable(root / directory) and directory != LOCAL_PROGRAMS:
             namespaces.bind(layer / directory, root / directory, read_only=True)

@@ -10,7 +10,7 @@ from collections.abc import Callable, Iterator, Sequence
 from dataclasses import dataclass, field
 from pathlib import Path
 
-from kubette.machines.packages import fetch, listing, plan, repository
+from kubette.machines.packages import fetch, host_packages, listing, plan, repository
 from kubette.machines.packages.catalog import Catalog
 from kubette.machines.packages.database import FRONTEND_LOCK, Database, LockedError
 from kubette.machines.packages.sources import SourcesError
@@ -258,6 +258,8 @@ def _remove(call: Invocation) -> None:
             names += fnmatch.filter(present, pattern)
             if not fnmatch.filter(present, pattern):
                 call.say(f"Package '{pattern}' is not installed, so not removed")
+        for name in set(names).intersection(host_packages.OF_KUBETTE):
+            raise AptError(f"E: Package '{name}' is a part of kubette, and could not be installed again")
         if names:
             call.say(f"The following packages will be REMOVED:\n  {' '.join(sorted(names))}")
         outdated = len(set(catalog.upgradable()).difference(names))

@@ -19,7 +19,7 @@ STATUS = f"{DATABASE}/status"
 _SHARED = ("alternatives", "arch", "diversions", "info")
 RECORD = "var/lib/kubette/host-packages.json"
 # Our programs take the place of these packages, and follow these versions.
-_OF_KUBETTE = {
+OF_KUBETTE = {
     "apt": "2.6+kubette",
     "apt-transport-https": "2.6+kubette",
     "kmod": "30+kubette",
@@ -53,7 +53,7 @@ def write_layer(layer: Path) -> None:
                 (mask / entry.name).touch()
         else:
             (cover / entry.name).write_text(_read(entry) if entry.name in _SHARED else "", "latin-1")
-    for name in _OF_KUBETTE:
+    for name in OF_KUBETTE:
         # Without a list of files, dpkg would warn at every installation.
         if not os.path.exists(f"/{DATABASE}/info/{name}.list"):
             (cover / f"info/{name}.list").touch()
@@ -88,7 +88,7 @@ def merge_into(root: Path, host: Path = Path("/")) -> None:
 
 def _present(host: Path) -> dict[str, str]:
     found = dpkg_status.of_host(_read(host / STATUS), but=repository.NAMES)
-    further = dict(_OF_KUBETTE)
+    further = dict(OF_KUBETTE)
     if not found:
         further |= {name: "0+host" for name, program in _BY_PROGRAM.items() if programs.host_program(program)}
     return {name: dpkg_status.supplied(name, version) for name, version in further.items()} | found

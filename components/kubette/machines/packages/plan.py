@@ -27,12 +27,12 @@ class Plan:
     new: list[Offer] = field(default_factory=list)
     upgraded: list[Offer] = field(default_factory=list)
     downgraded: list[Offer] = field(default_factory=list)
-    reinstalled: list[Offer] = field(default_factory=list)
     held: list[str] = field(default_factory=list)  # changed although they are on hold
     kept_back: list[str] = field(default_factory=list)
     unchanged: list[Offer] = field(default_factory=list)
     selected: list[Offer] = field(default_factory=list)  # by a wildcard
     not_upgraded: int = 0
+    reinstalled: list[Offer] = field(default_factory=list)
 
     @property
     def changes(self) -> list[Offer]:

@@ -155,7 +155,7 @@ def _liveness(words: list[str]) -> int:
 
 def _connect(words: list[str]) -> int:
     flags, rest = _flags(words, {"timeout": "0s", "protocol": "tcp"})
-    host, _, port = (rest[0] if rest else "").rpartition(":")
+    host, port = ip_family.split_port(rest[0] if rest else "")
     timeout = (
         float(flags["timeout"].removesuffix("ms")) / 1000
         if flags["timeout"].endswith("ms")

@@ -17,7 +17,7 @@ import psutil
 
 from kubette.machines.isolation import namespaces
 from kubette.oci import store_protocol
-from kubette.stdx import nftables
+from kubette.stdx import ip_family, nftables
 from kubette.tools.chaos import targets
 from kubette.tools.checkpoints import facts
 from kubette.tools.checkpoints.processes import Processes, read_proc
@@ -114,7 +114,7 @@ def _interfaces(init_pid: int) -> Iterator[tuple[str, str]]:
     addresses = psutil.net_if_addrs()
     for _, name in socket.if_nameindex():
         if name != _POD_BRIDGE:
-            own = sorted(each.address for each in addresses.get(name, ()) if each.family == socket.AF_INET)
+            own = sorted(each.address for each in addresses.get(name, ()) if _is_configured(each.family, each.address))
             link = [_text(f"/proc/{init_pid}/root/sys/class/net/{name}/{file}") for file in ("flags", "mtu")]
             yield f"interface {name}", " ".join([*link, *own])
     for line in _text(f"/proc/{init_pid}/net/route").splitlines()[1:]:
@@ -122,6 +122,18 @@ def _interfaces(init_pid: int) -> Iterator[tuple[str, str]]:
         if interface != _POD_BRIDGE:
             network = f"{_address(destination)}/{int(mask, 16).bit_count()}"
             yield f"route {network} via {_address(gateway)} dev {interface}", f"{flags} {metric}"
+    for line in _text(f"/proc/{init_pid}/net/ipv6_route").splitlines():
+        destination, prefix, _, _, gateway, metric, _, _, flags, interface = line.split()
+        network = f"{ip_family.unpacked(bytes.fromhex(destination))}/{int(prefix, 16)}"
+        if interface != _POD_BRIDGE and not destination.startswith(("fe80", "ff")):  # The kernel makes those itself.
+            yield (
+                f"route {network} via {ip_family.unpacked(bytes.fromhex(gateway))} dev {interface}",
+                f"{flags} {metric}",
+            )
+
+
+def _is_configured(family: int, address: str) -> bool:
+    return family in (socket.AF_INET, socket.AF_INET6) and not address.startswith("fe80")
 
 
 def _address(hexadecimal: str) -> str:

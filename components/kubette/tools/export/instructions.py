@@ -8,6 +8,7 @@ from kubette.apimachinery import k8s, meta
 from kubette.client import resources
 from kubette.kubeadm.configuration.config import ETCD_DATA_DIR
 from kubette.machines.gateway.service_balancers.plan import FINALIZER, address_of
+from kubette.stdx.ip_family import IPV6
 from kubette.stdx.mappings import get_in
 from kubette.tools.export import left_behind
 from kubette.tools.export.facts import Facts
@@ -43,14 +44,18 @@ def _warnings(facts: Facts) -> Iterator[str]:
 
 def _steps(facts: Facts) -> Iterator[str]:
     etcd = releases.companions(facts.release.minor).etcd.partition("-")[0]
+    peer = "https://[$ADDRESS]:2380" if facts.cluster.families[0] == IPV6 else "https://$ADDRESS:2380"
     yield f"1. Install a container runtime, and kubeadm, kubelet and kubectl {facts.release}, on every new server."
     yield f"   The first control plane also needs etcdutl {etcd}. Copy this directory there, and enter it as root."
     yield f"2. If you want several control planes, set controlPlaneEndpoint in {KUBEADM_CONFIG} to their load balancer."
+    if IPV6 in facts.cluster.families:
+        yield "   kubeadm and the kubelet choose IPv4 by themselves. So add an InitConfiguration with the server's"
+        yield "   localAPIEndpoint.advertiseAddress, and give each kubelet its addresses with --node-ip."
     yield "3. Put the keys and the data in place. NAME is the server's host name, and ADDRESS is its IP address."
     yield f"     cp -r {FILES}/. /"
     yield (
         f"     etcdutl snapshot restore {SNAPSHOT} --data-dir {ETCD_DATA_DIR} --name $NAME"
-        " --initial-cluster $NAME=https://$ADDRESS:2380 --initial-advertise-peer-urls https://$ADDRESS:2380"
+        f" --initial-cluster $NAME={peer} --initial-advertise-peer-urls {peer}"
     )
     yield "4. Start the control plane."
     yield f"     kubeadm init --config {KUBEADM_CONFIG} --ignore-preflight-errors=DirAvailable--var-lib-etcd"

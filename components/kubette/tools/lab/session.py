@@ -15,6 +15,7 @@ from kubette.machines import client, layout, spec
 from kubette.machines.supervision import power
 from kubette.stdx import files, polling
 from kubette.stdx.backoff import Backoff
+from kubette.stdx.ip_family import IPV4
 from kubette.tools.lab import transcript
 from kubette.tools.lab.exercise import REBOOT, Exercise, checking, missing
 from kubette.tools.lab.library import helpers
@@ -51,6 +52,8 @@ class Session:
             self._file.unlink(missing_ok=True)
 
     def refusal(self, exercise: Exercise) -> str:
+        if self.cluster.families[0] != IPV4:
+            return "it needs a cluster whose primary address family is IPv4"
         return exercise.refusal(
             self.cluster.style, [m.name for m in self.cluster.machines], len(self.cluster.control_planes)
         )

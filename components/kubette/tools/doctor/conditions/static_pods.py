@@ -28,6 +28,10 @@ _DANGEROUS_PLUGINS = {
 }
 
 
+def _is_local(urls: str) -> bool:
+    return any(start in urls for start in ("//127.", "//localhost", "//[::1]"))
+
+
 def _kubeadm_control_planes(facts: Facts) -> Iterator[Machine]:
     return (
         machine
@@ -81,8 +85,8 @@ def duplicate(facts: Facts) -> Iterator[Seen]:
 
 def missing(facts: Facts) -> Iterator[Seen]:
     for machine in _kubeadm_control_planes(facts):
-        external = "etcd" not in machine.commands and "127.0.0.1" not in machine.flags("kube-apiserver").get(
-            "etcd-servers", "127.0.0.1"
+        external = "etcd" not in machine.commands and not _is_local(
+            machine.flags("kube-apiserver").get("etcd-servers", "127.0.0.1")
         )
         present = {m.name.removesuffix(f"-{machine.name}") for m in machine.manifests} | {
             m.path.rpartition("/")[2].removesuffix(".yaml") for m in machine.manifests
@@ -260,7 +264,7 @@ def etcd_endpoint(facts: Facts) -> Iterator[Seen]:
     for machine in facts.control_planes:
         own = set(machine.flags("etcd").get("listen-client-urls", "").split(","))
         for url in filter(None, machine.flags("kube-apiserver").get("etcd-servers", "").split(",")):
-            is_local = "//127." in url or "//localhost" in url
+            is_local = _is_local(url)
             if url.replace("//localhost:", "//127.0.0.1:").rstrip("/") in (own if is_local else listening):
                 continue
             scheme = url.replace("http://", "https://") in listening
