@@ -13,7 +13,7 @@ from kubette.kubeadm.host import local_address
 @pytest.fixture(scope="module", autouse=True)
 def default_route() -> Iterator[None]:
     with pytest.MonkeyPatch.context() as patch:
-        patch.setattr(local_address, "default", lambda: "192.0.2.10")
+        patch.setattr(local_address, "default", lambda *_: "192.0.2.10")
         yield
 
 
