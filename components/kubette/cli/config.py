@@ -5,6 +5,7 @@ import json
 from kubette.cli import common_flags
 from kubette.cluster import config as cluster_config
 from kubette.cluster import config_file
+from kubette.cluster.progress import Progress
 from kubette.component_base.cli.flags import FlagError, FlagSet, Options
 
 USAGE = "kubette config check FILE | schema"
@@ -29,8 +30,12 @@ def run(options: Options) -> int:
 def _check(path: str) -> None:
     import yaml
 
-    from kubette.cluster.provision import component_checks
+    from kubette.cluster.provision import component_checks, graduated
 
-    config = cluster_config.ClusterConfig.from_dict(config_file.read(path))
-    component_checks.check(cluster_config.plan(config))
+    progress = Progress()
+    config = cluster_config.ClusterConfig.from_dict(config_file.read(path, warn=progress.warn))
+    cluster = cluster_config.plan(config)
+    component_checks.check(cluster)
+    for warning in graduated.warnings(cluster):
+        progress.warn(warning)
     print(yaml.safe_dump(config_file.document(config), sort_keys=False, allow_unicode=True), end="")

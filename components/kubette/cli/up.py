@@ -66,7 +66,7 @@ class Options(common_flags.ClusterOptions):
     def settings(self) -> dict[str, Any]:
         """Return the name, the settings of the configuration file, and those whose flags were given."""
         name = self.name if "name" in self.changed else None
-        settings = {"name": self.name, **(config_file.read(self.config, name) if self.config else {})}
+        settings = {"name": self.name, **(config_file.read(self.config, name, Progress().warn) if self.config else {})}
         for flag in self.changed - {"config", "retain"}:
             attribute = "egress" if flag == "way-out" else flag.replace("-", "_")
             settings[_SETTING_OF_FLAG.get(flag, attribute)] = getattr(self, attribute)

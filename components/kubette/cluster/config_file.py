@@ -5,6 +5,7 @@ Our file holds the fields of `ClusterConfig`, with their names in camel case.
 
 import os
 import re
+import warnings
 from typing import Any
 
 from kubette.cluster import kind_config, machine_config, release_setting, setting_types
@@ -20,12 +21,12 @@ STANDARD_INPUT = "-"
 _DESCRIPTOR = re.compile(r"/(?:dev|proc/self)/fd/([0-9]{1,6})")
 
 
-def read(path: str, name: str | None = None) -> dict[str, Any]:
+def read(path: str, name: str | None = None, warn: kind_config.Warn = warnings.warn) -> dict[str, Any]:
     """Return the settings of a file, for `ClusterConfig.from_dict`. `name` replaces the file's. Raises ConfigError."""
     path = os.path.expanduser(path)
     document = load(path)
     try:
-        settings = _settings(document, name, "" if path == STANDARD_INPUT else os.path.dirname(path))
+        settings = _settings(document, name, "" if path == STANDARD_INPUT else os.path.dirname(path), warn)
         ClusterConfig.from_dict(settings)
     except ConfigError as error:
         raise ConfigError(f"{_source(path)}: {error}") from None
@@ -67,14 +68,14 @@ def _read_and_keep(descriptor: int, source: str) -> bytes:
     return content
 
 
-def _settings(document: dict[Any, Any], name: str | None, directory: str) -> dict[str, Any]:
+def _settings(document: dict[Any, Any], name: str | None, directory: str, warn: kind_config.Warn) -> dict[str, Any]:
     api_version = document.get("apiVersion", API_VERSION)
     if api_version not in (API_VERSION, kind_config.API_VERSION):
         raise ConfigError(f'unknown apiVersion "{api_version}"; it must be {API_VERSION} or {kind_config.API_VERSION}')
     if document.get("kind", KIND) != KIND:
         raise ConfigError(f'unknown kind "{document["kind"]}"; it must be {KIND}')
     if api_version == kind_config.API_VERSION:
-        return kind_config.settings(document, name or str(document.get("name") or spec.DEFAULT_NAME))
+        return kind_config.settings(document, name or str(document.get("name") or spec.DEFAULT_NAME), warn)
     given = _without_nulls({key: value for key, value in document.items() if key not in ("apiVersion", "kind")})
     if "kubernetesVersion" in given:
         given["kubernetesVersion"] = release_setting.as_text(given["kubernetesVersion"])

@@ -1,12 +1,14 @@
 """Turns a configuration of kind (kind.x-k8s.io/v1alpha4) into the settings of a `ClusterConfig`.
 
-Every field is either honoured or refused by name. Only what kind itself ignores is left out.
+A field is honoured, or refused by name. Where something similar serves the same purpose, the cluster gets that and the
+user gets a warning. Only what kind itself ignores is left out silently.
 """
 
 import re
 import socket
+import warnings
 from collections import Counter
-from collections.abc import Iterator, Mapping, Sequence
+from collections.abc import Callable, Iterator, Mapping, Sequence
 from dataclasses import dataclass
 from typing import Any, Literal, NoReturn
 
@@ -16,10 +18,12 @@ from kubette.cluster.errors import ConfigError
 from kubette.cluster.machine_config import Role
 from kubette.cluster.setting_types import Text
 from kubette.component_base.configuration.containerd import document as toml_document
+from kubette.machines import attachments, spec
 from kubette.machines.attachments import LOOPBACK, Mount, PortMapping
-from kubette.stdx import nesting
+from kubette.stdx import ip_family, nesting
 
 API_VERSION = "kind.x-k8s.io/v1alpha4"
+Warn = Callable[[str], None]
 
 _IMAGE = re.compile(r"(?:.+/)?kindest/node:(v\d+\.\d+\.\d+)(?:@sha256:[0-9a-f]+)?")
 # kind skips a patch for a version of kubeadm's API that the release does not use. Files often list several versions.
@@ -27,6 +31,7 @@ _SKIPPED_VERSIONS = ("kubeadm.k8s.io/v1beta1", "kubeadm.k8s.io/v1beta2")
 _NETWORKING = {"podSubnet": "pod_network", "serviceSubnet": "service_network", "dnsDomain": "dns_domain"}
 _CRI_PLUGINS = ("io.containerd.grpc.v1.cri", "io.containerd.cri.v1.images")
 _REGISTRY_DIRECTORY = "/etc/containerd/certs.d"
+_API_ADDRESSES = (LOOPBACK, "0.0.0.0")
 
 
 # These classes only describe the file's keys and types, for `setting_types.checked_fields`.
@@ -97,29 +102,41 @@ def _spell(name: str) -> str:
     return setting_types.camel_case(name).replace("Json6902", "JSON6902")
 
 
-def settings(document: Mapping[str, Any], name: str) -> dict[str, Any]:
+def settings(document: Mapping[str, Any], name: str, warn: Warn = warnings.warn) -> dict[str, Any]:
     """Return the settings for a cluster called `name`. Its machines get kind's names. Raises ConfigError."""
     cluster = setting_types.checked_fields(_Cluster, _without_empty(document), spell=_spell)
     nodes = cluster.get("nodes") or [{}]
+    networking = cluster.get("networking", {})
     result: dict[str, Any] = {
         "name": name,
         "machines": list(_machines(nodes, name)),
         "feature_gates": cluster.get("feature_gates", {}),
         "runtime_config": cluster.get("runtime_config", {}),
         "kubeadm_patches": _patches(cluster, ""),
-        **_networking(cluster.get("networking", {})),
+        **_networking(networking),
         **_release(nodes),
     }
-    if patches := list(_containerd_patches(cluster)):
+    if patches := list(_containerd_patches(cluster, warn)):
         result["containerd_patches"] = patches
     first = next((machine for machine in result["machines"] if machine["role"] == "control-plane"), None)
     if first is None:
         raise ConfigError("nodes: must have at least one control-plane node")
     for machine in result["machines"]:
         _keep_own_patches(machine, is_first=machine is first)
-    for patch in [*result["kubeadm_patches"], *first["kubeadm_patches"]]:
+    init_patches = [*result["kubeadm_patches"], *first["kubeadm_patches"]]
+    for patch in init_patches:
         # The machines' network must know these too, so they become settings.
         result |= {_NETWORKING[key]: value for key, value in _patched_networking(patch).items() if key in _NETWORKING}
+        if patch.get("kind") == "ClusterConfiguration" and patch.get("kubernetesVersion"):
+            result.setdefault("kubernetes_version", patch["kubernetesVersion"])
+    if "ipvs" in (networking.get("kube_proxy_mode"), *(patch.get("mode") for patch in init_patches)):
+        warn("kubette's kube-proxy has no ipvs mode, so Services use the first other mode that works")
+    if propagating := _propagating_paths(nodes):
+        warn(f"mounts below {', '.join(propagating)} propagate between a node and its pods, but not to or from the host")
+    if result.get("disable_default_cni") and len(nodes) > 1 and isinstance(result.get("pod_network"), str):
+        result["pod_network"] = ",".join(_widened(network, warn) for network in result["pod_network"].split(","))
+    if networking.get("api_server_address") and "api_address" not in result:
+        _publish_api(first, networking["api_server_address"], result.get("api_port", spec.API_PORT), warn)
     return result
 
 
@@ -161,21 +178,48 @@ def _release(nodes: Sequence[Mapping[str, Any]]) -> dict[str, str]:
 
 
 def _networking(given: Mapping[str, Any]) -> dict[str, Any]:
-    if given.get("kube_proxy_mode") == "ipvs":
-        _refuse("networking.kubeProxyMode", "ipvs", "the modes are iptables, nftables and none")
-    if given.get("api_server_address") not in (None, "", LOOPBACK, "0.0.0.0"):
-        _refuse("networking.apiServerAddress", given["api_server_address"], f"it must be {LOOPBACK} or 0.0.0.0")
+    address = given.get("api_server_address")
+    mode = given.get("kube_proxy_mode")
     values = {
         "api_port": max(given.get("api_server_port", 0), 0),  # Both 0 and -1 ask kind for any port.
-        "api_address": given.get("api_server_address"),
+        "api_address": address if address in _API_ADDRESSES else None,
         "ip_family": given.get("ip_family"),
         "pod_network": given.get("pod_subnet"),
         "service_network": given.get("service_subnet"),
-        "proxy_mode": given.get("kube_proxy_mode"),
+        "proxy_mode": None if mode == "ipvs" else mode,
         "dns_search": given.get("dns_search"),
         "disable_default_cni": given.get("disable_default_cni"),
     }
     return {name: value for name, value in values.items() if value}
+
+
+def _widened(network: str, warn: Warn) -> str:
+    """A CNI plugin with its own IPAM can share one /64 among all nodes, but here each node needs a range of its own."""
+    if not network.endswith("/64"):
+        return network
+    warn(f"the pod network {network} is widened to a /56, because each node takes a /64")
+    return network.removesuffix("/64") + "/56"
+
+
+def _publish_api(machine: dict[str, Any], text: str, port: int, warn: Warn) -> None:
+    """Open a control plane's API on another address of the host. kubette's own clients always use the loopback."""
+    address = setting_types.parsed("networking.apiServerAddress", text, attachments.parse_address)
+    if address in _API_ADDRESSES:
+        return
+    machine["ports"].append(str(PortMapping(port, spec.API_PORT, address)))
+    reached_at = "::1" if address == "::" else address
+    addition = {"op": "add", "path": "/apiServer/certSANs/-", "value": reached_at}
+    machine["kubeadm_patches"].append({"kind": "ClusterConfiguration", "jsonPatch": [addition]})
+    warn(f"the API is published at https://{ip_family.host_port(reached_at, port)}, but the kubeconfig uses {LOOPBACK}")
+
+
+def _propagating_paths(nodes: Sequence[Mapping[str, Any]]) -> list[str]:
+    paths = set()
+    for node in nodes:
+        for mount in node.get("extra_mounts", ()):
+            if mount.get("propagation", "None") != "None":
+                paths.add(mount["container_path"])
+    return sorted(paths)
 
 
 def _machines(nodes: Sequence[Mapping[str, Any]], cluster_name: str) -> Iterator[dict[str, Any]]:
@@ -200,8 +244,6 @@ def _mount(given: Mapping[str, Any], path: str) -> str:
     """`selinuxRelabel` needs nothing: the machines are processes of the user, not of a container engine."""
     if not given.get("host_path") or not given.get("container_path", "").startswith("/"):
         raise ConfigError(f"{path}: needs a hostPath and an absolute containerPath")
-    if given.get("propagation", "None") != "None":
-        _refuse(f"{path}.propagation", given["propagation"], "mounts do not propagate between the host and a machine")
     # Docker creates a missing source as a directory.
     return str(Mount(given["host_path"], given["container_path"], given.get("read_only", False), create=True))
 
@@ -224,28 +266,30 @@ def _free_port() -> int:
 def _patches(owner: Mapping[str, Any], path: str) -> list[dict[str, Any]]:
     patches = []
     for index, text in enumerate(owner.get("kubeadm_config_patches", ())):
-        patch = _load(text, f"{path}kubeadmConfigPatches[{index}]", dict)
-        patch.pop("metadata", None)  # Early releases of kind matched patches by name.
-        patches.append(patch)
+        for patch in _load(text, f"{path}kubeadmConfigPatches[{index}]", dict):
+            patch.pop("metadata", None)  # Early releases of kind matched patches by name.
+            patches.append(patch)
     for index, given in enumerate(owner.get("kubeadm_config_patches_json6902", ())):
-        operations = _load(given.get("patch", ""), f"{path}kubeadmConfigPatchesJSON6902[{index}].patch", list)
+        operations = _load(given.get("patch", ""), f"{path}kubeadmConfigPatchesJSON6902[{index}].patch", list)[0]
         api_version = "/".join(filter(None, (given.get("group"), given.get("version"))))
         patches.append({"apiVersion": api_version, "kind": given.get("kind"), "jsonPatch": operations})
     return [patch for patch in patches if patch and patch.get("apiVersion") not in _SKIPPED_VERSIONS]
 
 
-def _load(text: str, path: str, expected: type) -> Any:
+def _load(text: str, path: str, expected: type) -> list[Any]:
+    """Return the text's YAML documents, or one empty value if it has none."""
     from kubette.stdx import go_yaml
 
     try:
-        value = next((document.value for document in go_yaml.documents(text)), expected())
+        values = [document.value for document in go_yaml.documents(text) if document.value is not None]
     except go_yaml.YamlError as error:
         raise ConfigError(f"{path}: {error}") from None
-    if nesting.is_too_deep(value):
-        raise ConfigError(f"{path}: the patch is {nesting.TOO_DEEP}")
-    if not isinstance(value, expected):
-        raise ConfigError(f"{path}: must be a YAML {'mapping' if expected is dict else 'list'}")
-    return value
+    for value in values:
+        if nesting.is_too_deep(value):
+            raise ConfigError(f"{path}: the patch is {nesting.TOO_DEEP}")
+        if not isinstance(value, expected):
+            raise ConfigError(f"{path}: must be a YAML {'mapping' if expected is dict else 'list'}")
+    return values or [expected()]
 
 
 def _keep_own_patches(machine: dict[str, Any], is_first: bool) -> None:
@@ -263,7 +307,7 @@ def _patched_networking(patch: dict[str, object]) -> dict[str, object]:
     return networking if patch.get("kind") == "ClusterConfiguration" and isinstance(networking, dict) else {}
 
 
-def _containerd_patches(cluster: Mapping[str, Any]) -> Iterator[str]:
+def _containerd_patches(cluster: Mapping[str, Any], warn: Warn) -> Iterator[str]:
     """Yield the patches without what kind's recipe for a local registry asks for, because that holds already.
 
     The machines read `certs.d`, and images are pulled on the host, where `localhost:PORT` is that registry.
@@ -275,6 +319,14 @@ def _containerd_patches(cluster: Mapping[str, Any]) -> Iterator[str]:
             values = toml_document.flattened(text)
         except ValueError as error:
             raise ConfigError(f"containerdConfigPatches[{index}]: {error}") from None
+        for keys in list(values):
+            match keys:
+                case ("plugins", _, "registry", "configs", registry, "tls", setting):
+                    del values[keys]
+                    warn(
+                        f"tls.{setting} of the registry {registry} has no effect, as in containerd 2; "
+                        f"mount a hosts.toml in {_REGISTRY_DIRECTORY} instead"
+                    )
         if needed := {keys: value for keys, value in values.items() if not _holds_already(keys, value)}:
             yield toml_document.text(needed)
 

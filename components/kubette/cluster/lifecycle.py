@@ -57,7 +57,7 @@ def create(config: ClusterConfig, progress: Progress, *, retain: bool = False, k
     """
     warm.load_early(_BOOTS)
     from kubette.cluster import boots
-    from kubette.cluster.provision import component_checks, hollow_nodes
+    from kubette.cluster.provision import component_checks, graduated, hollow_nodes
 
     cluster = resolve(cluster_config.plan(config, host_network.routed_networks()), config.to_dict())
     cluster_dir = layout.of(cluster.name)
@@ -69,6 +69,8 @@ def create(config: ClusterConfig, progress: Progress, *, retain: bool = False, k
         hollow = hollow_nodes.read(cluster_dir, cluster, config.hollow_config)
         with _prepared(cluster_dir, cluster, config.api_port, kubeconfig) as api_socket:
             progress.say(f'Creating cluster "{cluster.name}" ({cluster.kubernetes_version}) ...')
+            for warning in graduated.warnings(cluster):
+                progress.warn(warning)
             launch = boots.Launch(cluster, api_socket, hollow)
             boot = boots.Create(cluster_dir, progress, launch, kubeconfig, _hollow_config(config), retain=retain)
             with contextlib.closing(boot):

@@ -17,6 +17,9 @@ class Progress:
     def say(self, text: str) -> None:
         print(text, file=self._out, flush=True)
 
+    def warn(self, text: str) -> None:
+        self.say(f"warning: {text}")
+
     @contextmanager
     def phase(self, title: str) -> Iterator[None]:
         """` ✓ title  1.2s`, or ` ✗ …` when it raises."""

@@ -13,7 +13,7 @@ from kubette.cluster.errors import ClusterError
 from kubette.cluster.provision import leader_leases
 from kubette.library.api import Api
 from kubette.library.events import Events
-from kubette.machines import layout
+from kubette.machines import layout, spec
 from kubette.machines.disk import clocks
 from kubette.stdx.mappings import get_in
 from kubette.tools import host_view
@@ -22,9 +22,16 @@ NAMESPACE = "kube-system"
 TIMEOUT_S = 240.0
 
 
-def wait(api: Api, since: float) -> None:
+def has_services(cluster: spec.Cluster) -> bool:
+    """Return whether Services and DNS work before the user has installed a pod network or a proxy."""
+    return cluster.has_default_cni and cluster.components.proxy_mode != "none"
+
+
+def wait(api: Api, since: float, with_services: bool = True) -> None:
     """Wait for leaders and for Services' names and addresses, all from processes that were started after `since`."""
     wait_leaders(api, since)
+    if not with_services:
+        return
     pods = _wait(
         api,
         resources.PODS,

@@ -49,7 +49,7 @@ def start(cluster_dir: layout.Layout, config: ClusterConfig, states: prepared.St
                 is_last_try = True
         try:
             lifecycle.fork(state, cluster_dir, changes, _silent(), source_lock=states.of(shape, hollow.file))
-            serving.wait(Api(cluster_dir.kubeconfig), serving.booted_at(cluster_dir))
+            _wait_serving(cluster_dir)
             return
         except ClusterError:
             # The state of an earlier run may be damaged by a power cut, or by a CI cache that restored part of it.
@@ -61,7 +61,12 @@ def start(cluster_dir: layout.Layout, config: ClusterConfig, states: prepared.St
 def start_copy(source: layout.Layout, cluster_dir: layout.Layout) -> None:
     """Boot a copy of a test's cluster."""
     lifecycle.fork(source, cluster_dir, {"api_port": ANY_PORT}, _silent())
-    serving.wait(Api(cluster_dir.kubeconfig), serving.booted_at(cluster_dir))
+    _wait_serving(cluster_dir)
+
+
+def _wait_serving(cluster_dir: layout.Layout) -> None:
+    with_services = serving.has_services(cluster_dir.load())
+    serving.wait(Api(cluster_dir.kubeconfig), serving.booted_at(cluster_dir), with_services)
 
 
 def remember(cluster_dir: layout.Layout) -> None:
@@ -106,9 +111,8 @@ def _prepare(cluster_dir: layout.Layout, config: ClusterConfig, state: layout.La
         cluster = lifecycle.create(
             dataclasses.replace(config, name=cluster_dir.root.name, api_port=ANY_PORT), _silent()
         )
-        api = Api(cluster_dir.kubeconfig)
-        serving.wait_rolled_out(api)
-        serving.wait(api, serving.booted_at(cluster_dir))
+        serving.wait_rolled_out(Api(cluster_dir.kubeconfig))
+        _wait_serving(cluster_dir)
         _stop_leaders(cluster_dir)
         leader_leases.release(cluster_dir.kubeconfig, {machine.name: math.inf for machine in cluster.machines})
         stop(cluster_dir)

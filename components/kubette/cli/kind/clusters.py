@@ -37,15 +37,16 @@ def _create(given: options.Create) -> str:
     if name in names.clusters():
         raise CommandError(f'node(s) already exist for a cluster with the name "{name}"')
     own_name = names.own_name(name)
-    settings = {"api_port": ANY_PORT, **kind_config.settings(document, own_name)}
+    progress = Progress()
+    settings = {"api_port": ANY_PORT, **kind_config.settings(document, own_name, progress.warn)}
     settings |= {"name": own_name, "context": names.context(name)}
     if given.image:
         settings["kubernetes_version"] = kind_config.release_of(given.image)
     config = ClusterConfig.from_dict(settings)
     kubeconfig = str(given.kubeconfig_path().absolute())
-    cluster = lifecycle.create(config, Progress(), retain=given.retain, kubeconfig=kubeconfig)
+    cluster = lifecycle.create(config, progress, retain=given.retain, kubeconfig=kubeconfig)
     for complaint in surroundings.complaints(status.read(layout.of(cluster.name))):
-        say(f"warning: {complaint}")
+        progress.warn(complaint)
     return cluster.context
 
 

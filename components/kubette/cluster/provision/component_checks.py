@@ -10,7 +10,7 @@ import yaml
 
 from kubette.api import kinds, releases
 from kubette.cluster.errors import ConfigError
-from kubette.cluster.provision import component_flags, kubeadm_config, kubeadm_patches
+from kubette.cluster.provision import component_flags, graduated, kubeadm_config, kubeadm_patches
 from kubette.component_base import feature_gates
 from kubette.component_base.cli import common_options
 from kubette.component_base.cli.flags import FlagError, FlagSet, HelpRequested, VersionRequested
@@ -34,9 +34,10 @@ _FLAG_MODULES = {
 def check(cluster: spec.Cluster) -> None:
     """Raise ConfigError for a feature gate, flag or patch that its component would refuse."""
     if "kubelet" not in cluster.foreign_programs:  # Otherwise no program of ours gets these gates.
-        _check_gates(cluster, "featureGates", dict(cluster.components.feature_gates))
+        _check_gates(cluster, "featureGates", component_flags.gates(cluster).get("featureGates", {}))
     if "kube-apiserver" not in cluster.foreign_programs:
-        _check_runtime_config(cluster, cluster.components.runtime_config)
+        kept = graduated.left_out(cluster, {"runtimeConfig": cluster.components.runtime_config})
+        _check_runtime_config(cluster, kept["runtimeConfig"])
     for program in cluster.components.extra_args:
         _check_flags(cluster, program, component_flags.of(cluster, program).items())
     for patch in cluster.components.kubeadm_patches:

@@ -2,6 +2,7 @@
 
 from collections.abc import Mapping
 
+from kubette.cluster.provision import graduated
 from kubette.machines import spec
 from kubette.stdx.ip_family import IPV6
 
@@ -23,12 +24,13 @@ def of(cluster: spec.Cluster, program: str, machine: spec.Machine | None = None)
     if program == "kubelet" and machine and IPV6 in cluster.families:
         # By itself, a kubelet reports only its IPv4 address.
         flags.setdefault("node-ip", ",".join(cluster.node_addresses(machine)))
-    return flags
+    return graduated.left_out(cluster, flags)
 
 
 def gates(cluster: spec.Cluster) -> dict[str, dict[str, bool]]:
     """Return what the configuration file of a kubelet or kube-proxy says about feature gates."""
-    return {"featureGates": dict(cluster.components.feature_gates)} if cluster.components.feature_gates else {}
+    given = cluster.components.feature_gates
+    return graduated.left_out(cluster, {"featureGates": given}) if given else {}
 
 
 def _pairs(values: Mapping[str, str]) -> str:

@@ -76,7 +76,9 @@ class Frame:
             field = self._transport + (16 if self.is_tcp else 6)
             data[field : field + 2] = bytes(2)
             pseudo = self._addresses + struct.pack("!HH", self._protocol, len(data) - self._transport)
-            data[field : field + 2] = _checksum(bytes(pseudo + data[self._transport :]))
+            checksum = _checksum(bytes(pseudo + data[self._transport :]))
+            # In UDP, zero means that there is no checksum, and IPv6 drops such a datagram (RFC 8200 §8.1).
+            data[field : field + 2] = checksum if any(checksum) or self.is_tcp else b"\xff\xff"
         return Frame(bytes(data))
 
     def resets(self) -> tuple["Frame", "Frame"]:
