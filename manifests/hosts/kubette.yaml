@@ -26,7 +26,7 @@ provision:
       command -v pipx && exit 0
       export DEBIAN_FRONTEND=noninteractive
       apt-get update
-      apt-get install -y curl git uidmap python3-venv pipx
+      apt-get install -y curl dbus-user-session git uidmap python3-venv pipx
 
 probes:
   - script: |
@@ -36,4 +36,5 @@ probes:
 
 message: |
   Open a shell with `limactl shell {{.Name}}`. Your home directory is visible there, read-only.
+  First type `systemd-run --user --scope -p Delegate=yes bash`, or limits of CPU and memory have no effect.
   In a checkout of kubette, type `scripts/up`. Without one, install kubette with pipx and type `kubette up`.

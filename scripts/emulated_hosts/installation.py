@@ -11,6 +11,7 @@ from emulated_hosts.catalogue import Host
 from emulated_hosts.commands import run
 
 GUEST = Path(__file__).with_name("guest")
+CONTAINER_RECIPE = Path(__file__).parents[2] / ".devcontainer/enable-cgroups.sh"
 ENVIRONMENT = "/opt/kubette"
 USER = "user"
 USER_ID = 1000
@@ -75,6 +76,7 @@ def add_user(root: Path) -> None:
 def add_smoke_test(root: Path, host: Host, users: list[str]) -> None:
     """The driver runs at every boot. It learns from host.json what to expect."""
     shutil.copytree(GUEST, root / "opt/smoke", ignore=shutil.ignore_patterns("__pycache__"))
+    shutil.copy(CONTAINER_RECIPE, root / "opt/smoke")
     facts = {
         "users": users,
         "has_systemd": host.system.has_systemd,

@@ -32,6 +32,7 @@ _NETWORKING = {"podSubnet": "pod_network", "serviceSubnet": "service_network", "
 _CRI_PLUGINS = ("io.containerd.grpc.v1.cri", "io.containerd.cri.v1.images")
 _REGISTRY_DIRECTORY = "/etc/containerd/certs.d"
 _API_ADDRESSES = (LOOPBACK, "0.0.0.0")
+_CLOUD_PROVIDER = {"name": "cloud-provider", "value": "external"}
 
 
 # These classes only describe the file's keys and types, for `setting_types.checked_fields`.
@@ -131,8 +132,11 @@ def settings(document: Mapping[str, Any], name: str, warn: Warn = warnings.warn)
             result.setdefault("kubernetes_version", patch["kubernetesVersion"])
     if "ipvs" in (networking.get("kube_proxy_mode"), *(patch.get("mode") for patch in init_patches)):
         warn("kubette's kube-proxy has no ipvs mode, so Services use the first other mode that works")
+    _drop_cloud_provider([result, *result["machines"]], warn)
     if propagating := _propagating_paths(nodes):
-        warn(f"mounts below {', '.join(propagating)} propagate between a node and its pods, but not to or from the host")
+        warn(
+            f"mounts below {', '.join(propagating)} propagate between a node and its pods, but not to or from the host"
+        )
     if result.get("disable_default_cni") and len(nodes) > 1 and isinstance(result.get("pod_network"), str):
         result["pod_network"] = ",".join(_widened(network, warn) for network in result["pod_network"].split(","))
     if networking.get("api_server_address") and "api_address" not in result:
@@ -211,6 +215,22 @@ def _publish_api(machine: dict[str, Any], text: str, port: int, warn: Warn) -> N
     addition = {"op": "add", "path": "/apiServer/certSANs/-", "value": reached_at}
     machine["kubeadm_patches"].append({"kind": "ClusterConfiguration", "jsonPatch": [addition]})
     warn(f"the API is published at https://{ip_family.host_port(reached_at, port)}, but the kubeconfig uses {LOOPBACK}")
+
+
+def _drop_cloud_provider(owners: Sequence[Mapping[str, Any]], warn: Warn) -> None:
+    """Files have this flag of the kubelet for cloud-provider-kind, whose work the gateway does."""
+    is_dropped = False
+    for owner in owners:
+        for patch in owner["kubeadm_patches"]:
+            match patch:
+                case {"nodeRegistration": {"kubeletExtraArgs": dict({"cloud-provider": "external"}) as flags}}:
+                    del flags["cloud-provider"]
+                    is_dropped = True
+                case {"nodeRegistration": {"kubeletExtraArgs": list(listed)}} if _CLOUD_PROVIDER in listed:
+                    listed.remove(_CLOUD_PROVIDER)
+                    is_dropped = True
+    if is_dropped:
+        warn("cloud-provider=external is left out: nodes wait for no cloud controller, and load balancers are built in")
 
 
 def _propagating_paths(nodes: Sequence[Mapping[str, Any]]) -> list[str]:

@@ -27,7 +27,7 @@ profile restricted flags=(attach_disconnected, mediate_deleted) {
 """
 
 
-def as_user(name: str, command: list[str]) -> list[str]:
+def as_user(name: str, command: list[str], is_desktop: bool = HOST["is_delegated"]) -> list[str]:
     """Wrap a command so that it runs as it would in that user's terminal."""
     account = pwd.getpwnam(name)
     variables = ["env", "-i", f"PATH={PATH}", f"HOME={account.pw_dir}", f"USER={name}", "LANG=C.UTF-8"]
@@ -37,7 +37,7 @@ def as_user(name: str, command: list[str]) -> list[str]:
     if not HOST["has_systemd"]:
         # The setpriv of busybox cannot change the user.
         become = ["busybox", "start-stop-daemon", "-S", "-n", "smoke", "-c", name, "-a", "/usr/bin/env", "--"]
-    if HOST["is_delegated"]:
+    if is_desktop:
         subprocess.run(["systemctl", "start", f"user@{account.pw_uid}.service"], check=True)
         # Only root can move a process below the user's service. A desktop starts its terminals there.
         service = Path(f"/sys/fs/cgroup/user.slice/user-{account.pw_uid}.slice/user@{account.pw_uid}.service")
@@ -70,6 +70,23 @@ def run_smoke_test(name: str, part: str) -> None:
         Path("/sys/fs/cgroup/system.slice/smoke.service/cgroup.procs").write_text(str(os.getpid()))
 
 
+def try_recipe(name: str) -> None:
+    """Get a cgroup as docs/ci.md says: root as in a privileged container, and a user as in a runner's service."""
+    account = pwd.getpwnam(name)
+    scope = ["systemd-run", "--scope", "-p", "Delegate=yes"]
+    if name == "root":
+        remount = "umount -l /sys/fs/cgroup && mount -t cgroup2 cgroup2 /sys/fs/cgroup"
+        script = f'{remount} && sh {HERE}/enable-cgroups.sh && exec "$@"'
+        recipe = [*scope, "unshare", "--cgroup", "--mount", "sh", "-c", script, "sh"]
+    else:
+        subprocess.run(["systemctl", "start", f"user@{account.pw_uid}"], check=True)
+        recipe = ["env", f"XDG_RUNTIME_DIR=/run/user/{account.pw_uid}", *scope, "--user"]
+    print(f"smoke: trying the recipe for CI as {name}")
+    command = as_user(name, [*recipe, "python3", "-u", str(HERE / "smoke.py"), "recipe", "limits"], is_desktop=False)
+    if code := subprocess.run(command, cwd=account.pw_dir, check=False).returncode:
+        print(f"smoke: FAILED {name}: the recipe ended with exit code {code}")
+
+
 def prepare() -> None:
     subprocess.run(["mount", "-t", HOST["home_file_system"], "/dev/vdb", "/home"], check=True)
     account = pwd.getpwnam("user")
@@ -92,6 +109,9 @@ def main() -> None:
     verb = "poweroff"
     try:
         prepare()
+        if boots == 0 and HOST["is_delegated"]:  # No cluster has turned a controller on yet.
+            for name in HOST["users"]:
+                try_recipe(name)
         if boots > 0:
             run_smoke_test(HOST["users"][boots - 1], "after")
         if boots < len(HOST["users"]):

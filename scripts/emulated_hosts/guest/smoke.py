@@ -1,6 +1,7 @@
-"""The smoke test, as one user types it: smoke.py before|after limits|no-limits.
+"""The smoke test, as one user types it: smoke.py before|after|recipe limits|no-limits.
 
 The part "before" leaves a cluster running. The part "after" follows a reboot of the host.
+The part "recipe" only checks the limits, on a cluster of its own.
 The second argument says whether this user can have resource limits here.
 """
 
@@ -174,6 +175,13 @@ PARTS = {
         a_killed_machine_comes_back,
     ),
     "after": (the_cluster_starts, the_workloads_and_their_data_are_back, nothing_is_left_after_a_purge),
+    "recipe": (
+        doctor_checks_the_host,
+        the_cluster_starts,
+        a_deployment_answers_by_the_name_of_its_service,
+        the_limits_hold_or_the_pod_is_warned,
+        nothing_is_left_after_a_purge,
+    ),
 }
 # The checks that follow these would only wait in vain.
 ESSENTIAL = (the_cluster_starts, a_deployment_answers_by_the_name_of_its_service)

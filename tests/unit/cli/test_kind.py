@@ -73,3 +73,16 @@ def test_a_cluster_of_kubette_up_is_neither_listed_nor_deleted(capsys: pytest.Ca
 @pytest.mark.parametrize("name", ["kind", "k8s-1.34", "a" * 50])
 def test_kinds_names_become_valid_names(name: str) -> None:
     spec.check_name(names.own_name(name))
+
+
+def test_the_warnings_of_the_file_and_of_the_start_are_printed(tmp_path, monkeypatch, capsys) -> None:
+    port = {"address": "127.0.0.1", "port": 80, "protocol": "TCP", "purpose": "port", "service": ""}
+    port |= {"error": "permission denied", "openPort": 8080}
+    monkeypatch.setattr("kubette.cluster.lifecycle.create", lambda config, *_, **__: store(config.name).load())
+    monkeypatch.setattr("kubette.cluster.status.read", lambda _: {"gateway": {"ports": [port]}})
+    file = tmp_path / "kind.yaml"
+    file.write_text("{kind: Cluster, apiVersion: kind.x-k8s.io/v1alpha4, networking: {kubeProxyMode: ipvs}}")
+    assert main(["create", "cluster", f"--config={file}"]) == 0
+    printed = capsys.readouterr().err
+    assert "no ipvs mode" in printed
+    assert "warning: port 80/TCP cannot be opened on the host: permission denied; use 127.0.0.1:8080" in printed

@@ -5,8 +5,10 @@ import random
 from types import SimpleNamespace
 
 import dnslib
+import pytest
 
-from kubette.cluster_dns import forwarder
+from kubette.cluster_dns import configuration, corefile, forwarder
+from kubette.cluster_dns.corefile_tokens import File
 from kubette.cluster_dns.query_metrics import QueryMetrics
 from kubette.cluster_dns.resolver import Resolver
 from kubette.cluster_dns.zone import Zone
@@ -54,3 +56,43 @@ async def test_a_query_beyond_the_limit_is_refused_at_once(monkeypatch):
         await is_asked.wait()
         response = await resolver.resolve(QUERY.pack(), tcp=False)
     assert dnslib.DNSRecord.parse(response).header.rcode == dnslib.RCODE.REFUSED
+
+
+def resolver_with(option):
+    text = f".:53 {{\nforward . 127.0.0.1:1 127.0.0.1:2 {{\n{option}\n}}\n}}"
+    made = configuration.build(corefile.parse_blocks(File("Corefile", text), {}), QueryMetrics(Registry()))
+    (resolver,) = made.dns.values()
+    return resolver
+
+
+@pytest.mark.parametrize(
+    ("option", "first", "second", "result"),
+    [
+        ("", ["REFUSED"], ["NOERROR"], "REFUSED"),
+        ("failover SERVFAIL refused", ["REFUSED"], ["NOERROR"], "NOERROR"),
+        ("failover REFUSED", ["NXDOMAIN"], ["NOERROR"], "NXDOMAIN"),
+        ("failover REFUSED", ["REFUSED"], ["REFUSED"], "REFUSED"),
+        ("", [TimeoutError(), "NOERROR"], [ConnectionRefusedError()], "NOERROR"),
+        ("", [ConnectionRefusedError()], [ConnectionRefusedError()], "SERVFAIL"),
+    ],
+)
+async def test_a_query_goes_on_after_a_failover_code_or_a_timeout(monkeypatch, option, first, second, result):
+    outcomes = {FIRST: iter(first), SECOND: iter(second)}
+
+    async def exchange(wire, server):
+        outcome = next(outcomes[server])
+        if isinstance(outcome, OSError):
+            raise outcome
+        reply = QUERY.reply()
+        reply.header.rcode = dnslib.RCODE.reverse[outcome]
+        return bytes(reply.pack())
+
+    monkeypatch.setattr(forwarder, "_exchange", exchange)
+    response = await resolver_with(option).resolve(QUERY.pack(), tcp=False)
+    assert dnslib.RCODE[dnslib.DNSRecord.parse(response).header.rcode] == result
+
+
+@pytest.mark.parametrize(("code", "message"), [("NOERROR", "cannot be used"), ("NOPE", "not a valid rcode")])
+def test_failover_takes_only_codes_of_failures(code, message):
+    with pytest.raises(corefile.CorefileError, match=message):
+        resolver_with(f"failover {code}")

@@ -11,7 +11,7 @@ from kubette import Cluster, ClusterConfig, ConfigError, MachineConfig
 from kubette.cli import up
 from kubette.cli.__main__ import main
 from kubette.cluster import config, config_file, lifecycle, membership
-from kubette.cluster.provision import hard_way, hard_way_files, kubeadm_config
+from kubette.cluster.provision import hard_way, hard_way_files, kubeadm_config, node_labels
 from kubette.machines import spec
 
 ROOT = Path(__file__).parents[3]
@@ -168,10 +168,10 @@ def test_flags_win_and_paths_start_at_the_file_however_it_was_saved(saved, tmp_p
         (KIND + "nodes: [{image: 'kindest/node:v1.27.3'}]", "nodes[0].image"),
         (KIND + "nodes: [{image: 'mine:v1.33.0'}]", "nodes[0].image"),
         (KIND + "nodes: [{extraPortMappings: [{containerPort: 1, protocol: SCTP}]}]", "[0].protocol: SCTP"),
-        (KIND + "nodes: [{extraMounts: [{hostPath: /a, containerPath: /a, propagation: Bidirectional}]}]", "propagat"),
+        (KIND + "networking: {apiServerAddress: here}", "networking.apiServerAddress"),
+        (KIND + "featureGates: {SidecarContainers: false}", "unrecognized feature gate"),
+        ("kubernetesVersion: v1.33.1\nruntimeConfig: {resource.k8s.io/v1beta1: true}", "only the stable APIs"),
         (KIND + "networking: {ipFamily: ipv5}", "networking.ipFamily"),
-        (KIND + "networking: {kubeProxyMode: ipvs}", "networking.kubeProxyMode: "),
-        (KIND + "networking: {kubeProxyMode: ipvs}", "networking.kubeProxyMode"),
         (KIND + "containerdConfigPatches: ['debug.level = 1']", "debug.level must be a string"),
         (KIND + "kubeadmConfigPatches: ['a: [']", "kubeadmConfigPatches[0]"),
     ],
@@ -212,3 +212,59 @@ def test_extra_arguments_replace_those_of_a_unit():
 def test_the_library_reads_a_file_and_its_keywords_win(saved, tmp_path):
     with pytest.raises(ConfigError, match="--workers is 1, but the list of machines has 2"):
         Cluster.create(config_file=saved(EVERYTHING_OF_KIND), workers=1, home=tmp_path)
+
+
+@pytest.mark.parametrize(
+    ("text", "warning"),
+    [
+        ("networking: {kubeProxyMode: ipvs}", "no ipvs mode"),
+        ("kubeadmConfigPatches: ['{kind: KubeProxyConfiguration, mode: ipvs}']", "no ipvs mode"),
+        ("networking: {apiServerAddress: '::1'}", "https://[::1]:6443"),
+        ("nodes: [{extraMounts: [{hostPath: a, containerPath: /a, propagation: Bidirectional}]}]", "below /a"),
+        ("featureGates: {SidecarContainers: true}", "SidecarContainers is left out"),
+        ("featureGates: {EphemeralContainers: true}", "EphemeralContainers is left out"),
+        ("runtimeConfig: {resource.k8s.io/v1beta1: true}", "must use resource.k8s.io/v1"),
+        ("containerdConfigPatches: ['plugins.cri.registry.configs.near.tls.ca_file = \"/a\"']", "tls.ca_file"),
+        (
+            "networking: {ipFamily: ipv6, podSubnet: 'fd01::/64', disableDefaultCNI: true}\nnodes: [{}, {}]",
+            "widened to a /56",
+        ),
+    ],
+)
+def test_a_field_that_works_differently_gives_one_warning(saved, capsys, text, warning):
+    assert main(["config", "check", saved(KIND + text)]) == 0
+    (line,) = capsys.readouterr().err.splitlines()
+    assert warning in line
+
+
+SEVERAL_DOCUMENTS = f"""{KIND}networking: {{apiServerAddress: '::1'}}
+kubeadmConfigPatches:
+- |
+  kind: ClusterConfiguration
+  kubernetesVersion: v1.36.1
+  apiServer:
+    certSANs: [one.test]
+    extraArgs: [{{name: runtime-config, value: 'resource.k8s.io/v1beta1,batch/v1=false'}}]
+  ---
+  kind: InitConfiguration
+  nodeRegistration: {{kubeletExtraArgs: {{cloud-provider: external, v: '5'}}}}
+  ---
+"""
+
+
+def test_every_document_of_a_patch_reaches_kubeadm_without_what_is_left_out(saved):
+    warnings = []
+    cluster = config.plan(ClusterConfig.from_dict(config_file.read(saved(SEVERAL_DOCUMENTS), warn=warnings.append)))
+    init, document, _ = kubeadm_config.configuration(cluster, "token", "key")
+    assert init["nodeRegistration"]["kubeletExtraArgs"] == [{"name": "v", "value": "5"}]
+    assert "cloud-provider=external is left out" in warnings[0]
+    assert cluster.kubernetes_version == "v1.36.1"
+    assert {"name": "runtime-config", "value": "batch/v1=false"} in document["apiServer"]["extraArgs"]
+    assert {"one.test", "::1"} <= set(document["apiServer"]["certSANs"])
+    assert cluster.machines[0].ports == (spec.PortMapping(6443, 6443, "::1"),)
+
+
+def test_only_a_node_that_is_alone_loses_its_exclusion_from_load_balancers():
+    alone = config.plan(ClusterConfig(workers=0))
+    assert node_labels.of_first(alone) == {"node.kubernetes.io/exclude-from-external-load-balancers": None}
+    assert node_labels.of_first(config.plan(ClusterConfig())) == {}

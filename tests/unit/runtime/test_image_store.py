@@ -1,11 +1,14 @@
 """What the catalogue has can be pulled, listed and removed; what it does not have fails as upstream's pull does."""
 
+import json
 from pathlib import Path
 
 import pytest
+from aiohttp.test_utils import make_mocked_request
 
 from kubette.cri import services
 from kubette.runtime.errors import CriError
+from kubette.runtime.for_containerd import registry
 from kubette.runtime.image import host_store, image_catalogue, images
 from kubette.stdx.clock import SYSTEM_CLOCK
 
@@ -64,3 +67,26 @@ async def test_a_stand_in_is_named_as_one_and_gives_way_to_the_real_program(tmp_
     real = await _pull(_store(tmp_path, "nginx"), "nginx")
     assert "the machine's nginx" in real.message().spec.annotations[services.PROVIDED_BY]
     assert real.entry.programs == ()
+
+
+DIGEST = "@sha256:" + "1" * 64
+
+
+@pytest.mark.parametrize("name", [f"pause{DIGEST}", f"pause:3.10{DIGEST}", "etcd:v3.6.5", f"etcd:3.6.5-0{DIGEST}"])
+async def test_the_clusters_own_images_are_pulled_offline_however_they_are_pinned(tmp_path: Path, name: str) -> None:
+    pulled = await _pull(_store(tmp_path), f"registry.k8s.io/{name}")
+    for text in (f"registry.k8s.io/{name}", pulled.name_by_digest):
+        assert _store(tmp_path).find(text).id == pulled.id
+
+
+async def test_the_real_containerd_gets_etcd_by_a_tag_with_a_v() -> None:
+    mirror = registry.Mirror(image_catalogue.entries(image_catalogue.Host(has=lambda _: False)))
+
+    async def get(kind: str, name: str) -> dict:
+        asked = {"mirror": "own", "path": "etcd", "kind": kind, "name": name}
+        response = await mirror.get(make_mocked_request("GET", "/?ns=registry.k8s.io", match_info=asked))
+        return json.loads(response.body)
+
+    manifest = await get("manifests", "v3.6.5")
+    configuration = await get("blobs", manifest["config"]["digest"])
+    assert "KUBETTE_ETCD_VERSION=v3.6.5" in configuration["config"]["Env"]

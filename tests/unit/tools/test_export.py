@@ -1,13 +1,17 @@
 """What `kubette export` makes of control planes that people have changed. tests/e2e/test_export.py moves whole ones."""
 
+import shlex
 from dataclasses import replace
 
 import pytest
 
+from harness import api_in_process
 from kubette.api import releases
 from kubette.cluster.errors import CommandError
+from kubette.component_base.node import load_balancer_network
 from kubette.machines import spec
-from kubette.tools.export import certificates, configuration
+from kubette.machines.gateway.service_balancers.plan import FINALIZER
+from kubette.tools.export import certificates, configuration, instructions
 from kubette.tools.export.facts import API_SERVER, CONTROLLER_MANAGER, SCHEDULER, Facts, Program, Volume
 from kubette.tools.snapshots.reading import all_flags_of
 
@@ -75,3 +79,26 @@ def test_former_keys_of_service_accounts_move_too_and_a_missing_key_is_named():
     del files["/sa.key"]
     with pytest.raises(CommandError, match=r"/sa\.key is missing \(--service-account-signing-key-file"):
         certificates.collect(facts, files.get)
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize("others", [[], ["example.test/keep"]])
+async def test_the_printed_commands_release_a_service_from_our_load_balancer(tmp_path, others):
+    services = "/api/v1/namespaces/default/services"
+    strategic = "application/strategic-merge-patch+json"
+    service = {
+        "metadata": {"name": "web", "finalizers": [FINALIZER, *others]},
+        "spec": {"type": "LoadBalancer", "ports": [{"port": 80}]},
+    }
+    status = {"loadBalancer": {"ingress": [{"ip": str(load_balancer_network.NETWORK[1])}]}}
+    async with api_in_process.serving(tmp_path) as api:
+        assert (await api("POST", services, service)).status == 201
+        balanced = await api("PATCH", f"{services}/web/status", {"status": status}, content_type=strategic)
+        facts = replace(facts_of(), objects={"apiservices": [], "services": [balanced.body]})
+        _, *commands = instructions._deletions(facts)
+        for words in map(shlex.split, commands):
+            path = f"{services}/web/status" if "--subresource=status" in words else f"{services}/web"
+            assert (await api("PATCH", path, words[-1].encode(), content_type=strategic)).status == 200
+        released = (await api("GET", f"{services}/web")).body
+    assert released["metadata"].get("finalizers", []) == others
+    assert released["status"]["loadBalancer"] == {}

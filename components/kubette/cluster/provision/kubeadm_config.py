@@ -5,7 +5,7 @@ from collections.abc import Sequence
 from kubette.api import releases
 from kubette.cluster import label_syntax
 from kubette.cluster.errors import ConfigError
-from kubette.cluster.provision import component_flags, external_etcd, kubeadm_patches
+from kubette.cluster.provision import component_flags, external_etcd, graduated, kubeadm_patches
 from kubette.cluster.provision.kubeadm_patches import Document
 from kubette.component_base.installation import shipped_files
 from kubette.machines import spec
@@ -217,6 +217,7 @@ def _at(document: object, path: str) -> object:
 
 
 def _in_its_version(cluster: spec.Cluster, document: Document) -> Document:
+    document = graduated.left_out(cluster, document)
     if _is_old(cluster) or not document["apiVersion"].startswith("kubeadm."):
         return document
     return dict(kubeadm_patches.with_listed_flags(document))

@@ -168,6 +168,7 @@ class Facts:
     disk_remedy: str = ""
     operations: tuple[Mapping[str, Any], ...] = ()  # the unfinished ones, as `kubette status` lists them
     own_faults: tuple[Incident, ...] = ()  # the recent ones
+    wants_proxy: bool = True  # The proxy mode none leaves kube-proxy out on purpose.
 
     def knows(self, resource: str) -> bool:
         """Return whether the list of this resource is reliable, so that an object's absence means something."""

@@ -92,6 +92,7 @@ def gather(cluster_dir: layout.Layout, cluster: spec.Cluster) -> Facts:
         error,
         surroundings,
         operations=tuple(operations.unfinished(cluster_dir)),
+        wants_proxy=cluster.components.proxy_mode != "none",
         own_faults=tuple(reader.recent_faults(cluster_dir)),
         disk_fault=f"{cluster_dir.root}: {str(unusable.strerror).lower()}" if unusable else "",
         disk_remedy=os_errors.remedy(unusable, cluster_dir.root) if unusable else "",

@@ -64,3 +64,44 @@ def test_a_packet_without_data_or_cut_short_passes_as_it_is():
     whole = segment(b"").data
     for frame in (frames.Frame(whole[:length]) for length in range(len(whole) + 1)):
         assert fates("--reset 100% --corrupt 100%", frame) == [([(0, frame)], [])]
+
+
+SOURCE = b"\xfd" + bytes(14) + b"\1"
+DESTINATION = b"\xfd" + bytes(14) + b"\2"
+
+
+def over_ipv6(protocol, content):
+    header = struct.pack("!IHBB", 6 << 28, len(content), protocol, 64) + SOURCE + DESTINATION
+    return frames.Frame(bytes(10) + TO + BY + b"\x86\xdd" + header + content)
+
+
+def has_right_ipv6_checksum(frame):
+    length, protocol = struct.unpack_from("!HB", frame.data, 28)
+    return sums_up(frame.data[32:64] + struct.pack("!II", length, protocol) + frame.data[64:])
+
+
+def test_an_ipv6_segment_is_corrupted_and_reset_too():
+    whole = over_ipv6(6, segment(b"hello").data[44:])
+    [([(_, corrupted)], _)] = fates("--corrupt 100%", whole)
+    assert (int.from_bytes(corrupted.data[-5:]) ^ int.from_bytes(b"hello")).bit_count() == 1
+    [([(_, onward), (_, back)], _)] = fates("--reset 100%", whole)
+    assert onward.data[32:72] == SOURCE + DESTINATION + struct.pack("!HHI", 1000, 80, 111)
+    assert back.data[32:72] == DESTINATION + SOURCE + struct.pack("!HHI", 80, 1000, 222)
+    assert all(map(has_right_ipv6_checksum, (corrupted, onward, back)))
+
+
+def test_a_corrupted_datagram_never_gets_the_checksum_zero():
+    def corrupted(filler):
+        return over_ipv6(17, struct.pack("!HHH4x", 1000, 53, 12) + filler).with_bit_flipped(72, 0)
+
+    # A payload that contains the checksum of the rest sums up to zero.
+    frame = corrupted(corrupted(bytes(2)).data[70:72])
+    assert frame.data[70:72] == b"\xff\xff"
+    assert has_right_ipv6_checksum(frame)
+
+
+def test_ipv6_fragments_and_icmp_and_packets_cut_short_pass_as_they_are():
+    empty = over_ipv6(6, segment(b"").data[44:]).data
+    short = [frames.Frame(empty[:length]) for length in range(len(empty) + 1)]
+    for frame in (over_ipv6(44, bytes(40)), over_ipv6(58, bytes(40)), *short):
+        assert fates("--reset 100% --corrupt 100%", frame) == [([(0, frame)], [])]

@@ -945,3 +945,8 @@ def test_what_an_emptied_etcd_has_lost_is_not_named_piece_by_piece() -> None:
 
 def test_without_an_api_server_nothing_is_said_about_objects() -> None:
     assert {one.id for one in found(without_api(healthy.facts()))} == {"apiserver-unreachable"}
+
+
+def test_a_proxy_that_was_left_out_on_purpose_is_not_missing() -> None:
+    facts = listed("daemonsets", keep=False)(healthy.facts())
+    assert found(replace(facts, wants_proxy=False)) == []

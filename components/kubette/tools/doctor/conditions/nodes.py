@@ -125,12 +125,14 @@ def dns_down(facts: Facts) -> Iterator[Seen]:
     elif not get_in(deployment, "status", "availableReplicas") and reading.age_s(deployment, facts.now) > STARTING_S:
         what = f"coredns 0/{deployment['spec'].get('replicas', 1)} available"
         why = "its pods do not become Ready"
+        if not facts.wants_proxy:
+            why += " (the proxy mode is none, so they reach the API only once something replaces kube-proxy)"
     if what:
         yield Seen("kube-system/coredns", what, f"{why}: no name of a Service is resolved in any pod", remedy)
 
 
 def proxy_missing(facts: Facts) -> Iterator[Seen]:
-    if not facts.knows("daemonsets") or facts.style != "kubeadm":
+    if not facts.knows("daemonsets") or facts.style != "kubeadm" or not facts.wants_proxy:
         return
     if not any(meta.key(d) == "kube-system/kube-proxy" for d in facts.all(resources.DAEMONSETS)):
         why = "Services have no proxy rules, so their addresses do not work, unless something else replaces kube-proxy"
