@@ -29,7 +29,12 @@ def create(config: ClusterConfig, retain: bool, is_temporary: bool, progress: Pr
             with progress.phase(SERVING_PHASE):
                 api = Api(cluster_dir.kubeconfig)
                 serving.wait_rolled_out(api)
-                serving.wait(api, since=0.0, with_services=serving.has_services(cluster))
+                serving.wait(
+                    api,
+                    since=0.0,
+                    with_services=serving.has_services(cluster),
+                    leaders=serving.electing(layout.of(cluster.name)),
+                )
     except BaseException:
         if retain:
             lifecycle.stop(cluster_dir)

@@ -46,7 +46,7 @@ def _wait_serving(cluster_dir: layout.Layout, description: storage.Description) 
 
     since = serving.booted_at(cluster_dir)
     if description.has_leaders:
-        serving.wait_leaders(Api(cluster_dir.kubeconfig), since)
+        serving.wait_leaders(Api(cluster_dir.kubeconfig), since, serving.electing(cluster_dir))
     if description.ready_pods:
         serving.wait_restarted(Api(cluster_dir.kubeconfig), set(description.ready_pods), since)
 

@@ -1,5 +1,6 @@
 """Waits until a booted cluster is usable. Ready nodes are not enough: the status of all else may predate the boot."""
 
+import contextlib
 import datetime
 import math
 from collections.abc import Callable, Collection
@@ -27,9 +28,22 @@ def has_services(cluster: spec.Cluster) -> bool:
     return cluster.has_default_cni and cluster.components.proxy_mode != "none"
 
 
-def wait(api: Api, since: float, with_services: bool = True) -> None:
+def electing(cluster_dir: layout.Layout) -> list[str]:
+    """Return the components that elect a leader. A manifest or a unit may turn that off."""
+    root = cluster_dir.machine_root(cluster_dir.load().control_planes[0].name)
+
+    def elects(name: str) -> bool:
+        for path in (f"etc/kubernetes/manifests/{name}.yaml", f"etc/systemd/system/{name}.service"):
+            with contextlib.suppress(OSError):
+                return b"--leader-elect=false" not in (root / path).read_bytes()
+        return True
+
+    return list(filter(elects, leader_leases.NAMES))
+
+
+def wait(api: Api, since: float, with_services: bool = True, leaders: Collection[str] = leader_leases.NAMES) -> None:
     """Wait for leaders and for Services' names and addresses, all from processes that were started after `since`."""
-    wait_leaders(api, since)
+    wait_leaders(api, since, leaders)
     if not with_services:
         return
     pods = _wait(
@@ -50,9 +64,9 @@ def wait(api: Api, since: float, with_services: bool = True) -> None:
         )
 
 
-def wait_leaders(api: Api, since: float) -> None:
+def wait_leaders(api: Api, since: float, leaders: Collection[str] = leader_leases.NAMES) -> None:
     what = "the leaders of controllers and scheduler"
-    _wait(api, resources.LEASES, "", what, lambda leases: have_leaders(leases, since))
+    _wait(api, resources.LEASES, "", what, lambda leases: have_leaders(leases, since, leaders))
 
 
 def wait_restarted(api: Api, uids: Collection[str], since: float) -> None:
@@ -88,13 +102,13 @@ def _wait_whole(api: Api, resource: Resource[Kind], what: str, wanted: str, done
     _wait(api, resource, "", what, lambda found: all(map(is_whole, found)))
 
 
-def have_leaders(leases: Collection[k8s.Lease], since: float) -> bool:
+def have_leaders(leases: Collection[k8s.Lease], since: float, leaders: Collection[str] = leader_leases.NAMES) -> bool:
     held = [
         lease
         for lease in leases
         if lease["spec"].get("holderIdentity") and _time(lease["spec"].get("renewTime")) >= since
     ]
-    return set(map(meta.name, held)) >= set(leader_leases.NAMES)
+    return set(map(meta.name, held)) >= set(leaders)
 
 
 def runs(pod: k8s.Pod, since: float) -> bool:

@@ -66,7 +66,9 @@ def start_copy(source: layout.Layout, cluster_dir: layout.Layout) -> None:
 
 def _wait_serving(cluster_dir: layout.Layout) -> None:
     with_services = serving.has_services(cluster_dir.load())
-    serving.wait(Api(cluster_dir.kubeconfig), serving.booted_at(cluster_dir), with_services)
+    serving.wait(
+        Api(cluster_dir.kubeconfig), serving.booted_at(cluster_dir), with_services, serving.electing(cluster_dir)
+    )
 
 
 def remember(cluster_dir: layout.Layout) -> None:
