@@ -33,7 +33,7 @@ def create(config: ClusterConfig, retain: bool, is_temporary: bool, progress: Pr
                     api,
                     since=0.0,
                     with_services=serving.has_services(cluster),
-                    leaders=serving.electing(layout.of(cluster.name)),
+                    leaders=serving.electing(cluster_dir),
                 )
     except BaseException:
         if retain:
