@@ -70,7 +70,8 @@ async def serve(options: config.Options) -> None:
         scope.start(proxier.run(), "proxier")
         for family in families if mode == "iptables" else ():
             scope.start(monitor(iptables.CANARY, settings.sync_s, proxier.force_sync, family), "iptables canary")
-        scope.start(PolicyAgent(client, settings.node, *map(PolicyFilter, families)).run(), "network policies")
+        filters = {family: PolicyFilter(family) for family in families}
+        scope.start(PolicyAgent(client, settings.node, filters).run(), "network policies")
         await scope.wait()
 
 

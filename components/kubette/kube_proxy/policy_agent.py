@@ -17,6 +17,7 @@ from kubette.component_base.node import pod_announcement
 from kubette.kube_proxy.network_policy import compile_readable, is_isolated, slim_pod
 from kubette.kube_proxy.policy_filter import PolicyFilter
 from kubette.stdx import ip_family
+from kubette.stdx.ip_family import IPV4, Family
 from kubette.stdx.tasks import Scope
 
 log = logs.logger(__name__)
@@ -29,10 +30,10 @@ _RETRY_S = 30.0  # The kernel may have refused the rules, or a firewall manager 
 class PolicyAgent:
     """The life of a node's rules."""
 
-    def __init__(self, client: Client, node: str, filters: PolicyFilter, *more_filters: PolicyFilter) -> None:
+    def __init__(self, client: Client, node: str, filters: PolicyFilter | dict[Family, PolicyFilter]) -> None:
         self._client = client
         self._node = node
-        self._filters = (filters, *more_filters)  # one for each family
+        self._filters = filters if isinstance(filters, dict) else {IPV4: filters}
         self._policies = Informer(client, NETWORK_POLICIES)
         self._policies.on_change(self._changed)
         self._dirty = asyncio.Event()
@@ -79,8 +80,8 @@ class PolicyAgent:
                 known = self._with_addresses(pods.list())
                 released = [event for pod, event in self._waiting.items() if pods.get(pod) is not None]
                 refused = {}
-                for each in self._filters:
-                    for policy, reason in await self._write(each, policies, known, namespaces.list()):
+                for family in self._filters:
+                    for policy, reason in await self._write(family, policies, known, namespaces.list()):
                         refused[meta.key(policy)] = (policy, reason)
                 await self._report(list(refused.values()))
                 for event in released:
@@ -92,15 +93,15 @@ class PolicyAgent:
 
     async def _write(
         self,
-        target: PolicyFilter,
+        family: Family,
         policies: list[k8s.NetworkPolicy],
         pods: list[k8s.Pod],
         namespaces: list[k8s.Namespace],
     ) -> list[tuple[k8s.NetworkPolicy, str]]:
         """Write one family's rules. Return the policies that have no effect, each with the reason."""
-        rules, unreadable = compile_readable(policies, pods, namespaces, self._node, target.family)
+        rules, unreadable = compile_readable(policies, pods, namespaces, self._node, family)
         try:
-            await asyncio.to_thread(target.apply, rules)
+            await asyncio.to_thread(self._filters[family].apply, rules)
         except OSError as error:
             return [(policy, error.strerror or str(error)) for policy in policies]
         return [(policy, f"cannot read it: {error}") for policy, error in unreadable]
@@ -142,7 +143,7 @@ class PolicyAgent:
             self._dirty.set()
 
     async def _remove(self) -> None:
-        for each in self._filters:
+        for each in self._filters.values():
             with contextlib.suppress(OSError):  # a kernel that takes no rules has none
                 await asyncio.to_thread(each.remove)
 

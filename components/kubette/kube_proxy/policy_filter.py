@@ -18,18 +18,18 @@ class PolicyFilter:
     """Remembers what is written, so that an unchanged world costs nothing."""
 
     def __init__(self, family: Family = IPV4) -> None:
-        self.family = family
+        self._family = family
         self._written: Rules | None = None
 
     def apply(self, rules: Rules) -> None:
         """Raises OSError; what was written before stays in force then."""
-        if rules != self._written or not nftables.has_table(TABLE, self.family):
-            _table(rules, self.family).commit()
+        if rules != self._written or not nftables.has_table(TABLE, self._family):
+            _table(rules, self._family).commit()
             self._written = rules
 
     def remove(self) -> None:
         """Delete the policy table, so that all traffic is allowed again."""
-        batch = nftables.Batch(TABLE, self.family.number)
+        batch = nftables.Batch(TABLE, self._family.number)
         batch.delete_table()
         batch.commit()
         self._written = None
