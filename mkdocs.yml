@@ -7,10 +7,10 @@ theme: {name: readthedocs, highlightjs: false}  # The site loads nothing from ot
 exclude_docs: "!.devcontainer"
 nav:
 - Overview: README.md
+- docs/README.md
 - Getting started:
   - docs/install.md
   - docs/tour.md
-  - docs/concepts.md
   - docs/coming-from-kind.md
   - manifests/examples/README.md
 - Run your software:
@@ -19,7 +19,6 @@ nav:
   - docs/addons.md
   - docs/network.md
   - docs/storage.md
-  - docs/helm.md
 - Test your software:
   - docs/operators.md
   - docs/explore.md
@@ -35,23 +34,21 @@ nav:
   - docs/backup.md
   - systemd/README.md
   - docs/authentication.md
-  - docs/audit.md
   - docs/real-components.md
-  - docs/export.md
   - docs/troubleshooting.md
 - Reference:
-  - docs/what-works.md
   - docs/commands.md
   - docs/python-reference.md
-  - docs/hosts.md
+  - docs/figures.md
+  - SECURITY.md
+  - docs/upgrading.md
+  - CHANGELOG.md
+- Differences from Kubernetes:
+  - docs/what-works.md
   - docs/flags.md
   - components/kubette/api/FIELDS.md
   - docs/api.md
-  - docs/custom-resources.md
-  - docs/webhooks.md
-  - docs/admission-policies.md
-  - docs/aggregated-apis.md
-  - docs/priority-and-fairness.md
+  - docs/extensions.md
   - docs/controllers.md
   - docs/scheduler.md
   - docs/kubelet.md
@@ -59,15 +56,10 @@ nav:
   - docs/devices.md
   - docs/task-pages.md
   - docs/conformance.md
-  - docs/figures.md
-  - SECURITY.md
-  - docs/upgrading.md
-  - CHANGELOG.md
-- Internals:
-  - ARCHITECTURE.md
-  - docs/protocols.md
-  - docs/api-internals.md
+- Change kubette:
   - HACKING.md
+  - ARCHITECTURE.md
+  - docs/internals.md
   - STYLE.md
   - scripts/README.md
   - manifests/README.md

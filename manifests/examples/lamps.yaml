@@ -1,4 +1,4 @@
-# A kind of your own. docs/custom-resources.md tries it out.
+# A kind of your own. docs/extensions.md tries it out.
 apiVersion: apiextensions.k8s.io/v1
 kind: CustomResourceDefinition
 metadata:

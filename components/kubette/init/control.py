@@ -1,4 +1,4 @@
-"""The control socket: `/run/systemd/private`, one JSON object a line (docs/protocols.md, "init's control socket").
+"""The control socket: `/run/systemd/private`, one JSON object a line (docs/internals.md, "init's control socket").
 
 `METHODS` is the whole interface. Calls of one connection run side by side (a `StartUnit` that waits does not hold up a
 `ListUnits`); events are queued a connection, and one that does not read its events is cut off at QUEUE_BYTES_MAX. Other

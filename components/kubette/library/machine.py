@@ -37,7 +37,7 @@ class Machine:
 
     @property
     def address(self) -> str:
-        """The machine's IP address. Other machines and pods can reach it, but the host cannot."""
+        """The machine's IP address. Other machines and pods can reach it, and the host needs `kubette network`."""
         return self._machine.address
 
     @property

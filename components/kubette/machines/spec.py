@@ -1,6 +1,6 @@
 """Pure: what a cluster consists of: its machines, their names and addresses. Written to `cluster.json`.
 
-A machine's address follows from its index (docs/protocols.md). The constants below are those of a default cluster.
+A machine's address follows from its index (docs/internals.md). The constants below are those of a default cluster.
 A setting for both address families has two networks with a comma between them, and the primary one comes first.
 """
 

@@ -7,17 +7,32 @@ from pathlib import Path
 from kubette.cli.__main__ import COMMANDS
 
 ROOT = Path(__file__).parents[3]
-HEAD = "# Commands\n\nEvery command of `kubette` with its flags, generated from the parser.\n"
+HEAD = """\
+# Commands
+
+This page is generated from `--help`.
+Every command takes `--name` for the cluster's name, by default `kubette`, except {nameless}.
+"""
+NAME_FLAG = re.compile(r" +--name string ")
 
 
-def section(name):
-    flags = importlib.import_module(f"kubette.cli.{name.replace('-', '_')}").flags()
-    said = "\n".join(f"  {line}".rstrip() for line in flags.description.splitlines())
-    return "\n".join([f"\n## kubette {name}", f"{COMMANDS[name]}.", "```text", said, "", *flags.lines(), "```", ""])
+def render():
+    nameless = []
+    lines = []
+    for name in COMMANDS:
+        flags = importlib.import_module(f"kubette.cli.{name.replace('-', '_')}").flags()
+        if not any(NAME_FLAG.match(line) for line in flags.lines()):
+            nameless.append(f"`{name}`")
+        description = [f"  {line}".rstrip() for line in flags.description.splitlines()]
+        own_flags = [line for line in flags.lines() if not NAME_FLAG.match(line)]
+        text = "\n".join([*description, "", *own_flags]).rstrip()
+        lines += ["", f"## kubette {name}", "```text", text, "```"]
+    return HEAD.format(nameless=f"{', '.join(nameless[:-1])} and {nameless[-1]}") + "\n".join(lines) + "\n"
 
 
 def test_the_reference_has_every_command_and_flag(request):
-    page, text = ROOT / "docs/commands.md", HEAD + "".join(map(section, COMMANDS))
+    page = ROOT / "docs/commands.md"
+    text = render()
     if request.config.getoption("--rewrite"):
         page.write_text(text)
     assert page.read_text() == text, "scripts/test tests/unit/cli/test_reference.py --rewrite"

@@ -10,7 +10,11 @@ from pathlib import Path
 import kubette
 
 PAGE = Path(__file__).parents[3] / "docs/python-reference.md"
-HEAD = "# Python reference\n\nThis page is generated from the docstrings. [The Python API](python.md) has examples."
+HEAD = """\
+# Python reference
+
+This page is generated from the docstrings. [The Python API](python.md) has examples.
+Your editor and `help()` show the types of the parameters."""
 
 
 def prose(owner: ast.ClassDef | ast.FunctionDef) -> str:
@@ -21,13 +25,16 @@ def prose(owner: ast.ClassDef | ast.FunctionDef) -> str:
 
 
 def signature(method: ast.FunctionDef) -> str:
-    parameters = re.sub(r"^(self|cls)\b(, /)?(, )?", "", ast.unparse(method.args)).replace("*self: Cluster", "*")
-    returns = ast.unparse(method.returns).strip("'")
+    """Return a signature as Python's own manual writes it, with defaults but without the parameters' types."""
+    returns = ast.unparse(method.returns).strip("'").replace("builtins.", "")
     if any("property" in ast.unparse(decorator) for decorator in method.decorator_list):
-        text = f"{method.name}: {returns}"
-    else:
-        text = f"{method.name}({parameters}) -> {returns}"
-    return text.replace("builtins.", "").replace("=", " = ")
+        return f"{method.name}: {returns}"
+    for node in ast.walk(method.args):
+        if isinstance(node, ast.arg):
+            node.annotation = None
+    parameters = re.sub(r"^(self|cls)\b(, /)?(, )?", "", ast.unparse(method.args)).replace("*self", "*")
+    call = f"{method.name}({parameters})"
+    return call if returns == "None" else f"{call} -> {returns}"
 
 
 def members(source: ast.ClassDef) -> Iterator[str]:
@@ -38,19 +45,19 @@ def members(source: ast.ClassDef) -> Iterator[str]:
         if "overload" in map(ast.unparse, method.decorator_list):
             overloads.append(signature(method))
             continue
-        signatures = "\n".join(overloads or [signature(method)])
+        signatures = [f"**`{source.name}.{text}`**<br>" for text in overloads or [signature(method)]]
         overloads = []
-        yield f"### `{source.name}.{method.name}`\n```text\n{signatures}\n```\n{prose(method)}"
+        yield "\n".join([*signatures, prose(method)])
 
 
 def settings(public: type) -> str:
-    rows = ["| field | default | can change at a start | |", "|---|---|---|---|"]
-    for field in dataclasses.fields(public):
-        can_change = "no" if field.metadata["is_fixed"] else "yes"
-        rows.append(
-            f"| `{field.name}` | `{field.metadata['default']!r}` | {can_change} | {field.metadata['description']} |"
-        )
-    return "\n".join(rows)
+    lines = []
+    for is_fixed, title in ((True, "These fields are fixed:"), (False, "These fields can change at a start:")):
+        lines += ["", title, ""]
+        for field in dataclasses.fields(public):
+            if field.metadata["is_fixed"] == is_fixed:
+                lines.append(f"- `{field.name}={field.metadata['default']!r}`: {field.metadata['description']}")
+    return "\n".join(lines).lstrip()
 
 
 def section(public: type) -> Iterator[str]:

@@ -1,4 +1,4 @@
-"""Client of init's control socket (docs/protocols.md, "init's control socket"): one JSON object a line over a unix
+"""Client of init's control socket (docs/internals.md, "init's control socket"): one JSON object a line over a unix
 socket.
 
     async with init_client.connect() as init:

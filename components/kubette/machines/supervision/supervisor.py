@@ -2,7 +2,7 @@
 
 It lives in the host's network and mount namespaces and, for an ordinary user, inside the cluster's user namespace. It
 holds the switch's network namespace, the host's API socket and the machines' PID 1s as its children. Its control socket
-speaks init's protocol (docs/protocols.md): one JSON object a line, `{"id", "method", "params"}` answered by
+speaks init's protocol (docs/internals.md): one JSON object a line, `{"id", "method", "params"}` answered by
 `{"id", "result"}` or `{"id", "error": {"name", "message"}}`.
 
 Methods: `Status`, `StartMachine`, `StopMachine`, `RebootMachine`, `KillMachine`, `PauseMachine`, `ResumeMachine` (each
