@@ -4,7 +4,9 @@ hooks: [scripts/site_pages.py]  # It makes the paths below relative to the top o
 strict: true
 validation: {absolute_links: warn, anchors: warn, omitted_files: warn, unrecognized_links: warn}
 theme: {name: readthedocs, highlightjs: false}  # The site loads nothing from other hosts.
-exclude_docs: "!.devcontainer"
+exclude_docs: |
+  !.devcontainer
+  !.github
 nav:
 - Overview: README.md
 - docs/README.md
@@ -41,6 +43,7 @@ nav:
   - docs/python-reference.md
   - docs/figures.md
   - SECURITY.md
+  - docs/stability.md
   - docs/upgrading.md
   - CHANGELOG.md
 - Differences from Kubernetes:
@@ -57,6 +60,7 @@ nav:
   - docs/task-pages.md
   - docs/conformance.md
 - Change kubette:
+  - CONTRIBUTING.md
   - HACKING.md
   - ARCHITECTURE.md
   - docs/internals.md

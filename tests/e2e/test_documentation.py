@@ -33,6 +33,7 @@ LESS = (
     # These need programs that the reader brings. test_upstream.py and test_real_components.py run the commands.
     (re.compile(r"^(kubette (up .*--upstream|swap) [^#]*).*"), r"\1 --help"),
     (re.compile(r"^(scripts/simulate [^#]*) 20\b"), r"\1 2"),  # tests/simulation runs the other seeds.
+    (re.compile(r"^scripts/release\b.*"), "scripts/release --help"),
     (re.compile(r"^scripts/hosts\b.*"), "scripts/hosts --list"),
     (re.compile(r"^scripts/judge-breakages\b.*"), "scripts/judge-breakages --list"),
     (re.compile(r"^scripts/judge-controllers\b.*"), "scripts/judge-controllers --help"),
