@@ -37,4 +37,4 @@ probes:
 message: |
   Open a shell with `limactl shell {{.Name}}`. Your home directory is visible there, read-only.
   First type `systemd-run --user --scope -p Delegate=yes bash`, or limits of CPU and memory have no effect.
-  In a checkout of kubette, type `scripts/up`. Without one, install kubette with pipx and type `kubette up`.
+  In a checkout of kubette, type `scripts/up`. Without one, type `pipx install git+URL` with its repository's address, and then `kubette up`.

@@ -206,7 +206,7 @@ def test_nothing_names_a_folder_of_one_machine() -> None:
     texts = [*MODULES.values(), *(p for p in TESTS if p != Path(__file__))]
     texts += [
         p
-        for folder in ("scripts", "systemd", "manifests", ".ci")
+        for folder in ("scripts", "systemd", "manifests", ".ci", ".github")
         for p in (ROOT / folder).rglob("*")
         if p.is_file() and p.suffix != ".pyc"
     ]

@@ -7,9 +7,8 @@ from collections.abc import Sequence
 from typing import NoReturn
 
 from kubette.cluster.errors import PhaseError
-from kubette.component_base import version
 from kubette.component_base.cli.flags import FlagError, HelpRequested, VersionRequested
-from kubette.stdx import linux_only, package
+from kubette.stdx import linux_only
 
 # Name to what `--help` says. The module of the same name has `flags()` and `run(options) -> int`; it is imported when
 # it is called.
@@ -49,6 +48,7 @@ COMMANDS = {
     "shim": "Print the path of a kind-compatible command: shim kind",
     "envtest": "Print a directory with etcd, kube-apiserver and kubectl for envtest",
     "list": "List the clusters",
+    "version": "Print kubette's version and commit",
     "versions": "List the Kubernetes releases that a cluster can run: versions [LINE]",
 }
 _BOOTING = ("up", "fork", "rollback")
@@ -63,8 +63,10 @@ def main(argv: Sequence[str] | None = None) -> int:
     if not words or words[0] in ("-h", "--help", "help"):
         print(_help())
         return 0
-    if words[0] in ("--version", "version"):
-        print(f"kubette {package.VERSION} (Kubernetes {version.DEFAULT_VERSION})")
+    if words[0] == "--version":
+        from kubette.cli import version
+
+        print(version.summary())
         return 0
     name = words[0]
     if name not in COMMANDS:

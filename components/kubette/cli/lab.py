@@ -20,7 +20,7 @@ class Options(common_flags.ClusterOptions):
 
 
 def flags() -> FlagSet:
-    description = f"Practise with graded exercises on a running cluster: {USAGE}"
+    description = f"Practise with graded exercises. All verbs but list need a running cluster: {USAGE}"
     return common_flags.flag_set("lab", description, positional=True, options=Options)
 
 

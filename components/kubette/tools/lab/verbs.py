@@ -14,9 +14,9 @@ SITUATION_WITHIN_S = 30.0
 def run(cluster_dir: layout.Layout, verb: str, name: str, wait_s: float = 0.0) -> int:
     """Print the outcome and return an exit code. An empty name means the exercise that is under way."""
     known = library.load()
-    lab_session = Session(cluster_dir)
     if verb == "list":
-        return _list(lab_session, known)
+        return _list(Session(cluster_dir) if cluster_dir.exists() else None, known)
+    lab_session = Session(cluster_dir)
     active = lab_session.state()["active"]
     if not name and (verb == "start" or not active):
         raise CommandError("no exercise is under way; kubette lab list shows them, kubette lab start NAME begins one")
@@ -35,11 +35,12 @@ def run(cluster_dir: layout.Layout, verb: str, name: str, wait_s: float = 0.0) -
     return verbs[verb](lab_session, known[name])
 
 
-def _list(lab_session: Session, known: dict[str, Exercise]) -> int:
-    active = lab_session.state()["active"]
+def _list(lab_session: Session | None, known: dict[str, Exercise]) -> int:
+    active = lab_session.state()["active"] if lab_session else ""
     rows = [("NAME", "TOPIC", "STATE", "TITLE")]
     for name, one in known.items():
-        state = "under way" if name == active else "not here" if lab_session.refusal(one) else "-"
+        refusal = lab_session.refusal(one) if lab_session else ""
+        state = "under way" if name == active else "not here" if refusal else "-"
         rows.append((name, one.topic, state, one.title))
     print(table(rows))
     return 0

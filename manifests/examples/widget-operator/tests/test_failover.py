@@ -4,7 +4,7 @@ WIDGET = {"apiVersion": "shop.example/v1", "kind": "Widget", "metadata": {"name"
 
 
 # fmt: off
-def test_my_operator_survives_a_new_leader(kubette_cluster, chaos):      # pip install kubette; nothing else to configure
+def test_my_operator_survives_a_new_leader(kubette_cluster, chaos):      # These fixtures come with kubette.
     cluster = kubette_cluster(control_planes=3, workers=1)
     cluster.apply("deploy/operator.yaml")
     with chaos.kill("etcd", leader=True), cluster.watch("widgets") as events:

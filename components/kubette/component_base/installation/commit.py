@@ -1,0 +1,56 @@
+"""Finds the commit from which this installation was made."""
+
+import json
+import os
+import re
+import subprocess
+from pathlib import Path
+
+DIGITS = 12
+GIT_TIMEOUT_S = 10.0
+_STAMP = "component_base/installation/commit.txt"
+
+
+def find(package_directory: str) -> str:
+    """Return the short hash, with `-dirty` if a checkout has changes. Return an empty string if it is unknown."""
+    directory = Path(package_directory)
+    for source in (_of_checkout, _of_archive, _of_git_url):
+        try:
+            if found := source(directory):
+                return found
+        except (OSError, ValueError, subprocess.SubprocessError):
+            continue  # git may be missing, and it refuses another user's repository.
+    return ""
+
+
+def _of_checkout(directory: Path) -> str:
+    checkout = directory.parent.parent
+    # git would search upwards, and find the project that holds the user's virtual environment.
+    if directory.parent.name != "components" or not (checkout / ".git").exists():
+        return ""
+    # In a hook, these variables name another repository.
+    variables = {name: value for name, value in os.environ.items() if not name.startswith("GIT_")}
+    command = ["git", "--no-optional-locks", "status", "--porcelain=v2", "--branch", "--untracked-files=no"]
+    done = subprocess.run(command, cwd=checkout, env=variables, capture_output=True, timeout=GIT_TIMEOUT_S, check=True)
+    head, *lines = os.fsdecode(done.stdout).splitlines()
+    found = _shortened(head.removeprefix("# branch.oid "))
+    has_changes = any(not line.startswith("#") for line in lines)
+    return f"{found}-dirty" if found and has_changes else found
+
+
+def _of_archive(directory: Path) -> str:
+    """`git archive` fills in this file, and releases are built from its output."""
+    return _shortened((directory / _STAMP).read_text().strip())
+
+
+def _of_git_url(directory: Path) -> str:
+    """Installers record the commit of a git URL (PEP 610)."""
+    for record in directory.parent.glob("kubette-*.dist-info/direct_url.json"):
+        match json.loads(record.read_text()):
+            case {"vcs_info": {"commit_id": str(found)}}:
+                return _shortened(found)
+    return ""
+
+
+def _shortened(text: str) -> str:
+    return text[:DIGITS] if re.fullmatch(r"[0-9a-f]{40,64}", text) else ""
