@@ -2,6 +2,7 @@
 each starts a cluster, and the real kubectl drives it.
 
 The first installation has exactly the oldest dependencies that `pyproject.toml` admits (`scripts/lower-bounds`).
+Its wheel comes from `scripts/release`, and the GitHub action starts its cluster.
 """
 
 import os
@@ -13,14 +14,14 @@ from pathlib import Path
 
 import pytest
 
-from harness import isolation
+from harness import github_action, isolation
 from harness.cluster import Cluster
 from harness.eventually import eventually
 
 pytestmark = pytest.mark.needs("git")
 
 CHECKOUT = Path(__file__).parents[2]
-PARTS = ("components", "manifests", "systemd", "pyproject.toml", "README.md", "LICENSE")
+PARTS = ("components", "manifests", "scripts", "systemd", ".gitattributes", "pyproject.toml", "README.md", "LICENSE")
 TIMEOUT_S = 600.0
 
 
@@ -62,6 +63,16 @@ def pip(place: Path, *words: str) -> None:
     assert done.returncode == 0, f"pip {' '.join(words)}\n{done.stdout}{done.stderr}"
 
 
+def release(place: Path, *flags: str) -> subprocess.CompletedProcess[str]:
+    command = [*isolation.outside(), sys.executable, str(place / "source/scripts/release"), *flags]
+    return subprocess.run(command, capture_output=True, text=True, timeout=TIMEOUT_S, cwd=place, check=False)
+
+
+def assert_knows_its_commit(cluster: Cluster) -> None:
+    head = subprocess.check_output(["git", "rev-parse", "--short=12", "HEAD"], cwd=cluster.directory / "source")
+    assert subprocess.check_output([cluster.program, "version"]).endswith(b" commit " + head)
+
+
 def drive(cluster: Cluster) -> None:
     """A lone machine runs a pod, and its own programs stand before the host's."""
     cluster.kubectl("rollout", "status", "deployment/web", "--timeout=90s", timeout_s=100)
@@ -78,19 +89,25 @@ def drive(cluster: Cluster) -> None:
 
 def test_a_wheel_with_the_oldest_dependencies_starts_a_cluster(installed: Cluster) -> None:
     place = installed.directory
-    pip(place, "wheel", "--quiet", "--no-deps", f"--wheel-dir={place}", str(place / "source"))
+    built = release(place, "--start=none", "--output=dist")
+    assert built.returncode == 0, built.stderr
+    assert "it is not empty" in release(place, "--start=none", "--output=dist").stderr
     bounds = subprocess.run(
         [sys.executable, CHECKOUT / "scripts/lower-bounds"], stdout=subprocess.PIPE, text=True, check=True
     ).stdout
     (place / "bounds.txt").write_text(bounds)
-    (wheel,) = place.glob("kubette-*.whl")
+    (wheel,) = place.glob("dist/kubette-*.whl")
     # Compiling every module of every library takes longer than all the rest; a cluster imports a tenth of them.
     pip(place, "install", "--quiet", "--no-compile", f"--constraint={place / 'bounds.txt'}", str(wheel))
     programs = {path.name for path in (place / "venv/bin").iterdir()}
     # they would hide the host's
     assert not programs & {"systemctl", "journalctl", "service", "etcd", "kubelet", "containerd"}
-    installed.program, installed.kubectl_program = str(place / "venv/bin/kubette"), str(place / "venv/bin/kubectl")
-    installed.up("--workers=0")
+    flags = f"--workers=0 --api-port={installed.api_port}"
+    started = github_action.run(place, place / "venv", installed.environment, cluster_name=installed.name, args=flags)
+    assert started.returncode == 0, started.stdout + started.stderr
+    installed.program = str(github_action.programs(place) / "kubette")
+    installed.kubectl_program = str(github_action.programs(place) / "kubectl")
+    assert_knows_its_commit(installed)
     installed.kubectl("create", "deployment", "web", "--image=nginx")
     drive(installed)
 
@@ -106,6 +123,15 @@ def test_a_git_url_takes_the_cluster_over(installed: Cluster) -> None:
         "--no-deps",
         f"git+file://{installed.directory / 'source'}",
     )
+    assert_knows_its_commit(installed)
     installed.up()
     drive(installed)
     installed("down", "--purge")
+
+
+@pytest.mark.long
+def test_a_release_starts_a_cluster_with_each_of_its_files(installed: Cluster) -> None:
+    done = release(installed.directory)
+    assert done.returncode == 0, done.stderr
+    assert done.stderr.count("starting a cluster") == 2
+    assert [Path(line).suffix for line in done.stdout.splitlines() if Path(line).exists()] == [".gz", ".whl"]

@@ -238,6 +238,15 @@ def test_the_package_installs_no_program_that_a_host_may_have_itself() -> None:
     assert scripts == {"kubette": "kubette.cli.__main__:main"}
 
 
+def test_nobody_is_told_to_install_the_bare_name() -> None:
+    """kubette is not on PyPI, so that would install whatever a stranger has put there."""
+    bare = re.compile(r"""\b((pip[3x]?|uv tool) (install|run)|uv add|uvx)( -\S+)* ["']?kubette(?![\w/-]| ?@)""")
+    texts = list(ROOT.glob("*.md"))
+    for folder in ("docs", "manifests", "systemd", ".github"):
+        texts += [path for path in (ROOT / folder).rglob("*") if path.suffix in (".md", ".py", ".yaml", ".yml", ".sh")]
+    assert [relative(path) for path in texts if bare.search(path.read_text())] == []
+
+
 HOST_LAYERS = ("cli/", "cluster/", "library/", "machines/", "testing/", "tools/")
 MAY_DELETE_TREES = {
     "machines/host/ownership.py",

@@ -10,7 +10,7 @@ from typing import Any
 import pytest
 
 from harness.course_rows import ROWS
-from kubette.cli.lab import run
+from kubette.cli.lab import flags, run
 from kubette.cluster.errors import CommandError
 from kubette.machines import layout, spec
 from kubette.tools.lab import exercise, library
@@ -137,8 +137,16 @@ def test_only_the_exercise_that_is_under_way_can_be_worked_on(tmp_path: Path, mo
     cluster_dir.root.mkdir(parents=True)
     cluster_dir.save(spec.plan("kubette", 1, 2, "v1.37.1"))
     Session(cluster_dir).save("taint")
-    from kubette.cli.lab import flags
 
     for verb in ("hint", "check", "solve", "reset"):
         with pytest.raises(CommandError, match='exercise "taint" is under way, not "uncordon"'):
             run(flags().parse([verb, "uncordon"]))
+
+
+def test_the_list_needs_no_cluster(
+    tmp_path: Path, monkeypatch: pytest.MonkeyPatch, capsys: pytest.CaptureFixture[str]
+) -> None:
+    monkeypatch.setenv("KUBETTE_HOME", str(tmp_path))
+    assert run(flags().parse(["list"])) == 0
+    assert [line.split()[0] for line in capsys.readouterr().out.splitlines()] == ["NAME", *library.load()]
+    assert list(tmp_path.iterdir()) == []

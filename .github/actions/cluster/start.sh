@@ -1,0 +1,66 @@
+#!/usr/bin/env bash
+# Installs the kubette that this file came with, and starts a cluster. action.yml describes the inputs.
+set -euo pipefail
+
+checkout=$(cd "$(dirname "${BASH_SOURCE[0]}")/../../.." && pwd -P)
+
+check_boolean() {
+  if [ "$2" != true ] && [ "$2" != false ]; then
+    echo "::error::The input $1 must be true or false."
+    exit 1
+  fi
+}
+
+# Only GitHub's own runners are changed, because they are discarded after the job. Root needs no change.
+may_prepare_runner() {
+  [ "${RUNNER_ENVIRONMENT:-}" = github-hosted ] && [ "$(id -u)" != 0 ]
+}
+
+allow_user_namespaces() {
+  local setting=kernel.apparmor_restrict_unprivileged_userns
+  if [ "$(sysctl -n "$setting" 2>/dev/null)" = 1 ]; then
+    sudo -n sysctl -w "$setting=0" || echo "::warning::AppArmor may deny user namespaces to kubette."
+  fi
+}
+
+run_in_cgroup() {
+  local scope=(env "XDG_RUNTIME_DIR=/run/user/$(id -u)" systemd-run --user --scope -p Delegate=yes)
+  if sudo -n systemctl start "user@$(id -u)" && "${scope[@]}" true; then
+    "${scope[@]}" "$@"
+  else
+    echo "::warning::The cluster has no cgroup, so limits of CPU and memory have no effect."
+    "$@"
+  fi
+}
+
+check_boolean kind "$INPUT_KIND"
+check_boolean install_only "$INPUT_INSTALL_ONLY"
+if [ "$INPUT_INSTALL_ONLY" = true ] && [ -n "$INPUT_CLUSTER_NAME$INPUT_CONFIG$INPUT_ARGS" ]; then
+  echo "::warning::cluster_name, config and args have no effect with install_only."
+fi
+
+venv=$("$checkout/scripts/install")
+# The environment's own directory would hide the job's python and etcd.
+programs=$(mktemp -d "$RUNNER_TEMP/kubette.XXXXXX")
+ln -s "$venv/bin/kubette" "$venv/bin/kubectl" "$programs"
+echo "$programs" >>"$GITHUB_PATH"
+export PATH=$programs:$PATH
+kubette version
+
+start=(kubette up)
+if [ "$INPUT_KIND" = true ]; then
+  shim=$(kubette shim kind)
+  ln -s "$shim" "$programs/kind"
+  start=(kind create cluster)
+fi
+[ -z "$INPUT_CLUSTER_NAME" ] || start+=("--name=$INPUT_CLUSTER_NAME")
+[ -z "$INPUT_CONFIG" ] || start+=("--config=$INPUT_CONFIG")
+read -r -a flags <<<"${INPUT_ARGS//$'\n'/ }"
+
+if may_prepare_runner; then
+  allow_user_namespaces
+  start=(run_in_cgroup "${start[@]}")
+fi
+if [ "$INPUT_INSTALL_ONLY" = false ]; then
+  "${start[@]}" "${flags[@]}"
+fi

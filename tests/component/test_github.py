@@ -1,0 +1,100 @@
+"""The workflow, the action and the form for bug reports. test_installation.py starts a cluster with the action."""
+
+import importlib
+import os
+import re
+import subprocess
+import sys
+from pathlib import Path
+
+import pytest
+import yaml
+
+from harness import github_action, judges
+from harness.github_action import ROOT, write_program
+
+
+def actionlint(*paths: Path) -> None:
+    done = subprocess.run([judges.find("actionlint"), *paths], cwd=ROOT, capture_output=True, text=True, check=False)
+    assert done.returncode == 0, done.stdout + done.stderr
+
+
+@pytest.mark.needs("actionlint")
+def test_actionlint_accepts_the_workflow_and_the_action(tmp_path: Path) -> None:
+    actionlint(*ROOT.glob(".github/workflows/*.yml"))
+    # Of an action that a workflow uses, actionlint reads only the metadata. So the steps are put into a workflow.
+    action = github_action.definition()
+    workflow = {
+        "on": {"workflow_call": {"inputs": {name: {"type": "string"} for name in action["inputs"]}}},
+        "jobs": {"action": {"runs-on": "ubuntu-24.04", "steps": action["runs"]["steps"]}},
+    }
+    (tmp_path / "steps.yml").write_text(yaml.safe_dump(workflow))
+    actionlint(tmp_path / "steps.yml")
+
+
+def test_the_bug_report_asks_for_commands_that_exist() -> None:
+    form = yaml.safe_load((ROOT / ".github/ISSUE_TEMPLATE/bug.yml").read_text())
+    commands = re.findall(r"`kubette (\w+)([^`]*)`", str(form))
+    assert {"version", "doctor", "logs"} <= dict(commands).keys()
+    for name, flags in commands:
+        importlib.import_module(f"kubette.cli.{name}").flags().parse(flags.split())
+
+
+@pytest.fixture
+def fakes(tmp_path: Path) -> Path:
+    """The programs of an ordinary user on Ubuntu, which print what they were asked to do."""
+    programs = {
+        "id": "echo 1001",
+        "sysctl": "echo 1",
+        "sudo": 'echo "sudo $*"',
+        "systemd-run": 'shift 4; SCOPE="$XDG_RUNTIME_DIR " exec "$@"',
+        "kubette": '[ "$1" = version ] || { IFS=,; echo "${SCOPE}kubette,$*"; }',
+    }
+    for name, commands in programs.items():
+        write_program(tmp_path / "bin" / name, commands)
+    return tmp_path
+
+
+def run(fakes: Path, runner: str, **inputs: str) -> subprocess.CompletedProcess[str]:
+    return github_action.run(fakes, fakes, {"PATH": f"{fakes}/bin:{os.environ['PATH']}"}, runner, **inputs)
+
+
+def test_a_users_own_runner_is_not_changed_and_inputs_are_not_expanded(fakes: Path) -> None:
+    done = run(fakes, "self-hosted", cluster_name="ci", config="my file.yaml", args="--workers 1\n* $PATH\n")
+    assert done.stdout == "kubette,up,--name=ci,--config=my file.yaml,--workers,1,*,$PATH\n"
+    assert sorted(os.listdir(github_action.programs(fakes))) == ["kubectl", "kubette"]
+
+
+def test_a_hosted_runner_gets_user_namespaces_and_a_cgroup(fakes: Path) -> None:
+    assert run(fakes, "github-hosted").stdout.splitlines() == [
+        "sudo -n sysctl -w kernel.apparmor_restrict_unprivileged_userns=0",
+        "sudo -n systemctl start user@1001",
+        "/run/user/1001 kubette,up",
+    ]
+
+
+@pytest.mark.parametrize("broken", ["sudo", "systemd-run"])
+def test_without_a_cgroup_the_cluster_starts_with_a_warning(fakes: Path, broken: str) -> None:
+    write_program(fakes / "bin" / broken, "exit 1")
+    assert run(fakes, "github-hosted").stdout.endswith("limits of CPU and memory have no effect.\nkubette,up\n")
+
+
+@pytest.mark.parametrize("runner", ["github-hosted", "self-hosted"])
+def test_a_failed_start_fails_the_step(fakes: Path, runner: str) -> None:
+    write_program(fakes / "bin/kubette", '[ "$1" = version ]')
+    assert run(fakes, runner).returncode == 1
+
+
+def test_install_only_starts_nothing_and_must_be_a_boolean(fakes: Path) -> None:
+    done = run(fakes, "self-hosted", install_only="true")
+    assert (done.returncode, done.stdout) == (0, "")
+    done = run(fakes, "self-hosted", install_only="yes")
+    assert (done.returncode, done.stdout) == (1, "::error::The input install_only must be true or false.\n")
+
+
+@pytest.mark.slow
+def test_the_input_kind_gives_the_start_to_the_shim(tmp_path: Path) -> None:
+    environment = {**os.environ, "KUBETTE_HOME": str(tmp_path / "home"), "KUBECONFIG": str(tmp_path / "kubeconfig")}
+    done = github_action.run(tmp_path, Path(sys.prefix), environment, kind="true", cluster_name="Bad")
+    assert "ERROR: failed to create cluster: 'Bad' is not a valid cluster name" in done.stderr
+    assert (github_action.programs(tmp_path) / "kind").exists()

@@ -1,0 +1,145 @@
+"""Compares what docs/stability.md promises with a committed list. `--rewrite` adds to the list, and never removes."""
+
+import dataclasses
+import importlib
+import inspect
+import re
+from collections.abc import Callable, Iterator
+from pathlib import Path
+from typing import Any
+
+import pytest
+
+import kubette
+from harness import github_action
+from kubette.cli.__main__ import COMMANDS
+from kubette.cli.kind import __main__ as kind
+from kubette.cluster import config_file
+from kubette.component_base.cli.flags import FlagSet
+from kubette.component_base.installation import shipped_files
+from kubette.machines import layout
+from kubette.machines.host import cluster_contents
+from kubette.stdx import package
+from kubette.testing import plugin
+from kubette.testing.clusters import Clusters
+
+pytestmark = pytest.mark.slow
+
+LIST = Path(__file__).with_name("stable_surface.txt")
+VARIABLES = ("CLUSTER", "ETCD_MIRROR", "HOME", "KUBERNETES_MIRROR", "OFFLINE", "TRACEBACK")
+SPECIAL_METHODS = ("__call__", "__enter__", "__exit__", "__iter__", "__next__")
+
+
+def command(name: str, flags: FlagSet) -> Iterator[str]:
+    yield name
+    for flag in flags.flags.values():
+        yield f"{name} --{flag.name}"
+        if flag.shorthand:
+            yield f"{name} -{flag.shorthand}"
+
+
+def verbs(name: str, description: str) -> Iterator[str]:
+    """Yield the fixed words in usage lines, such as `kubette config check FILE | schema`."""
+    for usage in re.findall(rf"(?:: |^ +)(?:kubette )?{name} (.*?)(?:\. |  | \(|$)", description, re.MULTILINE):
+        words = re.split(r"[ |]+", re.sub(r"\[.*?\]", "", usage))
+        yield from (f"kubette {name} takes {word}" for word in words if re.fullmatch(r"[a-z][a-z-]*", word))
+
+
+def commands() -> Iterator[str]:
+    for name in COMMANDS:
+        flags = importlib.import_module(f"kubette.cli.{name.replace('-', '_')}").flags()
+        yield from command(f"kubette {name}", flags)
+        yield from verbs(name, flags.description)
+    for name in kind.COMMANDS:
+        yield from command(name, kind._flags(name))
+
+
+def parameters(name: str, function: Callable[..., object]) -> Iterator[str]:
+    """Yield a line for each way to pass a parameter, so that moving it or making it required is a removal."""
+    given = [one for one in inspect.signature(function).parameters.values() if one.name != "self"]
+    for position, one in enumerate(given, 1):
+        stars = {one.VAR_POSITIONAL: "*", one.VAR_KEYWORD: "**"}.get(one.kind, "")
+        yield f"{name}({stars}{one.name})"
+        if one.kind in (one.POSITIONAL_ONLY, one.POSITIONAL_OR_KEYWORD):
+            yield f"{name}({one.name}) is argument {position}"
+        if one.default is not one.empty:
+            yield f"{name}({one.name}) is optional"
+
+
+def members(public: type) -> set[str]:
+    names = {field.name for field in dataclasses.fields(public)} if dataclasses.is_dataclass(public) else set()
+    for owner in public.__mro__:
+        if owner.__module__.startswith("kubette."):
+            names.update(vars(owner))
+            names.update(re.findall(r"\bself\.(\w+)(?:: [^=\n]+)? = ", inspect.getsource(owner)))
+    return {name for name in names if not name.startswith("_") or name in SPECIAL_METHODS}
+
+
+def python_names() -> Iterator[str]:
+    for name in kubette.__all__:
+        public = getattr(kubette, name)
+        yield f"python {name}"
+        for member in members(public):
+            yield f"python {name}.{member}"
+            value = getattr(public, member, None)
+            if (inspect.isfunction(value) or inspect.ismethod(value)) and member != "__exit__":
+                yield from parameters(f"python {name}.{member}", value)
+
+
+def pytest_names(config: pytest.Config) -> Iterator[str]:
+    fixture = type(plugin.kubette_cluster)
+    yield from (f"pytest fixture {name}" for name, value in vars(plugin).items() if isinstance(value, fixture))
+    yield from parameters("pytest fixture kubette_cluster", Clusters.__call__)
+    yield from (f"pytest {option.names()[0]}" for option in config._parser.getgroup("kubette").options)
+    yield from (f"pytest setting {name}" for name in config._parser._inidict if name.startswith("kubette"))
+    for marker in config.getini("markers"):
+        yield from (f"pytest marker {name}" for name in re.findall(r"^kubette\w+", marker))
+
+
+def keys(schema: dict[str, Any], path: str = "") -> Iterator[str]:
+    for name, inner in schema.get("properties", {}).items():
+        yield f"config {path}.{name}"
+        yield from keys(inner, f"{path}.{name}")
+    for value in [schema["const"]] if "const" in schema else schema.get("enum", []):
+        yield f"config {path}={value}"
+    for inner in (schema.get("items"), schema.get("additionalProperties")):
+        if isinstance(inner, dict):
+            yield from keys(inner, f"{path}[]")
+    for inner in [*schema.get("oneOf", []), *schema.get("anyOf", [])]:
+        yield from keys(inner, path)
+
+
+def files() -> Iterator[str]:
+    cluster_dir = layout.Layout(Path("KUBETTE_HOME/NAME"))
+    yield f"file {cluster_dir.kubeconfig}"
+    yield f"file {cluster_dir.machine_root('MACHINE')}"
+    yield f"file {cluster_dir.image_store}"
+    yield from (
+        f"file {cluster_dir.root / name}" for name in ("backups", "logs") if name in cluster_contents.DIRECTORIES
+    )
+    for path in shipped_files.UNITS.rglob("*"):
+        if path.suffix in (".service", ".socket", ".conf"):
+            yield f"file systemd/{path.relative_to(shipped_files.UNITS)}"
+
+
+def variables() -> Iterator[str]:
+    source = "".join(path.read_text() for path in Path(package.DIRECTORY).rglob("*.py"))
+    yield from (f"variable KUBETTE_{name}" for name in VARIABLES if f'"KUBETTE_{name}"' in source)
+
+
+def test_nothing_stable_is_removed_and_everything_new_is_listed(pytestconfig: pytest.Config) -> None:
+    surface = {
+        *commands(),
+        *python_names(),
+        *pytest_names(pytestconfig),
+        *keys(config_file.json_schema()),
+        *files(),
+        *variables(),
+        *(f"action {name}" for name in github_action.definition()["inputs"]),
+    }
+    listed = set(LIST.read_text().splitlines())
+    if pytestconfig.getoption("--rewrite"):
+        listed |= surface
+        LIST.write_text("".join(f"{line}\n" for line in sorted(listed)))
+    assert sorted(listed - surface) == [], "users rely on these; see docs/stability.md"
+    assert sorted(surface - listed) == [], "scripts/test tests/unit/test_stable_surface.py --rewrite"
