@@ -206,7 +206,7 @@ def test_nothing_names_a_folder_of_one_machine() -> None:
     texts = [*MODULES.values(), *(p for p in TESTS if p != Path(__file__))]
     texts += [
         p
-        for folder in ("scripts", "systemd", "manifests", ".ci")
+        for folder in ("scripts", "systemd", "manifests", ".ci", ".github")
         for p in (ROOT / folder).rglob("*")
         if p.is_file() and p.suffix != ".pyc"
     ]
@@ -236,6 +236,15 @@ def test_the_package_installs_no_program_that_a_host_may_have_itself() -> None:
     """In an activated environment, or beside a user's own programs, it would hide the host's systemctl."""
     scripts = tomllib.loads((ROOT / "pyproject.toml").read_text())["project"]["scripts"]
     assert scripts == {"kubette": "kubette.cli.__main__:main"}
+
+
+def test_nobody_is_told_to_install_the_bare_name() -> None:
+    """kubette is not on PyPI, so that would install whatever a stranger has put there."""
+    bare = re.compile(r"""\b((pip[3x]?|uv tool) (install|run)|uv add|uvx)( -\S+)* ["']?kubette(?![\w/-]| ?@)""")
+    texts = list(ROOT.glob("*.md"))
+    for folder in ("docs", "manifests", "systemd", ".github"):
+        texts += [path for path in (ROOT / folder).rglob("*") if path.suffix in (".md", ".py", ".yaml", ".yml", ".sh")]
+    assert [relative(path) for path in texts if bare.search(path.read_text())] == []
 
 
 HOST_LAYERS = ("cli/", "cluster/", "library/", "machines/", "testing/", "tools/")
