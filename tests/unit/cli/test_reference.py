@@ -40,6 +40,7 @@ def test_the_reference_has_every_command_and_flag(request):
 
 def test_every_message_of_the_troubleshooting_page_is_in_the_source():
     source = "\n".join(path.read_text() for path in [*(ROOT / "components").rglob("*.py"), ROOT / "scripts/install"])
-    messages = re.findall(r"^\| `([^`]+)`", (ROOT / "docs/troubleshooting.md").read_text(), re.MULTILINE)
+    tables = re.findall(r"\| message \|.*?\n\n", (ROOT / "docs/troubleshooting.md").read_text(), re.DOTALL)
+    messages = re.findall(r"^\| `([^`]+)`", "".join(tables), re.MULTILINE)
     assert len(messages) > 10
     assert [part for message in messages for part in message.split("…") if part.strip() not in source] == []
