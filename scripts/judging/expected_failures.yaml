@@ -81,3 +81,7 @@
 - reason: This test adds a network interface of the type dummy, which needs a kernel with CONFIG_DUMMY.
   tests:
     - "[sig-node] PrivilegedPod [NodeConformance] should enable privileged commands [LinuxOnly]"
+
+- reason: This test needs a kernel with SCTP.
+  tests:
+    - "[sig-network] [Feature:IPv6DualStack] Granular Checks: Services Secondary IP Family [LinuxOnly] should function for pod-Service: sctp [Feature:SCTPConnectivity]"

@@ -311,6 +311,25 @@ def test_upstreams_programs_and_a_swap_need_no_rights(mine: Cluster, home: Path)
         mine.kubectl("config", "use-context", f"kubette-{mine.name}")
 
 
+@pytest.mark.long
+@pytest.mark.parametrize("family", ["ipv6", "dual"])
+def test_ipv6_and_the_way_to_a_node_need_no_rights(mine: Cluster, family: str) -> None:
+    other = dataclasses.replace(mine, name=family, api_port=free_port())
+    try:
+        other.up(f"--ip-family={family}", "--workers=1")
+        other.kubectl("create", "deployment", "web", "--image=nginx", "--replicas=2")
+        only_ipv6 = '--overrides={"spec":{"ipFamilies":["IPv6"]}}'
+        other.kubectl("expose", "deployment", "web", "--type=NodePort", "--port=80", only_ipv6)
+        other.kubectl("rollout", "status", "deployment/web", "--timeout=120s", timeout_s=130)
+        port = other.kubectl.jsonpath("{.spec.ports[0].nodePort}", "service", "web")
+        addresses = other.kubectl.jsonpath('{.status.addresses[?(@.type=="InternalIP")].address}', "node/controlplane")
+        curl = ("curl", "-gs", "--noproxy", "*", "-m", "5", f"http://[{addresses.split()[-1]}]:{port}")
+        eventually(lambda: "Welcome to nginx" in other.run("network", "run", "--", *curl).stdout)
+    finally:
+        other.run("down", "--purge")
+        mine.kubectl("config", "use-context", f"kubette-{mine.name}")
+
+
 def test_the_plugin_of_pytest_needs_no_rights(mine: Cluster, home: Path) -> None:
     python = str(Path(mine.program).with_name("python"))
     subprocess.run(
