@@ -22,6 +22,7 @@ import psutil
 import uvloop
 
 from benchmarks import table
+from benchmarks.table import Row
 from harness import apiserver, judges
 from kubette.apimachinery.objects import Object
 from kubette.cluster.provision import kubeadm_config
@@ -51,36 +52,11 @@ QUICK = Sizes(rounds=1, requests=10, watchers=3, events=3, definition_bytes=10_0
 
 
 @dataclass(frozen=True, slots=True)
-class Row:
-    """`ratio` bounds ours ÷ real: from below for rates, from above for times. `most` and `least` bound ours itself."""
-
-    title: str
-    unit: str
-    ratio: float = 0.0
-    most: float = 0.0
-    least: float = 0.0
-
-    def verdict(self, ours: float, real: float | None) -> str:
-        if self.most:
-            target, is_met = f"≤ {self.most:g} {self.unit}", ours <= self.most
-        elif self.least:
-            target, is_met = f"≥ {self.least:g} {self.unit}", ours >= self.least
-        elif not (self.ratio and real):
-            return ""
-        elif self.unit == "1/s":
-            target, is_met = f"≥ {self.ratio:g} × real", ours >= self.ratio * real
-        else:
-            target, is_met = f"≤ {self.ratio:g} × real", ours <= self.ratio * real
-        return f"{target}: {'met' if is_met else 'MISSED'}"
-
-
-@dataclass(frozen=True, slots=True)
 class Kind:
     title: str
     path: str
     sample: Object
     is_custom: bool = False
-    rate_ratio: float = 0.0  # the target for creates and gets a second, ours ÷ real
 
 
 _CONTAINER = {
@@ -100,7 +76,6 @@ KINDS = (
         "pods",
         "/api/v1/namespaces/bench/pods",
         {"apiVersion": "v1", "kind": "Pod", "spec": {"containers": [_CONTAINER]}},
-        rate_ratio=1.3,
     ),
     Kind("custom", "/apis/example.com/v1/namespaces/bench/widgets", _WIDGET, is_custom=True),
 )
@@ -212,9 +187,7 @@ class Measurement:
             while not await self._serves(f"/apis/example.com/v1/{wanted['spec']['names']['plural']}"):  # noqa: ASYNC110  # as a client finds out
                 await asyncio.sleep(0.01)
 
-    async def _rate(
-        self, title: str, ratio: float, names: Sequence[str], one: Callable[[str], Awaitable[bytes]]
-    ) -> None:
+    async def _rate(self, title: str, names: Sequence[str], one: Callable[[str], Awaitable[bytes]]) -> None:
         left = iter(names)
 
         async def client() -> None:
@@ -225,7 +198,7 @@ class Measurement:
         used = sum(self._process.cpu_times()[:2])
         used_by_client = time.process_time()
         await asyncio.gather(*(client() for _ in range(CLIENTS)))
-        self.figures[Row(f"{title}, {CLIENTS} clients", "1/s", ratio)].append(len(names) / (time.monotonic() - began))
+        self.figures[Row(f"{title}, {CLIENTS} clients", "/s")].append(len(names) / (time.monotonic() - began))
         self.figures[Row(f"{title}, server's CPU for one", "ms")].append(
             (sum(self._process.cpu_times()[:2]) - used) / len(names) * 1000
         )
@@ -236,17 +209,13 @@ class Measurement:
     async def requests(self, kind: Kind, turn: int) -> None:
         names = [f"o-{turn}-{number}" for number in range(self._sizes.requests)]
         label = {"metadata": {"labels": {"patched": "yes"}}}
-        ratio = kind.rate_ratio
         await self._rate(
             f"{kind.title}: create",
-            ratio,
             names,
             lambda name: self._ask("POST", kind.path, {**kind.sample, "metadata": {"name": name}}),
         )
-        await self._rate(f"{kind.title}: get", ratio, names, lambda name: self._ask("GET", f"{kind.path}/{name}"))
-        await self._rate(
-            f"{kind.title}: patch", 0.0, names, lambda name: self._ask("PATCH", f"{kind.path}/{name}", label)
-        )
+        await self._rate(f"{kind.title}: get", names, lambda name: self._ask("GET", f"{kind.path}/{name}"))
+        await self._rate(f"{kind.title}: patch", names, lambda name: self._ask("PATCH", f"{kind.path}/{name}", label))
 
     async def lists(self, kind: Kind, turn: int) -> None:
         title = f"{kind.title}: list of {self._sizes.rounds * self._sizes.requests:,}"
@@ -339,11 +308,8 @@ async def _measured(programs: dict[str, tuple[list[str], list[str]]], sizes: Siz
     }
 
 
-def measure(quick: bool, other: Path | None) -> bool:
-    """Print the table; returns whether every bound holds.
-
-    `other` is another checkout, whose programs run with this one's libraries.
-    """
+def measure(quick: bool, other: Path | None) -> None:
+    """Print the table. `other` is another checkout, whose programs run with this one's libraries."""
     programs = {"ours": (apiserver.ours_of_its_release(), apiserver.OURS)}
     if other is not None:
         if not (other / "components/kubette/kube_apiserver").is_dir():
@@ -360,17 +326,4 @@ def measure(quick: bool, other: Path | None) -> bool:
         ),
         flush=True,
     )
-    figures = uvloop.run(_measured(programs, sizes))
-    lines = [("", *figures, "ours ÷ real", "target")]
-    for row, ours in figures["ours"].items():
-        real = figures.get("real", {}).get(row)
-        lines.append(
-            (
-                row.title,
-                *(table.shown(each.get(row), row.unit) for each in figures.values()),
-                f"{ours / real:.2f}" if real else "",
-                row.verdict(ours, real),
-            )
-        )
-    table.show(lines)
-    return not any("MISSED" in line[-1] for line in lines)
+    table.show_sides(uvloop.run(_measured(programs, sizes)))

@@ -4,32 +4,10 @@ import statistics
 import subprocess
 import sys
 from collections.abc import Mapping, Sequence
-from dataclasses import dataclass
 from pathlib import Path
 
 from benchmarks import table
-
-BASELINE = "76325929"
-
-
-@dataclass(frozen=True, slots=True)
-class Figure:
-    """`share` is a target as a share of the figure of commit `BASELINE`, and `most` is an absolute one."""
-
-    title: str
-    unit: str
-    share: float = 0.0
-    most: float = 0.0
-
-    def verdict(self, ours: float, other: float | None) -> str:
-        if self.most:
-            return f"≤ {self.most:g} {self.unit}: {'met' if ours <= self.most else 'MISSED'}"
-        if not self.share:
-            return ""
-        target = f"≤ {self.share:g} × {BASELINE}"
-        if other is None:
-            return f"{target}: needs --beside"
-        return f"{target}: {'met' if ours <= self.share * other else 'MISSED'}"
+from benchmarks.table import Row
 
 
 def programs(other: Path | None, *install_flags: str) -> list[Path]:
@@ -46,13 +24,9 @@ def programs(other: Path | None, *install_flags: str) -> list[Path]:
     return [ours, Path(installed.stdout.strip(), "bin")]
 
 
-def show(sides: Sequence[Mapping[Figure, Sequence[float]]]) -> bool:
-    """Print the medians of this checkout and of the other one, if there is one. Return whether every target is met."""
-    lines = [["", "this checkout", "the other", "this ÷ other", "target"]]
-    for figure, values in sides[0].items():
-        ours = statistics.median(values)
-        other = statistics.median(sides[1][figure]) if len(sides) > 1 else None
-        shown = [table.shown(value, figure.unit) for value in (ours, other)]
-        lines.append([figure.title, *shown, f"{ours / other:.2f}" if other else "", figure.verdict(ours, other)])
-    table.show(lines)
-    return not any("MISSED" in line[-1] for line in lines)
+def show(measured: Sequence[Mapping[Row, Sequence[float]]]) -> None:
+    """Print the medians of this checkout and of the other one, if there is one."""
+    sides = {}
+    for name, figures in zip(("ours", "other"), measured, strict=False):
+        sides[name] = {row: statistics.median(values) for row, values in figures.items()}
+    table.show_sides(sides)

@@ -14,7 +14,8 @@ from pathlib import Path
 import psutil
 
 from benchmarks import table
-from benchmarks.apiserver import Row, audit_flags
+from benchmarks.apiserver import audit_flags
+from benchmarks.table import Row
 from harness import apiserver, judges
 
 PROGRAMS = ("etcd", "kube-apiserver", "kube-scheduler", "kube-controller-manager")
@@ -60,28 +61,21 @@ def cpu_s(process: psutil.Process) -> float:
 
 def compare(
     title: str, figures_of: Callable[[bool], Sequence[tuple[Row, float]]], needs: Sequence[str] = PROGRAMS
-) -> bool:
-    """Prints the median of each row, ours beside upstream's; returns whether every bound holds."""
+) -> None:
+    """Print the median of each row, ours beside upstream's."""
     missing = judges.missing(*needs)
     print(
         f"{title}; ours beside the real one ({missing or apiserver.REAL_RELEASE}), {psutil.cpu_count()} cores\n",
         flush=True,
     )
-    seen: dict[Row, tuple[list[float], list[float]]] = defaultdict(lambda: ([], []))
-    for is_real in (False,) if missing else (False, True):
-        for row, value in figures_of(is_real):
-            seen[row][is_real].append(value)
-    lines = [("", "ours", "real", "ours ÷ real", "target")]
-    for row, sides in seen.items():
-        ours, real = (statistics.median(values) if values else None for values in sides)
-        lines.append(
-            (
-                row.title,
-                table.shown(ours, row.unit),
-                table.shown(real, row.unit),
-                f"{ours / real:.2f}" if real else "",
-                row.verdict(ours, real),
-            )
-        )
-    table.show(lines)
-    return not any("MISSED" in line[-1] for line in lines)
+    sides = {"ours": _medians(figures_of(False))}
+    if not missing:
+        sides["real"] = _medians(figures_of(True))
+    table.show_sides(sides)
+
+
+def _medians(figures: Sequence[tuple[Row, float]]) -> dict[Row, float]:
+    seen: dict[Row, list[float]] = defaultdict(list)
+    for row, value in figures:
+        seen[row].append(value)
+    return {row: statistics.median(values) for row, values in seen.items()}

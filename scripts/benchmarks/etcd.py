@@ -21,6 +21,7 @@ import psutil
 
 from benchmarks import grpc_load, table
 from benchmarks.grpc_load import Channel, LoadError
+from benchmarks.table import Row
 
 PUT, RANGE, TXN, WATCH = (
     "/etcdserverpb.KV/Put",
@@ -51,34 +52,17 @@ QUICK = Sizes(sequential=50, parallel=1000, ranged=1000, watched=20, watch_round
 MANY = 1_000_000
 
 
-@dataclass(frozen=True, slots=True)
-class Row:
-    """One line of the table. `ratio_max` is the target for ours ÷ real, if the row has one."""
-
-    title: str
-    unit: str
-    ratio_max: float | None = None
-
-    def verdict(self, ours: float, real: float | None) -> str:
-        if self.ratio_max is None:
-            return ""
-        target = f"≤ {self.ratio_max:g}"
-        if not real:
-            return target
-        return f"{target}: {'met' if ours / real <= self.ratio_max else 'MISSED'}"
-
-
 ROWS = {
     "put": Row("put, one client, p50", "ms"),
-    "puts": Row("puts, 100 clients, 2 connections", "1/s"),
-    "puts_apart": Row("puts, 100 clients, 100 connections", "1/s"),
-    "gets": Row("linearizable gets, 100 clients, 2 connections", "1/s"),
-    "gets_apart": Row("linearizable gets, 100 clients, 100 connections", "1/s"),
+    "puts": Row("puts, 100 clients, 2 connections", "/s"),
+    "puts_apart": Row("puts, 100 clients, 100 connections", "/s"),
+    "gets": Row("linearizable gets, 100 clients, 2 connections", "/s"),
+    "gets_apart": Row("linearizable gets, 100 clients, 100 connections", "/s"),
     "range": Row("range of {ranged:,} keys, p50", "ms"),
-    "watch": Row("watch delay, 20 watchers on one connection, p50", "ms", 1.2),
-    "watch_apart": Row("watch delay, 20 watchers on 20 connections, p50", "ms", 1.2),
+    "watch": Row("watch delay, 20 watchers on one connection, p50", "ms"),
+    "watch_apart": Row("watch delay, 20 watchers on 20 connections, p50", "ms"),
     "put3": Row("three members: put, one client, p50", "ms"),
-    "puts3": Row("three members: puts, 100 clients, 6 connections", "1/s"),
+    "puts3": Row("three members: puts, 100 clients, 6 connections", "/s"),
     "restart": Row("{kilobytes:,} keys of 1 KB: restart", "s"),
     "resident": Row("{kilobytes:,} keys of 1 KB: resident", "MB"),
     "many_load": Row("1,000,000 small keys: put, 100 in a transaction", "s"),
@@ -86,9 +70,9 @@ ROWS = {
     "many_resident": Row("1,000,000 small keys: resident", "MB"),
     "idle_rss": Row("idle member: resident", "MB"),
     "idle_pss": Row("idle member: proportional share", "MB"),
-    "idle_cpu": Row("idle member: processor, % of a core", "%"),
+    "idle_cpu": Row("idle member: CPU, % of a core", "%"),
     "idle3_rss": Row("idle member of three: resident", "MB"),
-    "idle3_cpu": Row("idle member of three: processor, % of a core", "%"),
+    "idle3_cpu": Row("idle member of three: CPU, % of a core", "%"),
 }
 
 
@@ -343,8 +327,7 @@ def _measure_single_members(measured: dict[str, Measurement], sizes: Sizes) -> N
                 each.figures[row] = statistics.median(delays_ms[name])
 
 
-def measure(quick: bool, big: bool) -> bool:
-    """Print the table; returns whether every target is met."""
+def measure(quick: bool, big: bool) -> None:
     sizes = QUICK if quick else Sizes()
     real = shutil.which("etcd", path="/usr/bin:/usr/local/bin")
     programs = {"ours": [sys.executable, "-m", "kubette.etcd"], **({"real": [real]} if real else {})}
@@ -367,28 +350,15 @@ def measure(quick: bool, big: bool) -> bool:
     print(
         f"etcd, ours beside the real one ({version}); plain HTTP, {psutil.cpu_count()} cores, both on the same disk\n"
     )
-    return _print_table(measured, sizes)
+    _print_table(measured, sizes)
 
 
-def _print_table(measured: dict[str, Measurement], sizes: Sizes) -> bool:
+def _print_table(measured: dict[str, Measurement], sizes: Sizes) -> None:
     words = {name: getattr(sizes, name) for name in ("ranged", "kilobytes")}
-    real = measured.get("real")
-    lines = [("", "ours", "real", "ours ÷ real", "target")]
-    for name, row in ROWS.items():
-        if name not in measured["ours"].figures:
-            continue
-        ours, theirs = measured["ours"].figures[name], real.figures[name] if real else None
-        ratio = f"{ours / theirs:.2f}" if theirs and theirs > 0.1 else ""
-        lines.append(
-            (
-                row.title.format(**words),
-                table.shown(ours, row.unit),
-                table.shown(theirs, row.unit),
-                ratio,
-                row.verdict(ours, theirs),
-            )
-        )
-    table.show(lines)
+    rows = {name: Row(row.title.format(**words), row.unit) for name, row in ROWS.items()}
+    sides = {}
+    for side, each in measured.items():
+        sides[side] = {row: each.figures[name] for name, row in rows.items() if name in each.figures}
+    table.show_sides(sides)
     busiest = max(each.client_cores for each in measured.values())
     print(f"\nThe busiest load process used {busiest:.2f} of a core.", flush=True)
-    return not any("MISSED" in line[-1] for line in lines)

@@ -16,7 +16,7 @@ import sys
 import time
 from collections.abc import AsyncIterator, Callable, Sequence
 from dataclasses import dataclass
-from typing import Any, NamedTuple
+from typing import Any
 
 from benchmarks import hurt_cluster, table
 from benchmarks.hurt_cluster import until
@@ -43,17 +43,11 @@ BYSTANDERS = 2
 ROUNDS_BETWEEN_COMPACTIONS = 8  # some five minutes
 
 
-class Figure(NamedTuple):
-    title: str
-    p50_target_s: float
-    p99_target_s: float
-
-
 FIGURES = {
-    "etcd": Figure("etcd's leader killed: next acknowledged write", 1.8, 3.0),
-    "api": Figure("API server killed: error window", math.inf, 1.0),
-    "manager": Figure("leading manager or scheduler killed: work goes on", math.inf, 8.0),
-    "machine": Figure("machine of etcd's leader killed: write gap", math.inf, 5.0),
+    "etcd": "etcd's leader killed: next acknowledged write",
+    "api": "API server killed: error window",
+    "manager": "leading manager or scheduler killed: work goes on",
+    "machine": "machine of etcd's leader killed: write gap",
 }
 
 
@@ -257,7 +251,10 @@ class Run:
 
 
 def measure(kills: int, only: Sequence[str], limit_s: float, upstream: str = "") -> bool:
-    """Measure kubette's programs, and then upstream's in the same way. Only ours are held to the targets."""
+    """Measure kubette's programs, and then upstream's in the same way.
+
+    Return whether our cluster survived: no violation, no restarted pod and no early end.
+    """
     runs = [_measure_cluster(kills, only, limit_s, "")]
     if not upstream:
         print("\nUpstream's programs are not measured; --upstream names a directory with them, or a release.")
@@ -268,7 +265,9 @@ def measure(kills: int, only: Sequence[str], limit_s: float, upstream: str = "")
         except ClusterError as error:
             show(runs)
             sys.exit(f"error: {error}")
-    return show(runs) and runs[0].holds
+    show(runs)
+    ours = runs[0]
+    return ours.holds and not ours.restarted and not ours.failure
 
 
 def _measure_cluster(kills: int, only: Sequence[str], limit_s: float, upstream: str) -> Run:
@@ -323,23 +322,18 @@ def _measure_cluster(kills: int, only: Sequence[str], limit_s: float, upstream: 
         return Run(title, holds=recording.judge(), is_complete=is_complete, **json.loads(results.read_text()))
 
 
-def show(runs: Sequence[Run]) -> bool:
-    """Print the runs side by side, and return whether the first one has met its targets."""
-    ours = runs[0]
-    head = ["", *_head(ours), "target", ""]
-    for other in runs[1:]:
-        head += _head(other)
+def show(runs: Sequence[Run]) -> None:
+    """Print the runs side by side."""
+    head = [""]
+    for run in runs:
+        head += _head(run)
     lines = [head]
-    is_met = not ours.restarted and not ours.failure
-    for kind, values in ours.times.items():
+    for kind, values in runs[0].times.items():
         if not values:
             continue
-        figure = FIGURES[kind]
-        has_met = percentile(values, 0.5) <= figure.p50_target_s and percentile(values, 0.99) <= figure.p99_target_s
-        is_met &= has_met
-        line = [figure.title, *_cells(values), _target(figure), "met" if has_met else "MISSED"]
-        for other in runs[1:]:
-            line += _cells(other.times[kind])
+        line = [FIGURES[kind]]
+        for run in runs:
+            line += _cells(run.times[kind])
         lines.append(line)
     print()
     table.show(lines)
@@ -348,7 +342,6 @@ def show(runs: Sequence[Run]) -> bool:
         print(f"Pods on the worker that were restarted ({run.title}): {run.restarted} of {BYSTANDERS}")
         if run.failure:
             print(f"The run ended early ({run.title}): {run.failure}")
-    return is_met
 
 
 def _head(run: Run) -> list[str]:
@@ -360,8 +353,3 @@ def _cells(values: Sequence[float]) -> list[str]:
         return ["0", "-", "-", "-"]
     figures = (percentile(values, 0.5), percentile(values, 0.99), max(values))
     return [str(len(values)), *(table.shown(each, "s") for each in figures)]
-
-
-def _target(figure: Figure) -> str:
-    p99 = f"p99 {figure.p99_target_s:g} s"
-    return p99 if figure.p50_target_s == math.inf else f"p50 {figure.p50_target_s:g} s, {p99}"

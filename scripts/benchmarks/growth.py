@@ -12,7 +12,8 @@ import psutil
 import uvloop
 
 from benchmarks import control_planes
-from benchmarks.apiserver import CLIENTS, KINDS, Row
+from benchmarks.apiserver import CLIENTS, KINDS
+from benchmarks.table import Row
 from kubette import etcd_client
 from kubette.client import kubeconfig, resources
 from kubette.client.rest import Client
@@ -70,7 +71,7 @@ async def _figures(is_real: bool, sizes: Sequence[int], rounds: int, writes: int
     return figures
 
 
-def measure(quick: bool) -> bool:
+def measure(quick: bool) -> None:
     sizes, rounds, writes = ((100, 300), 1, 20) if quick else ((1000, 10_000, 100_000), 5, 300)
-    title = f"Processor time of kube-apiserver and etcd for one write, median of {rounds}"
-    return control_planes.compare(title, lambda is_real: uvloop.run(_figures(is_real, sizes, rounds, writes)))
+    title = f"CPU time of kube-apiserver and etcd for one write, median of {rounds}"
+    control_planes.compare(title, lambda is_real: uvloop.run(_figures(is_real, sizes, rounds, writes)))

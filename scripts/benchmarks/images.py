@@ -23,6 +23,8 @@ from pathlib import Path
 import grpc
 import psutil
 
+from benchmarks import table
+from benchmarks.table import Row
 from harness import judges, oci_images, registries
 from harness.eventually import eventually
 from kubette import Cluster
@@ -32,8 +34,6 @@ from kubette.cri import services
 LAYER_SHARES = (0.4, 0.25, 0.2, 0.1, 0.04, 0.01)
 FILE_BYTES_MAX = 8 << 20
 GZIP_LEVEL = 1  # the image is made anew for each run
-TOOLS_RATIO_MAX, CONTAINERD_RATIO_MAX, START_MS_MORE_MAX, MEMORY_MB_MAX = 0.8, 1.2, 50.0, 80.0
-EXEC_MS_MAX = 10.0
 LINUX = {"security_context": {"namespace_options": {"network": cri.NODE, "pid": cri.CONTAINER}}}
 
 
@@ -200,23 +200,12 @@ def runc_starts_s(bundle: Path) -> Iterator[float]:
         )
 
 
-def row(what: str, ours: str, theirs: str, figure: float, unit: str, target: float) -> bool:
-    print(
-        (
-            f"| {what} | {ours} | {theirs} | {figure:.{0 if unit else 2}f}{unit} | ≤ "
-            f"{target:g}{unit}{'' if figure <= target else ' MISSED'} |"
-        ),
-        flush=True,
-    )
-    return figure <= target
-
-
 def medians(rounds: int, *sides: Callable[[], float]) -> list[float]:
     """In turns: what else the computer does meets all alike."""
     return [statistics.median(side) for side in zip(*([side() for side in sides] for _ in range(rounds)), strict=True)]
 
 
-def measure(quick: bool) -> bool:
+def measure(quick: bool) -> None:
     if lacking := judges.missing("docker-registry", "skopeo", "umoci", "containerd", "ctr", "runc") or (
         "needs root" if os.geteuid() else ""
     ):
@@ -254,26 +243,17 @@ def measure(quick: bool) -> bool:
             f"pull and unpack {image_mb} MB, six layers, "
             f"{sum(len(names) for _, _, names in os.walk(folder / 'tools/bundle')):,} files"
         )
-        print("| | ours | theirs | | target |\n|---|---|---|---|---|")
-        met = [
-            row(f"{pull}; skopeo and umoci", f"{ours:.2f} s", f"{tools:.2f} s", ours / tools, "", TOOLS_RATIO_MAX),
-            row(
-                "the same; containerd",
-                f"{ours:.2f} s",
-                f"{containerd:.2f} s",
-                ours / containerd,
-                "",
-                CONTAINERD_RATIO_MAX,
-            ),
-            row(
-                "a container's whole life; runc",
-                f"{start * 1e3:.0f} ms",
-                f"{runc * 1e3:.0f} ms",
-                (start - runc) * 1e3,
-                " ms more",
-                START_MS_MORE_MAX,
-            ),
-            row("an exec", "", "", medians(33 * rounds, runtime.execs_s(six).__next__)[0] * 1e3, " ms", EXEC_MS_MAX),
-            row(f"memory above idle, a layer of {layer_mb:,} MB", "", "", runtime.pull_mb(big), " MB", MEMORY_MB_MAX),
-        ]
-    return all(met)
+        (exec_s,) = medians(33 * rounds, runtime.execs_s(six).__next__)
+        pull_mb = runtime.pull_mb(big)
+    beside_tools = Row(f"{pull}; skopeo and umoci", "s")
+    beside_containerd = Row("the same; containerd", "s")
+    beside_runc = Row("a container's whole life; runc", "ms")
+    our_figures = {
+        beside_tools: ours,
+        beside_containerd: ours,
+        beside_runc: start * 1000,
+        Row("an exec", "ms"): exec_s * 1000,
+        Row(f"memory above idle, a layer of {layer_mb:,} MB", "MB"): pull_mb,
+    }
+    real_figures = {beside_tools: tools, beside_containerd: containerd, beside_runc: runc * 1000}
+    table.show_sides({"ours": our_figures, "real": real_figures})

@@ -14,7 +14,8 @@ import psutil
 import uvloop
 
 from benchmarks import control_planes
-from benchmarks.apiserver import TIMEOUT_S, Row
+from benchmarks.apiserver import TIMEOUT_S
+from benchmarks.table import Row
 from harness import apiserver, judges
 from kubette import Cluster, ClusterConfig
 from kubette.apimachinery.objects import Object
@@ -81,11 +82,11 @@ async def _figures(cluster: Cluster, rounds: int, many: int, idle_s: float) -> l
     return [
         *figures,
         (
-            Row("kubelet and runtime with them, % of a core", "%"),
+            Row(f"kubelet and runtime with {many} pods, % of a core", "%"),
             100 * (sum(map(control_planes.cpu_s, parts)) - before_s) / idle_s,
         ),
         (
-            Row("kubelet and runtime with them, memory (PSS)", "MB"),
+            Row(f"kubelet and runtime with {many} pods, memory (PSS)", "MB"),
             sum(part.memory_full_info().pss for part in parts) / 2**20,
         ),
     ]
@@ -102,8 +103,8 @@ def _measured(is_real: bool, quick: bool) -> list[tuple[Row, float]]:
         return uvloop.run(_figures(cluster, *((1, 3, 1.0) if quick else (5, 30, 20.0))))
 
 
-def measure(quick: bool) -> bool:
+def measure(quick: bool) -> None:
     title = "A worker; single pods are the median of five"
-    return control_planes.compare(
+    control_planes.compare(
         title, lambda is_real: _measured(is_real, quick), needs=("kubelet", "ctr", "runc", "/usr/lib/cni/ptp")
     )

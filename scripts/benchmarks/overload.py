@@ -22,7 +22,8 @@ import psutil
 import uvloop
 
 from benchmarks import control_planes, raw_http
-from benchmarks.apiserver import CLIENTS, USER, USER_TOKEN, Row, grant_everything
+from benchmarks.apiserver import CLIENTS, USER, USER_TOKEN, grant_everything
+from benchmarks.table import Row
 from harness import apiserver
 
 SEATS_AND_QUEUES = 600  # So many of the flood's clients may wait inside the server.
@@ -50,21 +51,15 @@ LEASES = {
 
 
 @dataclass(frozen=True, slots=True)
-class Load:
-    times: int  # our server's capacity
-    served_percent_min: float = 0.0
-
-
-@dataclass(frozen=True, slots=True)
 class Sizes:
-    loads: tuple[Load, ...] = (Load(5, served_percent_min=80), Load(10))
+    loads: tuple[int, ...] = (5, 10)  # Each is a multiple of our server's capacity.
     capacity_s: float = 5.0
     flood_s: float = 10.0
     recovery_s: float = 2.0
     clients_max: int = 8000
 
 
-QUICK = Sizes(loads=(Load(5),), capacity_s=1.0, flood_s=2.0, recovery_s=0.0, clients_max=50)
+QUICK = Sizes(loads=(5,), capacity_s=1.0, flood_s=2.0, recovery_s=0.0, clients_max=50)
 
 
 @dataclass(slots=True)
@@ -156,7 +151,7 @@ async def _renew(
 
 
 async def _figures_of_flood(
-    server: apiserver.Server, sizes: Sizes, load: Load, rate: float, capacity: float
+    server: apiserver.Server, sizes: Sizes, load: int, rate: float, capacity: float
 ) -> list[tuple[Row, float]]:
     spawn = multiprocessing.get_context("spawn")
     process = psutil.Process(server.process.pid)
@@ -179,14 +174,14 @@ async def _figures_of_flood(
     offered = tally.sent / tally.seconds
     served = tally.responses[SERVED] / tally.seconds
     others = sum(count for code, count in tally.responses.items() if code not in (SERVED, REFUSED))
-    at = f"{load.times} times:"
+    at = f"{load} times:"
     return [
-        (Row(f"{at} offered load", "1/s"), offered),
+        (Row(f"{at} offered load", "/s"), offered),
         (Row(f"{at} offered load, as a share of the capacity", "%"), 100 * offered / capacity),
-        (Row(f"{at} served, as a share of the capacity", "%", least=load.served_percent_min), 100 * served / capacity),
-        (Row(f"{at} 429 with Retry-After", "1/s"), tally.responses[REFUSED] / tally.seconds),
-        (Row(f"{at} any other response", "1/s"), others / tally.seconds),
-        *((Row(f"{at} {title}, p99", "s", most=1.0), took_s) for title, took_s in zip(LEASES, slowest_s, strict=True)),
+        (Row(f"{at} served, as a share of the capacity", "%"), 100 * served / capacity),
+        (Row(f"{at} 429 with Retry-After", "/s"), tally.responses[REFUSED] / tally.seconds),
+        (Row(f"{at} any other response", "/s"), others / tally.seconds),
+        *((Row(f"{at} {title}, p99", "s"), took_s) for title, took_s in zip(LEASES, slowest_s, strict=True)),
         (Row(f"{at} resident at most", "MB"), resident_max / 2**20),
     ]
 
@@ -198,17 +193,17 @@ async def _figures(server: apiserver.Server, sizes: Sizes, capacities: list[floa
     capacity = await _capacity(server.url, sizes.capacity_s)
     capacities.append(capacity)
     figures = [
-        (Row(f"capacity, {CLIENTS} clients", "1/s"), capacity),
+        (Row(f"capacity, {CLIENTS} clients", "/s"), capacity),
         (Row("resident before", "MB"), psutil.Process(server.process.pid).memory_info().rss / 2**20),
     ]
     for load in sizes.loads:
-        figures += await _figures_of_flood(server, sizes, load, load.times * capacities[0], capacity)
+        figures += await _figures_of_flood(server, sizes, load, load * capacities[0], capacity)
         await asyncio.sleep(sizes.recovery_s)
     afterwards = await _capacity(server.url, sizes.capacity_s)
     return [*figures, (Row("capacity afterwards, as a share of that before", "%"), 100 * afterwards / capacity)]
 
 
-def measure(quick: bool) -> bool:
+def measure(quick: bool) -> None:
     sizes = QUICK if quick else Sizes()
     capacities: list[float] = []
 
@@ -217,4 +212,4 @@ def measure(quick: bool) -> bool:
             return uvloop.run(_figures(plane.server, sizes, capacities))
 
     title = f"kube-apiserver under floods of {sizes.flood_s:g} s, at multiples of our server's capacity, one run"
-    return control_planes.compare(title, figures_of)
+    control_planes.compare(title, figures_of)

@@ -9,12 +9,13 @@ import tempfile
 from pathlib import Path
 
 from benchmarks import checkouts
+from benchmarks.table import Row
 
 TEST_S = 10.0
-CLEAN = checkouts.Figure("a clean cluster after a test with a CRD, 20 objects and 3 pods", "s", share=0.15)
-FIRST = checkouts.Figure("the first cluster of its shape", "s")
-PREPARED = checkouts.Figure("a prepared state to boot", "s")
-AHEAD = checkouts.Figure(f"one that booted ahead, during a test of {TEST_S:.0f} s", "s")
+CLEAN = Row("a rollback after a test with a CRD, 20 objects and 3 pods", "s")
+FIRST = Row("the first cluster with given settings", "s")
+PREPARED = Row("a prepared state to boot", "s")
+AHEAD = Row(f"one that booted ahead, during a test of {TEST_S:.0f} s", "s")
 TESTS = """
 import pathlib, time, pytest
 
@@ -92,7 +93,7 @@ def waits(programs: Path, folder: Path, tests: str, **settings: bool) -> list[fl
     return [float(line) for line in (folder / "waits").read_text().split()]
 
 
-def measure(quick: bool, other: Path | None) -> bool:
+def measure(quick: bool, other: Path | None) -> None:
     count = 1 if quick else 5
     in_a_row = 2 if quick else 50
     print(f"1 control plane, no worker, {os.cpu_count()} cores", flush=True)
@@ -107,4 +108,4 @@ def measure(quick: bool, other: Path | None) -> bool:
             _, *ahead = waits(programs, folder, slow, boot_ahead=True, rollback=False)
             clean = waits(programs, folder, WORKING_TESTS.format(count=1 + in_a_row), boot_ahead=False)
         sides.append({CLEAN: clean, FIRST: [first], PREPARED: booted, AHEAD: ahead})
-    return checkouts.show(sides)
+    checkouts.show(sides)

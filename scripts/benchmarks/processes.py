@@ -72,7 +72,7 @@ async def _rates(counts: Sequence[int], rounds: int, requests: int) -> dict[str,
     return {verb: [statistics.median(rates) for rates in by_count.values()] for verb, by_count in seen.items()}
 
 
-def measure(quick: bool) -> bool:
+def measure(quick: bool) -> None:
     cores = psutil.cpu_count() or 1
     counts, rounds, requests = (1, max(2, cores // 2)), *((1, 10) if quick else (5, 1000))
     print(
@@ -82,7 +82,6 @@ def measure(quick: bool) -> bool:
     lines = [("", "one", str(counts[1]), "ratio")]
     for verb, (one, more) in uvloop.run(_rates(counts, rounds, requests)).items():
         lines.append(
-            (f"pods: {verb}, {CLIENTS} clients", table.shown(one, "1/s"), table.shown(more, "1/s"), f"{more / one:.2f}")
+            (f"pods: {verb}, {CLIENTS} clients", table.shown(one, "/s"), table.shown(more, "/s"), f"{more / one:.2f}")
         )
     table.show(lines)
-    return True

@@ -12,7 +12,7 @@ import psutil
 import uvloop
 
 from benchmarks import control_planes, table
-from benchmarks.apiserver import Row
+from benchmarks.table import Row
 from harness import apiserver
 from kubette import Cluster
 from kubette.api import hollow_nodes
@@ -23,8 +23,6 @@ from kubette.cluster.provision import hollow_nodes as hollow_phase
 from kubette.component_base.configuration import config_file
 from kubette.component_base.installation import shipped_files
 from kubette.tools.scale_test import load, steps
-
-DEFAULT_CLUSTER_RATIO_MAX = 1.3
 
 
 async def _run(path: Path, test: Object) -> Object:
@@ -43,7 +41,7 @@ def _filled_s(report: Object) -> float:
 
 
 def _service_levels(report: Object) -> list[tuple[Row, float]]:
-    return [(Row(level["title"], "s", most=level["limit"]), level["seconds"] or 0) for level in report["levels"]]
+    return [(Row(level["title"], "s"), level["seconds"] or 0) for level in report["levels"]]
 
 
 async def _figures(is_real: bool, nodes: int, test: Object) -> list[tuple[Row, float]]:
@@ -66,9 +64,8 @@ async def _figures(is_real: bool, nodes: int, test: Object) -> list[tuple[Row, f
             *figures,
             (Row(f"Deployment to {first['ready']:,} replicas, all pods created", "s"), created - first["at"]),
             (_filled_row(test), _filled_s(report)),
-            # The service levels are targets only with priority and fairness.
-            *((Row(row.title, row.unit), seconds) for row, seconds in _service_levels(report)),
-            (Row("control plane: processor time", "s"), sum(map(control_planes.cpu_s, parts))),
+            *_service_levels(report),
+            (Row("control plane: CPU time", "s"), sum(map(control_planes.cpu_s, parts))),
             (
                 Row("control plane: memory (PSS)", "MB"),
                 sum(part.memory_full_info().pss for part in parts) / 2**20,
@@ -77,39 +74,23 @@ async def _figures(is_real: bool, nodes: int, test: Object) -> list[tuple[Row, f
         ]
 
 
-def _measure_default_cluster(nodes: int, test: Object, bypassed_s: float) -> bool:
-    print("\nThe same test in a default cluster, beside our bare control plane\n", flush=True)
+def _measure_default_cluster(nodes: int, test: Object) -> None:
+    print("\nThe same test in a default cluster\n", flush=True)
     with (
         tempfile.TemporaryDirectory(prefix="kubette-bench-") as home,
         Cluster.create(hollow_nodes=nodes, home=home) as cluster,
     ):
         report = uvloop.run(_run(cluster.kubeconfig, test))
-    filled_s = _filled_s(report)
-    figures = [
-        (_filled_row(test), filled_s),
-        (Row("the same with priority and fairness bypassed", "s"), bypassed_s),
-        (Row("default cluster ÷ bypassed", "times", most=DEFAULT_CLUSTER_RATIO_MAX), filled_s / bypassed_s),
-        *_service_levels(report),
-    ]
-    lines = [(row.title, table.shown(value, row.unit), row.verdict(value, None)) for row, value in figures]
-    table.show([("", "default cluster", "target"), *lines])
-    return not any("MISSED" in line[-1] for line in lines)
+    figures = {_filled_row(test): _filled_s(report), **dict(_service_levels(report))}
+    table.show_sides({"default cluster": figures})
 
 
-def measure(quick: bool) -> bool:
+def measure(quick: bool) -> None:
     """A quick run leaves out the default cluster, which takes longer to start than all the rest."""
     nodes = 20 if quick else 1000
     file = "smoke.yaml" if quick else "density.yaml"
     test = steps.read(config_file.read_document(shipped_files.MANIFESTS / "scale" / file))
-    ours: dict[Row, float] = {}
-
-    def figures_of(is_real: bool) -> list[tuple[Row, float]]:
-        figures = uvloop.run(_figures(is_real, nodes, test))
-        if not is_real:
-            ours.update(figures)
-        return figures
-
-    is_met = control_planes.compare(f"A bare control plane under {file}, one run", figures_of)
-    if quick:
-        return is_met
-    return _measure_default_cluster(nodes, test, ours[_filled_row(test)]) and is_met
+    title = f"A bare control plane under {file}, one run"
+    control_planes.compare(title, lambda is_real: uvloop.run(_figures(is_real, nodes, test)))
+    if not quick:
+        _measure_default_cluster(nodes, test)

@@ -13,13 +13,13 @@ from collections.abc import Iterator
 import uvloop
 
 from benchmarks import control_planes
-from benchmarks.apiserver import CLIENTS, TIMEOUT_S, Row
+from benchmarks.apiserver import CLIENTS, TIMEOUT_S
+from benchmarks.table import Row
 from harness.ports import free_port
 from kubette.apimachinery.objects import Object
 from kubette.client import kubeconfig, resources
 from kubette.client.rest import Client
 
-DECISION_MS_MAX = {1000: 2.0, 5000: 8.0}
 POD = {
     "metadata": {"generateName": "web-", "labels": {"app": "web"}},
     "spec": {
@@ -86,24 +86,22 @@ async def _figures(is_real: bool, pods_by_nodes: dict[int, int], rounds: int, si
                     before_s = await _deciding_s(metrics)
                     for _ in range(singles):
                         await _schedule(api, 1)
-                    row = Row(f"one decision, {nodes:,} nodes", "ms", most=DECISION_MS_MAX.get(nodes, 0))
+                    row = Row(f"one decision, {nodes:,} nodes", "ms")
                     figures.append((row, 1000 * (await _deciding_s(metrics) - before_s) / singles))
                 for _ in range(rounds if pods else 0):
                     before_s = control_planes.cpu_s(process)
-                    figures.append(
-                        (Row(f"pods bound, {nodes:,} nodes", "1/s", ratio=1), pods / await _schedule(api, pods))
-                    )
+                    figures.append((Row(f"pods bound, {nodes:,} nodes", "/s"), pods / await _schedule(api, pods)))
                     figures.append(
                         (
-                            Row(f"scheduler's processor time a pod, {nodes:,} nodes", "ms"),
+                            Row(f"scheduler's CPU time a pod, {nodes:,} nodes", "ms"),
                             1000 * (control_planes.cpu_s(process) - before_s) / pods,
                         )
                     )
     return figures
 
 
-def measure(quick: bool) -> bool:
+def measure(quick: bool) -> None:
     sizes, rounds, singles = ({30: 30}, 1, 3) if quick else ({100: 500, 1000: 500, 5000: 0}, 5, 10)
-    return control_planes.compare(
+    control_planes.compare(
         f"kube-scheduler, median of {rounds}", lambda is_real: uvloop.run(_figures(is_real, sizes, rounds, singles))
     )

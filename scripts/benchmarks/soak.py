@@ -178,11 +178,11 @@ def measure(duration_s: float, seed: int) -> bool:
             f"\n{hits.total()} faults hit ({', '.join(f'{number} {kind}' for kind, number in hits.most_common())}); "
             f"{len(failures)} storms failed\n"
         )
-        is_met = len(counts) > 1 and show(counts)
+        has_no_leak = len(counts) > 1 and show(counts)
         surprises = logs.take_surprises(ordinary_errors.UNDER_FAULTS)
         for surprise in surprises:
             print(f"FAULT {surprise}")
-        return recording.judge() and is_met and not failures and not surprises
+        return recording.judge() and has_no_leak and not failures and not surprises
 
 
 def storm(cluster_dir: layout.Layout, seed: int, duration_s: float) -> str:
@@ -244,9 +244,7 @@ def show(counts: Sequence[tuple[float, Count]]) -> bool:
     if size < COUNTS:
         print("\nToo short a run for a verdict on growth.")
         return True
-    words = {True: "met", False: "MISSED"}
-    print(
-        f"\nMemory grows by less than {GROWTH_MAX:.0%}: {words[is_flat]}. Descriptors do not grow: "
-        f"{words[has_no_more]}."
-    )
+    print()
+    print(f"Memory grew by less than {GROWTH_MAX:.0%}." if is_flat else f"Memory grew by {GROWTH_MAX:.0%} or more.")
+    print("The number of descriptors did not grow." if has_no_more else "The number of descriptors grew.")
     return is_flat and has_no_more

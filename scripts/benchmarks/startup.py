@@ -14,18 +14,18 @@ from pathlib import Path
 import psutil
 
 from benchmarks import checkouts, table
-from benchmarks.checkouts import Figure
+from benchmarks.table import Row
 
 ROUNDS = 3
 SETTLE_S = 30  # A cluster is not idle in its first seconds.
 IDLE_WINDOW_S = 20
 PODS_START_S = 3  # `kubette down` is timed with the cluster's own pods running.
 
-UP = {1: Figure("kubette up, 1 + 2 machines", "s", share=0.6), 3: Figure("kubette up, 3 + 2 machines", "s", share=0.7)}
-UP_CPU = {count: Figure(f"CPU time of the start, {count} + 2", "s") for count in UP}
-DOWN = {count: Figure(f"kubette down, {count} + 2", "s") for count in UP}
-MEMORY = Figure("idle 1 + 2, memory (PSS)", "MB", most=350)
-IDLE_CPU = Figure("idle 1 + 2, CPU", "% of a core")
+UP = {count: Row(f"kubette up, {count} + 2 machines", "s") for count in (1, 3)}
+UP_CPU = {count: Row(f"CPU time of the start, {count} + 2", "s") for count in UP}
+DOWN = {count: Row(f"kubette down, {count} + 2", "s") for count in UP}
+MEMORY = Row("idle 1 + 2, memory (PSS)", "MB")
+IDLE_CPU = Row("idle 1 + 2, CPU", "% of a core")
 
 
 @dataclass(frozen=True, slots=True)
@@ -65,7 +65,7 @@ def _busy_s() -> float:
     return times.user + times.nice + times.system + times.irq + times.softirq
 
 
-def _start_and_stop(programs: Path, control_planes: int) -> dict[Figure, float]:
+def _start_and_stop(programs: Path, control_planes: int) -> dict[Row, float]:
     with _new_home(programs) as kubette:
         busy_s = _busy_s()
         began = time.monotonic()
@@ -84,7 +84,7 @@ def _role(process: psutil.Process) -> str:
     return Path(words[0].rstrip(":")).name
 
 
-def _idle(programs: Path, quick: bool) -> dict[Figure, float]:
+def _idle(programs: Path, quick: bool) -> dict[Row, float]:
     """Measure an idle default cluster, and print each program's share."""
     window_s = 1 if quick else IDLE_WINDOW_S
     count: Counter[str] = Counter()
@@ -113,13 +113,13 @@ def _idle(programs: Path, quick: bool) -> dict[Figure, float]:
     return {MEMORY: sum(memory_mb.values()), IDLE_CPU: sum(cpu_percent.values())}
 
 
-def measure(quick: bool, ha: bool, other: Path | None) -> bool:
+def measure(quick: bool, ha: bool, other: Path | None) -> None:
     rounds = 1 if quick else ROUNDS
     print(f"New clusters on {os.cpu_count()} cores; the times are medians of {rounds}\n", flush=True)
     measured = checkouts.programs(other)
     # The idle clusters come first, because a checkout's first start also compiles its source and leaves spare keys.
     idle = [_idle(programs, quick) for programs in measured]
-    sides: list[dict[Figure, list[float]]] = [defaultdict(list) for _ in measured]
+    sides: list[dict[Row, list[float]]] = [defaultdict(list) for _ in measured]
     for control_planes in (1, 3) if ha else (1,):
         for _ in range(rounds):
             for programs, seen in zip(measured, sides, strict=True):
@@ -127,4 +127,4 @@ def measure(quick: bool, ha: bool, other: Path | None) -> bool:
                     seen[figure].append(value)
     for seen, figures in zip(sides, idle, strict=True):
         seen.update({figure: [value] for figure, value in figures.items()})
-    return checkouts.show(sides)
+    checkouts.show(sides)

@@ -26,7 +26,7 @@ TITLES = (
         "1,000 keys of 1 KB: restart",
         "1,000 keys of 1 KB: resident",
         "idle member: resident",
-        "idle member: processor, % of a core",
+        "idle member: CPU, % of a core",
     ),
 )
 
@@ -35,8 +35,7 @@ def test_bench_etcd_prints_ours_beside_the_real_one_with_ratios() -> None:
     done = subprocess.run(
         [sys.executable, ROOT / "scripts" / "bench", "etcd", "--quick"], capture_output=True, text=True, timeout=300
     )
-    # 1: a target was missed, on a machine that has other work
-    assert done.returncode in (0, 1), done.stdout + done.stderr
+    assert done.returncode == 0, done.stdout + done.stderr
     rows = {
         cells[0]: cells[1:]
         for line in done.stdout.splitlines()
@@ -44,9 +43,10 @@ def test_bench_etcd_prints_ours_beside_the_real_one_with_ratios() -> None:
     }
     for title in TITLES:
         ours, real = rows[title][:2]
-        number = re.compile(r"[\d,]+(\.\d+)? (ms|s|1/s|MB|%)")
+        number = re.compile(r"[\d,]+(\.\d+)?( ms| s|/s| MB| %)")
         assert number.fullmatch(ours), f"{title}: {done.stdout}"
         assert number.fullmatch(real), f"{title}: {done.stdout}"
+    assert rows["ours"] == ["real", "ours ÷ real"]
     assert re.search(r"The busiest load process used [\d.]+ of a core", done.stdout), done.stdout
 
 
@@ -58,7 +58,7 @@ def test_bench_processes_prints_one_beside_several() -> None:
         text=True,
         timeout=500,
     )
-    assert re.search(r"pods: patch, 32 clients +(\| [\d,.]+ 1/s +){2}\| [\d.]+", done.stdout), done.stdout + done.stderr
+    assert re.search(r"pods: patch, 32 clients +(\| [\d,.]+/s +){2}\| [\d.]+", done.stdout), done.stdout + done.stderr
 
 
 @pytest.mark.long
@@ -100,7 +100,7 @@ def test_control_planes_are_measured_side_by_side(which: str, title: str) -> Non
     done = subprocess.run(
         [sys.executable, ROOT / "scripts" / "bench", which, "--quick"], capture_output=True, text=True, timeout=500
     )
-    assert re.search(rf"{title} +(\| [\d,.]+ \S+ +){{2}}\| [\d.]+", done.stdout), done.stdout + done.stderr
+    assert re.search(rf"{title} +(\| [\d,.]+[ /]\S+ +){{2}}\| [\d.]+", done.stdout), done.stdout + done.stderr
 
 
 @pytest.mark.long
@@ -119,6 +119,4 @@ def test_bench_startup_prints_this_checkout_beside_another() -> None:
     command = [sys.executable, ROOT / "scripts" / "bench", "startup", "--quick", "--beside", ROOT]
     done = subprocess.run(command, capture_output=True, text=True, timeout=500)
     for title in ("kubette up", "kubette down", "idle 1 . 2, memory"):
-        assert re.search(rf"^\| {title}[^|]*(\| \d[^|]*){{3}}\| ≤", done.stdout, re.MULTILINE), (
-            done.stdout + done.stderr
-        )
+        assert re.search(rf"^\| {title}[^|]*(\| \d[^|]*){{3}}\|$", done.stdout, re.MULTILINE), done.stdout + done.stderr
