@@ -459,10 +459,12 @@ ACSP  show-hidden-metrics-for-version string
 [idle] there is no Go runtime to profile
 ACS   contention-profiling bool
 
-[idle] the API client is not rate limited and sends JSON
+[idle] the API client is not rate limited
 CP    kube-api-burst int32
-CSP   kube-api-content-type string
 CP    kube-api-qps float32
+
+[idle] the client speaks JSON
+CSP   kube-api-content-type string
 
 [idle] the API server's cache and its access to etcd have one design of their own
 A     delete-collection-workers int
@@ -519,10 +521,12 @@ C     endpointslice-updates-batch-period duration
 C     min-resync-period duration
 C     mirroring-endpointslice-updates-batch-period duration
 
+[idle] the kubelet mounts volumes itself
+K     experimental-mounter-path string
+
 [idle] attachments are watched instead of polled, the recycler has fixed settings, and there are no FlexVolume plugins
 C     attach-detach-reconcile-sync-period duration
 C     disable-attach-detach-reconcile-sync bool
-K     experimental-mounter-path string
 C     flex-volume-plugin-dir string
 C     pv-recycler-increment-timeout-nfs int32
 C     pv-recycler-minimum-timeout-hostpath int32
@@ -557,7 +561,7 @@ K     maximum-dead-containers int32
 K     maximum-dead-containers-per-container int32
 K     minimum-container-ttl-duration duration
 
-[idle] only pods and containers have cgroups
+[idle] the kubelet's use of cgroups cannot be tuned in this way
 K     runtime-cgroups string
 
 [idle] kube-proxy has no ipvs mode

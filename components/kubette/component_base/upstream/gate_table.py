@@ -260,6 +260,7 @@ AllowParsingUserUIDFromCertAuth: 33 beta on
 CRDObservedGenerationTracking: 35 beta off, 36 beta on
 ConstrainedImpersonation: 35 alpha off, 36 beta on
 HPAGeneration: 37 beta on
+HPAScaleToZero: 30 alpha off, 37 beta on
 ManifestBasedAdmissionControlConfig: 36 alpha off, 37 beta on
 PersistentVolumeClaimUnusedSinceTime: 36 alpha off, 37 beta on
 StructuredAuthenticationConfigurationEgressSelector: 34 beta on
@@ -330,7 +331,6 @@ ExecProbeTimeout: 30 ga on, 35 ga on locked
 ExtendWebSocketsToKubelet: 36 beta on
 GitRepoVolumeDriver: 33 deprecated off, 36 deprecated off locked
 HPAContainerMetrics: 30 ga on locked, 32 removed
-HPAScaleToZero: 30 alpha off, 37 beta on
 HonorPVReclaimPolicy: 30 alpha off, 31 beta on, 33 ga on locked, 36 removed
 ImageMaximumGCAge: 30 beta on, 35 ga on locked
 InPlacePodVerticalScaling: 30 alpha off, 33 beta on, 35 ga on locked

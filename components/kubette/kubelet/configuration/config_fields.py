@@ -45,7 +45,7 @@ class Field(NamedTuple):
     accepted: tuple[Any, ...] = ()
 
 
-_NO_GROUPS = "only pods and containers have cgroups"
+_NO_GROUPS = "the kubelet's use of cgroups cannot be tuned in this way"
 _NO_SWAP = "swap is left to the host"
 _NO_CREDENTIALS = "all images are those of one user of the host, and every pod may use what a machine has"
 _ASKED = "it is computed when somebody asks"
