@@ -1,5 +1,7 @@
 """What guides type for containerd works with the embedded runtime: its config.toml and ctr."""
 
+import re
+
 import pytest
 
 from harness.eventually import eventually
@@ -21,7 +23,8 @@ def test_ctr_imports_names_and_removes_an_image_on_one_machine(mine, tmp_path):
     image = Layout(tmp_path / "layout").add("one", [layer(file("hello", b"hello"))])
     skopeo("copy", image, f"docker-archive:{mine.home / mine.name}/machines/node01/root/app.tar:example.test/app:1")
     assert "use ctr -n k8s.io" in mine.refused("node01", "ctr images import /root/app.tar")
-    mine.typed("node01", f"gzip </root/app.tar | {CTR} images import - && {CTR} i tag example.test/app:{{1,2}}")
+    said = mine.typed("node01", f"gzip </root/app.tar | {CTR} images import - && {CTR} i tag example.test/app:{{1,2}}")
+    assert re.match(r"example.test/app:1 +\tsaved\t\napplication/\S+ sha256:\w+\nImporting\telapsed: ", said)
     mine.typed("node01", f"{CTR} images rm example.test/app:1")
     assert mine.typed("node01", f"{CTR} images ls -q | grep example").split() == ["example.test/app:2"]
     assert mine.typed("node01", "ctr images ls").split()[-1] == "LABELS"

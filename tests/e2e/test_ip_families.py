@@ -1,12 +1,17 @@
 """IPv6 and dual-stack clusters: every way to reach a pod, in each family and each mode of kube-proxy."""
 
 import json
+import socket
 import subprocess
 
 import pytest
 
 from harness.eventually import eventually
+from kubette.cluster import status
+from kubette.machines import layout
 from kubette.stdx import ip_family
+from kubette.tools.check import holdings
+from kubette.tools.checkpoints import survey
 
 AGNHOST = "registry.k8s.io/e2e-test-images/agnhost:2.53"
 CURL = ("curl", "-gsS", "--noproxy", "*", "--max-time", "3")
@@ -97,7 +102,9 @@ def test_root_can_give_the_host_a_route_and_take_it_back(mine):
     urls = [url(node, 8123) for node in node_ips(mine, "node01")]
     mine("network", "connect")
     try:
+        links = socket.if_nameindex()
         mine("network", "connect")
+        assert socket.if_nameindex() == links
         assert subprocess.check_output([*CURL, *urls], text=True) == "web" * len(urls)
     finally:
         mine("network", "disconnect")
@@ -135,6 +142,46 @@ def test_a_service_gives_up_its_second_family_and_gets_it_back(mine):
         assert [ip_family.of(address).name for address in addresses] == families
         assert addresses[0] == before["clusterIP"]
     reaches(mine, "far", [url(address) for address in addresses])
+
+
+def test_a_fault_reaches_the_requests_of_a_component(mine):
+    mine("chaos", "delay", "scheduler", "--resource=leases", "--for=1s")
+    mine("chaos", "heal")
+
+
+def test_an_address_is_allocated_once_however_it_is_written(mine):
+    taken = ip_family.IPV6.first(mine.kubectl.jsonpath("{.spec.clusterIPs[*]}", "service", "web").split())
+    done = mine.kubectl.run("create", "service", "clusterip", "twin", "--tcp=80", f"--clusterip={taken.upper()}")
+    assert "provided IP is already allocated" in done.stderr
+
+
+def test_ssh_finds_a_machine_by_each_address(mine):
+    for address in node_ips(mine, "node01"):
+        assert mine.typed("controlplane", f"ssh {address.upper()} hostname").strip() == "node01"
+
+
+@pytest.mark.root
+def test_a_check_and_a_rollback_see_what_a_machine_holds_for_ipv6(mine):
+    cluster_dir = layout.Layout(mine.home / mine.name)
+    disk = cluster_dir.machine_root("node01")
+    (pid,) = (each["pid"] for each in status.read(cluster_dir)["machines"] if each["name"] == "node01")
+    cluster = cluster_dir.load()
+    if cluster.families == [ip_family.IPV6]:
+        held = holdings.of_machine(disk, pid)
+        assert "default/web" in held.services
+        assert f"/{pod_ips(mine, 'web')[0]} of sandbox" in str(held.things)
+    if mine.run("ssh", "node01", "--", "ip6tables-legacy -A INPUT -s fd99::9 -j DROP").returncode:
+        pytest.skip("this host has no legacy ip6tables")
+    assert "firewall rule -A INPUT -s fd99::9/128 -j DROP for IPv6" in survey.take(disk, pid, ())
+
+
+@pytest.mark.long
+@pytest.mark.parametrize("name", ["etcd-keys", "service-port"])
+def test_an_exercise_that_uses_addresses_can_be_solved(mine, name):
+    if layout.Layout(mine.home / mine.name).load().external_etcd:
+        pytest.skip("etcd is not on the control plane")
+    for verb in ("start", "solve", "reset"):
+        mine("lab", verb, name, timeout_s=300)
 
 
 @pytest.mark.long

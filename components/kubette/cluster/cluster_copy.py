@@ -110,8 +110,7 @@ def _become_owner(control: client.Control | None) -> None:
     if control is None:
         namespaces.enter_user_namespace()
         return
-    with open(f"/proc/{control.status()['pid']}/ns/user") as namespace:
-        namespaces.setns(namespace.fileno(), namespaces.CLONE_NEWUSER)
+    namespaces.join_user_namespace(control.status()["pid"])
 
 
 def _tell_apart(cluster_dir: layout.Layout, image_store: Path) -> None:

@@ -6,7 +6,7 @@ from dataclasses import dataclass
 
 import dnslib
 
-from kubette.cluster_dns import cache, names
+from kubette.cluster_dns import cache, messages, names
 from kubette.cluster_dns.query_metrics import QueryMetrics
 from kubette.stdx import transports
 from kubette.stdx.clock import Clock
@@ -70,7 +70,7 @@ class Forwarder:
                 if isinstance(error, TimeoutError):  # The datagram may have been lost.
                     waiting.append(server)
                 continue
-            if int.from_bytes(response[3:4]) & 0xF not in self._failover:
+            if not self._failover or _code_of(response) not in self._failover:
                 break
         return response
 
@@ -133,3 +133,13 @@ async def _exchange(wire: bytes, server: tuple[str, int]) -> bytes:
         return await answer
     finally:
         transport.close()
+
+
+def _code_of(response: bytes) -> int:
+    """Return a response's code. Its upper bits are in the OPT record (RFC 6891 §6.1.3)."""
+    try:
+        option = messages.edns(dnslib.DNSRecord.parse(response))
+    except messages.PARSE_ERRORS:
+        option = None
+    upper = 0 if option is None else int(option.ttl) >> 24
+    return upper << 4 | int.from_bytes(response[3:4]) & 0xF

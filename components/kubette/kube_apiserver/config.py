@@ -3,8 +3,8 @@
 Every flag that is declared does what upstream's does. The others are in `component_base/upstream/flag_table.py`.
 """
 
+import contextlib
 import ipaddress
-import socket
 from dataclasses import dataclass, field
 from pathlib import Path
 
@@ -16,7 +16,7 @@ from kubette.component_base.crypto import tls_names
 from kubette.kube_apiserver import audit_options, auth_options, runtime_config
 from kubette.kube_apiserver.filters import browser_headers
 from kubette.kube_apiserver.options import ADDRESS_TYPES, Options
-from kubette.stdx import ip_family
+from kubette.stdx import ip_family, own_addresses
 
 AUTHORIZATION_MODES = auth_options.MODES
 
@@ -192,9 +192,7 @@ def _default_address(bind_address: str) -> str:
     """
     if bind_address not in ("", "0.0.0.0", "::", "::1") and not bind_address.startswith("127."):
         return bind_address
-    with socket.socket(socket.AF_INET, socket.SOCK_DGRAM) as probe:
-        try:
-            probe.connect(("192.0.2.1", 9))  # a UDP connect sends nothing, it only picks a route
-            return str(probe.getsockname()[0])
-        except OSError:
-            return "127.0.0.1"
+    for family in dict.fromkeys([ip_family.of(bind_address), *ip_family.BOTH]):
+        with contextlib.suppress(OSError):
+            return own_addresses.of_default_route(family)
+    return "127.0.0.1"

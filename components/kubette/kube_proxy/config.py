@@ -16,6 +16,7 @@ from kubette.component_base.configuration.versioned_config import strict_decodin
 from kubette.component_base.feature_gates import FeatureGates
 from kubette.component_base.run import StartupError, log_notices
 from kubette.kube_proxy import conntrack, field_types, node_port_addresses
+from kubette.stdx import ip_family
 from kubette.stdx.mappings import get_in
 
 _MODES = ("", "iptables", "nftables", "userspace")
@@ -178,7 +179,7 @@ def _with_port(address: str, port: int) -> str:
     """Give the port of the deprecated flag to an address that has no port, and to the default address."""
     if address in (_HEALTHZ_ADDRESS, _METRICS_ADDRESS):
         address = address.partition(":")[0]
-    return address if ":" in address or not address else f"{address}:{port}"
+    return ip_family.with_port(address, port)
 
 
 def _conntrack_timeouts(section: dict[str, Any], options: Options) -> dict[str, float]:

@@ -19,6 +19,7 @@ from kubette.component_base.crypto import tls
 from kubette.component_base.run import FatalError, StartupError
 from kubette.kubelet.configuration import config
 from kubette.kubelet.cri.cri_client import CriClient, CriError
+from kubette.kubelet.node import node_addresses
 from kubette.kubelet.node.node_state import NodeState
 from kubette.kubelet.serving.certificates import ClientCertificates
 from kubette.stdx import polling
@@ -199,4 +200,8 @@ def _check_node_ips(addresses: tuple[str, ...]) -> None:
             families.append(ipaddress.ip_address(address).version)
     if len(families) != len(set(families)):
         problem = "must contain either a single IP or a dual-stack pair of IPs"
-        raise StartupError(f'{_RUN}: bad --node-ip "{",".join(addresses)}": {problem}')
+    elif len(families) == 2 and not node_addresses.are_specified(addresses):
+        problem = "dual-stack node IP cannot include '0.0.0.0' or '::'"
+    else:
+        return
+    raise StartupError(f'{_RUN}: bad --node-ip "{",".join(addresses)}": {problem}')

@@ -6,6 +6,7 @@ from dataclasses import dataclass, field
 
 from kubette.oci import manifests, reference
 from kubette.oci.errors import ImageError
+from kubette.stdx import ip_family
 
 _DOCKER_HUB = ("index.docker.io", "registry-1.docker.io")
 
@@ -40,8 +41,8 @@ def of_entry(entry: object) -> Credentials:
 def _parts(address: str) -> tuple[list[str], str, str]:
     """Split an address into the labels of its hostname, its port and its path."""
     host, _, path = address.split("://")[-1].partition("/")
-    name, _, port = (reference.DEFAULT_DOMAIN if host in _DOCKER_HUB else host).partition(":")
-    return name.split("."), port, path[3:] if f"{path}/".startswith(("v1/", "v2/")) else path
+    name, port = ip_family.split_port(reference.DEFAULT_DOMAIN if host in _DOCKER_HUB else host)
+    return name.strip("[]").split("."), port, path[3:] if f"{path}/".startswith(("v1/", "v2/")) else path
 
 
 def covers(address: str, repository: str) -> bool:

@@ -11,6 +11,7 @@ from typing import Any
 
 from kubette.oci import errors, manifests, reference
 from kubette.oci.errors import ImageError
+from kubette.stdx import ip_family
 
 FOLDERS = (Path("/etc/containerd/certs.d"), Path("/etc/docker/certs.d"))
 DOCKER_HUB = "registry-1.docker.io"
@@ -43,7 +44,7 @@ def is_loopback(hostname: str) -> bool:
 def default(registry: str) -> Host:
     if registry == reference.DEFAULT_DOMAIN:
         return Host(f"https://{DOCKER_HUB}/v2")
-    local = is_loopback(registry.partition(":")[0])
+    local = is_loopback(ip_family.split_port(registry)[0].strip("[]"))
     return Host(f"https://{registry}/v2", skip_verify=local, plain_too=local)
 
 

@@ -64,6 +64,14 @@ def unpacked(content: bytes) -> str:
     return str(ipaddress.ip_address(content))
 
 
+def canonical(host: str) -> str:
+    """Return the one spelling of an address that can be compared as text (RFC 5952). Any other text stays."""
+    try:
+        return str(ipaddress.IPv6Address(host)) if ":" in host else host
+    except ValueError:
+        return host
+
+
 def bracketed(host: str) -> str:
     """Return a host as a URL writes it."""
     return f"[{host}]" if ":" in host else host
@@ -80,3 +88,8 @@ def split_port(text: str) -> tuple[str, str]:
         return text, ""
     host, _, port = text.rpartition(":")
     return host.strip("[]"), port
+
+
+def with_port(text: str, port: int) -> str:
+    """Add a port to a host that has none. An empty text stays empty."""
+    return text if not text or split_port(text)[1] else host_port(text, port)

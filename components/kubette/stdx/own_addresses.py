@@ -4,9 +4,11 @@ import socket
 from pathlib import Path
 
 from kubette.stdx import ip_family
-from kubette.stdx.ip_family import IPV4, IPV6
+from kubette.stdx.ip_family import IPV4, IPV6, Family
 
 _GLOBAL_SCOPE = "00"
+# These addresses are reserved for documentation, so only a default route leads to them.
+_FAR_AWAY = {IPV4: "192.0.2.1", IPV6: "2001:db8::1"}
 
 
 def has_ipv6() -> bool:
@@ -16,6 +18,17 @@ def has_ipv6() -> bool:
     except OSError:
         return False
     return any(line.split()[3] == _GLOBAL_SCOPE for line in lines)
+
+
+def families() -> tuple[Family, ...]:
+    return ip_family.BOTH if has_ipv6() else (IPV4,)
+
+
+def of_default_route(family: Family) -> str:
+    """Return the source address of a family's default route. No packet is sent. Raises OSError."""
+    with socket.socket(family.number, socket.SOCK_DGRAM) as probe:
+        probe.connect((_FAR_AWAY[family], 9))
+        return str(probe.getsockname()[0])
 
 
 def listen_hosts(host: str) -> list[str]:

@@ -70,6 +70,8 @@ def resolver_with(option):
     [
         ("", ["REFUSED"], ["NOERROR"], "REFUSED"),
         ("failover SERVFAIL refused", ["REFUSED"], ["NOERROR"], "NOERROR"),
+        ("failover BADCOOKIE\nfailover REFUSED", ["REFUSED"], ["NOERROR"], "NOERROR"),
+        ("failover BADCOOKIE", ["BADCOOKIE"], ["NOERROR"], "NOERROR"),
         ("failover REFUSED", ["NXDOMAIN"], ["NOERROR"], "NXDOMAIN"),
         ("failover REFUSED", ["REFUSED"], ["REFUSED"], "REFUSED"),
         ("", [TimeoutError(), "NOERROR"], [ConnectionRefusedError()], "NOERROR"),
@@ -84,7 +86,8 @@ async def test_a_query_goes_on_after_a_failover_code_or_a_timeout(monkeypatch, o
         if isinstance(outcome, OSError):
             raise outcome
         reply = QUERY.reply()
-        reply.header.rcode = dnslib.RCODE.reverse[outcome]
+        upper, reply.header.rcode = divmod((dnslib.RCODE.reverse | {"BADCOOKIE": 23})[outcome], 16)
+        reply.add_ar(dnslib.EDNS0(ext_rcode=upper))
         return bytes(reply.pack())
 
     monkeypatch.setattr(forwarder, "_exchange", exchange)
@@ -92,7 +95,10 @@ async def test_a_query_goes_on_after_a_failover_code_or_a_timeout(monkeypatch, o
     assert dnslib.RCODE[dnslib.DNSRecord.parse(response).header.rcode] == result
 
 
-@pytest.mark.parametrize(("code", "message"), [("NOERROR", "cannot be used"), ("NOPE", "not a valid rcode")])
+@pytest.mark.parametrize(
+    ("code", "message"),
+    [("NOERROR", "cannot be used"), ("NOPE", "not a valid rcode"), ("", "Wrong argument count.*'failover'")],
+)
 def test_failover_takes_only_codes_of_failures(code, message):
     with pytest.raises(corefile.CorefileError, match=message):
         resolver_with(f"failover {code}")

@@ -76,3 +76,10 @@ def test_node_ports_answer_on_the_addresses_that_are_asked_for(tmp_path, wanted,
     }
     setting = load(tmp_path, nodePortAddresses=wanted).node_port_addresses
     assert " ".join(node_port_addresses.choose(setting, node, ["127.0.0.1", "10.1.1.1", "192.0.2.7"])) == chosen
+
+
+@pytest.mark.parametrize(
+    ("given", "address"), [("::1", "[::1]:10249"), ("[::]:7", "[::]:7"), ("10.0.0.1", "10.0.0.1:10249")]
+)
+def test_an_address_without_a_port_gets_the_default_one(given: str, address: str) -> None:
+    assert config.load(config.flag_set().parse([f"--metrics-bind-address={given}"])).metrics_address == address

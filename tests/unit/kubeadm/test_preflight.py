@@ -2,6 +2,7 @@
 
 import asyncio
 import datetime
+import errno
 import socket
 from pathlib import Path
 
@@ -35,6 +36,25 @@ def test_a_machine_that_forwards_nothing_cannot_have_pods(tmp_path: Path, monkey
     assert f"{tmp_path}/ip_forward contents are not set to 1\n" in refused(
         Context(Cluster("v1.37.0"), Local("cp", "a", ignore_preflight_errors=ANYBODY), print)
     )
+
+
+def test_ipv6_must_be_forwarded_if_a_network_has_it(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
+    (tmp_path / "forwarding").write_text("0\n")
+    monkeypatch.setattr(preflight, "_IPV6_FORWARD", str(tmp_path / "forwarding"))
+    cluster = Cluster("v1.37.0", pod_subnet="10.244.0.0/16,fd00::/56")
+    context = Context(cluster, Local("cp", "a", ignore_preflight_errors=ANYBODY), print)
+    assert f"{tmp_path}/forwarding contents are not set to 1\n" in refused(context)
+
+
+def test_ports_are_checked_on_a_kernel_without_ipv6(monkeypatch: pytest.MonkeyPatch) -> None:
+    class WithoutIPv6(socket.socket):
+        def __init__(self, family: int = socket.AF_INET, *more: int) -> None:
+            if family == socket.AF_INET6:
+                raise OSError(errno.EAFNOSUPPORT, "Address family not supported by protocol")
+            super().__init__(family, *more)
+
+    monkeypatch.setattr(socket, "socket", WithoutIPv6)
+    test_the_port_that_the_api_server_is_to_have_is_looked_at()
 
 
 def test_a_further_control_plane_needs_the_shared_certificates(tmp_path: Path) -> None:

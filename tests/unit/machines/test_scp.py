@@ -12,6 +12,8 @@ from kubette.machines.commands import scp, ssh
 def test_a_colon_names_a_host_unless_a_slash_stands_before_it() -> None:
     assert scp.place("ann@node01:/etc/hosts") == scp.Place("ann@node01", "/etc/hosts")
     assert scp.place("node01:") == scp.Place("node01", ".")
+    assert scp.place("ann@[fd00:56::c]:/a:b") == scp.Place("ann@fd00:56::c", "/a:b")
+    assert scp.place("scp://[fd00:56::c]:22/notes") == scp.Place("fd00:56::c", "notes")
     assert scp.place("./a:b") == scp.Place("", "./a:b")
     assert scp.place("scp://node01:22/notes") == scp.Place("node01", "notes")
 

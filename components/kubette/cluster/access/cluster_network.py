@@ -1,7 +1,9 @@
 """Lets programs of the host reach the addresses of a running cluster's machines."""
 
 import contextlib
+import fcntl
 import os
+from collections.abc import Iterator
 from pathlib import Path
 
 from kubette.cluster.errors import CommandError
@@ -35,46 +37,55 @@ def _supervisor_pid(cluster_dir: layout.Layout) -> int:
 def enter(cluster_dir: layout.Layout) -> None:
     """Move this process into the switch's network for good. It keeps the host's files."""
     pid = _supervisor_pid(cluster_dir)
-    with open(switch_of(pid)) as switch, open(f"/proc/{pid}/ns/user") as owner:
-        if not os.path.samefile(owner.name, "/proc/self/ns/user"):
-            namespaces.setns(owner.fileno(), namespaces.CLONE_NEWUSER)
-        namespaces.setns(switch.fileno(), namespaces.CLONE_NEWNET)
+    namespaces.join_network(switch_of(pid), pid)
 
 
 def connect(cluster_dir: layout.Layout) -> None:
-    """Plug the host into the switch. The kernel removes the link when the cluster stops."""
-    disconnect(cluster_dir)
+    """Plug the host into the switch. The kernel removes the link when the cluster stops.
+
+    A link that exists is completed and not replaced, so it keeps its traffic and the routes that the user has added.
+    """
+    pid = _supervisor_pid(cluster_dir)
     cluster = cluster_dir.load()
-    for routed in host_network.routed_networks():
-        if any(routed.overlaps(own) for own in cluster.networks):
-            raise CommandError(
-                f'cannot connect to cluster "{cluster.name}": this computer already has a route to {routed}; '
-                'use "kubette network run", or create the cluster with another --machine-network'
-            )
-    try:
-        _plug_in(cluster, _supervisor_pid(cluster_dir))
-    except BaseException:
-        disconnect(cluster_dir)
-        raise
-
-
-def _plug_in(cluster: spec.Cluster, supervisor_pid: int) -> None:
-    switch = switch_of(supervisor_pid)
-    device = f"kubette{supervisor_pid}"
-    with Netlink() as host:
-        host.add_veth(device, _PORT, switch)
+    device = f"kubette{pid}"
+    with _changing(pid) as inside, Netlink() as host, contextlib.ExitStack() as undo:
+        _check_routes(cluster, device)
+        if host.index(device) is None:
+            inside.delete(_PORT)  # Its other end may have been renamed, or be in another namespace.
+            undo.callback(inside.delete, _PORT)
+            host.add_veth(device, _PORT, switch_of(pid))
         index = host.existing_index(device)
         network.write_sysctls({f"ipv6/conf/{device}/{name}": "0" for name in ("disable_ipv6", "accept_ra")})
         for each in cluster.networks:
             host.add_address(index, str(each[_HOST_NUMBER]), each.prefixlen)
         host.set_up(index)
-    with syscalls.in_network_namespace(switch), Netlink() as inside:
         inside.set_up(inside.existing_index(_PORT), master=inside.existing_index(network.BRIDGE))
+        undo.pop_all()
+
+
+def _check_routes(cluster: spec.Cluster, device: str) -> None:
+    for routed in host_network.routed_networks(except_device=device):
+        if any(routed.overlaps(own) for own in cluster.networks):
+            raise CommandError(
+                f'cannot connect to cluster "{cluster.name}": this computer already has a route to {routed}; '
+                'use "kubette network run", or create the cluster with another --machine-network'
+            )
 
 
 def disconnect(cluster_dir: layout.Layout) -> None:
     """Remove the link, if there is one. It is deleted at the switch's end, so no other device of the host is hit."""
+    with _changing(_supervisor_pid(cluster_dir)) as inside:
+        inside.delete(_PORT)
+
+
+@contextlib.contextmanager
+def _changing(supervisor_pid: int) -> Iterator[Netlink]:
+    """Yield a client for the switch's network. Other commands that would change the link wait meanwhile."""
     if os.geteuid() != 0:
         raise CommandError('only root may change this computer\'s routes; "kubette network run" needs no root')
-    with syscalls.in_network_namespace(switch_of(_supervisor_pid(cluster_dir))), Netlink() as inside:
-        inside.delete(_PORT)
+    with open(switch_of(supervisor_pid)) as switch:
+        fcntl.flock(switch, fcntl.LOCK_EX)
+        with syscalls.in_network_namespace(switch.name):
+            inside = Netlink()
+        with inside:
+            yield inside

@@ -22,7 +22,7 @@ def of(cluster: spec.Cluster, program: str, machine: spec.Machine | None = None)
         is_list = name in flags  # Both flags above are lists, so nothing has to be lost.
         flags[name] = f"{flags[name]},{value}" if is_list else value
     if program == "kubelet" and machine and IPV6 in cluster.families:
-        # By itself, a kubelet reports only its IPv4 address.
+        # By itself, a kubelet reports only one address, and prefers IPv4.
         flags.setdefault("node-ip", ",".join(cluster.node_addresses(machine)))
     return graduated.left_out(cluster, flags)
 

@@ -1,17 +1,22 @@
 """The plugin forward: its directive, and its place at the end of the chain."""
 
 import re
+from collections.abc import Callable, Iterable
 from pathlib import Path
+from typing import TypeVar
 
 from dnslib import RCODE
 
-from kubette.cluster_dns import chain, corefile, messages, names
+from kubette.cluster_dns import chain, corefile, corefile_tokens, messages, names
 from kubette.cluster_dns.chain import Handler, Outcome, Plugin, Query
 from kubette.cluster_dns.corefile import Directive
 from kubette.cluster_dns.forwarder import Forwarder, Route, TooManyQueries
 from kubette.cluster_dns.query_metrics import QueryMetrics
 from kubette.stdx.clock import SYSTEM_CLOCK
 
+T = TypeVar("T")
+_EXTENDED_CODES = ("BADSIG", "BADKEY", "BADTIME", "BADMODE", "BADNAME", "BADALG", "BADTRUNC", "BADCOOKIE")
+_CODES: dict[str, int] = RCODE.reverse | {name: code for code, name in enumerate(_EXTENDED_CODES, 16)}
 _HOST_NAME = re.compile(r"[\w.-]+")
 
 
@@ -24,9 +29,10 @@ def of_directive(directive: Directive, metrics: QueryMetrics) -> Plugin:
         servers = []
         for target in targets:
             servers += _servers(target)
-        excepted = names.zones_of(directive.option("except") or ())
-        failover = [_failover_code(name) for name in directive.option("failover") or ()]
-        route = Route(names.zones_of([zone]), excepted, Forwarder(servers, 0, SYSTEM_CLOCK, metrics, failover))
+        zones = names.zones_of([zone])
+    excepted = _listed(directive, "except", names.zones_of)
+    failover = _listed(directive, "failover", lambda words: map(_failover_code, words))
+    route = Route(zones, excepted, Forwarder(servers, 0, SYSTEM_CLOCK, metrics, failover))
     forces_tcp = directive.option("force_tcp") is not None
     prefers_udp = directive.option("prefer_udp") is not None
     forward = forwarding(route.forwarder, forces_tcp, prefers_udp)
@@ -37,12 +43,24 @@ def of_directive(directive: Directive, metrics: QueryMetrics) -> Plugin:
     return serve
 
 
+def _listed(directive: Directive, option: str, parse: Callable[[list[str]], Iterable[T]]) -> tuple[T, ...]:
+    """Return the values of an option that needs at least one, and whose lines add up."""
+    values: list[T] = []
+    for line in directive.block:
+        if line[0] == option:
+            with directive.reading(line):
+                if len(line) == 1:
+                    raise corefile_tokens.wrong_count(line)
+                values += parse(line[1:])
+    return tuple(values)
+
+
 def _failover_code(name: str) -> int:
     if name.upper() == "NOERROR":
         raise ValueError("NoError cannot be used in failover")
-    if name.upper() not in RCODE.reverse:
+    if name.upper() not in _CODES:
         raise ValueError(f"{name} is not a valid rcode")
-    return int(RCODE.reverse[name.upper()])
+    return _CODES[name.upper()]
 
 
 def forwarding(forwarder: Forwarder, forces_tcp: bool = False, prefers_udp: bool = False) -> Plugin:

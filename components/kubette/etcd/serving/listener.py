@@ -17,7 +17,7 @@ from kubette.component_base.crypto import tls_port
 from kubette.component_base.run import StartupError
 from kubette.etcd.serving import http1, tcp
 from kubette.etcd.serving.http2 import PREFACE, Connection, Handler
-from kubette.stdx import own_addresses
+from kubette.stdx import ip_family, own_addresses
 from kubette.stdx.tasks import Scope
 
 BACKLOG = 1024
@@ -214,7 +214,7 @@ async def listen(
     except OSError as error:
         reason = "address already in use" if error.errno == errno.EADDRINUSE else (error.strerror or str(error)).lower()
         reason = reason.rpartition("): ")[2]  # The event loop puts the address before the cause.
-        raise StartupError(f"listen tcp {await _resolved(host)}:{port}: bind: {reason}") from error
+        raise StartupError(f"listen tcp {ip_family.host_port(await _resolved(host), port)}: bind: {reason}") from error
 
 
 def _waiting(server: asyncio.Server) -> asyncio.Server:

@@ -6,6 +6,7 @@ import ipaddress
 from dataclasses import dataclass, field
 
 from kubette.apimachinery import k8s
+from kubette.stdx import ip_family
 
 Network = ipaddress.IPv4Network | ipaddress.IPv6Network
 NONE = "None"
@@ -18,12 +19,12 @@ def range_text(ports: range) -> str:
 
 
 def addresses(service: k8s.Service | None) -> list[str]:
-    """Return the ClusterIPs that a Service holds."""
+    """Return the ClusterIPs that a Service holds. Two spellings of an IPv6 address must not count as two."""
     if service is None or "spec" not in service or service["spec"].get("type") == "ExternalName":
         return []
     spec = service["spec"]
     held = spec.get("clusterIPs") or ([spec["clusterIP"]] if spec.get("clusterIP") else [])
-    return [ip for ip in held if ip != NONE]
+    return [ip_family.canonical(ip) for ip in held if ip != NONE]
 
 
 def node_ports(service: k8s.Service | None) -> list[int]:

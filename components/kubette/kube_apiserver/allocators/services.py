@@ -46,7 +46,7 @@ class Reservation:
                 self._taken.addresses.add(address)
         for family in needs.families_without_address(obj):
             self._taken.addresses.add(address := await self._addresses.choose(obj, family))
-            addresses = [*needs.addresses(obj), address]
+            addresses = [*(obj["spec"].get("clusterIPs") or ()), address]
             obj["spec"] |= {"clusterIP": addresses[0], "clusterIPs": addresses}
 
     async def _fill_in_ports(self, obj: k8s.Service, held: list[int]) -> None:

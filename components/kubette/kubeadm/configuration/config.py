@@ -144,7 +144,7 @@ class Cluster:
             raise ConfigError(against)
         found = replace(
             self,
-            control_plane_endpoint=f"{endpoint}:{bind_port}" if endpoint and ":" not in endpoint else endpoint,
+            control_plane_endpoint=ip_family.with_port(endpoint, bind_port),
             # balancers of clouds have capitals in their names
             api_server_cert_sans=tuple(name.lower() for name in self.api_server_cert_sans),
         )
@@ -299,7 +299,7 @@ class Local:
         endpoint = cluster.control_plane_endpoint
         if not endpoint:
             return ip_family.host_port(self.advertise_address, self.bind_port)
-        return endpoint if ip_family.split_port(endpoint)[1] else ip_family.host_port(endpoint, self.bind_port)
+        return ip_family.with_port(endpoint, self.bind_port)
 
     def local_endpoint(self) -> str:
         """Return the API server of this machine itself."""

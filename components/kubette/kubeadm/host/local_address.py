@@ -1,11 +1,10 @@
 """Which address of this machine the API server advertises."""
 
 import ipaddress
-import socket
 
 from kubette.component_base import logs
 from kubette.kubeadm.configuration.config import ConfigError
-from kubette.stdx import ip_family
+from kubette.stdx import ip_family, own_addresses
 from kubette.stdx.ip_family import IPV4, Family
 
 UNSPECIFIED = "0.0.0.0"
@@ -25,7 +24,7 @@ def chosen(wanted: str) -> str:
         ) from None
     if address.is_loopback:
         raise ConfigError("unable to select an IP from lo network interface")
-    return default(ip_family.of(wanted)) if address.is_unspecified else wanted
+    return default(ip_family.of(wanted)) if address.is_unspecified else str(address)
 
 
 def check(address: str) -> None:
@@ -36,17 +35,10 @@ def check(address: str) -> None:
 
 
 def default(family: Family = IPV4) -> str:
-    """Return the address of the default route's interface, or warn. Connecting a UDP socket sends no packet."""
-    with socket.socket(family.number, socket.SOCK_DGRAM) as probe:
-        try:
-            probe.connect(("192.0.2.1" if family == IPV4 else "2001:db8::1", 9))
-        except OSError as error:
-            log.line(
-                "W",
-                (
-                    "WARNING: could not obtain a bind address for the API Server: "
-                    f"{(error.strerror or str(error)).lower()}; using: {UNSPECIFIED}"
-                ),
-            )
-            return UNSPECIFIED
-        return str(probe.getsockname()[0])
+    """Return the address of the default route's interface, or warn."""
+    try:
+        return own_addresses.of_default_route(family)
+    except OSError as error:
+        cause = (error.strerror or str(error)).lower()
+        log.line("W", f"WARNING: could not obtain a bind address for the API Server: {cause}; using: {UNSPECIFIED}")
+        return UNSPECIFIED

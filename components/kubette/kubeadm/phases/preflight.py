@@ -5,7 +5,7 @@ import os
 import shutil
 import socket
 import sys
-from collections.abc import Iterator
+from collections.abc import Iterable, Iterator
 from pathlib import Path
 
 from kubette.api import releases
@@ -15,6 +15,8 @@ from kubette.kubeadm.configuration import config
 from kubette.kubeadm.host import container_runtime
 from kubette.kubeadm.phases import external_etcd
 from kubette.kubeadm.phases.context import Context, PhaseError
+from kubette.stdx import ip_family
+from kubette.stdx.ip_family import IPV4
 
 _SCHEDULER_PORT = 10259
 _CONTROLLER_MANAGER_PORT = 10257
@@ -25,18 +27,21 @@ _MEMORY_MB_MIN = 1700
 _CONNECT_TIMEOUT_S = 10.0
 _KUBELET_ENABLED = "/etc/systemd/system/multi-user.target.wants/kubelet.service"
 _IP_FORWARD = "/proc/sys/net/ipv4/ip_forward"
+_IPV6_FORWARD = "/proc/sys/net/ipv6/conf/default/forwarding"
 _MANIFESTS = ("kube-apiserver", "kube-controller-manager", "kube-scheduler", "etcd")
 
 log = logs.logger(__name__)
 
 
 def _port_in_use(port: int) -> bool:
-    with socket.socket(socket.AF_INET6, socket.SOCK_STREAM) as probe:
-        probe.setsockopt(socket.SOL_SOCKET, socket.SO_REUSEADDR, 1)
+    for family in ip_family.BOTH:
         try:
-            probe.bind(("::", port))
-        except OSError as error:
-            return error.errno == errno.EADDRINUSE
+            with socket.socket(family.number) as probe:
+                probe.setsockopt(socket.SOL_SOCKET, socket.SO_REUSEADDR, 1)
+                probe.bind((family.any_address, port))
+        except OSError as error:  # A kernel without IPv6 refuses even the socket.
+            if error.errno == errno.EADDRINUSE:
+                return True
     return False
 
 
@@ -100,10 +105,14 @@ def _machine_checks(context: Context) -> Iterator[tuple[str, str]]:
     yield from _port_checks((_KUBELET_PORT,))
 
 
-def _forwarding() -> Iterator[tuple[str, str]]:
-    """Check that IP forwarding is on, because the machine routes its pods' traffic."""
-    if not Path(_IP_FORWARD).read_text().startswith("1"):
-        yield f"FileContent-{_IP_FORWARD.replace('/', '-')}", f"{_IP_FORWARD} contents are not set to 1"
+def _forwarding(addresses: Iterable[str]) -> Iterator[tuple[str, str]]:
+    """Check that the families of these addresses and networks are forwarded, because the machine routes for pods."""
+    for path in sorted({_IP_FORWARD if ip_family.of(each) == IPV4 else _IPV6_FORWARD for each in addresses}):
+        name = f"FileContent-{path.replace('/', '-')}"
+        if not Path(path).exists():
+            yield name, f"{path} does not exist"
+        elif not Path(path).read_text().startswith("1"):
+            yield name, f"{path} contents are not set to 1"
 
 
 def _kubelet_version(context: Context) -> Iterator[tuple[str, str]]:
@@ -168,11 +177,13 @@ async def run(context: Context, *, joining: bool) -> None:
             findings += _file_check(f"{config.KUBERNETES_DIR}/{name}")
         findings += _machine_checks(context)
         findings += [] if context.control_plane else _file_check(str(context.ca_certificate))
-        findings += _forwarding()
+        findings += _forwarding([context.local.advertise_address])
     else:
         for text in _kubernetes_version(context):
             _warn("KubernetesVersion", text)
-        findings += [*_component_checks(context), *_machine_checks(context), *_kubelet_version(context), *_forwarding()]
+        findings += [*_component_checks(context), *_machine_checks(context), *_kubelet_version(context)]
+        networks = ip_family.listed(f"{context.cluster.service_subnet},{context.cluster.pod_subnet}")
+        findings += _forwarding([context.local.advertise_address, *networks])
         findings += [("ExternalEtcdVersion", text) async for text in external_etcd.problems(context.cluster)]
         findings += _etcd_checks(context)
     judge(findings, ignored)

@@ -77,7 +77,7 @@ async def wait_kubelet(context: Context, phase: str = "wait-control-plane") -> N
     if not wanted["healthzPort"]:
         context.say("[kubelet-check] Skipping the kubelet health check because the healthz port is set to 0")
         return
-    url = f"http://{wanted['healthzBindAddress']}:{wanted['healthzPort']}/healthz"
+    url = f"http://{ip_family.host_port(wanted['healthzBindAddress'], wanted['healthzPort'])}/healthz"
     limit_s = context.timeouts["kubeletHealthCheck"]
     context.say(f"[kubelet-check] Waiting for a healthy kubelet at {url}. This can take up to {timeouts.text(limit_s)}")
 

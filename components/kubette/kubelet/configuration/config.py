@@ -24,7 +24,7 @@ from kubette.kubelet.configuration import config_fields, config_validation
 from kubette.kubelet.configuration.idle_gates import IDLE_GATES
 from kubette.kubelet.credential_providers.options import CredentialProviderOptions
 from kubette.kubelet.decisions import eviction
-from kubette.stdx import cpu_lists, mappings
+from kubette.stdx import cpu_lists, ip_family, mappings
 from kubette.stdx.mappings import get_in
 
 log = logs.logger(__name__)
@@ -602,7 +602,7 @@ def _apply_own_flags(config: Config, options: Options) -> None:
     if "v" in options.changed:
         config.verbosity = options.v
     config.node_labels = dict(options.node_labels)
-    config.node_ips = tuple(ip.strip() for ip in options.node_ip.split(",") if ip.strip())
+    config.node_ips = tuple(map(ip_family.canonical, ip_family.listed(options.node_ip)))
     if "pod-infra-container-image" in options.changed:
         config.sandbox_image = options.pod_infra_container_image
 

@@ -5,9 +5,6 @@ differs or the last report is `nodeStatusReportFrequency` old. The lease is the 
 """
 
 import asyncio
-import errno
-import ipaddress
-import socket
 from collections.abc import Callable
 
 from kubette.apimachinery import k8s
@@ -18,7 +15,7 @@ from kubette.component_base.configuration import config_file
 from kubette.kubelet.configuration.config import Config
 from kubette.kubelet.cri.cri_client import CriClient, CriError
 from kubette.kubelet.decisions import eviction
-from kubette.kubelet.node import machine, node_status
+from kubette.kubelet.node import machine, node_addresses, node_status
 from kubette.kubelet.node.node_reporter import NodeReporter
 from kubette.kubelet.node.node_state import NodeState
 from kubette.kubelet.pods.recorder import NORMAL, WARNING, EventRecorder
@@ -33,17 +30,6 @@ RUNTIME_CHECK_S = 5.0  # upstream's updateRuntimeUp
 # a node that waits for its network is looked at more often, as upstream does while it starts
 RUNTIME_CHECK_NOT_READY_S = 0.5
 RUNTIME_AWAY_S_MAX = 30.0  # As upstream, a node stays Ready through a restart of its runtime.
-
-
-def _is_foreign(address: str) -> bool:
-    try:
-        with socket.socket(socket.AF_INET6 if ":" in address else socket.AF_INET, socket.SOCK_DGRAM) as probe:
-            probe.bind((str(ipaddress.ip_address(address)), 0))
-    except ValueError:
-        return True
-    except OSError as error:
-        return error.errno == errno.EADDRNOTAVAIL
-    return False
 
 
 class NodeAgent:
@@ -214,9 +200,9 @@ class NodeAgent:
 
     def _check_addresses(self) -> None:
         """Report a --node-ip only while the machine has it. Until then, the Node keeps the addresses that it has."""
-        if not self._config.node_ips:
+        if not node_addresses.are_specified(self._config.node_ips):
             return
-        foreign = next(filter(_is_foreign, self._config.node_ips), "")
+        foreign = next(filter(node_addresses.is_foreign, self._config.node_ips), "")
         if not foreign:
             self._state.addresses = self._config.node_ips
             return

@@ -14,7 +14,7 @@ from kubette.client.rest import Client
 from kubette.kubelet.configuration.config import Config
 from kubette.kubelet.cri.runtime_state import Abilities
 from kubette.kubelet.decisions import admission, eviction
-from kubette.kubelet.node import machine, node_status
+from kubette.kubelet.node import machine, node_addresses, node_status
 
 SHUTTING_DOWN = admission.Rejection("NodeShutdown", "Pod was rejected as the node is shutting down.")
 
@@ -35,7 +35,7 @@ class NodeState:
         self._config = config
         self.name = config.node_name
         self.machine = machine.read(config.root_dir)
-        self.addresses = tuple(config.node_ips or (machine.default_address(),))
+        self.addresses = node_addresses.choose(config.node_ips, config.node_name)
         self.pods_max = config.pods_max(self.machine.cpus)
         self.reserved = config.system_reserved, config.kube_reserved
         self.informer = (

@@ -10,6 +10,7 @@ import contextlib
 import errno
 import glob
 import os
+import re
 import shlex
 import shutil
 import stat
@@ -53,10 +54,12 @@ class Order:
 
 
 def place(word: str) -> Place:
-    """Parse a source or a target. A colon ends a host's name, unless a slash comes before it."""
+    """Parse a source or a target. A colon ends a host's name, unless it is in brackets or after a slash."""
     if word.startswith("scp://"):
         host, _, path = word.removeprefix("scp://").partition("/")
-        return Place(host.partition(":")[0], path or ".")
+        return Place(place(f"{host}:").host, path or ".")
+    if bracketed := re.fullmatch(r"([^/:]*@|)\[([^/\]]+)\]:(.*)", word, re.DOTALL):
+        return Place(bracketed[1] + bracketed[2], bracketed[3] or ".")
     host, colon, path = word.partition(":")
     return Place(host, path or ".") if colon and host and "/" not in host else Place("", word)
 

@@ -15,6 +15,8 @@ from collections.abc import Mapping, Sequence
 from dataclasses import dataclass, field
 from pathlib import Path
 
+from kubette.stdx import ip_family
+
 SOCKET = "/run/kubette/ssh.sock"
 DOOR = SOCKET  # its former name
 FAILED = 255
@@ -104,7 +106,7 @@ def as_user(destination: Destination) -> list[str]:
 
 
 def run(destination: Destination, environment: Mapping[str, str]) -> int:
-    host = destination.host
+    host = ip_family.canonical(destination.host)
     denied = f"{destination.user}@{host}: Permission denied (publickey)."
     if not destination.can_log_in:
         return _fail(denied)

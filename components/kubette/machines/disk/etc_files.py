@@ -75,14 +75,14 @@ def _resolv_conf(cluster: spec.Cluster) -> str:
 
 
 def _kubelet_defaults(machine: spec.Machine, cluster: spec.Cluster) -> dict[str, tuple[str, int]]:
-    """Return the file with what a kubelet needs when the user runs kubeadm, at the start or after a reset."""
-    flags = []
-    if cluster.by_hand:
-        eviction = ",".join(f"{signal}<{limit}" for signal, limit in spec.DISK_IS_SHARED["evictionHard"].items())
-        flags.append(f"--eviction-hard={eviction}")
+    """Return the file with what a kubelet needs when the user runs kubeadm. Otherwise our configuration has it."""
+    if not cluster.by_hand:
+        return {}
+    eviction = ",".join(f"{signal}<{limit}" for signal, limit in spec.DISK_IS_SHARED["evictionHard"].items())
+    flags = [f"--eviction-hard={eviction}"]
     if IPV6 in cluster.families and "node-ip" not in cluster.components.extra_args.get("kubelet", {}):
         flags.append(f"--node-ip={','.join(cluster.node_addresses(machine))}")
-    return {"etc/default/kubelet": (f"KUBELET_EXTRA_ARGS={' '.join(flags)}\n", 0o644)} if flags else {}
+    return {"etc/default/kubelet": (f"KUBELET_EXTRA_ARGS={' '.join(flags)}\n", 0o644)}
 
 
 def files(machine: spec.Machine, cluster: spec.Cluster, machine_id: str) -> dict[str, tuple[str, int]]:

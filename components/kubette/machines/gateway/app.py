@@ -242,7 +242,7 @@ class Gateway:
                     await self._wake.wait()
             self._wake.clear()
             if self._session is not None:
-                routes = node_ports.wanted_routes(self._session.nodes.list())
+                routes = node_ports.wanted_routes(self._session.nodes.list(), self._cluster.machines)
                 self._routes = await self._loop.run_in_executor(
                     self._switch_side, pod_routes.apply_routes, self._routes, routes
                 )

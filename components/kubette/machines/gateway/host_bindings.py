@@ -104,7 +104,10 @@ def with_configured(cluster: spec.Cluster, of_services: dict[Binding, Destinatio
 def _overlap(one: Binding, other: Binding) -> bool:
     if one.port != other.port or one.protocol != other.protocol:
         return False
-    return one.address == other.address or ANY_ADDRESS in (one.address, other.address)
+    family = ip_family.of(one.address)
+    if family != ip_family.of(other.address):
+        return False
+    return one.address == other.address or family.any_address in (one.address, other.address)
 
 
 def _binding(mapping: spec.PortMapping) -> Binding:

@@ -5,6 +5,7 @@ from collections.abc import Callable, Iterable
 from dataclasses import dataclass
 
 from kubette.apimachinery import k8s
+from kubette.machines.spec import Machine
 from kubette.stdx import ip_family
 
 
@@ -34,13 +35,20 @@ def wanted_ports(services: Iterable[k8s.Service]) -> dict[NodePort, str]:
     return ports
 
 
-def wanted_routes(nodes: Iterable[k8s.Node]) -> dict[str, str]:
-    """Return the node's address for each valid pod network."""
+def wanted_routes(nodes: Iterable[k8s.Node], machines: Iterable[Machine] = ()) -> dict[str, str]:
+    """Return the node's address for each valid pod network.
+
+    A kubelet without --node-ip reports one address, but its pods have both families. Its machine then gives the other.
+    """
+    siblings: dict[str, tuple[str, ...]] = {}
+    for machine in machines:
+        siblings |= dict.fromkeys(machine.addresses, machine.addresses)
     routes: dict[str, str] = {}
     for node in nodes:
         spec = node.get("spec") or {}
         status = node.get("status") or {}
         internal = [each["address"] for each in status.get("addresses") or [] if each.get("type") == "InternalIP"]
+        internal += siblings.get(internal[0], ()) if internal else ()
         networks = spec.get("podCIDRs") or ([spec["podCIDR"]] if spec.get("podCIDR") else [])
         for network in networks:
             address = ip_family.of(network).first(filter(_is_valid, internal))

@@ -11,13 +11,15 @@ _PREFIX_MIN = 8  # A wider route, such as a VPN's 0.0.0.0/1, is a default route 
 _IPV6_SETTINGS = Path("/proc/sys/net/ipv6")
 
 
-def routed_networks() -> list[Network]:
+def routed_networks(except_device: str = "") -> list[Network]:
     """Return the networks to which this computer has a route of their own."""
     found: list[Network] = []
     for row in _rows("route")[1:]:
-        address = int(row[1], 16).to_bytes(4, sys.byteorder)
-        found.append(ipaddress.IPv4Network((address, int(row[7], 16).bit_count()), strict=False))
-    found += [ipaddress.IPv6Network((int(row[0], 16), int(row[1], 16)), strict=False) for row in _rows("ipv6_route")]
+        if row[0] != except_device:
+            address = int(row[1], 16).to_bytes(4, sys.byteorder)
+            found.append(ipaddress.IPv4Network((address, int(row[7], 16).bit_count()), strict=False))
+    rows = [row for row in _rows("ipv6_route") if row[-1] != except_device]
+    found += [ipaddress.IPv6Network((int(row[0], 16), int(row[1], 16)), strict=False) for row in rows]
     return [network for network in found if network.prefixlen >= _PREFIX_MIN]
 
 

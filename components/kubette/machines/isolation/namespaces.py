@@ -62,6 +62,20 @@ def setns(fd: int, kind: int) -> None:
         syscalls.setns(fd, kind)
 
 
+def join_user_namespace(pid: int) -> None:
+    """Move this process, which must have no threads, into another process's user namespace for good."""
+    with open(f"/proc/{pid}/ns/user") as namespace:
+        if not os.path.samefile(namespace.fileno(), "/proc/self/ns/user"):
+            setns(namespace.fileno(), CLONE_NEWUSER)
+
+
+def join_network(path: str, owner_pid: int) -> None:
+    """Move this process into a network namespace for good. `owner_pid` is in the user namespace that owns it."""
+    with open(path) as namespace:
+        join_user_namespace(owner_pid)
+        setns(namespace.fileno(), CLONE_NEWNET)
+
+
 def mount(source: str | Path, target: str | Path, fstype: str = "", flags: int = 0, data: str = "") -> None:
     with _errors_of(f"mount {fstype or 'bind'} on {target}"):
         syscalls.mount(source, target, fstype, flags, data)

@@ -223,7 +223,9 @@ class Supervisor:
     def _answer_about_images(self, client: socket.socket) -> None:
         image_server.answer(client, self._layout, self._cluster)
 
-    def _init_pid(self, name: str) -> int:
+    def _init_pid(self, host: str) -> int:
+        """Find a machine by its name, or by any of its addresses. /etc/hosts has only those of the primary family."""
+        name = next((name for name, slot in self._slots.items() if host in slot.machine.addresses), host)
         slot = self._slots[name]
         return slot.pid if slot.state in (State.RUNNING, State.STOPPING) else 0
 

@@ -7,7 +7,7 @@ import os
 import shutil
 import sys
 import tempfile
-from collections.abc import Iterator
+from collections.abc import Iterator, Sequence
 from typing import IO
 
 from kubette.cri import api_pb2
@@ -30,13 +30,25 @@ def _by_name(client: Client, options: Options) -> dict[str, api_pb2.Image]:
     return found
 
 
+def _digest(image: api_pb2.Image) -> str:
+    return next(iter(image.repo_digests), image.id).rpartition("@")[2]
+
+
+def _stored(client: Client, options: Options, names: Sequence[str]) -> list[api_pb2.Image]:
+    images = _by_name(client, options)
+    return [images[name] for name in names if name in images]
+
+
+def _descriptors(images: Sequence[api_pb2.Image]) -> list[str]:
+    return [f"{_MEDIA_TYPE} {_digest(image)}" for image in images]
+
+
 def list_images(client: Client, options: Options) -> str:
     platform = manifests.platform_of(os.uname().machine)
     rows = []
     for name, image in sorted(_by_name(client, options).items()):
-        digest = next(iter(image.repo_digests), image.id).rpartition("@")[2]
         labels = "io.cri-containerd.image=managed" + (",io.cri-containerd.pinned=pinned" if image.pinned else "")
-        rows.append((name, _MEDIA_TYPE, digest, output.size(image.size), platform, labels))
+        rows.append((name, _MEDIA_TYPE, _digest(image), output.size(image.size), platform, labels))
     return output.listing(options, ("REF", "TYPE", "DIGEST", "SIZE", "PLATFORMS", "LABELS"), rows)
 
 
@@ -67,20 +79,28 @@ def pull(client: Client, options: Options) -> str:
     if user and not has_password:
         password = getpass.getpass()
     auth = api_pb2.AuthConfig(username=user, password=password)
-    client.call("PullImage", api_pb2.PullImageRequest(image=api_pb2.ImageSpec(image=name), auth=auth), _CALL_S_MAX)
-    return f"{name}\tsaved"
+    request = api_pb2.PullImageRequest(image=api_pb2.ImageSpec(image=name), auth=auth)
+    started = SYSTEM_CLOCK.monotonic()
+    image_id = client.call("PullImage", request, _CALL_S_MAX).image_ref
+    took_s = SYSTEM_CLOCK.monotonic() - started
+    images = _stored(client, options, [image_id])
+    total = sum(image.size for image in images)
+    return output.transfer(f"Pulling from OCI Registry ({name})", [name], _descriptors(images), total, took_s)
 
 
 def import_archive(client: Client, options: Options) -> str:
     if not options.args:
         raise Failure("please provide an archive to import")
     _check_namespace(options)
+    started = SYSTEM_CLOCK.monotonic()
     try:
         with _opened(options.args[0]) as file:
             names = asyncio.run(HostStore(SYSTEM_CLOCK).load(file.fileno()))
     except OSError as error:
         raise Failure(f"open {options.args[0]}: {errors.cause(error)}") from error
-    return "\n".join(f"{name}\tsaved" for name in names)
+    took_s = SYSTEM_CLOCK.monotonic() - started
+    # containerd counts no bytes during an import.
+    return output.transfer("Importing", names, _descriptors(_stored(client, options, names)), 0, took_s)
 
 
 @contextlib.contextmanager

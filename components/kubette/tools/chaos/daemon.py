@@ -369,9 +369,7 @@ def main(cluster_dir: layout.Layout) -> int:
         fcntl.flock(lock, fcntl.LOCK_EX | fcntl.LOCK_NB)
     except BlockingIOError:
         return 0
-    if os.stat(users := f"/proc/{supervisor_pid}/ns/user").st_ino != os.stat("/proc/self/ns/user").st_ino:
-        with open(users, "rb") as namespace:
-            namespaces.setns(namespace.fileno(), namespaces.CLONE_NEWUSER)
+    namespaces.join_user_namespace(supervisor_pid)
     listener = socket.socket(socket.AF_UNIX, socket.SOCK_STREAM)
     fault_journal.daemon_socket(cluster_dir).unlink(missing_ok=True)
     with layout.in_directory_of(fault_journal.daemon_socket(cluster_dir)) as name:

@@ -15,10 +15,10 @@ from pathlib import Path
 
 import psutil
 
-from kubette.component_base.node import init_client
+from kubette.component_base.node import init_client, iptables
 from kubette.machines import spec
 from kubette.oci import store_protocol
-from kubette.stdx import nftables
+from kubette.stdx import nftables, own_addresses
 from kubette.tools.chaos import targets
 from kubette.tools.check import leftovers, node_rules
 from kubette.tools.check.leftovers import Holdings
@@ -85,7 +85,7 @@ def _files(root: str) -> Iterator[str]:
     for path in _paths(root, "/var/log/containers/*"):
         with contextlib.suppress(OSError):
             yield f"the link {path} to {os.readlink(root + path)}"
-    for path in _paths(root, "/var/lib/cni/networks/*/[0-9]*"):
+    for path in _paths(root, "/var/lib/cni/networks/*/[0-9a-f]*"):
         yield from (f"the address {path} of sandbox {owner}" for owner in _lines(root + path)[:1])
     for path in _paths(root, f"{_RECORDS}/*/*/config"):
         yield from (f"the record {path} of pod {uid}" for uid in _POD_OF_RECORD.findall(read_text(root + path)))
@@ -124,7 +124,11 @@ def _chains(init_pid: int) -> set[tuple[str, str]]:
 
 def _iptables_rules(init_pid: int) -> str:
     def save() -> bytes:
-        return subprocess.run(["iptables-save"], capture_output=True, timeout=RESPONSE_TIMEOUT_S, check=False).stdout
+        saved = b""
+        for family in own_addresses.families():
+            command = [iptables.program_name(family, "save")]
+            saved += subprocess.run(command, capture_output=True, timeout=RESPONSE_TIMEOUT_S, check=False).stdout
+        return saved
 
     try:
         return targets.in_network(targets.network_of(init_pid), save).decode(errors="replace")

@@ -7,7 +7,7 @@ import subprocess
 from kubette.component_base.http import http_client
 from kubette.component_base.node import iptables
 from kubette.stdx import ip_family, nftables, own_addresses
-from kubette.stdx.ip_family import IPV4, Family
+from kubette.stdx.ip_family import Family
 from kubette.tools.check import service_rules
 from kubette.tools.check.service_rules import Routes
 
@@ -26,7 +26,7 @@ def tell() -> int:
 def read(metrics_port: int = METRICS_PORT) -> dict[str, Routes]:
     """Return the routes by proxy mode. The mode of a kube-proxy that responds is included even without rules."""
     modes: dict[str, Routes] = {}
-    for family in ip_family.BOTH if own_addresses.has_ipv6() else (IPV4,):
+    for family in own_addresses.families():
         for mode, routes in (("iptables", _iptables(family)), ("nftables", _nftables(family))):
             for entrance, endpoints in routes.items():
                 modes.setdefault(mode, {}).setdefault(entrance, []).extend(endpoints)

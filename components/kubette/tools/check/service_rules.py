@@ -82,7 +82,7 @@ def _wanted(
             protocol = port.get("protocol", "TCP").lower()
             is_local = spec.get("internalTrafficPolicy") == "Local"
             yield (
-                f"{protocol} {ip_family.host_port(cluster_ip, port['port'])}",
+                f"{protocol} {_as_in_rules(cluster_ip, port['port'])}",
                 Wanted(name, here, here, False) if is_local else spread,
             )
             # Where strangers are kept on the node, its own pods may still be led anywhere.
@@ -90,11 +90,15 @@ def _wanted(
                 Wanted(name, here, here | everywhere, False) if spec.get("externalTrafficPolicy") == "Local" else spread
             )
             yield from (
-                (f"{protocol} {ip_family.host_port(address, port['port'])}", external)
-                for address in family.among(outside)
+                (f"{protocol} {_as_in_rules(address, port['port'])}", external) for address in family.among(outside)
             )
             if port.get("nodePort"):
                 yield f"{protocol} :{port['nodePort']}", external
+
+
+def _as_in_rules(address: str, port: int) -> str:
+    """The API keeps the user's spelling of an IPv6 address, and the kernel does not."""
+    return ip_family.host_port(ip_family.canonical(address), port)
 
 
 def _is_ours(labels: Mapping[str, str]) -> bool:
@@ -109,7 +113,7 @@ def _endpoints(port: k8s.ServicePort, slices: Iterable[k8s.EndpointSlice]) -> It
                 port.get("protocol", "TCP"),
             ):
                 yield from (
-                    (ip_family.host_port(address, own["port"]), endpoint)
+                    (_as_in_rules(address, own["port"]), endpoint)
                     for endpoint in each.get("endpoints") or ()
                     for address in endpoint["addresses"]
                 )

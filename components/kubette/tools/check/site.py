@@ -191,12 +191,10 @@ def _say(line: socket.socket, text: str) -> None:
 
 def join_switch(gateway: int) -> None:
     """Enter the network of the gateway with this pid. Files and processes stay the host's."""
+    network = f"/proc/{gateway}/ns/net"
     try:
-        for kind, flag in (("user", namespaces.CLONE_NEWUSER), ("net", namespaces.CLONE_NEWNET)):
-            with open(f"/proc/{gateway}/ns/{kind}") as namespace:
-                if os.fstat(namespace.fileno()).st_ino != os.stat(f"/proc/self/ns/{kind}").st_ino:
-                    namespaces.setns(namespace.fileno(), flag)
-                elif kind == "net":
-                    raise CommandError("the cluster's gateway is just starting; try again")
+        if os.path.samefile(network, "/proc/self/ns/net"):
+            raise CommandError("the cluster's gateway is just starting; try again")
+        namespaces.join_network(network, gateway)
     except OSError as error:
         raise CommandError(f"cannot enter the cluster's network: {error.strerror or error}") from error

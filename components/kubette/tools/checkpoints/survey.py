@@ -15,9 +15,11 @@ from pathlib import Path
 
 import psutil
 
+from kubette.component_base.node import iptables
 from kubette.machines.isolation import namespaces
 from kubette.oci import store_protocol
 from kubette.stdx import ip_family, nftables
+from kubette.stdx.ip_family import IPV4, IPV6, Family
 from kubette.tools.chaos import targets
 from kubette.tools.checkpoints import facts
 from kubette.tools.checkpoints.processes import Processes, read_proc
@@ -32,9 +34,11 @@ _VOLATILE = re.compile(
 )
 _OF_ETCD = ("/member/wal", "/member/snap")
 _POD_BRIDGE = "cni0"  # The runtime makes it for a machine's first pod, and keeps it.
-_SETTINGS = ("core", "bridge", "ipv4", "ipv4/conf/all", "ipv4/conf/eth0", "ipv6/conf/all")
+_SETTINGS = ("core", "bridge", "ipv4", "ipv4/conf/all", "ipv4/conf/eth0", "ipv6/conf/all", "ipv6/conf/eth0")
 # The kernel fills in the first when it is needed, and the runtime sets the second together with the bridge.
 _SELF_SETTING = ("tcp_fastopen_key", "send_redirects")
+_LEGACY_TABLES = {IPV4: "ip_tables_names", IPV6: "ip6_tables_names"}
+_COUNTERS = re.compile(r" \[\d+:\d+\]$")
 _ESCAPE = re.compile(r"\\([0-7]{3})")
 
 
@@ -152,15 +156,23 @@ def _firewall(init_pid: int) -> Iterator[tuple[str, str]]:
     with contextlib.suppress(OSError):  # A kernel without nf_tables has no such rules.
         for (table, chain), digest in nftables.read_digests().items():
             yield f"firewall chain {chain} of table {table}", digest
+    for family, tables in _LEGACY_TABLES.items():
+        if _text(f"/proc/{init_pid}/net/{tables}"):
+            yield from _legacy_rules(family)
+
+
+def _legacy_rules(family: Family) -> Iterator[tuple[str, str]]:
     search_path = os.pathsep.join([*os.get_exec_path(), "/usr/sbin", "/sbin"])
-    if _text(f"/proc/{init_pid}/net/ip_tables_names") and (
-        program := shutil.which("iptables-legacy-save", path=search_path)
-        or shutil.which("iptables-save", path=search_path)
-    ):
-        saved = subprocess.run([program], capture_output=True, text=True, errors="replace", check=False).stdout
-        for line in saved.splitlines():
-            if line.startswith(("-A", ":")):
-                yield f"firewall rule {line.partition(' [')[0]}", ""
+    found = (shutil.which(iptables.program_name(family, verb), path=search_path) for verb in ("legacy-save", "save"))
+    program = next(filter(None, found), None)
+    if program is None:
+        return
+    saved = subprocess.run([program], capture_output=True, text=True, errors="replace", check=False).stdout
+    # Both families can have the same rule. Stored checkpoints have those of IPv4 without a suffix.
+    suffix = "" if family == IPV4 else f" for {family.name}"
+    for line in saved.splitlines():
+        if line.startswith(("-A", ":")):
+            yield f"firewall rule {_COUNTERS.sub('', line)}{suffix}", ""
 
 
 def _text(path: str) -> str:

@@ -48,12 +48,11 @@ def carry(facts: Facts, program: Program, defaults: Mapping[str, str], read: Rea
 
 def _carry_flags(facts: Facts, program: Program, defaults: Mapping[str, str], carried: Carried) -> None:
     known = {row.name for row in known_flags.of_release(program.name, facts.release.minor)}
-    addresses = {machine.address for machine in facts.cluster.machines}
     for name, values in program.flags.items():
         default = defaults.get(name, "")
         if name in _OF_THE_SERVER or default.startswith(KUBERNETES_DIR) or list(values) == [default]:
             continue
-        if name == "bind-address" and values[-1] in addresses:
+        if name == "bind-address" and any(values[-1] in machine.addresses for machine in facts.cluster.machines):
             continue
         if name == "kubelet-certificate-authority" and facts.cluster.style == "systemd":
             continue  # kubeadm's kubelets sign their own serving certificates.

@@ -60,7 +60,7 @@ etcd_home() {
     if [ -n "$data" ]; then
       mv "$data" $home.next
     else
-      peer=https://$(hostname -I | cut -d ' ' -f 1):2380
+      peer=https://$(hostname -i | cut -d ' ' -f 1 | sed 's/.*:.*/[&]/'):2380
       ETCDCTL_API=3 etcdctl snapshot restore "$1" --data-dir=$home.next --name="$(hostname)" --initial-cluster="$(hostname)=$peer" --initial-advertise-peer-urls="$peer"
     fi
     if [ -d $home.next/member ]; then rm -rf $home && mv $home.next $home; else rm -rf $home.next; fi

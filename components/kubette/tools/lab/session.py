@@ -5,6 +5,7 @@ The state is `lab.json` beside the cluster's other files; there is one exercise 
 """
 
 import json
+import re
 from collections.abc import Callable
 from pathlib import Path
 from typing import Any
@@ -26,6 +27,7 @@ PAUSE_S = 0.5
 # Each round of checks starts several programs, which take CPU time from the repair that they are waiting for.
 PAUSE_GROWTH = 1.5
 PAUSE_S_MAX = 2.0
+_LOCAL_ETCD = re.compile(r"https://\[?127\.0\.0\.1\]?:2379")
 
 
 class Session:
@@ -52,8 +54,6 @@ class Session:
             self._file.unlink(missing_ok=True)
 
     def refusal(self, exercise: Exercise) -> str:
-        if self.cluster.families[0] != IPV4:
-            return "it needs a cluster whose primary address family is IPv4"
         return exercise.refusal(
             self.cluster.style, [m.name for m in self.cluster.machines], len(self.cluster.control_planes)
         )
@@ -65,8 +65,12 @@ class Session:
         hand).
         """
         admin = f"/{self.cluster.admin_kubeconfig}"
-        shell = f"[ -e ~/.kube/config ] || [ ! -e {admin} ] || export KUBECONFIG={admin}\n{shell}"
+        shell = f"[ -e ~/.kube/config ] || [ ! -e {admin} ] || export KUBECONFIG={admin}\n{self._adapted(shell)}"
         return on_machines.run(init_pid(self.cluster.name, self.machine(at)), ["bash", "-c", shell], timeout_s)
+
+    def _adapted(self, shell: str) -> str:
+        """Exercises are written for IPv4. If IPv6 comes first, kubeadm's etcd listens on the other loopback address."""
+        return shell if self.cluster.families[0] == IPV4 else _LOCAL_ETCD.sub(self.cluster.local_etcd_url, shell)
 
     def machine(self, at: str) -> str:
         return at or self.cluster.control_planes[0].name
@@ -85,7 +89,7 @@ class Session:
                     control.call("RebootMachine", name=machine, timeout=power.STOP_TIMEOUT_S)
                 continue
             done = self.type(step.at, transcript.script(step.shell, "" if which == "solve" else helpers(), is_strict))
-            for each in transcript.read(step.shell, done.output, done.code):
+            for each in transcript.read(self._adapted(step.shell), done.output, done.code):
                 text = "\n> ".join(each.text.splitlines())
                 shown(f"{machine}# {text}\n{each.output}")
                 if each.code:

@@ -156,8 +156,7 @@ def _refuse(component: str, reason: str) -> None:
 def _enter_user_namespace(site: Site) -> None:
     """Enter the cluster's user namespace, because an ordinary user can reach the components only from there."""
     if os.geteuid() != 0:
-        with open(f"/proc/{site.call('Status')['pid']}/ns/user") as namespace:
-            namespaces.setns(namespace.fileno(), namespaces.CLONE_NEWUSER)
+        namespaces.join_user_namespace(site.call("Status")["pid"])
 
 
 class _Rollout:

@@ -60,8 +60,5 @@ def _send_socket(channel: socket.socket, question: bytes) -> None:
 
 def _socket_of(pid: int, family: int) -> int:
     # Not `enter.join`: in the cgroup of a paused machine this would be paused too.
-    user, network = (os.open(f"/proc/{pid}/ns/{kind}", os.O_RDONLY) for kind in ("user", "net"))
-    if os.fstat(user).st_ino != os.stat("/proc/self/ns/user").st_ino:
-        namespaces.setns(user, namespaces.CLONE_NEWUSER)
-    namespaces.setns(network, namespaces.CLONE_NEWNET)
+    namespaces.join_network(f"/proc/{pid}/ns/net", pid)
     return socket.socket(family).detach()

@@ -55,6 +55,10 @@ def test_the_profile_is_for_the_installed_program(tmp_path):
     )
 
 
+def test_the_profile_covers_the_kind_shim():
+    assert 'profile kubette-kind "/shim/kind"' in apparmor.profile(Path("/env/bin/kubette"), Path("/shim/kind"))
+
+
 def test_a_path_is_not_read_as_a_pattern():
     assert '"/home/a b\\@x/\\[env\\]/bin/{kubette,pytest}"' in apparmor.profile(Path("/home/a b@x/[env]/bin/kubette"))
 

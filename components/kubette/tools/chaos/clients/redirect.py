@@ -40,7 +40,8 @@ def install(
     table.hooked_chain("pods", nft.PREROUTING, _BEFORE_KUBE_PROXY, "nat")
     table.hooked_chain("machine", nft.OUTPUT, _BEFORE_KUBE_PROXY, "nat")
     for host, port in addresses:
-        is_for_api = nft.service(family) + nft.equals(nft.service_key(host, "TCP", port))
+        # The kernel compares at most 16 bytes at once, which an IPv6 address fills.
+        is_for_api = nft.destination_is(host) + nft.protocol_and_port() + nft.equals(nft.port_key("TCP", port))
         # The proxy's own connections arrive at the servers' addresses, and must not be sent back to it.
         for chain in ("pods", "machine") if port == _SERVICE_PORT else ("machine",):
             table.rule(chain, is_for_api, nft.lead_to(proxy_address, proxy_port))

@@ -210,7 +210,7 @@ def serving_names(facts: Facts) -> Iterator[Seen]:
         wanted = [machine.address, ip_family.split_port(facts.endpoint)[0], "kubernetes.default.svc"]
         for name in dict.fromkeys(filter(None, wanted if certificate else ())):
             if certificate and name not in certificate.names:
-                kind = "IP SANs" if name[0].isdigit() else "SANs"
+                kind = "IP SANs" if name[0].isdigit() or ":" in name else "SANs"
                 what = f"x509: certificate is valid for {', '.join(certificate.names)}, not {name}"
                 remedy = (
                     f"rm {path.removesuffix('.crt')}.*; kubeadm init phase certs apiserver "
@@ -247,7 +247,13 @@ def kubeconfig_server(facts: Facts) -> Iterator[Seen]:
         if machine.is_control_plane:
             allowed |= {
                 f"https://{ip_family.host_port(host, 6443)}"
-                for host in (machine.address, "127.0.0.1", "localhost", *(m.address for m in facts.control_planes))
+                for host in (
+                    machine.address,
+                    "127.0.0.1",
+                    "::1",
+                    "localhost",
+                    *(m.address for m in facts.control_planes),
+                )
             }
         for path, server in _kubeconfigs(machine):
             if server.rstrip("/") not in allowed:

@@ -4,6 +4,7 @@ import re
 from collections.abc import Iterator
 
 from kubette.client import resources
+from kubette.stdx import ip_family
 from kubette.stdx.mappings import get_in
 from kubette.tools.doctor import reading
 from kubette.tools.doctor.facts import CONTROL_PLANE, MANIFESTS, Facts, Machine
@@ -275,7 +276,7 @@ def cluster_dns(facts: Facts) -> Iterator[Seen]:
         for path in ("/var/lib/kubelet/config.yaml", "/var/lib/kubelet/kubelet-config.yaml"):
             text = machine.files[path].text if path in machine.files else ""
             configured = re.findall(r"^clusterDNS:\s*\[?\s*(?:\n\s*- )?[\"']?([0-9a-fA-F.:]+)", text, re.MULTILINE)
-            if text and address and configured != [address]:
+            if text and address and list(map(ip_family.canonical, configured)) != [ip_family.canonical(address)]:
                 what = f"clusterDNS: {configured[0] if configured else '(not set)'}"
                 why = (
                     f"the cluster's DNS is at {address} (Service kube-system/kube-dns): pods started here "

@@ -265,7 +265,8 @@ def etcd_endpoint(facts: Facts) -> Iterator[Seen]:
         own = set(machine.flags("etcd").get("listen-client-urls", "").split(","))
         for url in filter(None, machine.flags("kube-apiserver").get("etcd-servers", "").split(",")):
             is_local = _is_local(url)
-            if url.replace("//localhost:", "//127.0.0.1:").rstrip("/") in (own if is_local else listening):
+            meanings = {url.replace("//localhost:", f"//{host}:").rstrip("/") for host in ("127.0.0.1", "[::1]")}
+            if meanings & (own if is_local else listening):
                 continue
             scheme = url.replace("http://", "https://") in listening
             why = (

@@ -13,7 +13,7 @@ hints:
 setup:
   kubeadm: |
     keep /etc/kubernetes/manifests/kube-apiserver.yaml
-    sed -i 's#--etcd-servers=https://127.0.0.1:2379#--etcd-servers=https://127.0.0.1:2389#' /etc/kubernetes/manifests/kube-apiserver.yaml
+    sed -i '/--etcd-servers=/s/:2379/:2389/' /etc/kubernetes/manifests/kube-apiserver.yaml
     until ! kubectl get --raw=/readyz; do sleep 0.2; done
   systemd: |
     keep /etc/systemd/system/kube-apiserver.service.d/10-machine.conf

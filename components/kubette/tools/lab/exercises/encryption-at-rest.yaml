@@ -22,7 +22,7 @@ check:
   missing: the Secret db cannot be read through the API
 - run: |
     pki=/etc/kubernetes/pki/etcd
-    ETCDCTL_API=3 etcdctl --cacert=$pki/ca.crt --cert=$pki/server.crt --key=$pki/server.key get /registry/secrets/lab/db |
+    ETCDCTL_API=3 etcdctl --endpoints=https://127.0.0.1:2379 --cacert=$pki/ca.crt --cert=$pki/server.crt --key=$pki/server.key get /registry/secrets/lab/db |
       grep -aq k8s:enc:aescbc:v1:
   missing: the Secret db is not encrypted with aescbc in etcd
 solve: |

@@ -11,7 +11,7 @@ setup: rm -f /opt/join.sh
 check:
 - run: |
     line=$(tr -d '\\\n' < /opt/join.sh | tr -s ' \t' ' ')
-    grep -q 'kubeadm join [0-9.]*:6443 ' <<< "$line" && grep -q -- '--token[= ][a-z0-9]\{6\}\.[a-z0-9]\{16\}' <<< "$line" &&
+    grep -q 'kubeadm join [][0-9a-f.:]*:6443 ' <<< "$line" && grep -q -- '--token[= ][a-z0-9]\{6\}\.[a-z0-9]\{16\}' <<< "$line" &&
     grep -q -- '--discovery-token-ca-cert-hash[= ]sha256:[0-9a-f]\{64\}' <<< "$line"
   missing: there is no join command in /opt/join.sh
 - run: |

@@ -29,6 +29,7 @@ check:
   missing: client does not reach web by its name
 - run: |
     address=$(kubectl -n lab get pod db -o jsonpath={.status.podIP}) &&
+    if [[ $address = *:* ]]; then address=[$address]; fi &&
     kubectl -n lab exec client -- sh -c "! timeout 2 wget -qO- http://$address"
   missing: client can reach db, or one of the two is gone
 solve: |

@@ -15,7 +15,7 @@ setup: |
 check:
 - run: test "$(kubectl -n lab get service web -o jsonpath='{.spec.ports[0].port}')" = 8080
   missing: clients cannot use port 8080 any more
-- run: curl -s -m 2 "http://$(kubectl -n lab get service web -o jsonpath={.spec.clusterIP}):8080" | grep -qi nginx
+- run: curl -s -m 2 "http://$(kubectl -n lab get service web -o jsonpath={.spec.clusterIP} | sed 's/.*:.*/[&]/'):8080" | grep -qi nginx
   missing: nothing responds at port 8080 of the Service
 solve: |
   kubectl -n lab patch service web --type=json -p='[{"op": "replace", "path": "/spec/ports/0/targetPort", "value": 80}]'

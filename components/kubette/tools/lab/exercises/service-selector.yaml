@@ -18,7 +18,7 @@ check:
   missing: the Service web does not select the pods of the deployment (app=web)
 - run: test -n "$(kubectl -n lab get endpointslices -l kubernetes.io/service-name=web -o jsonpath='{.items[*].endpoints[*].addresses[0]}')"
   missing: the Service web has no endpoints
-- run: curl -s -m 2 "http://$(kubectl -n lab get service web -o jsonpath={.spec.clusterIP})" | grep -qi nginx
+- run: curl -s -m 2 "http://$(kubectl -n lab get service web -o jsonpath={.spec.clusterIP} | sed 's/.*:.*/[&]/')" | grep -qi nginx
   missing: nothing responds at the Service's address
 solve: kubectl -n lab set selector service web app=web
 reset: drop_namespace
