@@ -14,7 +14,7 @@ from kubette.stdx.clock import Clock
 _FORWARD_TIMEOUT_S = 2.0
 _QUERY_TIMEOUT_S = 5.0  # No further attempt begins after this.
 _ASKED_LAST_S = 10.0
-_FORWARDS_MAX = 1000
+_FORWARDS_MAX = 1000  # This is kubeadm's limit. It also applies where CoreDNS would have none.
 
 
 class TooManyQueries(Exception):
@@ -35,10 +35,12 @@ class Forwarder:
         clock: Clock,
         metrics: QueryMetrics,
         failover: Sequence[int] = (),
+        concurrent_max: int = 0,
     ) -> None:
         self._failover = failover
         self._servers = tuple(servers)
-        self._slots = asyncio.Semaphore(_FORWARDS_MAX)
+        self._concurrent_max = concurrent_max or _FORWARDS_MAX
+        self._slots = asyncio.Semaphore(self._concurrent_max)
         self._clock = clock
         self._asked_last_until: dict[tuple[str, int], float] = {}
         rule = cache.Rule(int(cache_s))
@@ -50,7 +52,7 @@ class Forwarder:
         A query that came over TCP is forwarded over TCP, because its client wants the complete response.
         """
         if self._slots.locked():  # Waiting queries would pile up until the server drops those for the cluster's names.
-            raise TooManyQueries(f"concurrent queries exceeded maximum {_FORWARDS_MAX}")
+            raise TooManyQueries(f"concurrent queries exceeded maximum {self._concurrent_max}")
         async with self._slots:
             return await self._ask_in_turn(wire, tcp)
 

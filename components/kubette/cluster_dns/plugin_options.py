@@ -33,7 +33,7 @@ _OPTIONS = {
         ),
     ),
     "forward": _Options(
-        ("except", "force_tcp", "prefer_udp", "failover", "max_concurrent"),  # The limit is always kubeadm's 1000.
+        ("except", "force_tcp", "prefer_udp", "failover", "max_concurrent"),
         (
             *("policy", "max_fails", "max_connect_attempts", "health_check", "expire", "max_age", "max_idle_conns"),
             *("read_timeout", "failfast_all_unhealthy_upstreams", "tls", "tls_servername", "doh_method"),

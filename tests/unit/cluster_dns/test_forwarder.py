@@ -1,7 +1,6 @@
 """What a server outside that stalls costs the other queries."""
 
 import asyncio
-import random
 from types import SimpleNamespace
 
 import dnslib
@@ -10,10 +9,7 @@ import pytest
 from kubette.cluster_dns import configuration, corefile, forwarder
 from kubette.cluster_dns.corefile_tokens import File
 from kubette.cluster_dns.query_metrics import QueryMetrics
-from kubette.cluster_dns.resolver import Resolver
-from kubette.cluster_dns.zone import Zone
 from kubette.component_base.monitoring.metrics import Registry
-from kubette.stdx.clock import SYSTEM_CLOCK
 from kubette.stdx.tasks import Scope
 
 QUERY = dnslib.DNSRecord.question("example.com")
@@ -47,10 +43,7 @@ async def test_a_query_beyond_the_limit_is_refused_at_once(monkeypatch):
         await asyncio.Event().wait()
 
     monkeypatch.setattr(forwarder, "_exchange", stall)
-    monkeypatch.setattr(forwarder, "_FORWARDS_MAX", 1)
-    metrics = QueryMetrics(Registry())
-    stalled = forwarder.Forwarder([FIRST], 0, SYSTEM_CLOCK, metrics)
-    resolver = Resolver(Zone("cluster.local"), stalled, 30, metrics, random.Random(1))
+    resolver = resolver_with("max_concurrent 1")
     async with Scope() as scope:
         scope.start(resolver.resolve(QUERY.pack(), tcp=False))
         await is_asked.wait()
@@ -102,3 +95,9 @@ async def test_a_query_goes_on_after_a_failover_code_or_a_timeout(monkeypatch, o
 def test_failover_takes_only_codes_of_failures(code, message):
     with pytest.raises(corefile.CorefileError, match=message):
         resolver_with(f"failover {code}")
+
+
+@pytest.mark.parametrize(("limit", "message"), [("-1", "can't be negative"), ("many", "invalid syntax"), ("", "count")])
+def test_max_concurrent_takes_a_number(limit, message):
+    with pytest.raises(corefile.CorefileError, match=message):
+        resolver_with(f"max_concurrent {limit}")

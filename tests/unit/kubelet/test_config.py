@@ -272,6 +272,8 @@ def test_hard_thresholds_take_the_place_of_the_defaults_or_are_merged_with_them(
     assert load(tmp_path, "").eviction_hard == eviction.HARD_DEFAULTS
     assert [one.signal for one in load(tmp_path, "").evictions if one.evicts] == ["memory.available"]
     assert load(tmp_path, "evictionHard: {memory.available: 200Mi}\n").eviction_hard == {"memory.available": "200Mi"}
+    assert load(tmp_path, "evictionHard: {}\n").evictions == load(tmp_path, "", "--eviction-hard=").evictions == ()
+    assert load(tmp_path, "evictionHard: null\n").eviction_hard == eviction.HARD_DEFAULTS
     merged = load(tmp_path, "mergeDefaultEvictionSettings: true\nevictionHard: {memory.available: 200Mi}\n")
     assert merged.eviction_hard == {**eviction.HARD_DEFAULTS, "memory.available": "200Mi"}
     assert load(tmp_path, "", "--eviction-hard=nodefs.available<10%,pid.available<5").eviction_hard == {

@@ -32,7 +32,8 @@ def of_directive(directive: Directive, metrics: QueryMetrics) -> Plugin:
         zones = names.zones_of([zone])
     excepted = _listed(directive, "except", names.zones_of)
     failover = _listed(directive, "failover", lambda words: map(_failover_code, words))
-    route = Route(zones, excepted, Forwarder(servers, 0, SYSTEM_CLOCK, metrics, failover))
+    limits = _listed(directive, "max_concurrent", lambda words: [_limit(words[0])]) or (0,)
+    route = Route(zones, excepted, Forwarder(servers, 0, SYSTEM_CLOCK, metrics, failover, limits[-1]))
     forces_tcp = directive.option("force_tcp") is not None
     prefers_udp = directive.option("prefer_udp") is not None
     forward = forwarding(route.forwarder, forces_tcp, prefers_udp)
@@ -44,7 +45,7 @@ def of_directive(directive: Directive, metrics: QueryMetrics) -> Plugin:
 
 
 def _listed(directive: Directive, option: str, parse: Callable[[list[str]], Iterable[T]]) -> tuple[T, ...]:
-    """Return the values of an option that needs at least one, and whose lines add up."""
+    """Return the values of all the lines of an option. Each line needs at least one."""
     values: list[T] = []
     for line in directive.block:
         if line[0] == option:
@@ -53,6 +54,14 @@ def _listed(directive: Directive, option: str, parse: Callable[[list[str]], Iter
                     raise corefile_tokens.wrong_count(line)
                 values += parse(line[1:])
     return tuple(values)
+
+
+def _limit(text: str) -> int:
+    if not re.fullmatch(r"[+-]?[0-9]+", text):
+        raise ValueError(f'strconv.Atoi: parsing "{text}": invalid syntax')
+    if int(text) < 0:
+        raise ValueError(f"max_concurrent can't be negative: {int(text)}")
+    return int(text)
 
 
 def _failover_code(name: str) -> int:

@@ -541,10 +541,11 @@ def effective(config: Config) -> Object:
 
 
 def _evictions(document: Object) -> tuple[eviction.Threshold, ...]:
-    """Return the eviction thresholds. `evictionHard` replaces the defaults, unless they are to be merged."""
+    """Return the eviction thresholds. Even an empty `evictionHard` replaces the defaults, unless they are merged."""
     hard = document.get("evictionHard") or {}
-    is_default = not hard
-    if is_default or document.get("mergeDefaultEvictionSettings"):
+    has_defaults = document.get("evictionHard") is None or document.get("mergeDefaultEvictionSettings")
+    is_default = has_defaults and not hard
+    if has_defaults:
         hard = {**eviction.HARD_DEFAULTS, **hard}
     tables = (
         document.get(name) or {} for name in ("evictionSoft", "evictionSoftGracePeriod", "evictionMinimumReclaim")
