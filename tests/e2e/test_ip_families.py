@@ -1,6 +1,7 @@
 """IPv6 and dual-stack clusters: every way to reach a pod, in each family and each mode of kube-proxy."""
 
 import json
+import shlex
 import socket
 import subprocess
 
@@ -144,9 +145,14 @@ def test_a_service_gives_up_its_second_family_and_gets_it_back(mine):
     reaches(mine, "far", [url(address) for address in addresses])
 
 
-def test_a_fault_reaches_the_requests_of_a_component(mine):
-    mine("chaos", "delay", "scheduler", "--resource=leases", "--for=1s")
-    mine("chaos", "heal")
+def test_a_fault_reaches_the_requests_of_a_pod(mine):
+    mine("chaos", "fail", "pod/far", "429", "--verb=list")
+    token = "$(cat /var/run/secrets/kubernetes.io/serviceaccount/token)"
+    line = f'{shlex.join(CURL)} -ki -H "Authorization: Bearer {token}" https://kubernetes/api/v1/pods'
+    try:
+        assert mine.kubectl("exec", "far", "--", "sh", "-c", line).split()[1] == "429"
+    finally:
+        mine("chaos", "heal")
 
 
 def test_an_address_is_allocated_once_however_it_is_written(mine):
