@@ -6,7 +6,7 @@ from dataclasses import dataclass
 
 import dnslib
 
-from kubette.cluster_dns import cache, names
+from kubette.cluster_dns import cache, messages, names
 from kubette.cluster_dns.query_metrics import QueryMetrics
 from kubette.stdx import transports
 from kubette.stdx.clock import Clock
@@ -14,7 +14,7 @@ from kubette.stdx.clock import Clock
 _FORWARD_TIMEOUT_S = 2.0
 _QUERY_TIMEOUT_S = 5.0  # No further attempt begins after this.
 _ASKED_LAST_S = 10.0
-_FORWARDS_MAX = 1000
+_FORWARDS_MAX = 1000  # This is kubeadm's limit. It also applies where CoreDNS would have none.
 
 
 class TooManyQueries(Exception):
@@ -35,10 +35,12 @@ class Forwarder:
         clock: Clock,
         metrics: QueryMetrics,
         failover: Sequence[int] = (),
+        concurrent_max: int = 0,
     ) -> None:
         self._failover = failover
         self._servers = tuple(servers)
-        self._slots = asyncio.Semaphore(_FORWARDS_MAX)
+        self._concurrent_max = concurrent_max or _FORWARDS_MAX
+        self._slots = asyncio.Semaphore(self._concurrent_max)
         self._clock = clock
         self._asked_last_until: dict[tuple[str, int], float] = {}
         rule = cache.Rule(int(cache_s))
@@ -50,7 +52,7 @@ class Forwarder:
         A query that came over TCP is forwarded over TCP, because its client wants the complete response.
         """
         if self._slots.locked():  # Waiting queries would pile up until the server drops those for the cluster's names.
-            raise TooManyQueries(f"concurrent queries exceeded maximum {_FORWARDS_MAX}")
+            raise TooManyQueries(f"concurrent queries exceeded maximum {self._concurrent_max}")
         async with self._slots:
             return await self._ask_in_turn(wire, tcp)
 
@@ -70,7 +72,7 @@ class Forwarder:
                 if isinstance(error, TimeoutError):  # The datagram may have been lost.
                     waiting.append(server)
                 continue
-            if int.from_bytes(response[3:4]) & 0xF not in self._failover:
+            if not self._failover or _code_of(response) not in self._failover:
                 break
         return response
 
@@ -133,3 +135,13 @@ async def _exchange(wire: bytes, server: tuple[str, int]) -> bytes:
         return await answer
     finally:
         transport.close()
+
+
+def _code_of(response: bytes) -> int:
+    """Return a response's code. Its upper bits are in the OPT record (RFC 6891 §6.1.3)."""
+    try:
+        option = messages.edns(dnslib.DNSRecord.parse(response))
+    except messages.PARSE_ERRORS:
+        option = None
+    upper = 0 if option is None else int(option.ttl) >> 24
+    return upper << 4 | int.from_bytes(response[3:4]) & 0xF
