@@ -30,6 +30,13 @@ def test_the_port_that_the_api_server_is_to_have_is_looked_at() -> None:
         )
 
 
+def test_a_data_directory_that_cannot_be_read_is_a_finding(tmp_path: Path) -> None:
+    data = tmp_path / ("a" * 300)  # Even root cannot open this.
+    cluster = Cluster("v1.37.0", etcd_data_dir=str(data))
+    message = refused(Context(cluster, Local("cp", "a", 6443, ignore_preflight_errors=ANYBODY), print))
+    assert f"unable to check if {data} is empty: open {data}: file name too long\n" in message
+
+
 def test_a_machine_that_forwards_nothing_cannot_have_pods(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     (tmp_path / "ip_forward").write_text("0\n")
     monkeypatch.setattr(preflight, "_IP_FORWARD", str(tmp_path / "ip_forward"))

@@ -51,6 +51,17 @@ def _file_check(path: str) -> Iterator[tuple[str, str]]:
         yield f"FileAvailable-{path.replace('/', '-')}", f"{path} already exists"
 
 
+def _directory_check(path: Path) -> Iterator[tuple[str, str]]:
+    name = f"DirAvailable-{str(path).replace('/', '-')}"
+    try:
+        if any(path.iterdir()):
+            yield name, f"{path} is not empty"
+    except FileNotFoundError:
+        return
+    except OSError as error:
+        yield name, f"unable to check if {path} is empty: open {path}: {str(error.strerror).lower()}"
+
+
 def _port_checks(ports: tuple[int, ...]) -> Iterator[tuple[str, str]]:
     for port in ports:
         log.line("I", f"validating availability of port {port}", level=1)
@@ -161,9 +172,7 @@ def _etcd_checks(context: Context) -> Iterator[tuple[str, str]]:
                 yield "ExternalEtcdClientCertificates", f"{path} doesn't exist"
         return
     yield from _port_checks(_ETCD_PORTS)
-    data = Path(context.cluster.etcd_data_dir)
-    if data.is_dir() and any(data.iterdir()):
-        yield f"DirAvailable-{str(data).replace('/', '-')}", f"{data} is not empty"
+    yield from _directory_check(Path(context.cluster.etcd_data_dir))
 
 
 async def run(context: Context, *, joining: bool) -> None:
