@@ -30,9 +30,10 @@ def test_the_port_that_the_api_server_is_to_have_is_looked_at() -> None:
         )
 
 
-def test_a_data_directory_that_cannot_be_read_is_a_finding(tmp_path: Path) -> None:
+def test_a_data_directory_that_cannot_be_read_is_a_finding(tmp_path, monkeypatch) -> None:
     data = tmp_path / ("a" * 300)  # Even root cannot open this.
-    cluster = Cluster("v1.37.0", etcd_data_dir=str(data))
+    monkeypatch.setattr(Cluster, "etcd_data_dir", str(data))
+    cluster = Cluster("v1.37.0")
     message = refused(Context(cluster, Local("cp", "a", 6443, ignore_preflight_errors=ANYBODY), print))
     assert f"unable to check if {data} is empty: open {data}: file name too long\n" in message
 
