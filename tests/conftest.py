@@ -16,8 +16,9 @@ import execnet
 import hypothesis
 import pytest
 
-from harness import isolation, judges, prepared_states, scheduling
-from harness.course_table import Table
+from harness.clusters import prepared_states
+from harness.session import isolation, judges, scheduling
+from harness.session.course_table import Table
 from kubette.component_base import run
 
 # The same examples in every run (scripts/simulate and --hypothesis-seed explore), and no judgement of speed: the

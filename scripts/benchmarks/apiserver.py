@@ -23,7 +23,8 @@ import uvloop
 
 from benchmarks import table
 from benchmarks.table import Row
-from harness import apiserver, judges
+from harness.kube_api import apiserver
+from harness.session import judges
 from kubette.apimachinery.objects import Object
 from kubette.cluster.provision import kubeadm_config
 from kubette.component_base.installation import shipped_files

@@ -16,7 +16,8 @@ import psutil
 from benchmarks import table
 from benchmarks.apiserver import audit_flags
 from benchmarks.table import Row
-from harness import apiserver, judges
+from harness.kube_api import apiserver
+from harness.session import judges
 
 PROGRAMS = ("etcd", "kube-apiserver", "kube-scheduler", "kube-controller-manager")
 UNLIMITED = ("--kube-api-qps=10000", "--kube-api-burst=10000")

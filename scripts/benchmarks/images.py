@@ -25,8 +25,9 @@ import psutil
 
 from benchmarks import table
 from benchmarks.table import Row
-from harness import judges, oci_images, registries
-from harness.eventually import eventually
+from harness.images import oci_images, registries
+from harness.processes.eventually import eventually
+from harness.session import judges
 from kubette import Cluster
 from kubette.cri import api_pb2 as cri
 from kubette.cri import services

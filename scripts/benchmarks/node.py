@@ -16,7 +16,8 @@ import uvloop
 from benchmarks import control_planes
 from benchmarks.apiserver import TIMEOUT_S
 from benchmarks.table import Row
-from harness import apiserver, judges
+from harness.kube_api import apiserver
+from harness.session import judges
 from kubette import Cluster, ClusterConfig
 from kubette.apimachinery.objects import Object
 from kubette.client import kubeconfig, resources

@@ -24,7 +24,7 @@ import uvloop
 from benchmarks import control_planes, raw_http
 from benchmarks.apiserver import CLIENTS, USER, USER_TOKEN, grant_everything
 from benchmarks.table import Row
-from harness import apiserver
+from harness.kube_api import apiserver
 
 SEATS_AND_QUEUES = 600  # So many of the flood's clients may wait inside the server.
 RESPONSE_S = 4.0  # There are enough connections to keep the rate while the other responses take this long.

@@ -19,7 +19,7 @@ import uvloop
 
 from benchmarks import table
 from benchmarks.apiserver import CLIENTS, KINDS
-from harness import apiserver
+from harness.kube_api import apiserver
 
 PODS = next(kind for kind in KINDS if kind.title == "pods")
 FLAGS = ("--disable-admission-plugins=ServiceAccount",)

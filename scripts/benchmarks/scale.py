@@ -13,7 +13,7 @@ import uvloop
 
 from benchmarks import control_planes, table
 from benchmarks.table import Row
-from harness import apiserver
+from harness.kube_api import apiserver
 from kubette import Cluster
 from kubette.api import hollow_nodes
 from kubette.apimachinery.objects import Object

@@ -15,7 +15,7 @@ import uvloop
 from benchmarks import control_planes
 from benchmarks.apiserver import CLIENTS, TIMEOUT_S
 from benchmarks.table import Row
-from harness.ports import free_port
+from harness.processes.ports import free_port
 from kubette.apimachinery.objects import Object
 from kubette.client import kubeconfig, resources
 from kubette.client.rest import Client

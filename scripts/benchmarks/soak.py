@@ -20,7 +20,7 @@ from typing import NamedTuple
 import psutil
 
 from benchmarks import hurt_cluster, table
-from harness import log_check, ordinary_errors
+from harness.checks import log_check, ordinary_errors
 from kubette import Chaos, ChaosError, ClusterError
 from kubette.client import resources, rest
 from kubette.cluster import fault_journal

@@ -11,9 +11,10 @@ from typing import Any
 
 import aiohttp
 
-from harness import api_answers, apiserver, odd_objects
-from harness.api_answers import Server, Specimen, steady
-from harness.api_in_process import Answer
+from harness.kube_api import api_answers, apiserver
+from harness.kube_api.api_answers import Server, Specimen, steady
+from harness.kube_api.api_in_process import Answer
+from harness.samples import odd_objects
 from kubette.apimachinery.schema import Schemas
 
 LEVELS = ("verdict", "result", "text", "raw")

@@ -15,8 +15,9 @@ from pathlib import Path
 
 import psutil
 
-from harness import isolation, leftover_check
-from harness.cluster import Cluster
+from harness.checks import leftover_check
+from harness.clusters.cluster import Cluster
+from harness.session import isolation
 from judging import e2e_results, ssh_bastion
 from judging.e2e_results import Result, SuiteError
 

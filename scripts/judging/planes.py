@@ -6,7 +6,7 @@ import time
 from collections.abc import AsyncIterator, Callable, Iterator
 from pathlib import Path
 
-from harness import apiserver
+from harness.kube_api import apiserver
 from judging import story
 from judging.played_kubelets import PlayedKubelets
 from kubette.apimachinery import meta

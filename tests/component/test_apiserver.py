@@ -11,8 +11,9 @@ from typing import Any
 import aiohttp
 import pytest
 
-from harness import apiserver, judges
-from harness.apiserver import Server
+from harness.kube_api import apiserver
+from harness.kube_api.apiserver import Server
+from harness.session import judges
 from kubette.apimachinery.objects import Object
 from kubette.component_base import version
 

@@ -11,10 +11,11 @@ from typing import IO, Any
 
 import pytest
 
-from harness import apiserver, etcd_processes
-from harness.etcd_processes import OURS, Member
-from harness.eventually import eventually
-from harness.ports import free_ports
+from harness.etcd import etcd_processes
+from harness.etcd.etcd_processes import OURS, Member
+from harness.kube_api import apiserver
+from harness.processes.eventually import eventually
+from harness.processes.ports import free_ports
 
 pytestmark = [pytest.mark.slow, pytest.mark.needs("openssl")]
 

@@ -13,8 +13,8 @@ from typing import Any
 import aiohttp
 import pytest
 
-from harness import apiserver
-from harness.apiserver import Server
+from harness.kube_api import apiserver
+from harness.kube_api.apiserver import Server
 from kubette.kube_apiserver import serving_cert
 
 pytestmark = [pytest.mark.slow, pytest.mark.needs("etcd", "openssl")]

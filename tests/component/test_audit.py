@@ -13,9 +13,10 @@ from typing import Any
 
 import pytest
 
-from harness import apiserver, judges
-from harness.eventually import eventually
-from harness.kubectl import Kubectl
+from harness.kube_api import apiserver
+from harness.processes.eventually import eventually
+from harness.processes.kubectl import Kubectl
+from harness.session import judges
 
 pytestmark = [pytest.mark.slow, pytest.mark.needs("etcd", "kubectl", "openssl")]
 

@@ -1,4 +1,4 @@
-"""The real kube-apiserver gives the answers that `harness/cel_cases/` holds ours to.
+"""The real kube-apiserver gives the answers that `harness/kube_api/cel_cases/` holds ours to.
 
 With --rewrite they are written down.
 """
@@ -13,8 +13,8 @@ from typing import Any
 import aiohttp
 import pytest
 
-from harness import apiserver, cel_questions
-from harness.api_in_process import Answer
+from harness.kube_api import apiserver, cel_questions
+from harness.kube_api.api_in_process import Answer
 
 pytestmark = [pytest.mark.slow, pytest.mark.needs("etcd", "openssl")]
 

@@ -10,7 +10,7 @@ from typing import Any
 
 import pytest
 
-from harness import apiserver
+from harness.kube_api import apiserver
 from kubette.client import kubeconfig, rest
 from kubette.etcd_client import Client
 from kubette.tools.check import copies

@@ -7,7 +7,7 @@ from pathlib import Path
 import pytest
 from aiohttp import web
 
-from harness import pki
+from harness.tls import pki
 from kubette.client import kubeconfig
 from kubette.client.rest import Client
 from kubette.client.transport import TransportError

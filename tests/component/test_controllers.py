@@ -16,9 +16,10 @@ from pathlib import Path
 
 import pytest
 
-from harness import apiserver, judges
-from harness.eventually import eventually
-from harness.ports import free_port
+from harness.kube_api import apiserver
+from harness.processes.eventually import eventually
+from harness.processes.ports import free_port
+from harness.session import judges
 from kubette.apimachinery.objects import Object
 from kubette.client import kubeconfig, rest
 from kubette.machines import layout, spec

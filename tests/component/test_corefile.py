@@ -12,8 +12,8 @@ from pathlib import Path
 import dnslib
 import pytest
 
-from harness.eventually import eventually
-from harness.ports import free_port
+from harness.processes.eventually import eventually
+from harness.processes.ports import free_port
 from kubette.cluster_dns.__main__ import main
 
 PROGRAM = [sys.executable, "-m", "kubette.cluster_dns"]

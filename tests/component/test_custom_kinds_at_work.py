@@ -15,10 +15,11 @@ from typing import Any
 
 import pytest
 
-from harness import apiserver, judges
-from harness.eventually import eventually
-from harness.pki import Authority
-from harness.ports import free_port
+from harness.kube_api import apiserver
+from harness.processes.eventually import eventually
+from harness.processes.ports import free_port
+from harness.session import judges
+from harness.tls.pki import Authority
 from kubette.apimachinery.objects import Object
 
 pytestmark = [pytest.mark.slow, pytest.mark.needs("etcd", "openssl")]

@@ -8,9 +8,10 @@ from pathlib import Path
 
 import pytest
 
-from harness import apiserver, judges
-from harness.custom_resources import converting, definition, version, widget, widgets
-from harness.kubectl import Kubectl
+from harness.kube_api import apiserver
+from harness.kube_api.custom_resources import converting, definition, version, widget, widgets
+from harness.processes.kubectl import Kubectl
+from harness.session import judges
 
 pytestmark = [pytest.mark.needs("etcd"), pytest.mark.needs("kubectl"), pytest.mark.slow]
 

@@ -13,9 +13,9 @@ from typing import Any
 
 import pytest
 
-from harness import apiserver
-from harness.custom_resources import APPLY, CRDS, MERGE, converting, definition, read, version, widget, widgets
-from harness.eventually import eventually
+from harness.kube_api import apiserver
+from harness.kube_api.custom_resources import APPLY, CRDS, MERGE, converting, definition, read, version, widget, widgets
+from harness.processes.eventually import eventually
 from kubette.apimachinery.objects import Object
 from kubette.stdx.mappings import get_in
 

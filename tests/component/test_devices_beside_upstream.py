@@ -7,7 +7,7 @@ from random import Random
 
 import pytest
 
-from harness import apiserver
+from harness.kube_api import apiserver
 from kubette.api import device_claims
 from kubette.apimachinery import meta
 from kubette.apimachinery.objects import Object

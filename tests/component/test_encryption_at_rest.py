@@ -11,10 +11,11 @@ from pathlib import Path
 
 import pytest
 
-from harness import apiserver, judges
-from harness.eventually import eventually
-from harness.kms_plugin import KmsPlugin, serving
-from harness.kubectl import Kubectl
+from harness.kube_api import apiserver
+from harness.kube_api.kms_plugin import KmsPlugin, serving
+from harness.processes.eventually import eventually
+from harness.processes.kubectl import Kubectl
+from harness.session import judges
 
 pytestmark = [pytest.mark.slow, pytest.mark.needs("etcd", "etcdctl", "kubectl", "openssl")]
 

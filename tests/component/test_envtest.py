@@ -9,9 +9,9 @@ import sys
 from collections.abc import Iterator
 from pathlib import Path
 
-from harness import pki
-from harness.eventually import eventually
-from harness.ports import free_ports
+from harness.processes.eventually import eventually
+from harness.processes.ports import free_ports
+from harness.tls import pki
 
 KUBETTE = Path(sys.executable).with_name("kubette")
 

@@ -13,7 +13,7 @@ from pathlib import Path
 
 import pytest
 
-from harness.ports import free_ports
+from harness.processes.ports import free_ports
 from kubette.etcd_client import Client, EtcdError, prefix_end
 
 pytestmark = pytest.mark.slow

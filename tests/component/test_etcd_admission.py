@@ -6,11 +6,11 @@ from pathlib import Path
 import grpc.aio
 import pytest
 
-from harness import etcd_processes as etcd
-from harness.etcd_calls import Calls
-from harness.etcd_cluster import LOOK_S, WAIT_S, Cluster
-from harness.etcd_processes import OURS, REAL
-from harness.ports import free_ports
+from harness.etcd import etcd_processes as etcd
+from harness.etcd.etcd_calls import Calls
+from harness.etcd.etcd_cluster import LOOK_S, WAIT_S, Cluster
+from harness.etcd.etcd_processes import OURS, REAL
+from harness.processes.ports import free_ports
 from kubette.etcd_api import rpc_pb2 as pb
 from kubette.etcd_client.client import Client
 

@@ -6,7 +6,7 @@ from pathlib import Path
 
 import pytest
 
-from harness.etcd_pair import Member, masked, member, pair
+from harness.etcd.etcd_pair import Member, masked, member, pair
 
 pytestmark = [pytest.mark.slow, pytest.mark.needs("etcd", "etcdctl")]
 

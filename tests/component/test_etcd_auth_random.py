@@ -12,10 +12,10 @@ import pytest
 from google.protobuf.json_format import MessageToDict
 from google.protobuf.message import Message
 
-from harness import etcd_processes as etcd
-from harness.etcd_processes import OURS, REAL
-from harness.eventually import eventually
-from harness.ports import free_ports
+from harness.etcd import etcd_processes as etcd
+from harness.etcd.etcd_processes import OURS, REAL
+from harness.processes.eventually import eventually
+from harness.processes.ports import free_ports
 from kubette.etcd_api import rpc_pb2 as pb
 from kubette.etcd_api.auth_pb2 import Permission
 

@@ -9,8 +9,9 @@ from pathlib import Path
 
 import pytest
 
-from harness import apiserver, pki
-from harness.ports import free_port
+from harness.kube_api import apiserver
+from harness.processes.ports import free_port
+from harness.tls import pki
 from kubette.etcd_client import Client, EtcdError, connection
 
 pytestmark = [pytest.mark.slow, pytest.mark.needs("etcd")]

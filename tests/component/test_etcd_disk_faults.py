@@ -13,14 +13,14 @@ from pathlib import Path
 
 import pytest
 
-from harness import etcd_processes as etcd
-from harness import faulty_etcd
-from harness.etcd_calls import CallError, Calls
-from harness.etcd_clients import Clients
-from harness.etcd_cluster import WAIT_S, Cluster
-from harness.etcd_processes import OURS, Member
-from harness.eventually import eventually
-from harness.ports import free_ports
+from harness.etcd import etcd_processes as etcd
+from harness.etcd import faulty_etcd
+from harness.etcd.etcd_calls import CallError, Calls
+from harness.etcd.etcd_clients import Clients
+from harness.etcd.etcd_cluster import WAIT_S, Cluster
+from harness.etcd.etcd_processes import OURS, Member
+from harness.processes.eventually import eventually
+from harness.processes.ports import free_ports
 from kubette.etcd.storage import wal
 from kubette.etcd.storage.disk import SYSTEM_DISK
 

@@ -18,9 +18,9 @@ from google.protobuf import message_factory
 from google.protobuf.json_format import MessageToDict
 from google.protobuf.message import Message
 
-from harness import etcd_processes as etcd
-from harness.etcd_processes import OURS, REAL
-from harness.ports import free_ports
+from harness.etcd import etcd_processes as etcd
+from harness.etcd.etcd_processes import OURS, REAL
+from harness.processes.ports import free_ports
 from kubette.etcd_api import rpc_pb2 as pb
 from kubette.etcd_api import v3election_pb2 as election
 from kubette.etcd_api import v3lock_pb2 as lock

@@ -14,11 +14,11 @@ from typing import Any
 import grpc
 import pytest
 
-from harness import etcd_processes as etcd
-from harness.etcd_calls import CallError, Calls, insist
-from harness.etcd_clients import Bank, Clients, Watcher, history_by_reads
-from harness.etcd_cluster import ELECTION_S, LOOK_S, WAIT_S, Cluster
-from harness.etcd_processes import OURS
+from harness.etcd import etcd_processes as etcd
+from harness.etcd.etcd_calls import CallError, Calls, insist
+from harness.etcd.etcd_clients import Bank, Clients, Watcher, history_by_reads
+from harness.etcd.etcd_cluster import ELECTION_S, LOOK_S, WAIT_S, Cluster
+from harness.etcd.etcd_processes import OURS
 from kubette.etcd_api import rpc_pb2 as pb
 from kubette.tools.check import watch_checks
 from kubette.tools.check.watch_checks import Event

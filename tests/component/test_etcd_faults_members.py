@@ -18,10 +18,10 @@ from typing import Any
 import grpc
 import pytest
 
-from harness.etcd_calls import CallError, Calls
-from harness.etcd_clients import Clients
-from harness.etcd_cluster import ELECTION_MS, ELECTION_S, LOOK_S, WAIT_S, Cluster
-from harness.fault_proxy import Link
+from harness.etcd.etcd_calls import CallError, Calls
+from harness.etcd.etcd_clients import Clients
+from harness.etcd.etcd_cluster import ELECTION_MS, ELECTION_S, LOOK_S, WAIT_S, Cluster
+from harness.etcd.fault_proxy import Link
 from kubette.etcd_api import rpc_pb2 as pb
 
 pytestmark = [pytest.mark.more, pytest.mark.slow]

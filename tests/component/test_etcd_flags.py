@@ -21,13 +21,13 @@ from typing import Any
 import grpc.aio
 import pytest
 
-from harness import etcd_processes as etcd
-from harness.etcd_calls import CallError, Calls, insist
-from harness.etcd_cluster import LOOK_S, WAIT_S, Cluster
-from harness.etcd_processes import OURS, Member
-from harness.eventually import eventually
-from harness.ports import free_ports
-from harness.raw_http2 import RawClient
+from harness.etcd import etcd_processes as etcd
+from harness.etcd.etcd_calls import CallError, Calls, insist
+from harness.etcd.etcd_cluster import LOOK_S, WAIT_S, Cluster
+from harness.etcd.etcd_processes import OURS, Member
+from harness.etcd.raw_http2 import RawClient
+from harness.processes.eventually import eventually
+from harness.processes.ports import free_ports
 from kubette.component_base.cli.flags import FlagError
 from kubette.component_base.upstream import known_flags
 from kubette.etcd.options import config, config_sources, flag_table

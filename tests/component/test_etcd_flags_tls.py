@@ -17,11 +17,11 @@ import pytest
 from cryptography import x509
 from cryptography.x509.oid import NameOID
 
-from harness import pki
-from harness.etcd_cluster import WAIT_S
-from harness.etcd_processes import OURS, Member
-from harness.eventually import eventually
-from harness.ports import free_ports
+from harness.etcd.etcd_cluster import WAIT_S
+from harness.etcd.etcd_processes import OURS, Member
+from harness.processes.eventually import eventually
+from harness.processes.ports import free_ports
+from harness.tls import pki
 
 pytestmark = pytest.mark.slow
 flag = pytest.mark.flag

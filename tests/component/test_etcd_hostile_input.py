@@ -13,11 +13,11 @@ import grpc
 import grpc.aio
 import pytest
 
-from harness import etcd_processes as etcd
-from harness import pki
-from harness.etcd_calls import CallError, Calls
-from harness.etcd_processes import OURS, REAL, Member
-from harness.ports import free_ports
+from harness.etcd import etcd_processes as etcd
+from harness.etcd.etcd_calls import CallError, Calls
+from harness.etcd.etcd_processes import OURS, REAL, Member
+from harness.processes.ports import free_ports
+from harness.tls import pki
 from kubette.etcd.storage import raft_codec
 from kubette.etcd_api import rpc_pb2 as pb
 from kubette.raft.messages import Message, MessageType

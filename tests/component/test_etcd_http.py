@@ -21,13 +21,13 @@ from typing import Any
 
 import pytest
 
-from harness import etcd_processes as etcd
-from harness.etcd_calls import Calls
-from harness.etcd_cluster import Cluster
-from harness.etcd_pair import Member, masked, member, pair
-from harness.etcd_processes import OURS, REAL
-from harness.eventually import eventually
-from harness.ports import free_ports
+from harness.etcd import etcd_processes as etcd
+from harness.etcd.etcd_calls import Calls
+from harness.etcd.etcd_cluster import Cluster
+from harness.etcd.etcd_pair import Member, masked, member, pair
+from harness.etcd.etcd_processes import OURS, REAL
+from harness.processes.eventually import eventually
+from harness.processes.ports import free_ports
 
 pytestmark = [pytest.mark.slow, pytest.mark.needs("etcd", "etcdctl")]
 

@@ -13,10 +13,10 @@ from typing import Any
 
 import pytest
 
-from harness import etcd_pair
-from harness import etcd_processes as etcd
-from harness.etcd_processes import OURS, REAL, Member
-from harness.ports import free_ports
+from harness.etcd import etcd_pair
+from harness.etcd import etcd_processes as etcd
+from harness.etcd.etcd_processes import OURS, REAL, Member
+from harness.processes.ports import free_ports
 
 pytestmark = [pytest.mark.slow, pytest.mark.needs("etcd", "etcdctl")]
 

@@ -16,11 +16,11 @@ from typing import Any
 
 import pytest
 
-from harness import etcd_processes as etcd
-from harness.etcd_calls import Calls
-from harness.etcd_processes import OURS, REAL, Done, Member
-from harness.eventually import eventually
-from harness.ports import free_ports
+from harness.etcd import etcd_processes as etcd
+from harness.etcd.etcd_calls import Calls
+from harness.etcd.etcd_processes import OURS, REAL, Done, Member
+from harness.processes.eventually import eventually
+from harness.processes.ports import free_ports
 
 pytestmark = [pytest.mark.more, pytest.mark.slow, pytest.mark.needs("etcd", "etcdctl")]
 

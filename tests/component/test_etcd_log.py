@@ -7,10 +7,10 @@ from pathlib import Path
 
 import pytest
 
-from harness import etcd_processes as etcd
-from harness.etcd_processes import OURS, REAL
-from harness.eventually import eventually
-from harness.ports import free_ports
+from harness.etcd import etcd_processes as etcd
+from harness.etcd.etcd_processes import OURS, REAL
+from harness.processes.eventually import eventually
+from harness.processes.ports import free_ports
 
 LINES = (
     "starting an etcd server",

@@ -11,13 +11,13 @@ from pathlib import Path
 
 import pytest
 
-from harness import etcd_processes as etcd
-from harness.etcd_calls import Calls
-from harness.etcd_clients import Watcher
-from harness.etcd_cluster import WAIT_S, Cluster
-from harness.etcd_processes import OURS
-from harness.ports import free_ports
-from harness.raw_http2 import RawClient
+from harness.etcd import etcd_processes as etcd
+from harness.etcd.etcd_calls import Calls
+from harness.etcd.etcd_clients import Watcher
+from harness.etcd.etcd_cluster import WAIT_S, Cluster
+from harness.etcd.etcd_processes import OURS
+from harness.etcd.raw_http2 import RawClient
+from harness.processes.ports import free_ports
 from kubette.etcd.serving import http2
 from kubette.etcd_api import rpc_pb2 as pb
 from kubette.etcd_api.reflection_pb2 import ServerReflectionRequest

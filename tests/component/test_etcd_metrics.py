@@ -11,12 +11,12 @@ from pathlib import Path
 import grpc.aio
 import pytest
 
-from harness import etcd_processes as etcd
-from harness.etcd_pair import Answer
-from harness.etcd_pair import Member as Endpoint
-from harness.etcd_processes import OURS, REAL
-from harness.eventually import eventually
-from harness.ports import free_ports
+from harness.etcd import etcd_processes as etcd
+from harness.etcd.etcd_pair import Answer
+from harness.etcd.etcd_pair import Member as Endpoint
+from harness.etcd.etcd_processes import OURS, REAL
+from harness.processes.eventually import eventually
+from harness.processes.ports import free_ports
 from kubette.etcd_api import rpc_pb2 as pb
 
 pytestmark = [pytest.mark.slow, pytest.mark.needs("etcd", "etcdctl")]

@@ -11,12 +11,12 @@ from pathlib import Path
 import grpc
 import pytest
 
-from harness import etcd_processes as etcd
-from harness.etcd_calls import CallError, Calls
-from harness.etcd_clients import Clients
-from harness.etcd_cluster import LOOK_S, WAIT_S, Cluster
-from harness.etcd_processes import OURS, REAL, Member
-from harness.ports import free_ports
+from harness.etcd import etcd_processes as etcd
+from harness.etcd.etcd_calls import CallError, Calls
+from harness.etcd.etcd_clients import Clients
+from harness.etcd.etcd_cluster import LOOK_S, WAIT_S, Cluster
+from harness.etcd.etcd_processes import OURS, REAL, Member
+from harness.processes.ports import free_ports
 from kubette.etcd.storage import bbolt
 from kubette.etcd_api import rpc_pb2 as pb
 

@@ -11,10 +11,10 @@ from typing import Any
 
 import pytest
 
-from harness import etcd_processes
-from harness.etcd_processes import OURS, Member
-from harness.eventually import eventually
-from harness.ports import free_port
+from harness.etcd import etcd_processes
+from harness.etcd.etcd_processes import OURS, Member
+from harness.processes.eventually import eventually
+from harness.processes.ports import free_port
 from kubette.etcd.storage import bbolt, snapshot_files
 from kubette.etcd.storage.wal import Wal
 from kubette.etcd_api.raft_internal_pb2 import InternalRaftRequest

@@ -6,8 +6,8 @@ import json
 from pathlib import Path
 from typing import Any
 
-from harness import etcd_processes as etcd
-from harness.ports import free_ports
+from harness.etcd import etcd_processes as etcd
+from harness.processes.ports import free_ports
 
 
 def test_entries_are_noted_from_the_first_question_on_and_not_where_there_are_users(tmp_path: Path) -> None:

@@ -7,9 +7,9 @@ from pathlib import Path
 
 import pytest
 
-from harness import judges
-from harness.etcd_pair import member
-from harness.eventually import eventually
+from harness.etcd.etcd_pair import member
+from harness.processes.eventually import eventually
+from harness.session import judges
 
 pytestmark = [pytest.mark.slow, pytest.mark.needs("etcdctl", "openssl", "curl")]
 

@@ -9,9 +9,9 @@ from collections.abc import Iterator
 
 import pytest
 
-from harness import etcd_processes as etcd
-from harness.etcd_processes import OURS, REAL, Done, Member
-from harness.ports import free_ports
+from harness.etcd import etcd_processes as etcd
+from harness.etcd.etcd_processes import OURS, REAL, Done, Member
+from harness.processes.ports import free_ports
 
 pytestmark = pytest.mark.slow
 # The same program with a smaller smallest load.

@@ -11,10 +11,10 @@ from pathlib import Path
 
 import pytest
 
-from harness import etcd_processes as etcd
-from harness import judges
-from harness.etcd_processes import OURS, REAL
-from harness.terminal import Terminal
+from harness.etcd import etcd_processes as etcd
+from harness.etcd.etcd_processes import OURS, REAL
+from harness.processes.terminal import Terminal
+from harness.session import judges
 
 pytestmark = pytest.mark.slow
 

@@ -12,10 +12,10 @@ from pathlib import Path
 
 import pytest
 
-from harness import etcd_processes as etcd
-from harness.etcd_processes import OURS, REAL, Done, Member
-from harness.golden import PREFIXES, masked, said
-from harness.ports import free_ports
+from harness.etcd import etcd_processes as etcd
+from harness.etcd.etcd_processes import OURS, REAL, Done, Member
+from harness.processes.ports import free_ports
+from harness.samples.golden import PREFIXES, masked, said
 
 pytestmark = [pytest.mark.slow, pytest.mark.needs("etcd", "etcdctl")]
 

@@ -14,12 +14,13 @@ import dnslib
 import dnslib.server
 import pytest
 
-from harness import etcd_processes as etcd
-from harness import judges, pki
-from harness.etcd_processes import OURS, REAL, Done, Member
-from harness.eventually import eventually
-from harness.golden import said
-from harness.ports import free_ports
+from harness.etcd import etcd_processes as etcd
+from harness.etcd.etcd_processes import OURS, REAL, Done, Member
+from harness.processes.eventually import eventually
+from harness.processes.ports import free_ports
+from harness.samples.golden import said
+from harness.session import judges
+from harness.tls import pki
 
 pytestmark = [pytest.mark.slow, pytest.mark.needs("etcdctl")]
 BRIEF = "--command-timeout=1s --dial-timeout=1s"

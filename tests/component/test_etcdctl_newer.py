@@ -14,9 +14,9 @@ from pathlib import Path
 
 import pytest
 
-from harness import etcd_processes as etcd
-from harness.etcd_processes import OURS, Done, Member
-from harness.ports import free_ports
+from harness.etcd import etcd_processes as etcd
+from harness.etcd.etcd_processes import OURS, Done, Member
+from harness.processes.ports import free_ports
 
 pytestmark = pytest.mark.slow
 AS_36 = {"KUBETTE_ETCD_VERSION": "3.6.5"}

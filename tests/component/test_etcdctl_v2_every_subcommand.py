@@ -17,11 +17,11 @@ from pathlib import Path
 
 import pytest
 
-from harness import etcd_processes as etcd
-from harness.etcd_processes import OURS, REAL, Done, Member
-from harness.golden import PREFIXES, masked, said
-from harness.ports import free_port, free_ports
-from harness.terminal import Terminal
+from harness.etcd import etcd_processes as etcd
+from harness.etcd.etcd_processes import OURS, REAL, Done, Member
+from harness.processes.ports import free_port, free_ports
+from harness.processes.terminal import Terminal
+from harness.samples.golden import PREFIXES, masked, said
 
 pytestmark = [pytest.mark.more, pytest.mark.slow, pytest.mark.needs("etcd", "etcdctl")]
 

@@ -7,10 +7,10 @@ from pathlib import Path
 
 import pytest
 
-from harness import etcd_processes as etcd
-from harness.etcd_processes import OURS, Done, Member
-from harness.golden import said
-from harness.ports import free_ports
+from harness.etcd import etcd_processes as etcd
+from harness.etcd.etcd_processes import OURS, Done, Member
+from harness.processes.ports import free_ports
+from harness.samples.golden import said
 from kubette.etcd.storage import bbolt
 
 pytestmark = pytest.mark.slow

@@ -17,9 +17,19 @@ from typing import Any
 
 import pytest
 
-from harness import apiserver, extension_server
-from harness.eventually import eventually
-from harness.extension_server import SERVICE, Asked, ExtensionServer, Raw, add, answering, encoded, patching, rule
+from harness.kube_api import apiserver, extension_server
+from harness.kube_api.extension_server import (
+    SERVICE,
+    Asked,
+    ExtensionServer,
+    Raw,
+    add,
+    answering,
+    encoded,
+    patching,
+    rule,
+)
+from harness.processes.eventually import eventually
 from kubette.apimachinery.objects import Object
 
 pytestmark = [pytest.mark.slow, pytest.mark.needs("etcd", "openssl", "kube-apiserver")]

@@ -8,8 +8,9 @@ from pathlib import Path
 
 import pytest
 
-from harness import apiserver, judges
-from harness.kubectl import Kubectl
+from harness.kube_api import apiserver
+from harness.processes.kubectl import Kubectl
+from harness.session import judges
 
 pytestmark = [pytest.mark.slow, pytest.mark.needs("kubectl", "openssl")]
 

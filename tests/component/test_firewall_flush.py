@@ -7,8 +7,10 @@ import sys
 
 import pytest
 
-from harness import apiserver, isolation, warm_programs
-from harness.eventually import eventually
+from harness.kube_api import apiserver
+from harness.processes import warm_programs
+from harness.processes.eventually import eventually
+from harness.session import isolation
 from kubette.client import kubeconfig
 from kubette.client.rest import Client
 from kubette.component_base.monitoring.metrics import Registry

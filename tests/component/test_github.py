@@ -10,8 +10,9 @@ from pathlib import Path
 import pytest
 import yaml
 
-from harness import github_action, judges
-from harness.github_action import ROOT, write_program
+from harness.documents import github_action
+from harness.documents.github_action import ROOT, write_program
+from harness.session import judges
 
 
 def actionlint(*paths: Path) -> None:

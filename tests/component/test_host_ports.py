@@ -4,13 +4,13 @@ from pathlib import Path
 
 import pytest
 
-from harness import pods
+from harness.networks import pods
 
 _SCRIPT = """
 import socket, sys
 from pathlib import Path
-from harness import pods
-from harness.pods import ask
+from harness.networks import pods
+from harness.networks.pods import ask
 
 def port(host, host_ip="", protocol="TCP"):
     return {"protocol": protocol, "host_port": host, "container_port": 7, "host_ip": host_ip}

@@ -17,10 +17,12 @@ from pathlib import Path
 
 import pytest
 
-from harness import isolation, pki, registries
-from harness.cluster import KUBETTE
-from harness.oci_images import Layout, digest, file, layer, skopeo
-from harness.registries import Request
+from harness.clusters.cluster import KUBETTE
+from harness.images import registries
+from harness.images.oci_images import Layout, digest, file, layer, skopeo
+from harness.images.registries import Request
+from harness.session import isolation
+from harness.tls import pki
 from kubette.component_base import version
 from kubette.component_base.crypto import tls
 from kubette.machines import layout, spec

@@ -6,8 +6,9 @@ from pathlib import Path
 
 import pytest
 
-from harness import apiserver, judges
-from harness.eventually import eventually
+from harness.kube_api import apiserver
+from harness.processes.eventually import eventually
+from harness.session import judges
 
 ROOT = Path(__file__).parents[2]
 pytestmark = pytest.mark.slow

@@ -9,9 +9,9 @@ from pathlib import Path
 
 import pytest
 
-from harness import pods
-from harness.eventually import eventually
-from harness.ports import free_port
+from harness.networks import pods
+from harness.processes.eventually import eventually
+from harness.processes.ports import free_port
 
 KUBECONFIG = """
 apiVersion: v1
@@ -52,9 +52,9 @@ def test_it_works_while_another_has_its_port_and_takes_the_port_when_it_is_free(
 
 _SCRIPT = """
 import subprocess, sys
-from harness import pods
-from harness.eventually import eventually
-from harness.pods import fetch
+from harness.networks import pods
+from harness.processes.eventually import eventually
+from harness.networks.pods import fetch
 from kubette.stdx.netlink import Netlink
 
 with Netlink() as link:

@@ -20,8 +20,10 @@ from typing import Any
 import grpc
 import pytest
 
-from harness import apiserver, fake_cri, warm_programs
-from harness.ports import free_port
+from harness.kube_api import apiserver
+from harness.nodes import fake_cri
+from harness.processes import warm_programs
+from harness.processes.ports import free_port
 from kubette.api import csi
 from kubette.cri import api_pb2, services
 from kubette.stdx import id_maps

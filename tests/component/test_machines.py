@@ -13,8 +13,9 @@ from pathlib import Path
 import psutil
 import pytest
 
-from harness import judges, placeholder_init
-from harness.eventually import eventually
+from harness.nodes import placeholder_init
+from harness.processes.eventually import eventually
+from harness.session import judges
 from kubette.cluster import lifecycle
 from kubette.kernel import descriptors
 from kubette.machines import client, layout, spec
@@ -37,7 +38,7 @@ def launched(cluster_dir: layout.Layout) -> None:
         "import sys; sys.path.insert(0, sys.argv[2]); from pathlib import Path; from kubette.machines "
         "import launch, layout;"
         "place = layout.Layout(Path(sys.argv[1])); launch.start(place, place.load(), None, "
-        "init='harness.placeholder_init:main')"
+        "init='harness.nodes.placeholder_init:main')"
     )
     subprocess.run(
         [sys.executable, "-c", program, str(cluster_dir.root), str(Path(__file__).parents[1])], check=True, timeout=60

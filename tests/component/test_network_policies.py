@@ -17,7 +17,7 @@ SEEDS = range(12)
     "who", [pytest.param((), marks=pytest.mark.root, id="root"), pytest.param(("--user", "--map-root-user"), id="user")]
 )
 def test_what_the_rules_allow_passes_and_nothing_else(who: tuple[str, ...]) -> None:
-    command = ["unshare", *who, "--net", sys.executable, "-m", "harness.packets", *map(str, SEEDS)]
+    command = ["unshare", *who, "--net", sys.executable, "-m", "harness.networks.packets", *map(str, SEEDS)]
     result = subprocess.run(command, capture_output=True, text=True, timeout=120, cwd=Path(__file__).parents[1])
     wrong = [line for line in result.stdout.splitlines() if not line.endswith("pass")]
     assert (wrong, result.stdout.count(" pass\n")) == ([], len(SEEDS)), result.stderr

@@ -7,7 +7,7 @@ from pathlib import Path
 
 import pytest
 
-from harness import judges
+from harness.session import judges
 from kubette.apimachinery import go_template, jsonpath
 from kubette.kubeadm.cli import kyaml
 

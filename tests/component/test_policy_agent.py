@@ -10,7 +10,7 @@ from typing import Any, cast
 
 import pytest
 
-from harness import apiserver
+from harness.kube_api import apiserver
 from kubette.client import kubeconfig, resources
 from kubette.client.rest import Client
 from kubette.component_base.node import pod_announcement

@@ -13,10 +13,11 @@ import aiohttp
 import pytest
 import yaml
 
-from harness import apiserver, judges
-from harness.apiserver import Server
-from harness.eventually import eventually
-from harness.kubectl import Kubectl
+from harness.kube_api import apiserver
+from harness.kube_api.apiserver import Server
+from harness.processes.eventually import eventually
+from harness.processes.kubectl import Kubectl
+from harness.session import judges
 from kubette.api import default_roles
 from kubette.api.kinds import KindTable
 from kubette.apimachinery import protobuf, protobuf_encoding

@@ -12,7 +12,8 @@ from typing import Any
 
 import pytest
 
-from harness import apiserver, random_clusters
+from harness.kube_api import apiserver
+from harness.samples import random_clusters
 from kubette.apimachinery import meta
 from kubette.client import kubeconfig, resources
 from kubette.client.informer import InformerFactory

@@ -11,7 +11,7 @@ from typing import Any
 import pytest
 from aiohttp import web
 
-from harness import apiserver
+from harness.kube_api import apiserver
 from kubette.apimachinery import meta
 from kubette.client import kubeconfig, resources
 from kubette.client.rest import Client

@@ -6,8 +6,9 @@ from pathlib import Path
 
 import pytest
 
-from harness import apiserver, judges
-from harness.eventually import eventually
+from harness.kube_api import apiserver
+from harness.processes.eventually import eventually
+from harness.session import judges
 
 pytestmark = [pytest.mark.slow, pytest.mark.needs("openssl", "etcd", "kubectl")]
 

@@ -6,12 +6,12 @@ from pathlib import Path
 
 import pytest
 
-from harness import pods
+from harness.networks import pods
 
 _SCRIPT = """
 import asyncio, socket, sys
 from pathlib import Path
-from harness import pods
+from harness.networks import pods
 from kubette.component_base.monitoring.metrics import Registry
 from kubette.component_base.run import run_loop
 from kubette.kube_proxy.change_tracker import service_ports

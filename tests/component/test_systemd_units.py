@@ -7,7 +7,7 @@ from pathlib import Path
 
 import pytest
 
-from harness import systemd
+from harness.processes import systemd
 
 UNITS = Path(__file__).parents[2] / "systemd"
 

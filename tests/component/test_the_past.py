@@ -8,7 +8,8 @@ from pathlib import Path
 
 import pytest
 
-from harness import apiserver, judges
+from harness.kube_api import apiserver
+from harness.session import judges
 from kubette.client import kubeconfig, resources, rest
 from kubette.tools.at import server
 from kubette.tools.at.past import Past, RevisionError, newest_revision

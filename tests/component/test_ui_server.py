@@ -15,8 +15,8 @@ import aiohttp
 import pytest
 from playwright.sync_api import WebSocketRoute, expect
 
-from harness import page as pages
-from harness.cluster import Cluster
+from harness.clusters.cluster import Cluster
+from harness.documents import page as pages
 from kubette.component_base import version
 from kubette.machines import layout, spec
 from kubette.tools.ui import actions, server, summaries

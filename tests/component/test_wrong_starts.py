@@ -7,7 +7,8 @@ from pathlib import Path
 
 import pytest
 
-from harness import isolation, judges, wrong_starts
+from harness.processes import wrong_starts
+from harness.session import isolation, judges
 
 RECORDED = wrong_starts.recorded()
 

@@ -5,8 +5,8 @@
   `more`, and with `any_style` `long`. Each test leaves the cluster as it found it.
 - A file that needs another shape (three control planes, an old release, a cluster to break) makes it with `new_cluster`
   in a module fixture and removes it there.
-- A test also fails if a program of its clusters has crashed or logged what it should not (`harness/log_check.py`), or
-  if something is left of what it deleted in a cluster that `stays_healthy`.
+- A test also fails if a program of its clusters has crashed or logged what it should not (`log_check.py`), or if
+  something is left of what it deleted in a cluster that `stays_healthy`.
   `@pytest.mark.logs(PATTERN)` expects a line.
 - When a test fails its report ends with the state of the clusters.
 """
@@ -21,13 +21,14 @@ from typing import Any
 
 import pytest
 
-from harness import judges, leftover_check, log_check, scheduling
-from harness.api import Api
-from harness.cluster import Cluster
-from harness.course_rows import STYLES
-from harness.course_table import STYLE
-from harness.eventually import eventually
-from harness.kubectl import TIMEOUT_S, Kubectl
+from harness.checks import leftover_check, log_check
+from harness.clusters.cluster import Cluster
+from harness.kube_api.api import Api
+from harness.processes.eventually import eventually
+from harness.processes.kubectl import TIMEOUT_S, Kubectl
+from harness.session import judges, scheduling
+from harness.session.course_rows import STYLES
+from harness.session.course_table import STYLE
 
 HERE = Path(__file__).parent
 RUNNING = pytest.StashKey[list[Cluster]]()

@@ -4,7 +4,7 @@ import json
 
 import pytest
 
-from harness.kubectl import Kubectl
+from harness.processes.kubectl import Kubectl
 
 pytestmark = pytest.mark.style("kubeadm")  # the same API server in both styles
 

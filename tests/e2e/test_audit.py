@@ -8,10 +8,10 @@ from collections.abc import Callable, Iterator
 
 import pytest
 
-from harness import control_plane
-from harness.cluster import Cluster
-from harness.course_rows import STYLES
-from harness.eventually import eventually
+from harness.clusters import control_plane
+from harness.clusters.cluster import Cluster
+from harness.processes.eventually import eventually
+from harness.session.course_rows import STYLES
 
 KEY = {"kubeadm": "/etc/kubernetes/pki/ca.key", "systemd": "/var/lib/kubernetes/ca.key"}
 

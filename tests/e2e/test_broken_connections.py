@@ -25,11 +25,9 @@ import dns.message
 import dns.query
 import pytest
 
-from harness import isolation, oci_images, outside, stream_ends, users
-from harness.eventually import eventually
-from harness.extension_server import rule
-from harness.stream_ends import BROKEN, PATIENCE_S, CommandEnd, End, ResponseEnd, SocketEnd
-from harness.stream_kinds import (
+from harness.faults import stream_ends
+from harness.faults.stream_ends import BROKEN, PATIENCE_S, CommandEnd, End, ResponseEnd, SocketEnd
+from harness.faults.stream_kinds import (
     BOTH,
     CLIENT,
     CLOSE,
@@ -49,7 +47,13 @@ from harness.stream_kinds import (
     served_page,
     server_behind,
 )
-from harness.stream_stage import HELD, MACHINE, PODS, TLS_PORT, HeldServer, Stage, request, response
+from harness.faults.stream_stage import HELD, MACHINE, PODS, TLS_PORT, HeldServer, Stage, request, response
+from harness.images import oci_images
+from harness.kube_api.extension_server import rule
+from harness.networks import outside
+from harness.processes import users
+from harness.processes.eventually import eventually
+from harness.session import isolation
 
 pytestmark = [pytest.mark.root, pytest.mark.needs("ip", "unshare", "setpriv")]
 

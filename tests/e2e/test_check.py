@@ -11,10 +11,10 @@ from typing import Any
 
 import pytest
 
-from harness import judges
-from harness.cluster import Cluster
-from harness.eventually import eventually
-from harness.kubectl import Kubectl
+from harness.clusters.cluster import Cluster
+from harness.processes.eventually import eventually
+from harness.processes.kubectl import Kubectl
+from harness.session import judges
 from kubette.machines import layout
 from kubette.tools.chaos.api import Chaos
 from kubette.tools.check import holdings, leftovers

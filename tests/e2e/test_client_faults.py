@@ -5,7 +5,7 @@ import json
 import pytest
 
 import kubette
-from harness.eventually import eventually
+from harness.processes.eventually import eventually
 from kubette.tools.chaos import programs
 
 pytestmark = [pytest.mark.style("kubeadm"), pytest.mark.needs("curl")]

@@ -8,8 +8,8 @@ from typing import Any
 
 import pytest
 
-from harness.cluster import Cluster
-from harness.kubectl import Kubectl
+from harness.clusters.cluster import Cluster
+from harness.processes.kubectl import Kubectl
 
 WANTED: dict[str, dict[str, Any]] = {
     "official": {

@@ -10,8 +10,8 @@ from typing import Any
 
 import pytest
 
-from harness.cluster import Cluster
-from harness.eventually import eventually
+from harness.clusters.cluster import Cluster
+from harness.processes.eventually import eventually
 
 pytestmark = pytest.mark.long  # docs/clock.md tells the short form of it in every run
 

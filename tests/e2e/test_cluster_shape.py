@@ -7,10 +7,10 @@ from collections.abc import Iterator
 
 import pytest
 
-from harness.cluster import Cluster
-from harness.cut_short import Cut
-from harness.eventually import eventually
-from harness.ports import free_port
+from harness.clusters.cluster import Cluster
+from harness.faults.cut_short import Cut
+from harness.processes.eventually import eventually
+from harness.processes.ports import free_port
 
 CONFIG = """
 apiVersion: kubette.io/v1alpha1

@@ -5,8 +5,8 @@ from collections.abc import Iterator
 
 import pytest
 
-from harness.cluster import Cluster
-from harness.eventually import eventually
+from harness.clusters.cluster import Cluster
+from harness.processes.eventually import eventually
 from kubette.runtime.network import pod_network
 
 pytestmark = pytest.mark.needs("ip", "nsenter", "flock", "curl")

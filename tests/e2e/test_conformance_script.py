@@ -7,7 +7,7 @@ from pathlib import Path
 import pytest
 import yaml
 
-from harness import judges
+from harness.session import judges
 
 ROOT = Path(__file__).parents[2]
 SCRIPT = ROOT / "scripts/conformance"

@@ -12,11 +12,12 @@ import pytest
 
 from e2e import test_volumes as volumes
 from e2e import test_workloads as workloads
-from harness import debian_images, judges, oci_images, registries
-from harness.cluster import Cluster
-from harness.eventually import eventually
-from harness.kubectl import Kubectl
-from harness.ports import free_port
+from harness.clusters.cluster import Cluster
+from harness.images import debian_images, oci_images, registries
+from harness.processes.eventually import eventually
+from harness.processes.kubectl import Kubectl
+from harness.processes.ports import free_port
+from harness.session import judges
 
 pytestmark = [
     pytest.mark.more,

@@ -5,11 +5,11 @@ from collections.abc import Iterator
 
 import pytest
 
-from harness.cluster import Cluster
-from harness.eventually import eventually
-from harness.kubectl import Kubectl
-from harness.node_plugins import CSI_DRIVER as DRIVER
-from harness.node_plugins import csi_driver_pod
+from harness.clusters.cluster import Cluster
+from harness.nodes.node_plugins import CSI_DRIVER as DRIVER
+from harness.nodes.node_plugins import csi_driver_pod
+from harness.processes.eventually import eventually
+from harness.processes.kubectl import Kubectl
 from kubette.api import csi
 from kubette.apimachinery.objects import Object
 

@@ -5,11 +5,11 @@ from collections.abc import Iterator
 
 import pytest
 
-from harness.cluster import Cluster
-from harness.device_driver import DRIVER, RESOURCE
-from harness.eventually import eventually
-from harness.kubectl import Kubectl
-from harness.node_plugins import Ask, device_drivers
+from harness.clusters.cluster import Cluster
+from harness.nodes.device_driver import DRIVER, RESOURCE
+from harness.nodes.node_plugins import Ask, device_drivers
+from harness.processes.eventually import eventually
+from harness.processes.kubectl import Kubectl
 from kubette.apimachinery.objects import Object
 
 pytestmark = pytest.mark.style("kubeadm")

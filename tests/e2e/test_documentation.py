@@ -15,9 +15,20 @@ from pathlib import Path
 
 import pytest
 
-from harness import judges, log_check
-from harness.documentation import ROOT, Session, Step, blocks, documents, mentioned, missing_line, steps, untyped
-from harness.eventually import eventually
+from harness.checks import log_check
+from harness.documents.documentation import (
+    ROOT,
+    Session,
+    Step,
+    blocks,
+    documents,
+    mentioned,
+    missing_line,
+    steps,
+    untyped,
+)
+from harness.processes.eventually import eventually
+from harness.session import judges
 
 pytestmark = [pytest.mark.root, pytest.mark.needs("unshare", "curl", "etcdctl", "helm")]
 
@@ -42,7 +53,7 @@ LESS = (
     (re.compile(r"^scripts/object-types\b"), "scripts/object-types /dev/null"),
     (re.compile(r"^scripts/protos\b"), "scripts/protos $(mktemp -d)"),  # others read the modules meanwhile
     (
-        re.compile(r"^(\(.*harness\.apiserver .*\)).*"),
+        re.compile(r"^(\(.*harness\.kube_api\.apiserver .*\)).*"),
         r"bash -c 'set -m; coproc \1; grep -m 1 KUBECONFIG= <&${COPROC[0]} && kill -INT -- -$COPROC_PID && wait'",
     ),
 )

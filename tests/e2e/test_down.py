@@ -8,7 +8,7 @@ from collections.abc import Callable
 from pathlib import Path
 from subprocess import PIPE, STDOUT
 
-from harness.cluster import Cluster
+from harness.clusters.cluster import Cluster
 
 NAMESPACES = ("cgroup", "ipc", "mnt", "net", "pid", "user", "uts")
 GRACE_S = 100  # of a pod that needs it all; more than a busy machine needs for the end of a cluster

@@ -1,6 +1,6 @@
 """Pods and machines reach the network, by each backend, for root and for an ordinary user.
 
-The network is made of namespaces (`harness.outside`).
+The network is made of namespaces (`harness.networks.outside`).
 """
 
 import contextlib
@@ -14,10 +14,11 @@ from pathlib import Path
 import psutil
 import pytest
 
-from harness import outside, users
-from harness.cluster import Cluster
-from harness.eventually import eventually
-from harness.outside import ECHO_PORT, NAME, PRIVATE_PORT, SERVER, SHARED_PORT, World
+from harness.clusters.cluster import Cluster
+from harness.networks import outside
+from harness.networks.outside import ECHO_PORT, NAME, PRIVATE_PORT, SERVER, SHARED_PORT, World
+from harness.processes import users
+from harness.processes.eventually import eventually
 from kubette.machines import spec
 from kubette.machines.gateway.egress import uplink
 

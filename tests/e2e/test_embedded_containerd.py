@@ -4,8 +4,8 @@ import re
 
 import pytest
 
-from harness.eventually import eventually
-from harness.oci_images import Layout, file, layer, skopeo
+from harness.images.oci_images import Layout, file, layer, skopeo
+from harness.processes.eventually import eventually
 
 CONFIG = "/etc/containerd/config.toml"
 CTR = "ctr -n k8s.io"

@@ -12,8 +12,9 @@ from xml.etree import ElementTree
 
 import pytest
 
-from harness import judges, log_check
-from harness.documentation import ROOT
+from harness.checks import log_check
+from harness.documents.documentation import ROOT
+from harness.session import judges
 
 PLANTED = Path(__file__).with_name("planted_operators")
 OPERATORS = ["plain.py", pytest.param("with_kopf.py", marks=pytest.mark.more)]

@@ -7,8 +7,11 @@ import stat
 
 import pytest
 
-from harness import apiserver, control_plane, isolation, oci_images, real_server
-from harness.eventually import eventually
+from harness.clusters import control_plane, real_server
+from harness.images import oci_images
+from harness.kube_api import apiserver
+from harness.processes.eventually import eventually
+from harness.session import isolation
 
 pytestmark = [pytest.mark.more, pytest.mark.root, pytest.mark.style("systemd", "kubeadm"), pytest.mark.any_style]
 

@@ -7,8 +7,8 @@ from collections.abc import Callable
 
 import pytest
 
-from harness.cluster import Cluster
-from harness.eventually import eventually
+from harness.clusters.cluster import Cluster
+from harness.processes.eventually import eventually
 
 pytestmark = pytest.mark.long
 

@@ -14,7 +14,7 @@ from pathlib import Path
 
 import pytest
 
-from harness.cluster import Cluster
+from harness.clusters.cluster import Cluster
 
 FORMATS = sorted(Path(__file__).with_name("formats").glob("*.tar.xz"))
 

@@ -9,10 +9,10 @@ from typing import Any
 
 import pytest
 
-from harness import control_plane, real_etcdctl
-from harness.cluster import CONTROL_PLANE, Cluster
-from harness.eventually import eventually
-from harness.writer import Writer
+from harness.checks.writer import Writer
+from harness.clusters import control_plane, real_etcdctl
+from harness.clusters.cluster import CONTROL_PLANE, Cluster
+from harness.processes.eventually import eventually
 
 pytestmark = pytest.mark.needs("etcdctl")
 

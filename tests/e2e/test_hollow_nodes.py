@@ -8,9 +8,9 @@ from xml.etree import ElementTree
 import pytest
 import yaml
 
-from harness.cluster import Cluster
-from harness.documentation import ROOT
-from harness.eventually import eventually
+from harness.clusters.cluster import Cluster
+from harness.documents.documentation import ROOT
+from harness.processes.eventually import eventually
 
 CONFIG = """
 pools:

@@ -22,10 +22,12 @@ from typing import Any
 
 import pytest
 
-from harness import debian_images, isolation, judges, pki, registries
-from harness.cluster import Cluster
-from harness.eventually import eventually
-from harness.oci_images import Layout, file, layer, skopeo
+from harness.clusters.cluster import Cluster
+from harness.images import debian_images, registries
+from harness.images.oci_images import Layout, file, layer, skopeo
+from harness.processes.eventually import eventually
+from harness.session import isolation, judges
+from harness.tls import pki
 
 pytestmark = [
     pytest.mark.root,

@@ -14,9 +14,10 @@ from pathlib import Path
 
 import pytest
 
-from harness import github_action, isolation
-from harness.cluster import Cluster
-from harness.eventually import eventually
+from harness.clusters.cluster import Cluster
+from harness.documents import github_action
+from harness.processes.eventually import eventually
+from harness.session import isolation
 
 pytestmark = pytest.mark.needs("git")
 

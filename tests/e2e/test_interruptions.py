@@ -9,9 +9,9 @@ from pathlib import Path
 
 import pytest
 
-from harness import users
-from harness.cut_short import Cut
-from harness.interruptions import EXAMPLES, FAULTS, FOLLOW_UPS, Desk, Trial
+from harness.faults.cut_short import Cut
+from harness.faults.interruptions import EXAMPLES, FAULTS, FOLLOW_UPS, Desk, Trial
+from harness.processes import users
 from kubette.cluster.operations.operation import KINDS
 
 SEED = int(os.environ.get("KUBETTE_TEST_SEED", "1"))

@@ -7,7 +7,7 @@ import subprocess
 
 import pytest
 
-from harness.eventually import eventually
+from harness.processes.eventually import eventually
 from kubette.cluster import status
 from kubette.machines import layout
 from kubette.stdx import ip_family

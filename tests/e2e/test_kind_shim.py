@@ -15,9 +15,9 @@ from pathlib import Path
 import pytest
 import yaml
 
-from harness import oci_images
-from harness.cluster import KUBETTE, UP_TIMEOUT_S, Cluster
-from harness.eventually import eventually
+from harness.clusters.cluster import KUBETTE, UP_TIMEOUT_S, Cluster
+from harness.images import oci_images
+from harness.processes.eventually import eventually
 
 CONTROL_PLANE = "shim-control-plane"
 WORKER = "shim-worker"

@@ -6,7 +6,7 @@ import re
 
 import pytest
 
-from harness.cluster import Cluster
+from harness.clusters.cluster import Cluster
 
 pytestmark = pytest.mark.style("kubeadm")
 

@@ -11,8 +11,8 @@ from collections.abc import Callable, Iterator
 import psutil
 import pytest
 
-from harness import leftover_check
-from harness.cluster import Cluster
+from harness.checks import leftover_check
+from harness.clusters.cluster import Cluster
 from kubette.apimachinery.objects import Object
 from kubette.machines import client, layout
 

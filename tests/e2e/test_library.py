@@ -13,9 +13,10 @@ from pathlib import Path
 import pytest
 
 import kubette
-from harness import gadgets, log_check
-from harness.documentation import blocks
-from harness.eventually import eventually
+from harness.checks import log_check
+from harness.documents.documentation import blocks
+from harness.processes.eventually import eventually
+from harness.samples import gadgets
 
 APP = """
 apiVersion: apps/v1

@@ -9,10 +9,10 @@ from typing import Any
 
 import pytest
 
-from harness import judges
-from harness.cluster import Cluster
-from harness.eventually import eventually
-from harness.kubectl import Kubectl
+from harness.clusters.cluster import Cluster
+from harness.processes.eventually import eventually
+from harness.processes.kubectl import Kubectl
+from harness.session import judges
 
 pytestmark = [pytest.mark.root, pytest.mark.style("kubeadm")]
 

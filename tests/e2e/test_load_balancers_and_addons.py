@@ -14,11 +14,11 @@ from typing import Any
 
 import pytest
 
-from harness import addon_images, debian_images
-from harness.cluster import Cluster
-from harness.eventually import eventually
-from harness.oci_images import Layout, skopeo
-from harness.ports import free_port
+from harness.clusters.cluster import Cluster
+from harness.images import addon_images, debian_images
+from harness.images.oci_images import Layout, skopeo
+from harness.processes.eventually import eventually
+from harness.processes.ports import free_port
 from kubette.machines import layout, spec
 from kubette.tools.addons import gateway_api, ingress, registry
 

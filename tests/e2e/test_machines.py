@@ -7,9 +7,9 @@ from collections.abc import Callable
 
 import pytest
 
-from harness.cluster import Cluster
-from harness.kubectl import Kubectl
-from harness.real_etcdctl import CERTIFICATES
+from harness.clusters.cluster import Cluster
+from harness.clusters.real_etcdctl import CERTIFICATES
+from harness.processes.kubectl import Kubectl
 
 # How the command lines on the control plane begin.
 COMMANDS = {

@@ -4,9 +4,9 @@ import re
 
 import pytest
 
-from harness.cluster import Cluster
-from harness.eventually import eventually
-from harness.kubectl import Kubectl
+from harness.clusters.cluster import Cluster
+from harness.processes.eventually import eventually
+from harness.processes.kubectl import Kubectl
 
 PROCESS = {"process_cpu_seconds_total", "process_resident_memory_bytes", "kubernetes_build_info"}
 CALLS = {"rest_client_requests_total", "rest_client_request_duration_seconds_bucket"}

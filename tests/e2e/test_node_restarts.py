@@ -12,9 +12,9 @@ from pathlib import Path
 
 import pytest
 
-from harness.cluster import Cluster
-from harness.node_restarts import HELD_MOMENTS, MANNERS, RACING_MOMENTS, TARGETS, Node
-from harness.pod_kinds import KINDS, NEED_LOOP_DEVICES
+from harness.clusters.cluster import Cluster
+from harness.faults.node_restarts import HELD_MOMENTS, MANNERS, RACING_MOMENTS, TARGETS, Node
+from harness.faults.pod_kinds import KINDS, NEED_LOOP_DEVICES
 
 pytestmark = [pytest.mark.root, pytest.mark.needs("nft"), pytest.mark.any_style]
 

@@ -5,8 +5,8 @@ from collections.abc import Callable, Iterator
 
 import pytest
 
-from harness.cluster import Cluster
-from harness.eventually import eventually
+from harness.clusters.cluster import Cluster
+from harness.processes.eventually import eventually
 
 pytestmark = pytest.mark.long
 

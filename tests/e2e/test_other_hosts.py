@@ -4,7 +4,8 @@ import time
 
 import pytest
 
-from harness import debian_images, other_hosts
+from harness.clusters import other_hosts
+from harness.images import debian_images
 
 pytestmark = [pytest.mark.root, pytest.mark.needs("unshare", "nsenter", "pivot_root")]
 

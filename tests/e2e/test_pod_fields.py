@@ -5,8 +5,8 @@ from typing import Any
 
 import pytest
 
-from harness.eventually import eventually
-from harness.kubectl import Kubectl
+from harness.processes.eventually import eventually
+from harness.processes.kubectl import Kubectl
 
 
 def pod(name: str, container: dict[str, Any], **spec: Any) -> dict[str, Any]:

@@ -15,9 +15,12 @@ from pathlib import Path
 import psutil
 import pytest
 
-from harness import gadgets, judges, log_check, oci_images
-from harness.documentation import ROOT, blocks
-from harness.eventually import eventually
+from harness.checks import log_check
+from harness.documents.documentation import ROOT, blocks
+from harness.images import oci_images
+from harness.processes.eventually import eventually
+from harness.samples import gadgets
+from harness.session import judges
 
 EXAMPLE = ROOT / "manifests/examples/widget-operator"
 WAITS = """

@@ -8,10 +8,11 @@ from typing import Any
 
 import pytest
 
-from harness import apiserver, upstream
-from harness.cluster import Cluster
-from harness.eventually import eventually
-from harness.upstream import SWAP_TIMEOUT_S
+from harness.clusters import upstream
+from harness.clusters.cluster import Cluster
+from harness.clusters.upstream import SWAP_TIMEOUT_S
+from harness.kube_api import apiserver
+from harness.processes.eventually import eventually
 
 pytestmark = [pytest.mark.more, pytest.mark.needs("kube-apiserver", "kube-controller-manager", "kube-scheduler")]
 

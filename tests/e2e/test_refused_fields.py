@@ -9,9 +9,9 @@ from typing import Any
 import pytest
 
 import kubette
-from harness.cluster import Cluster
-from harness.eventually import eventually
-from harness.kubectl import Kubectl
+from harness.clusters.cluster import Cluster
+from harness.processes.eventually import eventually
+from harness.processes.kubectl import Kubectl
 from kubette.apimachinery.objects import Object
 
 pytestmark = pytest.mark.style("kubeadm")

@@ -7,10 +7,10 @@ from typing import Any
 
 import pytest
 
-from harness.cluster import Cluster
-from harness.device_driver import RESOURCE
-from harness.eventually import eventually
-from harness.node_plugins import device_drivers
+from harness.clusters.cluster import Cluster
+from harness.nodes.device_driver import RESOURCE
+from harness.nodes.node_plugins import device_drivers
+from harness.processes.eventually import eventually
 from kubette.stdx import cpu_lists
 
 NODE = "node01"

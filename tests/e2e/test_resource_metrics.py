@@ -4,8 +4,8 @@ import re
 
 import pytest
 
-from harness.eventually import eventually
-from harness.kubectl import Kubectl
+from harness.processes.eventually import eventually
+from harness.processes.kubectl import Kubectl
 
 
 def test_top_shows_nodes_and_pods_to_those_who_may_view(kubectl: Kubectl) -> None:

@@ -10,8 +10,9 @@ from pathlib import Path
 import pytest
 
 import kubette
-from harness import log_check, mischief
-from harness.eventually import eventually
+from harness.checks import log_check
+from harness.faults import mischief
+from harness.processes.eventually import eventually
 from kubette.tools.checkpoints import facts, survey
 
 pytestmark = pytest.mark.needs("nft", "iptables-restore")

@@ -16,10 +16,12 @@ from pathlib import Path
 import psutil
 import pytest
 
-from harness import isolation, judges, upstream, users
-from harness.cluster import Cluster
-from harness.eventually import eventually
-from harness.ports import free_port
+from harness.clusters import upstream
+from harness.clusters.cluster import Cluster
+from harness.processes import users
+from harness.processes.eventually import eventually
+from harness.processes.ports import free_port
+from harness.session import isolation, judges
 
 pytestmark = [pytest.mark.root, pytest.mark.needs("useradd", "curl"), pytest.mark.timeout(1500)]
 

@@ -8,10 +8,10 @@ from collections.abc import Callable
 
 import pytest
 
-from harness import api
-from harness.cluster import Cluster
-from harness.eventually import eventually
-from harness.kubectl import Kubectl
+from harness.clusters.cluster import Cluster
+from harness.kube_api import api
+from harness.processes.eventually import eventually
+from harness.processes.kubectl import Kubectl
 
 KUBELET_KUBECONFIG = {"kubeadm": "/etc/kubernetes/kubelet.conf", "systemd": "/var/lib/kubelet/kubeconfig"}
 ETCD_AUTHORITY = {"kubeadm": "/etc/kubernetes/pki/etcd/ca.crt", "systemd": "/etc/etcd/ca.crt"}

@@ -11,8 +11,8 @@ from pathlib import Path
 
 import pytest
 
-from harness import users
-from harness.cluster import Cluster
+from harness.clusters.cluster import Cluster
+from harness.processes import users
 
 pytestmark = [pytest.mark.root, pytest.mark.needs("useradd")]
 

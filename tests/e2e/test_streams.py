@@ -9,8 +9,8 @@ import urllib.request
 import pytest
 
 from e2e.test_workloads import pod
-from harness.eventually import eventually
-from harness.kubectl import Kubectl
+from harness.processes.eventually import eventually
+from harness.processes.kubectl import Kubectl
 
 pytestmark = pytest.mark.style("kubeadm")
 

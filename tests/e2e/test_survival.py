@@ -9,10 +9,10 @@ from collections.abc import Iterator
 
 import pytest
 
-from harness.cluster import CONTROL_PLANE, Cluster
-from harness.eventually import eventually
-from harness.kubectl import Kubectl
-from harness.writer import Writer
+from harness.checks.writer import Writer
+from harness.clusters.cluster import CONTROL_PLANE, Cluster
+from harness.processes.eventually import eventually
+from harness.processes.kubectl import Kubectl
 
 # The machine (of CoreDNS: wherever a pod of it is) and the program.
 PROCESSES = [

@@ -16,9 +16,9 @@ import psutil
 import pytest
 from playwright.sync_api import Locator, Page, expect
 
-from harness import page as pages
-from harness.cluster import Cluster
-from harness.eventually import eventually
+from harness.clusters.cluster import Cluster
+from harness.documents import page as pages
+from harness.processes.eventually import eventually
 
 pytestmark = pytest.mark.needs("chromium")
 

@@ -8,8 +8,8 @@ from pathlib import Path
 import pytest
 
 import kubette
-from harness.cut_short import Cut, fill
-from harness.interruptions import Desk
+from harness.faults.cut_short import Cut, fill
+from harness.faults.interruptions import Desk
 
 _ADMISSION = {"apiVersion": "admissionregistration.k8s.io/v1", "metadata": {"name": "closed"}}
 _NEW_NODES = {"apiGroups": [""], "apiVersions": ["*"], "operations": ["CREATE"], "resources": ["nodes"]}

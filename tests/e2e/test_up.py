@@ -9,9 +9,9 @@ from typing import IO
 
 import pytest
 
-from harness.cluster import Cluster
-from harness.eventually import eventually
-from harness.ports import free_port
+from harness.clusters.cluster import Cluster
+from harness.processes.eventually import eventually
+from harness.processes.ports import free_port
 
 
 @pytest.fixture

@@ -13,11 +13,12 @@ import pytest
 from playwright.sync_api import expect
 
 import kubette
-from harness import judges, upstream
-from harness import page as pages
-from harness.cluster import CONTROL_PLANE, Cluster
-from harness.eventually import eventually
-from harness.upstream import SWAP_TIMEOUT_S
+from harness.clusters import upstream
+from harness.clusters.cluster import CONTROL_PLANE, Cluster
+from harness.clusters.upstream import SWAP_TIMEOUT_S
+from harness.documents import page as pages
+from harness.processes.eventually import eventually
+from harness.session import judges
 
 pytestmark = [pytest.mark.more, pytest.mark.needs("etcd", *upstream.KUBERNETES), pytest.mark.timeout(1200)]
 

@@ -8,8 +8,8 @@ from pathlib import Path
 
 import pytest
 
-from harness import upstream
-from harness.cluster import Cluster
+from harness.clusters import upstream
+from harness.clusters.cluster import Cluster
 
 HINT = "pass their directory: --upstream DIRECTORY"
 BARE = ("--machines-only", "--workers=0")

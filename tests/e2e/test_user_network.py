@@ -7,7 +7,8 @@ from collections.abc import Iterator
 
 import pytest
 
-from harness import user_network, users
+from harness.processes import users
+from harness.session import user_network
 
 pytestmark = [pytest.mark.root, pytest.mark.needs("useradd", "newuidmap")]
 

@@ -5,10 +5,10 @@ from pathlib import Path
 
 import pytest
 
-from harness.eventually import eventually
-from harness.extension_server import rule
-from harness.kubectl import Kubectl
-from harness.pki import Authority
+from harness.kube_api.extension_server import rule
+from harness.processes.eventually import eventually
+from harness.processes.kubectl import Kubectl
+from harness.tls.pki import Authority
 
 SERVER = """
 import http.server, json, ssl

@@ -9,9 +9,9 @@ from typing import Any
 
 import pytest
 
-from harness.cluster import Cluster
-from harness.eventually import eventually
-from harness.kubectl import Kubectl
+from harness.clusters.cluster import Cluster
+from harness.processes.eventually import eventually
+from harness.processes.kubectl import Kubectl
 
 pytestmark = pytest.mark.any_style
 

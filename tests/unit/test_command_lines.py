@@ -5,7 +5,7 @@ from pathlib import Path
 
 import pytest
 
-from harness import judges
+from harness.session import judges
 from kubette.component_base import run, version
 from kubette.component_base.cli.flags import FlagSet
 from kubette.etcd import __main__ as etcd

@@ -6,7 +6,7 @@ from typing import Any
 
 import pytest
 
-from harness import spellings
+from harness.samples import spellings
 from kubette.client import kubeconfig
 from kubette.component_base import logs
 from kubette.component_base.monitoring.metrics import Registry

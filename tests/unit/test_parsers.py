@@ -20,8 +20,8 @@ import pytest
 from hypothesis import given, settings
 from hypothesis import strategies as st
 
-from harness import canned_http
-from harness.mangling import mangled
+from harness.kube_api import canned_http
+from harness.samples.mangling import mangled
 from kubette.api import releases
 from kubette.api.cel import syntax
 from kubette.apimachinery import (

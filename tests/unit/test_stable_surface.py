@@ -11,7 +11,7 @@ from typing import Any
 import pytest
 
 import kubette
-from harness import github_action
+from harness.documents import github_action
 from kubette.cli.__main__ import COMMANDS
 from kubette.cli.kind import __main__ as kind
 from kubette.cluster import config_file

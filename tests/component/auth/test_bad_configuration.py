@@ -11,7 +11,7 @@ from pathlib import Path
 
 import pytest
 
-from harness import api_in_process, apiserver
+from harness.kube_api import api_in_process, apiserver
 from kubette.component_base.run import StartupError
 
 AUTHENTICATION = """\

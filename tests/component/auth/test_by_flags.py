@@ -14,11 +14,11 @@ import jwt
 import pytest
 from cryptography.hazmat.primitives import serialization
 
-from harness import apiserver, auth_servers, extension_server, guarded
-from harness.apiserver import Server
-from harness.auth_servers import Issuer, base64url, call, review_access, review_token
-from harness.eventually import eventually
-from harness.extension_server import Asked, ExtensionServer, Raw
+from harness.kube_api import apiserver, auth_servers, extension_server, guarded
+from harness.kube_api.apiserver import Server
+from harness.kube_api.auth_servers import Issuer, base64url, call, review_access, review_token
+from harness.kube_api.extension_server import Asked, ExtensionServer, Raw
+from harness.processes.eventually import eventually
 
 pytestmark = pytest.mark.slow
 

@@ -4,8 +4,8 @@ from collections.abc import Iterator
 
 import pytest
 
-from harness import guarded
-from harness.guarded import Guarded
+from harness.kube_api import guarded
+from harness.kube_api.guarded import Guarded
 
 
 @pytest.fixture(scope="module", params=guarded.SERVERS)

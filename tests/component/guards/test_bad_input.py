@@ -13,7 +13,7 @@ from typing import Any
 
 import pytest
 
-from harness.guarded import CORE, MERGE, Guarded
+from harness.kube_api.guarded import CORE, MERGE, Guarded
 from kubette.apimachinery.objects import Object
 
 pytestmark = [pytest.mark.slow, pytest.mark.needs("openssl")]

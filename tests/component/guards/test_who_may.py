@@ -15,9 +15,9 @@ from cryptography import x509
 from cryptography.hazmat.primitives import hashes, serialization
 from cryptography.hazmat.primitives.asymmetric import ec
 
-from harness import pki
-from harness.eventually import eventually
-from harness.guarded import CORE, ISSUER, MERGE, RBAC, Guarded, acting_as
+from harness.kube_api.guarded import CORE, ISSUER, MERGE, RBAC, Guarded, acting_as
+from harness.processes.eventually import eventually
+from harness.tls import pki
 from kubette.apimachinery.objects import Object
 
 pytestmark = [pytest.mark.slow, pytest.mark.needs("openssl")]

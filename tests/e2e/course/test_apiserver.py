@@ -9,10 +9,10 @@ from typing import Any
 
 import pytest
 
-from harness import control_plane, real_etcdctl
-from harness.cluster import Cluster
-from harness.eventually import eventually
-from harness.kubectl import Kubectl
+from harness.clusters import control_plane, real_etcdctl
+from harness.clusters.cluster import Cluster
+from harness.processes.eventually import eventually
+from harness.processes.kubectl import Kubectl
 
 # Typed on the control plane: the administrator's certificate is in the kubeconfig there.
 CREDENTIALS = """

@@ -13,10 +13,11 @@ from typing import Any
 import pytest
 import yaml
 
-from harness import api, control_plane, real_etcdctl, restoring
-from harness.cluster import CONTROL_PLANE, Cluster
-from harness.eventually import eventually
-from harness.kubectl import Kubectl
+from harness.clusters import control_plane, real_etcdctl, restoring
+from harness.clusters.cluster import CONTROL_PLANE, Cluster
+from harness.kube_api import api
+from harness.processes.eventually import eventually
+from harness.processes.kubectl import Kubectl
 
 pytestmark = pytest.mark.needs("etcdctl")
 

@@ -5,9 +5,9 @@ from pathlib import Path
 
 import pytest
 
-from harness import real_etcdctl, restoring
-from harness.cluster import Cluster
-from harness.eventually import eventually
+from harness.clusters import real_etcdctl, restoring
+from harness.clusters.cluster import Cluster
+from harness.processes.eventually import eventually
 
 pytestmark = [pytest.mark.more, pytest.mark.needs("etcdctl")]
 

@@ -12,10 +12,10 @@ from dataclasses import dataclass
 
 import pytest
 
-from harness import real_etcdctl
-from harness.cluster import Cluster
-from harness.eventually import eventually
-from harness.kubectl import Kubectl
+from harness.clusters import real_etcdctl
+from harness.clusters.cluster import Cluster
+from harness.processes.eventually import eventually
+from harness.processes.kubectl import Kubectl
 
 pytestmark = pytest.mark.needs("etcdctl")
 FOLDER = "/tmp/etcd-v3"

@@ -10,9 +10,9 @@ from typing import Any
 
 import pytest
 
-from harness import control_plane, real_etcdctl, restoring
-from harness.cluster import Cluster
-from harness.eventually import eventually
+from harness.clusters import control_plane, real_etcdctl, restoring
+from harness.clusters.cluster import Cluster
+from harness.processes.eventually import eventually
 
 pytestmark = pytest.mark.needs("etcdctl")
 

@@ -9,8 +9,8 @@ from collections.abc import Callable, Iterator
 
 import pytest
 
-from harness.cluster import Cluster
-from harness.eventually import eventually
+from harness.clusters.cluster import Cluster
+from harness.processes.eventually import eventually
 
 CONTROL_PLANES = ("controlplane", "controlplane02", "controlplane03")
 WORKERS = ("node01", "node02", "node03")

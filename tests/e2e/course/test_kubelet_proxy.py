@@ -9,10 +9,10 @@ from typing import Any
 
 import pytest
 
-from harness import control_plane
-from harness.cluster import Cluster
-from harness.eventually import eventually
-from harness.kubectl import Kubectl
+from harness.clusters import control_plane
+from harness.clusters.cluster import Cluster
+from harness.processes.eventually import eventually
+from harness.processes.kubectl import Kubectl
 
 MACHINES = ("controlplane", "node01", "node02")
 STATIC = "/etc/kubernetes/manifests"

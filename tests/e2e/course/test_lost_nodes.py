@@ -5,11 +5,9 @@ from collections.abc import Iterator
 from contextlib import contextmanager
 from typing import Any
 
-from harness import control_plane
-from harness.cluster import Cluster
-from harness.eventually import eventually
-from harness.kubectl import Kubectl
-from harness.lost_nodes import (
+from harness.clusters import control_plane
+from harness.clusters.cluster import Cluster
+from harness.clusters.lost_nodes import (
     MANAGER,
     TOLERATION_S,
     TOPOLOGY,
@@ -23,6 +21,8 @@ from harness.lost_nodes import (
     timings,
     wait_unknown,
 )
+from harness.processes.eventually import eventually
+from harness.processes.kubectl import Kubectl
 from kubette.stdx.mappings import get_in
 
 

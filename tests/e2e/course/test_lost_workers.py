@@ -4,10 +4,10 @@ from collections.abc import Callable, Iterator
 
 import pytest
 
-from harness import control_plane
-from harness.cluster import Cluster
-from harness.eventually import eventually
-from harness.lost_nodes import MANAGER, deployment, no_execute, pods, seconds, timings, wait_unknown
+from harness.clusters import control_plane
+from harness.clusters.cluster import Cluster
+from harness.clusters.lost_nodes import MANAGER, deployment, no_execute, pods, seconds, timings, wait_unknown
+from harness.processes.eventually import eventually
 
 pytestmark = pytest.mark.any_style
 

@@ -2,8 +2,8 @@
 
 import pytest
 
-from harness.cluster import Cluster
-from harness.eventually import eventually
+from harness.clusters.cluster import Cluster
+from harness.processes.eventually import eventually
 
 MACHINES = ("controlplane", "node01", "node02")
 

@@ -5,10 +5,10 @@ test_trace.py (S01).
 
 import pytest
 
-from harness import control_plane
-from harness.cluster import Cluster
-from harness.eventually import eventually
-from harness.kubectl import Kubectl
+from harness.clusters import control_plane
+from harness.clusters.cluster import Cluster
+from harness.processes.eventually import eventually
+from harness.processes.kubectl import Kubectl
 
 MACHINES = {"controlplane", "node01", "node02"}
 

@@ -12,9 +12,10 @@ from pathlib import Path
 
 import pytest
 
-from harness import control_plane, pki
-from harness.cluster import Cluster
-from harness.eventually import eventually
+from harness.clusters import control_plane
+from harness.clusters.cluster import Cluster
+from harness.processes.eventually import eventually
+from harness.tls import pki
 
 KUBELET_CONFIG = {"kubeadm": "/var/lib/kubelet/config.yaml", "systemd": "/var/lib/kubelet/kubelet-config.yaml"}
 # A certificate that is read when its user starts, and its CA.

@@ -6,9 +6,9 @@ import subprocess
 
 import pytest
 
-from harness.cluster import KUBETTE, Cluster
-from harness.eventually import eventually
-from harness.kubectl import Kubectl
+from harness.clusters.cluster import KUBETTE, Cluster
+from harness.processes.eventually import eventually
+from harness.processes.kubectl import Kubectl
 
 RELEASE = re.compile(r"v\d+\.\d+\.\d+")
 

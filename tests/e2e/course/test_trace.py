@@ -8,10 +8,10 @@ from typing import Any
 
 import pytest
 
-from harness import real_etcdctl
-from harness.cluster import Cluster
-from harness.eventually import eventually
-from harness.kubectl import Kubectl
+from harness.clusters import real_etcdctl
+from harness.clusters.cluster import Cluster
+from harness.processes.eventually import eventually
+from harness.processes.kubectl import Kubectl
 
 AUDIT_LOG = "/var/log/kubernetes/audit/audit.log"
 PICTURE = [

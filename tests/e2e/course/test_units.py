@@ -10,8 +10,9 @@ from pathlib import Path
 
 import pytest
 
-from harness import control_plane, systemd
-from harness.cluster import Cluster
+from harness.clusters import control_plane
+from harness.clusters.cluster import Cluster
+from harness.processes import systemd
 
 # Every flag of the slides, with their values. Files are those of the machine, and its name and addresses come from the
 # drop-in.

@@ -12,9 +12,9 @@ from typing import Any
 
 import pytest
 
-from harness.cluster import Cluster
-from harness.eventually import eventually
-from harness.prober import RATE_PER_S, Prober
+from harness.checks.prober import RATE_PER_S, Prober
+from harness.clusters.cluster import Cluster
+from harness.processes.eventually import eventually
 
 CONTROL_PLANE = ("etcd", "kube-apiserver", "kube-controller-manager", "kube-scheduler")
 LIST = "/etc/apt/sources.list.d/kubernetes.list"

@@ -9,9 +9,9 @@ from typing import Any
 
 import pytest
 
-from harness.cluster import Cluster
-from harness.eventually import eventually
-from harness.prober import Prober
+from harness.checks.prober import Prober
+from harness.clusters.cluster import Cluster
+from harness.processes.eventually import eventually
 
 LIST = "/etc/apt/sources.list.d/kubernetes.list"
 WORKERS = ("node01", "node02")

@@ -11,10 +11,10 @@ from dataclasses import dataclass
 import pytest
 import yaml
 
-from harness.cluster import Cluster
-from harness.eventually import eventually
-from harness.register import Register
-from harness.writer import Writer
+from harness.checks.register import Register
+from harness.checks.writer import Writer
+from harness.clusters.cluster import Cluster
+from harness.processes.eventually import eventually
 
 pytestmark = pytest.mark.more
 

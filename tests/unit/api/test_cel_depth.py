@@ -6,7 +6,7 @@ from pathlib import Path
 
 import pytest
 
-from harness import api_in_process, cel_questions
+from harness.kube_api import api_in_process, cel_questions
 from kubette.api.cel import syntax, types
 from kubette.api.cel.checker import Environment
 from kubette.api.cel.program import Program, Unusable

@@ -12,7 +12,7 @@ from cryptography import x509
 from hypothesis import given
 from hypothesis import strategies as st
 
-from harness import debian_images
+from harness.images import debian_images
 from kubette.cli.__main__ import main
 from kubette.cluster.clock import certificates, spans
 from kubette.cluster.clock.api import ClusterClock

@@ -9,8 +9,8 @@ import aiohttp
 import pytest
 from aiohttp import web
 
-from harness.pki import Authority
-from harness.ports import free_port
+from harness.processes.ports import free_port
+from harness.tls.pki import Authority
 from kubette.client import secure_port
 from kubette.client.client_certificates import ClientCertificates
 from kubette.client.delegated_auth import DelegatedAuth

@@ -5,7 +5,7 @@ import os
 
 import yaml
 
-from harness.eventually import eventually
+from harness.processes.eventually import eventually
 from kubette.cluster.provision import bring_up, hard_way_files, kubeadm_config, spare_keys
 from kubette.kube_apiserver import config as apiserver_config
 from kubette.kube_apiserver.audit import policy

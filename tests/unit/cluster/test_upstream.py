@@ -7,7 +7,7 @@ from pathlib import Path
 
 import pytest
 
-from harness import upstream
+from harness.clusters import upstream
 from kubette.cluster import config, config_file, lifecycle
 from kubette.cluster.errors import ConfigError
 from kubette.cluster.progress import Progress

@@ -8,7 +8,7 @@ from typing import Any, cast
 
 import dnslib
 
-from harness.ports import free_port
+from harness.processes.ports import free_port
 from kubette.cluster_dns import server
 from kubette.cluster_dns.query_metrics import QueryMetrics
 from kubette.cluster_dns.resolver import Forwarder, Resolver

@@ -4,7 +4,7 @@ from pathlib import Path
 
 import pytest
 
-from harness import spellings
+from harness.samples import spellings
 from kubette.component_base.configuration import config_file
 from kubette.component_base.configuration.config_file import ConfigFileError
 

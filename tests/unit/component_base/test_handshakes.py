@@ -12,7 +12,7 @@ import pytest
 import uvloop
 from aiohttp import web
 
-from harness.pki import Authority
+from harness.tls.pki import Authority
 from kubette.component_base.crypto import tls, tls_port
 from kubette.component_base.http import http_server
 from kubette.etcd.serving import http1, listener

@@ -2,7 +2,7 @@
 
 import pytest
 
-from harness.canned_http import asking
+from harness.kube_api.canned_http import asking
 from kubette.component_base.http import http1
 
 

@@ -11,8 +11,8 @@ from pathlib import Path
 import pytest
 from aiohttp import web
 
-from harness import api_in_process
-from harness.pki import Authority
+from harness.kube_api import api_in_process
+from harness.tls.pki import Authority
 from kubette.component_base.crypto import tls, tls_port
 from kubette.component_base.http import http_server
 

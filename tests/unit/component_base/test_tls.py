@@ -6,7 +6,7 @@ from pathlib import Path
 
 import pytest
 
-from harness.handshakes import shake_hands, unverified_client
+from harness.tls.handshakes import shake_hands, unverified_client
 from kubette.component_base.crypto import self_signed, tls
 from kubette.component_base.run import StartupError
 

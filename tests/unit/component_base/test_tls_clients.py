@@ -8,7 +8,7 @@ from pathlib import Path
 import pytest
 from cryptography.x509.oid import ExtendedKeyUsageOID
 
-from harness import pki
+from harness.tls import pki
 from kubette.component_base import error_text
 from kubette.component_base.crypto import tls, tls_clients
 

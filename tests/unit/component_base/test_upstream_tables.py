@@ -6,7 +6,8 @@ from pathlib import Path
 
 import pytest
 
-from harness import flags_page, judges
+from harness.documents import flags_page
+from harness.session import judges
 from kubette.component_base import feature_gates, run, version
 from kubette.component_base.cli.flags import FlagError, FlagSet
 from kubette.component_base.feature_gates import FeatureGates
@@ -102,7 +103,7 @@ def test_the_code_asks_for_every_gate_that_is_said_to_work() -> None:
 
 
 def test_the_page_is_current() -> None:
-    assert flags_page.PAGE.read_text() == flags_page.render(), "run tests/harness/flags_page.py"
+    assert flags_page.PAGE.read_text() == flags_page.render(), "run tests/harness/documents/flags_page.py"
 
 
 @pytest.mark.parametrize("minor", range(30, 38))

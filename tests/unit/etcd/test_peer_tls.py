@@ -13,8 +13,8 @@ from typing import Any
 import pytest
 from cryptography import x509
 
-from harness.handshakes import shake_hands, unverified_client
-from harness.pki import Authority, Issued
+from harness.tls.handshakes import shake_hands, unverified_client
+from harness.tls.pki import Authority, Issued
 from kubette.etcd.options import config, flag_table
 from kubette.etcd.options.config import Tls
 from kubette.etcd.peers import peer_http, peer_identity

@@ -2,7 +2,7 @@
 
 import pytest
 
-from harness import course_table
+from harness.session import course_table
 
 
 @pytest.mark.parametrize(

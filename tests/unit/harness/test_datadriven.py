@@ -4,8 +4,8 @@ from pathlib import Path
 
 import pytest
 
-from harness import datadriven
-from harness.datadriven import Command, StoryError
+from harness.samples import datadriven
+from harness.samples.datadriven import Command, StoryError
 
 STORY = """# Counting.
 say a b

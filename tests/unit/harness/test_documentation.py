@@ -2,7 +2,7 @@
 
 import pytest
 
-from harness.documentation import Step, missing_line
+from harness.documents.documentation import Step, missing_line
 
 
 @pytest.mark.parametrize(

@@ -7,10 +7,10 @@ from pathlib import Path
 
 import pytest
 
-from harness import scheduling
+from harness.session import scheduling
 
 CONFTEST = """
-from harness import scheduling
+from harness.session import scheduling
 
 def pytest_xdist_make_scheduler(config, log):
     return scheduling.Scheduler(config, log)

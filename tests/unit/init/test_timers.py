@@ -5,7 +5,7 @@ import subprocess
 
 import pytest
 
-from harness import judges
+from harness.session import judges
 from kubette.init.unit_files import calendar_events, timer_spec, unit_file
 from kubette.init.unit_files.timer_spec import Past, TimerSpec
 

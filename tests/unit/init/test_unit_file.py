@@ -7,7 +7,7 @@ import pytest
 from hypothesis import given
 from hypothesis import strategies as st
 
-from harness import judges
+from harness.session import judges
 from kubette.init.unit_files import loader, service_spec, transient_properties, unit_file
 
 

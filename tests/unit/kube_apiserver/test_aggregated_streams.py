@@ -15,8 +15,8 @@ import pytest
 import pytest_asyncio
 from aiohttp import web
 
-from harness import api_in_process, cel_questions
-from harness.pki import Authority
+from harness.kube_api import api_in_process, cel_questions
+from harness.tls.pki import Authority
 from kubette.component_base.http import http_server
 
 pytestmark = [pytest.mark.slow, pytest.mark.asyncio(loop_scope="module")]

@@ -12,8 +12,9 @@ from typing import Any
 import pytest
 import yaml
 
-from harness import api_in_process, odd_objects
-from harness.api_in_process import Api
+from harness.kube_api import api_in_process
+from harness.kube_api.api_in_process import Api
+from harness.samples import odd_objects
 from kubette.api.kinds import KINDS, Kind
 from kubette.apimachinery.objects import Object
 

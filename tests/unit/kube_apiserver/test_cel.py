@@ -1,4 +1,4 @@
-"""CEL in rules, policies and device selectors: our server gives the answers of the real one (`harness/cel_cases/`)."""
+"""CEL in rules, policies and device selectors: our server gives the answers of the real one (`cel_cases/`)."""
 
 import json
 import re
@@ -10,8 +10,8 @@ from typing import Any
 
 import pytest
 
-from harness import api_in_process, apiserver, cel_questions
-from harness.cel_questions import CONFIG_MAPS, DRY, Policies, config_map, until
+from harness.kube_api import api_in_process, apiserver, cel_questions
+from harness.kube_api.cel_questions import CONFIG_MAPS, DRY, Policies, config_map, until
 from kubette.kube_apiserver.expressions.schema_rules import Rules
 
 pytestmark = pytest.mark.slow
@@ -83,7 +83,7 @@ def test_the_rules_of_one_object_share_a_budget() -> None:
 def test_a_server_without_expressions_does_not_load_the_language(tmp_path: Path) -> None:
     script = f"""
 import asyncio, pathlib, sys
-from harness import api_in_process
+from harness.kube_api import api_in_process
 async def write():
     async with api_in_process.serving(pathlib.Path({str(tmp_path)!r})):
         print([name for name in sys.modules if name.startswith(("kubette.api.cel", "re2"))])

@@ -2,7 +2,7 @@
 
 import pytest
 
-from harness import api_in_process
+from harness.kube_api import api_in_process
 
 CORE = "/api/v1/namespaces/default"
 STRATEGIC = "application/strategic-merge-patch+json"

@@ -11,9 +11,9 @@ from typing import Any
 
 import pytest
 
-from harness import api_in_process
-from harness.api_in_process import Api
-from harness.custom_resources import APPLY, CRDS, MERGE, converting, definition, version, widget, widgets
+from harness.kube_api import api_in_process
+from harness.kube_api.api_in_process import Api
+from harness.kube_api.custom_resources import APPLY, CRDS, MERGE, converting, definition, version, widget, widgets
 from kubette.apimachinery import meta
 from kubette.apimachinery.objects import Object
 from kubette.kube_apiserver.catalogue import openapi_protobuf

@@ -4,7 +4,7 @@ from pathlib import Path
 
 import pytest
 
-from harness.api_in_process import serving
+from harness.kube_api.api_in_process import serving
 from kubette.apimachinery import meta
 
 PODS = "/api/v1/namespaces/default/pods"

@@ -6,7 +6,7 @@ from typing import Any
 
 import pytest
 
-from harness import api_in_process, memory_etcd
+from harness.kube_api import api_in_process, memory_etcd
 from kubette.kube_apiserver.storage.feed import LAG_REVISIONS_MAX
 
 

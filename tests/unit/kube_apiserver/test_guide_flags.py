@@ -6,7 +6,7 @@ import pytest
 from aiohttp import web
 from aiohttp.test_utils import make_mocked_request
 
-from harness import api_in_process
+from harness.kube_api import api_in_process
 from kubette.component_base.run import StartupError
 from kubette.kube_apiserver import config
 from kubette.kube_apiserver.filters import browser_headers

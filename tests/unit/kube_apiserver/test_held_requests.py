@@ -11,7 +11,7 @@ from pathlib import Path
 import pytest
 from aiohttp import web
 
-from harness import api_in_process
+from harness.kube_api import api_in_process
 from kubette.component_base.http import http_server
 from kubette.kube_apiserver.filters import long_running
 from kubette.kube_apiserver.verbs import watch

@@ -6,7 +6,7 @@ import aiohttp
 import pytest
 from aiohttp import web
 
-from harness import api_in_process
+from harness.kube_api import api_in_process
 from kubette.apimachinery import selectors
 from kubette.component_base.http import http_server
 from kubette.kube_apiserver.storage.record import Record

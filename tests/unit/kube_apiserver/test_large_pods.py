@@ -5,7 +5,7 @@ from pathlib import Path
 
 import pytest
 
-from harness import api_in_process
+from harness.kube_api import api_in_process
 
 pytestmark = pytest.mark.slow
 

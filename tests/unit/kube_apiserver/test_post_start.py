@@ -8,8 +8,8 @@ from typing import Any
 
 import pytest
 
-from harness import api_in_process
-from harness.api_in_process import Api
+from harness.kube_api import api_in_process
+from harness.kube_api.api_in_process import Api
 from kubette.kube_apiserver.bootstrap import hooks
 from kubette.stdx.tasks import Scope
 from unit.kube_apiserver.auth.test_tokens import ISSUER, key_files

@@ -6,7 +6,7 @@ import random
 
 import pytest
 
-from harness import api_in_process
+from harness.kube_api import api_in_process
 from kubette.apimachinery.status import ApiError
 from kubette.component_base.installation import shipped_files
 from kubette.component_base.monitoring.metrics import Registry

@@ -1,6 +1,6 @@
 """The record of requests that the pytest plugin shows after a failure."""
 
-from harness import api_in_process
+from harness.kube_api import api_in_process
 from kubette.kube_apiserver import recent_requests
 
 MAPS = "/api/v1/namespaces/default/configmaps"

@@ -4,7 +4,7 @@ from pathlib import Path
 
 import pytest
 
-from harness import api_in_process
+from harness.kube_api import api_in_process
 from kubette.kube_apiserver.verbs.verbatim import with_blanks
 
 REVISIONS = "/apis/apps/v1/namespaces/default/controllerrevisions"

@@ -10,9 +10,9 @@ from typing import Any
 
 import pytest
 
-from harness import api_in_process, extension_server
-from harness.api_in_process import Api
-from harness.extension_server import SERVICE, ExtensionServer, Raw, add, answering, patching, rule
+from harness.kube_api import api_in_process, extension_server
+from harness.kube_api.api_in_process import Api
+from harness.kube_api.extension_server import SERVICE, ExtensionServer, Raw, add, answering, patching, rule
 from kubette.component_base.run import StartupError
 from kubette.kube_apiserver.extensions.services import Address
 from kubette.kube_apiserver.extensions.webhooks.credentials import Credentials

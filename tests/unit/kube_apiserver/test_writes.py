@@ -9,8 +9,8 @@ from typing import Any
 
 import pytest
 
-from harness import api_in_process
-from harness.api_in_process import Answer, Api
+from harness.kube_api import api_in_process
+from harness.kube_api.api_in_process import Answer, Api
 from kubette.apimachinery import timestamps
 from kubette.apimachinery.objects import Object
 

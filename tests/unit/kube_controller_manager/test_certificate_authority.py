@@ -9,7 +9,7 @@ from cryptography.hazmat.primitives import hashes, serialization
 from cryptography.hazmat.primitives.asymmetric import ec
 from cryptography.x509.oid import NameOID
 
-from harness.pki import Authority as MadeAuthority
+from harness.tls.pki import Authority as MadeAuthority
 from kubette.kube_controller_manager.certificates.authority import Authority
 from kubette.kube_controller_manager.certificates.requests import RequestError
 from kubette.stdx.clock import SYSTEM_CLOCK

@@ -2,7 +2,7 @@
 
 import pytest
 
-from harness.controllers_in_process import running
+from harness.kube_api.controllers_in_process import running
 from kubette.apimachinery import meta, status
 from kubette.client.resources import CONFIGMAPS, NAMESPACES, SECRETS, SERVICEACCOUNTS
 from kubette.client.rest import Client

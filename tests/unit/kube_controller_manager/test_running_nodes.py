@@ -9,7 +9,7 @@ import pytest
 from cryptography.hazmat.primitives import serialization
 from cryptography.hazmat.primitives.asymmetric import ec
 
-from harness.controllers_in_process import Cluster, running
+from harness.kube_api.controllers_in_process import Cluster, running
 from kubette.apimachinery import meta
 from kubette.apimachinery.objects import Object
 from kubette.client.resources import CONFIGMAPS, NAMESPACES, NODES, PODS, SECRETS, SERVICEACCOUNTS, Resource

@@ -6,8 +6,8 @@ from typing import Any
 
 import pytest
 
-from harness.controllers_in_process import Cluster, running
-from harness.eventually import eventually
+from harness.kube_api.controllers_in_process import Cluster, running
+from harness.processes.eventually import eventually
 from kubette.apimachinery import meta
 from kubette.apimachinery.objects import Object
 from kubette.apimachinery.status import ApiError

@@ -5,7 +5,7 @@ from typing import Any
 
 import pytest
 
-from harness.controllers_in_process import Cluster, running
+from harness.kube_api.controllers_in_process import Cluster, running
 from kubette.apimachinery import meta
 from kubette.apimachinery.objects import Object
 from kubette.client.resources import (

@@ -5,7 +5,7 @@ from typing import Any
 
 import aiohttp
 
-from harness.ports import free_port
+from harness.processes.ports import free_port
 from kubette.kube_proxy.change_tracker import service_ports
 from kubette.kube_proxy.health_checks import HealthChecks
 

@@ -5,8 +5,8 @@ import socket
 
 import pytest
 
-from harness import stream_ends
-from harness.ports import free_port
+from harness.faults import stream_ends
+from harness.processes.ports import free_port
 from kubette.component_base.run import run_loop
 from kubette.kube_proxy import userspace
 from kubette.kube_proxy.change_tracker import Endpoint

@@ -7,7 +7,7 @@ from typing import Any
 
 import pytest
 
-from harness import random_clusters
+from harness.samples import random_clusters
 from kubette.api.releases import Release
 from kubette.apimachinery import meta, selectors
 from kubette.component_base.feature_gates import FeatureGates

@@ -4,7 +4,7 @@ import time
 
 import pytest
 
-from harness.controllers_in_process import NAMESPACE, running
+from harness.kube_api.controllers_in_process import NAMESPACE, running
 from kubette.api import device_claims
 from kubette.apimachinery import status
 from kubette.client.resources import RESOURCECLAIMS

@@ -6,7 +6,7 @@ from pathlib import Path
 
 import pytest
 
-from harness import apiserver
+from harness.kube_api import apiserver
 from kubette.component_base.run import StartupError
 from kubette.kube_scheduler import config
 from kubette.kube_scheduler.framework import Snapshot, Storage

@@ -4,7 +4,7 @@ from pathlib import Path
 
 import pytest
 
-from harness import fake_cri
+from harness.nodes import fake_cri
 from kubette.kubeadm.configuration.config import Local
 from kubette.kubeadm.host import container_runtime
 

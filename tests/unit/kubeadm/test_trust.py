@@ -10,7 +10,7 @@ import yaml
 from aiohttp import web
 from cryptography import x509
 
-from harness.pki import Authority
+from harness.tls.pki import Authority
 from kubette.component_base.crypto import tls
 from kubette.component_base.http import http_server
 from kubette.kubeadm.bootstrap import discovery

@@ -11,7 +11,7 @@ from typing import Any
 import pytest
 from aiohttp import web
 
-from harness import api_in_process
+from harness.kube_api import api_in_process
 from kubette.apimachinery import meta
 from kubette.client import resources
 from kubette.client.informer import InformerFactory

@@ -14,9 +14,9 @@ from typing import Any
 import grpc
 import pytest
 
-from harness import csi_driver
-from harness.controllers_in_process import Cluster, running
-from harness.eventually import eventually
+from harness.kube_api.controllers_in_process import Cluster, running
+from harness.nodes import csi_driver
+from harness.processes.eventually import eventually
 from kubette.api import csi as csi_api
 from kubette.apimachinery import meta
 from kubette.apimachinery.objects import Object

@@ -6,7 +6,7 @@ from typing import Any
 
 import pytest
 
-from harness.pki import Authority
+from harness.tls.pki import Authority
 from kubette.kubelet.serving.certificates import ClientCertificates
 from kubette.stdx import cluster_time
 

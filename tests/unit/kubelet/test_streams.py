@@ -11,8 +11,8 @@ from typing import Any
 import aiohttp
 import pytest
 
-from harness.pki import Authority
-from harness.ports import free_port
+from harness.processes.ports import free_port
+from harness.tls.pki import Authority
 from kubette.component_base.monitoring.metrics import Registry
 from kubette.kubelet.configuration.config import Config
 from kubette.kubelet.serving import log_reader, server

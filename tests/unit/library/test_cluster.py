@@ -10,7 +10,7 @@ from pathlib import Path
 import pytest
 
 import kubette
-from harness import oci_images
+from harness.images import oci_images
 from kubette.cluster import config, images
 from kubette.cluster.access import kubeconfig_file
 from kubette.library import worker

@@ -8,7 +8,7 @@ import sys
 
 import pytest
 
-from harness import judges
+from harness.session import judges
 from kubette.machines.isolation import namespaces
 
 # The child allocates 2,000 small blocks, as a TLS handshake does, and reports on how many pages they lie.

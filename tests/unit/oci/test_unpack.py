@@ -10,7 +10,7 @@ from pathlib import Path
 import pytest
 import zstandard
 
-from harness.oci_images import MTIME, Entry, digest, directory, entry, file, hardlink, layer, symlink
+from harness.images.oci_images import MTIME, Entry, digest, directory, entry, file, hardlink, layer, symlink
 from kubette.oci import index, layers, manifests, store, streams, unpack
 from kubette.oci.errors import ImageError
 

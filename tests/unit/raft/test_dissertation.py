@@ -12,8 +12,8 @@ import pytest
 from hypothesis import given
 from hypothesis import strategies as st
 
-from harness.raft_member import T, finish, leader, member, sent
-from harness.raft_stage import Stage
+from harness.etcd.raft_member import T, finish, leader, member, sent
+from harness.etcd.raft_stage import Stage
 from kubette.raft import confchange, quorum
 from kubette.raft.confchange import ConfChangeError
 from kubette.raft.member import Role

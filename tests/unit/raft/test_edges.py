@@ -4,8 +4,8 @@ changes that cannot be made.
 
 import pytest
 
-from harness.raft_member import T, finish, leader, member, sent
-from harness.raft_stage import Stage
+from harness.etcd.raft_member import T, finish, leader, member, sent
+from harness.etcd.raft_stage import Stage
 from kubette.raft import confchange
 from kubette.raft import leader as leader_module
 from kubette.raft.confchange import ConfChangeError

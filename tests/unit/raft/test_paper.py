@@ -8,7 +8,7 @@ import random
 
 import pytest
 
-from harness.raft_member import T, finish, leader, member, sent
+from harness.etcd.raft_member import T, finish, leader, member, sent
 from kubette.raft.log import RaftLog
 from kubette.raft.member import CAMPAIGN_TRANSFER, Options, Role
 from kubette.raft.messages import (

@@ -1,13 +1,13 @@
 """Raft told in stories with golden text (`--rewrite` writes it), in the manner of etcd's interaction tests: see
-harness.raft_stage for the words.
+harness.etcd.raft_stage for the words.
 """
 
 from pathlib import Path
 
 import pytest
 
-from harness import datadriven
-from harness.raft_stage import Stage
+from harness.etcd.raft_stage import Stage
+from harness.samples import datadriven
 
 STORIES = sorted((Path(__file__).parent / "stories").glob("*.txt"))
 

@@ -5,7 +5,7 @@ from pathlib import Path
 
 import pytest
 
-from harness import judges
+from harness.session import judges
 from kubette.component_base.configuration.containerd import document, known
 from kubette.runtime import config_toml
 

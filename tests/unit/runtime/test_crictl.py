@@ -9,7 +9,7 @@ from pathlib import Path
 
 import pytest
 
-from harness import fake_cri
+from harness.nodes import fake_cri
 from kubette.runtime import crictl
 
 

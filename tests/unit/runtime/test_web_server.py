@@ -8,8 +8,8 @@ from pathlib import Path
 
 import pytest
 
-from harness.eventually import eventually
-from harness.ports import free_port
+from harness.processes.eventually import eventually
+from harness.processes.ports import free_port
 from kubette.runtime.stand_ins import web_server
 
 

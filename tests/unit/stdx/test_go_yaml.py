@@ -9,7 +9,8 @@ from typing import Any
 import pytest
 import yaml
 
-from harness import judges, spellings
+from harness.samples import spellings
+from harness.session import judges
 from kubette.stdx import go_yaml
 
 POD = "apiVersion: v1\nkind: Pod\n"

@@ -2,7 +2,7 @@
 
 import pytest
 
-from harness import spellings
+from harness.samples import spellings
 from kubette.stdx import saved_text
 
 TEXT = "name: Grüße\n\nsize: 3 µm\n"

@@ -8,8 +8,8 @@ from pathlib import Path
 
 import pytest
 
-from harness import stream_ends
-from harness.pki import Authority
+from harness.faults import stream_ends
+from harness.tls.pki import Authority
 from kubette.component_base.run import run_loop
 from kubette.stdx import transports
 

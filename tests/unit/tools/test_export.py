@@ -5,7 +5,7 @@ from dataclasses import replace
 
 import pytest
 
-from harness import api_in_process
+from harness.kube_api import api_in_process
 from kubette.api import releases
 from kubette.cluster.errors import CommandError
 from kubette.component_base.node import load_balancer_network

@@ -9,7 +9,7 @@ from typing import Any
 
 import pytest
 
-from harness.course_rows import ROWS
+from harness.session.course_rows import ROWS
 from kubette.cli.lab import flags, run
 from kubette.cluster.errors import CommandError
 from kubette.machines import layout, spec

@@ -6,7 +6,7 @@ import sys
 
 import pytest
 
-from harness import log_check
+from harness.checks import log_check
 from kubette.component_base import logs
 from kubette.etcd.zap_log import ZapSink
 from kubette.init.output.journal import Journal

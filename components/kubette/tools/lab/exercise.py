@@ -1,7 +1,7 @@
 """Pure: what an exercise is: a YAML file of `exercises/`, whose commands are lines typed into shells of the machines.
 
     title: …                what the learner finds in the list
-    rows: [S04]             what it teaches (rows of the table in tests/harness/course_rows.py)
+    rows: [S04]             what it teaches (rows of the table in tests/harness/session/course_rows.py)
     task: |                 what is asked
     hints: [ … ]            from vague to nearly the answer
     doctor: CONDITION       what `kubette doctor` says of the situation, where it is a fault

@@ -9,7 +9,7 @@ import random
 
 import pytest
 
-from harness import api_in_process
+from harness.kube_api import api_in_process
 from kubette.kube_apiserver.allocators import findings, needs
 
 SERVICES = "/api/v1/namespaces/default/services"

@@ -6,7 +6,7 @@ from pathlib import Path
 
 import pytest
 
-from harness.eventually import eventually
+from harness.processes.eventually import eventually
 from kubette.kube_apiserver import audit_options as options
 from kubette.kube_apiserver.audit import log_backend
 from kubette.kube_apiserver.audit.log_backend import Backend, RotatedFile

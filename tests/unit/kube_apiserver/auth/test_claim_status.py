@@ -3,7 +3,7 @@
 import asyncio
 from pathlib import Path
 
-from harness import api_in_process
+from harness.kube_api import api_in_process
 from kubette.apimachinery.objects import Object
 
 CLAIM = "/apis/resource.k8s.io/v1/namespaces/default/resourceclaims"

@@ -5,7 +5,7 @@ from pathlib import Path
 
 import pytest
 
-from harness.kms_plugin import KmsPlugin, serving
+from harness.kube_api.kms_plugin import KmsPlugin, serving
 from kubette.component_base.monitoring.metrics import Registry
 from kubette.kube_apiserver.encryption import kms, kms_pb2
 from kubette.kube_apiserver.encryption.configuration import Kms

@@ -6,7 +6,7 @@ from typing import Any
 
 import pytest
 
-from harness import judges
+from harness.session import judges
 from kubette.kube_apiserver.encryption.transformers import (
     AesCbc,
     AesGcm,

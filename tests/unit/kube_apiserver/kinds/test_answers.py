@@ -8,8 +8,8 @@ from collections.abc import AsyncIterator
 import pytest
 import pytest_asyncio
 
-from harness import api_answers, api_in_process, apiserver
-from harness.api_in_process import Api
+from harness.kube_api import api_answers, api_in_process, apiserver
+from harness.kube_api.api_in_process import Api
 
 pytestmark = pytest.mark.asyncio(loop_scope="module")
 

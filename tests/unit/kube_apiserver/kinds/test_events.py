@@ -6,8 +6,8 @@ from typing import Any
 
 import pytest
 
-from harness import api_in_process
-from harness.api_in_process import Api
+from harness.kube_api import api_in_process
+from harness.kube_api.api_in_process import Api
 
 OLD, NEW = "/api/v1/namespaces/default/events", "/apis/events.k8s.io/v1/namespaces/default/events"
 WHOLE = {

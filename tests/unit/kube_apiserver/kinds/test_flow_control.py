@@ -4,7 +4,7 @@ from typing import Any
 
 import pytest
 
-from harness.strategies import complaints, created, strategy
+from harness.kube_api.strategies import complaints, created, strategy
 from kubette.kube_apiserver.bootstrap import flow_control
 
 NOW = "2026-01-01T00:00:00Z"

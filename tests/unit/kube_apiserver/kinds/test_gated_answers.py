@@ -9,7 +9,7 @@ from typing import Any
 
 import pytest
 
-from harness import api_answers, api_in_process, apiserver
+from harness.kube_api import api_answers, api_in_process, apiserver
 from kubette.api.releases import NEWEST_MINOR
 from kubette.apimachinery.patch import merge_patch
 from kubette.kube_apiserver.kinds.lookup import strategy_for

@@ -4,7 +4,7 @@ from typing import Any
 
 import pytest
 
-from harness.strategies import complaints, created
+from harness.kube_api.strategies import complaints, created
 from kubette.kube_apiserver.kinds.batch import cron_schedule, indexes
 
 JOB = {"template": {"spec": {"restartPolicy": "Never", "containers": [{"name": "c", "image": "busybox"}]}}}

@@ -13,8 +13,8 @@ from cryptography import x509
 from cryptography.hazmat.primitives.asymmetric import ed25519
 from cryptography.hazmat.primitives.serialization import Encoding
 
-from harness import api_answers, api_in_process
-from harness.api_in_process import Answer, Api
+from harness.kube_api import api_answers, api_in_process
+from harness.kube_api.api_in_process import Answer, Api
 from kubette.api.kinds import KINDS
 from kubette.api.releases import NEWEST_MINOR
 from kubette.apimachinery.patch import merge_patch

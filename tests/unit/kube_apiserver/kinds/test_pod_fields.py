@@ -4,7 +4,7 @@ from typing import Any
 
 import pytest
 
-from harness.strategies import complaints, created, strategy
+from harness.kube_api.strategies import complaints, created, strategy
 
 
 def pod(container: dict[str, Any] | None = None, **spec: Any) -> dict[str, Any]:

@@ -5,7 +5,7 @@ from typing import Any
 
 import pytest
 
-from harness.strategies import complaints, created, strategy
+from harness.kube_api.strategies import complaints, created, strategy
 
 CLAIM = {"accessModes": ["ReadWriteOnce"], "resources": {"requests": {"storage": "1Gi"}}}
 SCALED = {"maxReplicas": 3, "scaleTargetRef": {"apiVersion": "apps/v1", "kind": "Deployment", "name": "web"}}

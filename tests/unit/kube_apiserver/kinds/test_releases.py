@@ -2,7 +2,7 @@
 
 import pytest
 
-from harness import api_in_process, strategies
+from harness.kube_api import api_in_process, strategies
 from kubette.component_base.feature_gates import FeatureGates
 from kubette.kube_apiserver.kinds.pod_spec import feature_fields
 

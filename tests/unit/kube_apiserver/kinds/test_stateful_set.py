@@ -4,7 +4,7 @@ from typing import Any
 
 import pytest
 
-from harness.strategies import complaints, created
+from harness.kube_api.strategies import complaints, created
 
 CLAIM = {
     "metadata": {"name": "data"},

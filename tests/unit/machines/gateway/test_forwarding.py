@@ -7,7 +7,7 @@ from typing import Any
 
 import pytest
 
-from harness.ports import free_port
+from harness.processes.ports import free_port
 from kubette.component_base.run import run_loop
 from kubette.machines.gateway import forwarding
 from kubette.stdx import tasks

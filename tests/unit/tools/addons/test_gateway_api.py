@@ -9,7 +9,7 @@ import pytest
 from aiohttp import web
 from aiohttp.test_utils import RawTestServer
 
-from harness import pki
+from harness.tls import pki
 from kubette.cluster.errors import CommandError
 from kubette.oci import transport
 from kubette.stdx import system_trust

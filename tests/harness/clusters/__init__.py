@@ -1,0 +1,1 @@
+"""Whole clusters, and what their administrators do to them."""

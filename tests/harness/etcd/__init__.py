@@ -1,0 +1,1 @@
+"""etcd and Raft: members, clients and faults."""

@@ -1,0 +1,1 @@
+"""The tests of every case: interruptions, restarts, broken streams and random changes."""

@@ -1,0 +1,1 @@
+"""Starting programs, typing at them and waiting for them."""

@@ -1,0 +1,36 @@
+"""Ordinary users that root makes or becomes for a test."""
+
+import contextlib
+import fcntl
+import subprocess
+from collections.abc import Iterator
+
+import pytest
+
+from harness.clusters.cluster import KUBETTE
+
+
+def as_nobody() -> tuple[str, ...]:
+    """Return what to put before a command. The test is skipped if that user cannot run kubette."""
+    prefix = ("setpriv", "--reuid=65534", "--regid=65534", "--clear-groups", "env", "-C", "/", "HOME=/nonexistent")
+    if subprocess.run([*prefix, "test", "-r", KUBETTE], check=False).returncode:
+        pytest.skip("another user cannot read this checkout")
+    return prefix
+
+
+@contextlib.contextmanager
+def temporary(name: str) -> Iterator[None]:
+    """Whoever holds the lock has the name, so a user that exists already is left from a run that was killed."""
+    with open(f"/run/lock/{name}-user", "w") as lock:
+        fcntl.flock(lock, fcntl.LOCK_EX)
+        _remove(name)
+        subprocess.run(["useradd", "--create-home", "--shell=/bin/bash", name], check=True)
+        try:
+            yield
+        finally:
+            _remove(name)
+
+
+def _remove(name: str) -> None:
+    for command in (["pkill", "-KILL", "-U", name], ["userdel", "--remove", "--force", name]):
+        subprocess.run(command, check=False, capture_output=True)

@@ -1,0 +1,1 @@
+"""Inputs for tests, and expected text."""

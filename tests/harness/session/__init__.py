@@ -1,0 +1,1 @@
+"""What decides which tests run, where and beside which judges."""
