@@ -2,7 +2,7 @@
 
 `@pytest.mark.needs("etcd", "etcdctl")` names outside judges. Without one the test is skipped with the reason, and with
 CI=true it fails: a judge that is silently absent judges nothing. `@pytest.mark.root` skips for an ordinary user.
-`@pytest.mark.long` runs with `--long` only.
+`@pytest.mark.long` runs with `--long` only. `harness/session/selection.py` chooses the tests of a run.
 """
 
 import contextlib
@@ -10,14 +10,13 @@ import gc
 import os
 import signal
 from collections.abc import Generator, Sequence
-from typing import Any
 
 import execnet
 import hypothesis
 import pytest
 
 from harness.clusters import prepared_states
-from harness.session import isolation, judges, scheduling
+from harness.session import isolation, judges, selection
 from harness.session.course_table import Table
 from kubette.component_base import run
 
@@ -30,14 +29,13 @@ hypothesis.settings.load_profile("kubette")
 
 
 def pytest_addoption(parser: pytest.Parser) -> None:
-    parser.addoption(
-        "--long", action="store_true", help="also what takes real minutes: full grace periods, every release"
-    )
+    selection.add_options(parser)
     parser.addoption("--rewrite", action="store_true", help="put what stories with golden text answer into their files")
 
 
 def pytest_configure(config: pytest.Config) -> None:
     config.pluginmanager.register(Table())
+    config.pluginmanager.register(selection.Selection(config))
     # pytest would parse all of kubette again, because it has a plugin. That is slow, and before Python 3.11.5 it can
     # end in a SystemError when the garbage collector runs meanwhile (CPython's gh-106905).
     getattr(config.pluginmanager.rewrite_hook, "_must_rewrite", set()).discard("kubette")
@@ -70,11 +68,6 @@ def pytest_collection() -> Generator[None, object, object]:
         gc.freeze()  # Otherwise each full collection would walk them all, and stop a test for seconds.
         gc.enable()
         run.collect_seldom()  # Many tests run a whole API server or etcd in this process.
-
-
-@pytest.hookimpl(optionalhook=True)
-def pytest_xdist_make_scheduler(config: pytest.Config, log: Any) -> scheduling.Scheduler:
-    return scheduling.Scheduler(config, log)
 
 
 @pytest.fixture(scope="session")

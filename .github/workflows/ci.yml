@@ -4,18 +4,24 @@ on:
   push:
     branches: [main]
   pull_request:
+  schedule:
+    - cron: "17 2 * * *"
 
 permissions:
   contents: read
 
 concurrency:
-  group: ${{ github.workflow }}-${{ github.ref }}
+  group: ${{ github.workflow }}-${{ github.event_name }}-${{ github.ref }} # A push must not cancel the night's run.
   cancel-in-progress: true
 
 jobs:
   test:
     runs-on: ubuntu-24.04
-    timeout-minutes: 180
+    strategy:
+      fail-fast: false
+      matrix:
+        command: ${{ fromJSON(github.event_name == 'schedule' && '["scripts/test --all", "scripts/test --long"]' || '[".ci/run"]') }}
+    timeout-minutes: ${{ github.event_name == 'schedule' && 360 || 40 }}
     # The tests need root and the judges of Debian 12. This image is Debian 12 with git and npm.
     container:
       image: node:22-bookworm
@@ -27,6 +33,7 @@ jobs:
       - uses: actions/checkout@v4
         with:
           persist-credentials: false
+          ref: ${{ github.event.pull_request.head.sha }} # The date of GitHub's merge commit would choose another part.
       - uses: mamba-org/setup-micromamba@v2
         with:
           micromamba-binary-path: /usr/local/bin/micromamba
@@ -35,7 +42,10 @@ jobs:
       - name: Take over the checkout, because git refuses another user's
         run: chown -R root:root .
       - run: sh .devcontainer/enable-cgroups.sh
-      - run: .ci/run
+      - name: Sample other cases every night, also when nobody has committed
+        if: github.event_name == 'schedule'
+        run: echo "KUBETTE_TEST_SEED=$(date +%Y%m%d)" >>"$GITHUB_ENV"
+      - run: ${{ matrix.command }}
 
   action:
     runs-on: ubuntu-24.04

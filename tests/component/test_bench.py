@@ -12,7 +12,7 @@ import pytest
 
 ROOT = Path(__file__).parents[2]
 
-pytestmark = [pytest.mark.more, pytest.mark.slow, pytest.mark.needs("etcd")]
+pytestmark = [pytest.mark.slow, pytest.mark.needs("etcd")]
 
 TITLES = (
     *("put, one client, p50", "puts, 100 clients, 2 connections", "linearizable gets, 100 clients, 100 connections"),

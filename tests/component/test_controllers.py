@@ -20,13 +20,14 @@ from harness.kube_api import apiserver
 from harness.processes.eventually import eventually
 from harness.processes.ports import free_port
 from harness.session import judges
+from harness.tls import pki
 from kubette.apimachinery.objects import Object
 from kubette.client import kubeconfig, rest
 from kubette.machines import layout, spec
 from kubette.machines.gateway.local_path import plan
 from kubette.machines.gateway.local_path.provisioner import Provisioner
 
-pytestmark = [pytest.mark.slow, pytest.mark.needs("etcd", "kubectl", "openssl")]
+pytestmark = [pytest.mark.slow, pytest.mark.needs("kubectl")]
 
 READY = [{"type": "Ready", "status": "True", "lastTransitionTime": "2026-01-01T00:00:00Z"}]
 
@@ -70,19 +71,13 @@ class Cluster:
 @pytest.fixture(scope="module")
 def cluster(tmp_path_factory: pytest.TempPathFactory) -> Iterator[Cluster]:
     directory = tmp_path_factory.mktemp("controllers")
-    ca, key = directory / "ca.crt", directory / "ca.key"
-    subject = ["-subj", "/CN=kubernetes", "-keyout", str(key), "-out", str(ca)]
-    subprocess.run(
-        ["openssl", "req", "-x509", "-newkey", "rsa:2048", "-nodes", "-days", "2", *subject],
-        check=True,
-        capture_output=True,
-    )
-    with apiserver.running(directory, [f"--client-ca-file={ca}"]) as server:
+    ca = pki.Authority(directory, "kubernetes")
+    with apiserver.running(directory, [f"--client-ca-file={ca.cert}"], etcd_program=apiserver.OURS) as server:
         flags = [
             f"--kubeconfig={server.kubeconfig}",
-            f"--root-ca-file={ca}",
-            f"--cluster-signing-cert-file={ca}",
-            f"--cluster-signing-key-file={key}",
+            f"--root-ca-file={ca.cert}",
+            f"--cluster-signing-cert-file={ca.cert}",
+            f"--cluster-signing-key-file={ca.key}",
             "--allocate-node-cidrs",
             "--cluster-cidr=10.244.0.0/16",
             "--bind-address=127.0.0.1",
@@ -175,6 +170,7 @@ def test_a_node_gets_a_subnet_and_taints_when_it_falls_silent(cluster: Cluster) 
     assert "Kubelet stopped posting node status." in cluster("get", "node", "silent", "-o", "yaml")
 
 
+@pytest.mark.needs("openssl")
 def test_a_kubelets_request_is_approved_when_what_allows_it_comes_later(cluster: Cluster, tmp_path: Path) -> None:
     request, subject = tmp_path / "request", "/O=system:nodes/CN=system:node:late"
     words = [

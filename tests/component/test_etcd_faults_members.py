@@ -24,7 +24,7 @@ from harness.etcd.etcd_cluster import ELECTION_MS, ELECTION_S, LOOK_S, WAIT_S, C
 from harness.etcd.fault_proxy import Link
 from kubette.etcd_api import rpc_pb2 as pb
 
-pytestmark = [pytest.mark.more, pytest.mark.slow]
+pytestmark = pytest.mark.slow
 ONE_LEADER = "--election-timeout=5000"  # for tests in which nobody is to be elected, on a busy machine either
 
 

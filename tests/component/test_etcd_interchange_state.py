@@ -22,7 +22,7 @@ from harness.etcd.etcd_processes import OURS, REAL, Done, Member
 from harness.processes.eventually import eventually
 from harness.processes.ports import free_ports
 
-pytestmark = [pytest.mark.more, pytest.mark.slow, pytest.mark.needs("etcd", "etcdctl")]
+pytestmark = [pytest.mark.slow, pytest.mark.needs("etcd", "etcdctl")]
 
 BOTH_WAYS = pytest.mark.parametrize(("first", "second"), [(REAL, OURS), (OURS, REAL)])
 ROOT = ("--user", "root:pw")

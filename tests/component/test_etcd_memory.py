@@ -22,7 +22,7 @@ from kubette.etcd.serving import http2
 from kubette.etcd_api import rpc_pb2 as pb
 from kubette.etcd_api.reflection_pb2 import ServerReflectionRequest
 
-pytestmark = [pytest.mark.more, pytest.mark.slow]
+pytestmark = pytest.mark.slow
 BIG = 1 << 20
 COUNT = 200  # of such values
 BOUND = 120 << 20  # a good half of what they are

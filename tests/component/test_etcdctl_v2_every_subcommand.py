@@ -23,7 +23,7 @@ from harness.processes.ports import free_port, free_ports
 from harness.processes.terminal import Terminal
 from harness.samples.golden import PREFIXES, masked, said
 
-pytestmark = [pytest.mark.more, pytest.mark.slow, pytest.mark.needs("etcd", "etcdctl")]
+pytestmark = [pytest.mark.slow, pytest.mark.needs("etcd", "etcdctl")]
 
 FORMATS = ("simple", "extended", "json")
 

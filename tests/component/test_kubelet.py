@@ -29,10 +29,7 @@ from kubette.cri import api_pb2, services
 from kubette.stdx import id_maps
 
 KUBECTL = Path(sys.executable).with_name("kubectl")
-pytestmark = [
-    pytest.mark.slow,
-    pytest.mark.needs("etcd", "kubectl"),
-]
+pytestmark = [pytest.mark.slow, pytest.mark.needs("kubectl")]
 TIMEOUT_S = 30.0
 NODE_IP = "127.0.0.7"
 PODS = "/api/v1/namespaces/default/pods"
@@ -183,7 +180,8 @@ def eventually(claim: Callable[[], Any], timeout_s: float = TIMEOUT_S) -> Any:
 @pytest.fixture(scope="module")
 def node(tmp_path_factory: pytest.TempPathFactory) -> Iterator[Node]:
     directory = tmp_path_factory.mktemp("kubelet")
-    with apiserver.running(directory / "api", ["--disable-admission-plugins=ServiceAccount"]) as server:
+    flags = ["--disable-admission-plugins=ServiceAccount"]
+    with apiserver.running(directory / "api", flags, etcd_program=apiserver.OURS) as server:
         made = Node(directory, server)
         try:
             made.start()

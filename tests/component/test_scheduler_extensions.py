@@ -21,16 +21,15 @@ from kubette.kube_scheduler import app, config, decider
 from kubette.kube_scheduler.metrics import Metrics
 from kubette.stdx.tasks import Scope
 
-pytestmark = [pytest.mark.slow, pytest.mark.needs("etcd")]
+pytestmark = pytest.mark.slow
 
 MANUAL = Path(__file__).parents[2] / "docs" / "scheduler.md"
 
 
 @pytest.fixture(scope="module")
 def server(tmp_path_factory: pytest.TempPathFactory) -> Iterator[apiserver.Server]:
-    with apiserver.running(
-        tmp_path_factory.mktemp("api"), ["--disable-admission-plugins=ServiceAccount,TaintNodesByCondition,Priority"]
-    ) as running:
+    flags = ["--disable-admission-plugins=ServiceAccount,TaintNodesByCondition,Priority"]
+    with apiserver.running(tmp_path_factory.mktemp("api"), flags, etcd_program=apiserver.OURS) as running:
         yield running
 
 

@@ -16,7 +16,7 @@ pytestmark = [pytest.mark.slow, pytest.mark.needs("openssl", "etcd", "kubectl")]
     "program",
     [
         apiserver.ours_of_its_release,
-        pytest.param(apiserver.real, marks=[pytest.mark.needs("kube-apiserver"), pytest.mark.more]),
+        pytest.param(apiserver.real, marks=pytest.mark.needs("kube-apiserver")),
     ],
 )
 def test_a_deleted_address_comes_back(tmp_path, program):

@@ -1,8 +1,8 @@
 """Shared clusters for most of the tests here, of a control plane and two workers: kubeadm's and the "hard way".
 
 - A test that takes `cluster` (or `kubectl`, a namespace of its own there) runs in both styles; `style` says in which.
-  `@pytest.mark.style("kubeadm")` keeps a test to the style it is about; in a file with both, the second is marked
-  `more`, and with `any_style` `long`. Each test leaves the cluster as it found it.
+  `@pytest.mark.style("kubeadm")` keeps a test to the style it is about. With `any_style`, the second style is marked
+  `long`. Each test leaves the cluster as it found it.
 - A file that needs another shape (three control planes, an old release, a cluster to break) makes it with `new_cluster`
   in a module fixture and removes it there.
 - A test also fails if a program of its clusters has crashed or logged what it should not (`log_check.py`), or if
@@ -26,35 +26,27 @@ from harness.clusters.cluster import Cluster
 from harness.kube_api.api import Api
 from harness.processes.eventually import eventually
 from harness.processes.kubectl import TIMEOUT_S, Kubectl
-from harness.session import judges, scheduling
+from harness.session import batches, judges
 from harness.session.course_rows import STYLES
-from harness.session.course_table import STYLE
 
 HERE = Path(__file__).parent
 RUNNING = pytest.StashKey[list[Cluster]]()
 EXPECTED = pytest.StashKey[dict[Path, set[str]]]()  # The patterns of `logs` markers, by the cluster's home.
 
 
-def pytest_collection_modifyitems(config: pytest.Config, items: list[pytest.Item]) -> None:
-    styles = {item: style_of(item.nodeid) for item in items if HERE in item.path.parents}
-    in_the_first = {item.path for item, style in styles.items() if style == STYLES[0]}
-    for item, style in styles.items():
+@pytest.hookimpl(tryfirst=True)  # The tests of a run are chosen by these markers.
+def pytest_collection_modifyitems(items: list[pytest.Item]) -> None:
+    for item in items:
+        if HERE not in item.path.parents:
+            continue
         item.add_marker(pytest.mark.e2e)
-        # All of the file's in that style, since they may be one story.
-        if style in STYLES[1:] and item.path in in_the_first:
-            item.add_marker(pytest.mark.more)
-        if style in styles_of(item)[1:] and item.get_closest_marker("any_style"):
+        if batches.style_of(item) in styles_of(item)[1:] and item.get_closest_marker("any_style"):
             item.add_marker(pytest.mark.long)
 
 
 def styles_of(test: pytest.Item) -> Sequence[str]:
     marker = test.get_closest_marker("style")
     return marker.args if marker else STYLES
-
-
-def style_of(nodeid: str) -> str:
-    found = STYLE.search(nodeid)
-    return found[1] if found else ""
 
 
 def pytest_configure(config: pytest.Config) -> None:
@@ -82,17 +74,17 @@ def pytest_runtest_teardown(item: pytest.Item, nextitem: pytest.Item | None) -> 
 
 
 def leave_no_cluster_idle(item: pytest.Item, nextitem: pytest.Item | None) -> None:
-    """A worker that goes on to another group leaves no cluster running: a few idle ones take a quarter of two cores
-    from all later tests.
-    """
-    is_last = (
-        nextitem is not None
-        and nextitem.path != item.path
-        and scheduling.group(nextitem.nodeid) != scheduling.group(item.nodeid)
-    )
-    if is_last and hasattr(item.config, "workerinput"):
-        for cluster in filter(lambda one: one.home.exists(), item.config.stash[RUNNING]):
+    """Remove the clusters that the next file does not use, because a few idle ones take a quarter of two cores."""
+    if nextitem is None or nextitem.path == item.path or not hasattr(item.config, "workerinput"):
+        return
+    style = batches.shared_style_of(nextitem)
+    for cluster in item.config.stash[RUNNING]:
+        if cluster.home.exists() and cluster.name != shared_name(style):
             cluster.remove()
+
+
+def shared_name(style: str | None) -> str:
+    return f"e2e-{style}"
 
 
 def take_surprises(item: pytest.Item) -> list[str]:
@@ -153,7 +145,7 @@ def style(request: pytest.FixtureRequest) -> str:
 @pytest.fixture(scope="session")
 def shared_cluster(style: str, new_cluster: Callable[..., Cluster]) -> Iterator[Cluster]:
     """Running or not."""
-    made = new_cluster(f"e2e-{style}", stays_healthy=True)
+    made = new_cluster(shared_name(style), stays_healthy=True)
     yield made
     made.remove()
 

@@ -53,11 +53,11 @@ from harness.kube_api.extension_server import rule
 from harness.networks import outside
 from harness.processes import users
 from harness.processes.eventually import eventually
-from harness.session import isolation
+from harness.session import isolation, rotation
 
 pytestmark = [pytest.mark.root, pytest.mark.needs("ip", "unshare", "setpriv")]
 
-SEED = int(os.environ.get("KUBETTE_TEST_SEED", "1"))
+SEED = rotation.seed()
 BEFORE = "before"
 DURING = "during"
 AFTER = "after"

@@ -53,7 +53,6 @@ def conformance(*args):
     return subprocess.run([sys.executable, SCRIPT, *args], capture_output=True, text=True, check=False)
 
 
-@pytest.mark.more
 @pytest.mark.needs("kubectl")
 def test_it_runs_both_phases_on_the_suites_release_and_reports_each_surprise(tmp_path):
     listed = yaml.safe_load((ROOT / "scripts/judging/expected_failures.yaml").read_text())[0]["tests"]

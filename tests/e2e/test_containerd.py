@@ -20,7 +20,6 @@ from harness.processes.ports import free_port
 from harness.session import judges
 
 pytestmark = [
-    pytest.mark.more,
     pytest.mark.root,
     pytest.mark.needs("ctr", "runc", "iptables-restore", "/usr/lib/cni/ptp"),
 ]

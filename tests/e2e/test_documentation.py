@@ -32,7 +32,9 @@ from harness.session import judges
 
 pytestmark = [pytest.mark.root, pytest.mark.needs("unshare", "curl", "etcdctl", "helm")]
 
-LAST = ("README.md", "docs/tour.md")  # one begins a cluster, the other ends it
+# A new user types these one after the other. Every other document is typed on a new default cluster.
+FIRST_STEPS = ("README.md", "docs/tour.md")
+READINGS = [FIRST_STEPS, *((one,) for one in documents() if steps(one) and one not in FIRST_STEPS)]
 LESS = (
     # Exit code 5: no tests, which is what was asked for; a flag that is unknown is 4.
     (re.compile(r"^scripts/test\b([^#]*).*"), r"scripts/test \1 --collect-only -q --ignore-glob='*' || test $? = 5"),
@@ -61,19 +63,14 @@ LESS = (
 LOOKS = re.compile(r"(kubectl (get|describe|auth can-i|logs|top)|kubette (trace|status|doctor))\b[^&;]*")
 
 
-@pytest.fixture(scope="module")
+@pytest.fixture
 def directory() -> Iterator[Path]:
     made = Path(tempfile.mkdtemp(prefix="kubette-docs-"))
     yield made
     shutil.rmtree(made, ignore_errors=True)
 
 
-@pytest.fixture(scope="module")
-def logs() -> log_check.Logs:
-    return log_check.Logs()
-
-
-@pytest.fixture(scope="module")
+@pytest.fixture
 def session(directory: Path) -> Iterator[Session]:
     environment = {
         **os.environ,
@@ -96,27 +93,20 @@ def session(directory: Path) -> Iterator[Session]:
 
 
 @pytest.mark.timeout(1800)  # a document brings up several clusters
-@pytest.mark.parametrize(
-    "document",
-    [
-        *(pytest.param(one, marks=pytest.mark.more) for one in sorted(documents()) if steps(one) and one not in LAST),
-        *LAST,
-    ],
-)
-def test_every_command_of_the_document_works(
-    session: Session, directory: Path, logs: log_check.Logs, document: str
-) -> None:
-    if document == LAST[0]:  # it begins with a cluster that was never there
-        session.run("kubette down --purge")
-    else:
-        code, printed = session.run("kubette status > /dev/null 2>&1 || kubette up")
+@pytest.mark.batch
+@pytest.mark.parametrize("reading", READINGS, ids=lambda reading: reading[0])
+def test_every_command_of_the_document_works(session: Session, directory: Path, reading: tuple[str, ...]) -> None:
+    logs = log_check.Logs()
+    if reading != FIRST_STEPS:
+        code, printed = session.run("kubette up")
         assert code == 0, printed
-    for step in steps(document):
-        if LOOKS.fullmatch(step.command):
-            eventually(partial(type_step, session, document, step), lambda _: True)
-        else:
-            type_step(session, document, step)
-        logs.collect(directory / "home", faults_only=True)  # Many documents provoke errors on purpose.
+    for document in reading:
+        for step in steps(document):
+            if LOOKS.fullmatch(step.command):
+                eventually(partial(type_step, session, document, step), lambda _: True)
+            else:
+                type_step(session, document, step)
+            logs.collect(directory / "home", faults_only=True)  # Many documents provoke errors on purpose.
     logs.check()
 
 

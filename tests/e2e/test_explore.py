@@ -17,7 +17,7 @@ from harness.documents.documentation import ROOT
 from harness.session import judges
 
 PLANTED = Path(__file__).with_name("planted_operators")
-OPERATORS = ["plain.py", pytest.param("with_kopf.py", marks=pytest.mark.more)]
+OPERATORS = ["plain.py", "with_kopf.py"]
 # One pytest run explores all three, which saves two boots.
 PROJECT = """
 import pytest

@@ -13,7 +13,7 @@ from harness.kube_api import apiserver
 from harness.processes.eventually import eventually
 from harness.session import isolation
 
-pytestmark = [pytest.mark.more, pytest.mark.root, pytest.mark.style("systemd", "kubeadm"), pytest.mark.any_style]
+pytestmark = [pytest.mark.root, pytest.mark.style("systemd", "kubeadm"), pytest.mark.any_style]
 
 IMAGE = "example.test/team/app:dev"
 # An API server writes these when it starts.

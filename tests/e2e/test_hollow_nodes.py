@@ -54,7 +54,6 @@ def test_a_scale_test_rolls_out_and_reports(large: Cluster, tmp_path: Path) -> N
     assert "hollow-" not in large.kubectl("get", "pods", "--namespace=kube-system", "-o", "wide")
 
 
-@pytest.mark.more
 def test_a_tenth_of_the_density_test_rolls_out(large: Cluster, tmp_path: Path) -> None:
     density, smoke = (
         yaml.safe_load((ROOT / "manifests/scale" / name).read_text()) for name in ("density.yaml", "smoke.yaml")

@@ -516,6 +516,5 @@ class TestWithNewuidmap(AtTheEnd, Once, ForEveryUser):
     who, workers = MANY_IDS, 1
 
 
-@pytest.mark.more
 class TestWithoutNewuidmap(AtTheEnd, Offline, ForEveryUser):
     who, workers = ONE_ID, 0

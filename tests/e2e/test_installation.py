@@ -19,7 +19,7 @@ from harness.documents import github_action
 from harness.processes.eventually import eventually
 from harness.session import isolation
 
-pytestmark = pytest.mark.needs("git")
+pytestmark = [pytest.mark.online, pytest.mark.needs("git")]
 
 CHECKOUT = Path(__file__).parents[2]
 PARTS = ("components", "manifests", "scripts", "systemd", ".gitattributes", "pyproject.toml", "README.md", "LICENSE")

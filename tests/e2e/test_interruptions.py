@@ -2,7 +2,6 @@
 
 import contextlib
 import itertools
-import os
 import random
 import tempfile
 from pathlib import Path
@@ -12,9 +11,10 @@ import pytest
 from harness.faults.cut_short import Cut
 from harness.faults.interruptions import EXAMPLES, FAULTS, FOLLOW_UPS, Desk, Trial
 from harness.processes import users
+from harness.session import rotation
 from kubette.cluster.operations.operation import KINDS
 
-SEED = int(os.environ.get("KUBETTE_TEST_SEED", "1"))
+SEED = rotation.seed()
 # Only root can mount a file system that is small enough to fill.
 MARKED_FAULTS = [pytest.param(fault, marks=[pytest.mark.root] * (fault == "full-disk")) for fault in FAULTS]
 
@@ -34,8 +34,8 @@ def test_every_kind_of_operation_has_an_example():
     assert EXAMPLES.keys() == KINDS.keys()
 
 
-@pytest.mark.more
 @pytest.mark.parametrize("fault", MARKED_FAULTS)
+@pytest.mark.batch
 def test_a_sample_of_interruptions_leaves_the_state_before_or_after(fault):
     chance = random.Random(f"{SEED} {fault}")
     kind = chance.choice(list(KINDS))
@@ -49,6 +49,7 @@ def test_a_sample_of_interruptions_leaves_the_state_before_or_after(fault):
 @pytest.mark.parametrize("fault", MARKED_FAULTS)
 @pytest.mark.parametrize("kind", KINDS)
 @pytest.mark.parametrize("who", ["caller", pytest.param("ordinary", marks=pytest.mark.root)])
+@pytest.mark.batch
 def test_every_step_can_be_cut_short_at_both_ends(who, kind, fault, worker_id, record_property):
     with trial_of(kind, f"kubette-{worker_id}" if who == "ordinary" else "") as trial:
         for index in itertools.count():
@@ -63,6 +64,7 @@ def test_every_step_can_be_cut_short_at_both_ends(who, kind, fault, worker_id, r
 @pytest.mark.root
 @pytest.mark.timeout(3600)
 @pytest.mark.parametrize("kind", KINDS)
+@pytest.mark.batch
 def test_every_step_can_be_cut_short_in_the_middle(kind):
     chance = random.Random(f"{SEED} {kind}")
     with trial_of(kind) as trial:

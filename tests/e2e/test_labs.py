@@ -16,8 +16,9 @@ from kubette.tools.lab import library
 from kubette.tools.lab.exercise import STYLES, Exercise
 
 EXERCISES = library.load()
-AT_THE_END = ("etcd-restore", "etcd-lost")  # the clients of a cluster that went back in time need a while to notice
-SAMPLES = ("uncordon", "apiserver-etcd-port", "quota")
+# The clients of a cluster that went back in time need a while to notice, so no other exercise follows on it.
+AT_THE_END = ("etcd-restore", "etcd-lost")
+BATCH_SIZE = 11  # All exercises on one cluster would take longer than a rotating part of CI.
 STEP_TIMEOUT_S = 300.0  # a situation may need a reboot, and a solution is waited for by `kubette lab` itself
 
 
@@ -26,12 +27,14 @@ def _runs_in(one: Exercise, style: str) -> bool:
     return style == one.styles[0] or (style in one.styles and scripts[0] != scripts[1])
 
 
-CASES = [
-    pytest.param(style, name, id=f"{name}-{style}", marks=() if name in SAMPLES else pytest.mark.more)
-    for style in STYLES
-    for name in sorted(EXERCISES, key=lambda name: (name in AT_THE_END, name))
-    if _runs_in(EXERCISES[name], style)
-]
+def _cases(style: str) -> Iterator[Any]:
+    names = [name for name in EXERCISES if _runs_in(EXERCISES[name], style)]
+    names.sort(key=lambda name: (name in AT_THE_END, name))
+    for index, name in enumerate(names):
+        yield pytest.param(style, name, id=f"{name}-{style}", marks=pytest.mark.batch(index // BATCH_SIZE))
+
+
+CASES = [case for style in STYLES for case in _cases(style)]
 
 
 @pytest.fixture(scope="module")
@@ -42,6 +45,7 @@ def labs(new_cluster: Callable[..., Cluster]) -> Iterator[Callable[[str], Cluste
     def of(style: str) -> Cluster:
         if style not in made:
             made[style] = new_cluster(f"labs-{style}")
+        if not made[style].is_running():
             made[style].up(f"--style={style}")
             made[style].kubectl(
                 "rollout", "status", "deployment/coredns", "--namespace=kube-system", "--timeout=60s", timeout_s=70
@@ -104,6 +108,8 @@ def test_the_solution_of_an_exercise_satisfies_its_checks(
     finally:
         lab("lab", "reset", name, timeout_s=STEP_TIMEOUT_S)
     eventually(lambda: differences(before, picture(lab)), lambda text: not text, what="the cluster is as before")
+    if name in AT_THE_END:
+        lab.remove()
 
 
 @pytest.mark.style("systemd")

@@ -5,7 +5,6 @@ Afterwards every pod works or is gone. When all are deleted, nothing of them is 
 
 import contextlib
 import itertools
-import os
 import random
 from collections.abc import Callable, Iterator
 from pathlib import Path
@@ -15,10 +14,11 @@ import pytest
 from harness.clusters.cluster import Cluster
 from harness.faults.node_restarts import HELD_MOMENTS, MANNERS, RACING_MOMENTS, TARGETS, Node
 from harness.faults.pod_kinds import KINDS, NEED_LOOP_DEVICES
+from harness.session import rotation
 
 pytestmark = [pytest.mark.root, pytest.mark.needs("nft"), pytest.mark.any_style]
 
-SEED = int(os.environ.get("KUBETTE_TEST_SEED", "1"))
+SEED = rotation.seed()
 # The device plugin has three devices, so a run cannot have a pod of each kind at all moments.
 MOMENT_PAIRS = [HELD_MOMENTS[:2], HELD_MOMENTS[2:], RACING_MOMENTS]
 
@@ -32,7 +32,6 @@ def node(style: str, new_cluster: Callable[..., Cluster]) -> Iterator[Node]:
     cluster.remove()
 
 
-@pytest.mark.more
 @pytest.mark.parametrize("target", TARGETS)
 def test_a_sample_of_pods_works_or_is_gone_after_a_restart(node: Node, target: str) -> None:
     chance = random.Random(f"{SEED} {target}")

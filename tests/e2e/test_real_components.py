@@ -14,7 +14,7 @@ from harness.clusters.upstream import SWAP_TIMEOUT_S
 from harness.kube_api import apiserver
 from harness.processes.eventually import eventually
 
-pytestmark = [pytest.mark.more, pytest.mark.needs("kube-apiserver", "kube-controller-manager", "kube-scheduler")]
+pytestmark = pytest.mark.needs("kube-apiserver", "kube-controller-manager", "kube-scheduler")
 
 LEADERS = ("kube-controller-manager", "kube-scheduler")
 REFUSALS = (

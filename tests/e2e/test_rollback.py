@@ -1,6 +1,5 @@
 """Checkpoints and rollbacks. Whatever has happened, the cluster is afterwards like one that has just booted."""
 
-import os
 import random
 import subprocess
 import sys
@@ -13,10 +12,11 @@ import kubette
 from harness.checks import log_check
 from harness.faults import mischief
 from harness.processes.eventually import eventually
+from harness.session import rotation
 from kubette.tools.checkpoints import facts, survey
 
 pytestmark = pytest.mark.needs("nft", "iptables-restore")
-SEED = int(os.environ.get("KUBETTE_TEST_SEED", "1"))
+SEED = rotation.seed()
 INSTALLED = """
 {apiVersion: v1, kind: ConfigMap, metadata: {name: settings}, data: {mode: safe}}
 ---

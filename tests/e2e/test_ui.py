@@ -82,7 +82,7 @@ def do(page: Page, name: str, line: str) -> None:
 def judge_looks(page: Page, name: str) -> None:
     """Wide in the light and narrow in the dark; all four when pictures are wanted."""
     if not pages.AXE.exists():
-        assert os.environ.get("CI") != "true", "axe-core is not installed: scripts/test does that, with npm"
+        assert os.environ.get("CI") != "true", "axe-core is not installed: scripts/test --judges does that"
         return
     folder = os.environ.get("KUBETTE_PICTURES")
     views = [

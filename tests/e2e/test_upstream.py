@@ -20,7 +20,7 @@ from harness.documents import page as pages
 from harness.processes.eventually import eventually
 from harness.session import judges
 
-pytestmark = [pytest.mark.more, pytest.mark.needs("etcd", *upstream.KUBERNETES), pytest.mark.timeout(1200)]
+pytestmark = [pytest.mark.needs("etcd", *upstream.KUBERNETES), pytest.mark.timeout(1200)]
 
 FOLDER = f"--upstream={judges.UPSTREAM}"
 SERVERS = ("controlplane", "controlplane02", "controlplane03")

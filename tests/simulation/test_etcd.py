@@ -12,15 +12,23 @@ import pytest
 from simulation.etcd_cluster import simulate_etcd
 
 ROOT = Path(__file__).parents[2]
-SCHEDULES = 2000  # what CI runs; scripts/simulate runs more, and replays one
-BLOCKS = 20  # for as many processes as there are
+SCHEDULES = 2000  # scripts/simulate runs more, and replays one.
+FEW = 10
+BLOCKS = [range(start, start + 100) for start in range(0, SCHEDULES, 100)]
 
 
 @pytest.mark.slow
-@pytest.mark.parametrize("block", [0, 1, *(pytest.param(block, marks=pytest.mark.more) for block in range(2, BLOCKS))])
-def test_no_schedule_breaks_an_invariant(block: int) -> None:
-    size = SCHEDULES // BLOCKS
-    for seed in range(block * size, (block + 1) * size):
+def test_the_first_schedules_break_no_invariant() -> None:
+    for seed in range(FEW):
+        simulate_etcd(seed)
+
+
+@pytest.mark.slow
+@pytest.mark.more
+@pytest.mark.batch
+@pytest.mark.parametrize("block", BLOCKS, ids=lambda block: str(block.start))
+def test_no_schedule_breaks_an_invariant(block: range) -> None:
+    for seed in block:
         simulate_etcd(seed)
 
 

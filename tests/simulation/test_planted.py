@@ -14,6 +14,7 @@ def test_there_are_25() -> None:
 
 
 @pytest.mark.slow
+@pytest.mark.more
 @pytest.mark.parametrize("bug", [pytest.param(Bug.read(patch), id=patch.stem) for patch in PATCHES])
 def test_a_planted_bug_is_caught(bug: Bug, tmp_path: Path) -> None:
     bug.plant(tmp_path)

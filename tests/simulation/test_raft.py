@@ -4,14 +4,23 @@ import pytest
 
 from simulation.raft_cluster import WIDE, Cluster, Violation, simulate
 
-SCHEDULES = 2000  # what CI runs; scripts/simulate --raft runs more, and replays one
+SCHEDULES = 2000  # scripts/simulate --raft runs more, and replays one.
+FEW = 50
+BLOCKS = [range(start, start + 500) for start in range(0, SCHEDULES, 500)]
 
 
 @pytest.mark.slow
-@pytest.mark.parametrize("block", [0, *(pytest.param(block, marks=pytest.mark.more) for block in range(1, 4))])
-def test_no_schedule_breaks_an_invariant(block: int) -> None:
-    size = SCHEDULES // 4
-    for seed in range(block * size, (block + 1) * size):
+def test_the_first_schedules_break_no_invariant() -> None:
+    for seed in (*range(FEW), *range(WIDE, WIDE + FEW)):
+        simulate(seed)
+
+
+@pytest.mark.slow
+@pytest.mark.more
+@pytest.mark.batch
+@pytest.mark.parametrize("block", BLOCKS, ids=lambda block: str(block.start))
+def test_no_schedule_breaks_an_invariant(block: range) -> None:
+    for seed in block:
         simulate(seed)
 
 
@@ -48,6 +57,7 @@ def test_a_schedule_that_once_failed(seed: int) -> None:
 
 
 @pytest.mark.slow
+@pytest.mark.more
 def test_no_schedule_with_every_kind_of_change_breaks_an_invariant() -> None:
     """Hand-over, joint changes that are left by themselves or by command, demotion, seven voters."""
     seen: set[str] = set()

@@ -21,6 +21,7 @@ def first_error(text: str) -> str:
     return next((line for line in lines if line.startswith("Error")), lines[0])
 
 
+@pytest.mark.needs(*_MAINS)
 @pytest.mark.parametrize(
     "line",
     [
@@ -48,8 +49,6 @@ def test_the_real_program_says_the_same(
 ) -> None:
     program, *words = line.split()
     path = judges.find(program)
-    if path is None:
-        judges.skip_outside_ci(judges.missing(program))
     monkeypatch.setenv(version.VARIABLE, "v1.34.3")
     monkeypatch.setattr(run, "set_title", lambda *_: None)
     real = subprocess.run([path, *words], capture_output=True, text=True, check=False, timeout=120)

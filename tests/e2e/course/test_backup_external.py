@@ -9,7 +9,7 @@ from harness.clusters import real_etcdctl, restoring
 from harness.clusters.cluster import Cluster
 from harness.processes.eventually import eventually
 
-pytestmark = [pytest.mark.more, pytest.mark.needs("etcdctl")]
+pytestmark = pytest.mark.needs("etcdctl")
 
 ETCD = "etcd-server"
 PKI = "/etc/kubernetes/pki/etcd"

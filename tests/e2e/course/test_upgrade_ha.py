@@ -16,8 +16,6 @@ from harness.checks.writer import Writer
 from harness.clusters.cluster import Cluster
 from harness.processes.eventually import eventually
 
-pytestmark = pytest.mark.more
-
 CONTROL_PLANES = ("controlplane", "controlplane02", "controlplane03")
 COMPONENTS = ("etcd", "kube-apiserver", "kube-controller-manager", "kube-scheduler")
 LIST = "/etc/apt/sources.list.d/kubernetes.list"

@@ -56,18 +56,23 @@ def blocks(document: str) -> Iterator[tuple[str, str]]:
         yield found[1], found[2]
 
 
+def console_blocks(document: str) -> Iterator[str]:
+    return (text for language, text in blocks(document) if language == "console")
+
+
 def steps(document: str) -> list[Step]:
+    return [step for text in console_blocks(document) for step in steps_of_block(text)]
+
+
+def steps_of_block(text: str) -> list[Step]:
     found: list[Step] = []
-    for language, text in blocks(document):
-        if language != "console":
-            continue
-        for line in text.splitlines():
-            if line.startswith("$ "):
-                found.append(Step(line[2:]))
-            elif line.startswith("> "):
-                found[-1].command += "\n" + line[2:]
-            elif line.strip():
-                found[-1].output.append(line)
+    for line in text.splitlines():
+        if line.startswith("$ "):
+            found.append(Step(line[2:]))
+        elif line.startswith("> "):
+            found[-1].command += "\n" + line[2:]
+        elif line.strip():
+            found[-1].output.append(line)
     return found
 
 

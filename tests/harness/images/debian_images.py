@@ -51,7 +51,7 @@ def _find(pattern: str) -> Path:
     found = [path for root in (PROGRAMS, Path("/")) for path in sorted(root.glob(pattern))] if PROGRAMS.exists() else []
     if not found:
         (pytest.fail if os.environ.get("CI") == "true" else pytest.skip)(
-            f"not on this machine: {pattern} (scripts/test fetches it, as root with apt)"
+            f"not on this machine: {pattern} (scripts/test --judges fetches it, as root with apt)"
         )
     return found[0]
 

@@ -21,6 +21,9 @@ from collections.abc import Iterator, Sequence
 from dataclasses import dataclass
 from pathlib import Path
 
+from cryptography.hazmat.primitives.asymmetric import rsa
+from cryptography.hazmat.primitives.serialization import Encoding, NoEncryption, PrivateFormat
+
 from harness.processes import warm_programs
 from harness.processes.ports import free_port
 from harness.session import judges
@@ -78,7 +81,8 @@ def _start(directory: Path, name: str, argv: Sequence[str]) -> warm_programs.Any
 @functools.cache
 def _service_account_key() -> bytes:
     """Servers share one key, because an RSA key takes long to make."""
-    return subprocess.run(["openssl", "genrsa", "2048"], check=True, capture_output=True).stdout
+    key = rsa.generate_private_key(public_exponent=65537, key_size=2048)
+    return key.private_bytes(Encoding.PEM, PrivateFormat.PKCS8, NoEncryption())
 
 
 def _stop(process: warm_programs.AnyProcess) -> None:

@@ -15,7 +15,7 @@ from typing import NoReturn
 import pytest
 
 _OURS = Path(sys.executable).parent
-# Kubernetes 1.34 and Helm, by scripts/test
+# Kubernetes 1.34 and Helm, by scripts/test --judges
 UPSTREAM = Path(os.environ.get("XDG_CACHE_HOME") or Path.home() / ".cache", "kubette/judges/bin")
 PACKAGES = {
     "etcd": "etcd-server",
@@ -65,4 +65,6 @@ def missing(*names: str) -> str:
     absent = [
         f"{name} (Debian: {PACKAGES[name]})" if name in PACKAGES else name for name in names if find(name) is None
     ]
-    return f"not on this machine: {', '.join(absent)}" if absent else ""
+    if not absent:
+        return ""
+    return f"not on this machine: {', '.join(absent)}; scripts/test --judges installs the judges"

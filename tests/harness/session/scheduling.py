@@ -1,107 +1,101 @@
-"""Decides which tests of a parallel run share a worker, and in which order the workers take them.
+"""Decides in which order the workers of a parallel run take the batches of tests.
 
 A cluster needs much CPU time at once, and too many clusters make each other's tests time out. But a test with a cluster
 also waits a lot. So one worker starts no clusters, and fills the idle time with the other tests.
 """
 
 import functools
-from pathlib import Path
+from collections import Counter
+from collections.abc import Callable, Mapping, Sequence
+from typing import Any, NamedTuple
 
+import pytest
 from xdist.scheduler import LoadScopeScheduling
 from xdist.workermanage import WorkerController
 
-from harness.session.course_table import HERE as COURSE
-from harness.session.course_table import STYLE
+from harness.session.batches import Needs
 from harness.session.isolation import CONNECTED_WORKER
 
-ROOT = Path(__file__).parents[3]
-E2E = "tests/e2e/"
-SHARED_CLUSTER = f"{E2E}shared-cluster"
-# The tests of the first style would take too long on one cluster, so the course has its own.
-COURSE_CLUSTER = f"{E2E}course-cluster"
-INSTALLATION = f"{E2E}test_installation.py"  # It needs the computer's network.
-DOCUMENTS = f"{E2E}test_documentation.py"
-MATRIX = f"{E2E}test_interruptions.py::test_every_step"
-# A new user types these documents one after the other, in a shell that has seen no others.
-FIRST_STEPS = f"{E2E}first-steps"
-_FIRST_STEPS_IDS = ("[README.md]", "[docs/tour.md]")
-# These groups take minutes. They begin first, so that no worker is still busy with one when the others have finished.
-LONGEST = (
-    DOCUMENTS,
-    f"{E2E}test_labs.py-kubeadm",
-    f"{SHARED_CLUSTER}-kubeadm",
-    COURSE_CLUSTER,
-    f"{SHARED_CLUSTER}-systemd",
-    f"{COURSE}test_upgrade_ha.py",
-    f"{E2E}test_upstream.py",
-    f"{E2E}test_explore.py",
-    f"{E2E}test_ha.py",
-    f"{E2E}test_pytest_plugin.py",
-    f"{E2E}test_rootless.py",
-    FIRST_STEPS,
-    f"{COURSE}test_upgrade.py",
-    f"{E2E}test_ui.py",
-    f"{E2E}test_images.py",
-    INSTALLATION,
-)
+_LONG_TEST_S = 10.0
 
 
-@functools.cache
-def _has_its_own_cluster(path: str) -> bool:
-    text = (ROOT / path).read_text()
-    return 'scope="module"' in text and ("new_cluster" in text or "cluster: Cluster" not in text)
+class Batch(NamedTuple):
+    name: str
+    cost_s: float = 0.0
+    test_count: int = 2
+    starts_clusters: bool = False
+    shared_style: str | None = None
+    is_online: bool = False
 
 
-def group(nodeid: str) -> str:
-    """Return the name of a test's group. The tests of a group run on one worker, one after the other.
-
-    A group is a file, or all tests that use the same shared cluster. Each simulation is a group of its own, because
-    simulations share nothing and take long. So is each row of the matrix of interruptions.
-    """
-    path = nodeid.partition("::")[0]
-    if path.startswith("tests/simulation/") or nodeid.startswith(MATRIX):
-        return nodeid
-    if path == DOCUMENTS and nodeid.endswith(_FIRST_STEPS_IDS):
-        return FIRST_STEPS
-    style = STYLE.search(nodeid)
-    if style is None or not path.startswith(E2E):
-        return path
-    if _has_its_own_cluster(path):
-        return f"{path}-{style[1]}"
-    if path.startswith(COURSE) and style[1] == "kubeadm":
-        return COURSE_CLUSTER
-    return f"{SHARED_CLUSTER}-{style[1]}"
+def batches_of(plan: Mapping[str, Needs], costs: Mapping[str, float]) -> dict[str, Batch]:
+    """A batch needs whatever one of its tests needs."""
+    counts = Counter(needs.batch for needs in plan.values())
+    found = {name: Batch(name, costs.get(name, 0.0), count) for name, count in counts.items()}
+    for needs in plan.values():
+        batch = found[needs.batch]
+        found[needs.batch] = batch._replace(
+            starts_clusters=batch.starts_clusters or needs.starts_clusters,
+            shared_style=batch.shared_style or needs.shared_style,
+            is_online=batch.is_online or needs.is_online,
+        )
+    return found
 
 
-def next_group(waiting: list[str], may_start_clusters: bool) -> str | None:
-    """Return the group that a worker takes next, or None if no waiting group is for it."""
-    if may_start_clusters:
-        candidates = [name for name in LONGEST if name in waiting] + waiting
-    else:
-        candidates = [name for name in waiting if not name.startswith(E2E)]
-    return candidates[0] if candidates else None
+def next_batch(offered: Sequence[Batch], last: Batch | None) -> Batch:
+    """Return the batch that a worker takes after `last`."""
+    if last and last.shared_style:
+        on_its_cluster = [batch for batch in offered if batch.shared_style == last.shared_style]
+        if on_its_cluster:
+            return on_its_cluster[0]
+    if last and last.test_count == 1 and last.cost_s > _LONG_TEST_S:
+        # A worker begins a test only when it knows the next one. So whatever it takes now has to wait for minutes.
+        return min(offered, key=lambda batch: (batch.starts_clusters, batch.test_count == 1, batch.cost_s))
+    # Only some workers may start clusters, and the cheap batches are kept to let all workers finish together.
+    return max(offered, key=lambda batch: (batch.starts_clusters, batch.cost_s))
 
 
 class Scheduler(LoadScopeScheduling):
-    """Hands out whole groups, as `next_group` chooses them."""
+    """Hands out whole batches, as `next_batch` chooses them. `read_plan` works once a worker has collected."""
+
+    def __init__(
+        self, config: pytest.Config, log: Any, read_plan: Callable[[], Mapping[str, Needs]], costs: Mapping[str, float]
+    ) -> None:
+        super().__init__(config, log)
+        self._plan = functools.cache(read_plan)
+        self._costs = costs
+        self._last: dict[WorkerController, Batch] = {}
+
+    @functools.cached_property
+    def _batches(self) -> dict[str, Batch]:
+        return batches_of(self._plan(), self._costs)
 
     def _split_scope(self, nodeid: str) -> str:
-        return group(nodeid)
+        return self._plan()[nodeid].batch
+
+    def _reschedule(self, node: WorkerController) -> None:
+        """Give a worker more only when it needs the next test. The base class lets it hoard two batches."""
+        if self._pending_of(self.assigned_work[node]) <= 1:
+            super()._reschedule(node)
 
     def _assign_work_unit(self, node: WorkerController) -> None:
-        may_start_clusters = node is not self._spared_worker()
-        chosen = next_group(self._offered_to(node), may_start_clusters)
-        if chosen is None:
+        offered = self._offered_to(node)
+        if not offered:
             node.shutdown()
             return
-        self.workqueue.move_to_end(chosen, last=False)  # The base class takes the first group.
+        chosen = next_batch(offered, self._last.get(node))
+        self._last[node] = chosen
+        self.workqueue.move_to_end(chosen.name, last=False)  # The base class takes the first batch.
         super()._assign_work_unit(node)
 
-    def _offered_to(self, node: WorkerController) -> list[str]:
-        """Return the waiting groups, without those that are kept for the worker that reaches the network."""
+    def _offered_to(self, node: WorkerController) -> list[Batch]:
+        offered = [self._batches[name] for name in self.workqueue]
+        if node is self._spared_worker():
+            offered = [batch for batch in offered if not batch.starts_clusters]
         connected = [one for one in self.nodes if one.gateway.id == CONNECTED_WORKER]
-        is_kept = bool(connected) and node not in connected
-        return [name for name in self.workqueue if not (is_kept and name == INSTALLATION)]
+        if connected and node not in connected:
+            offered = [batch for batch in offered if not batch.is_online]
+        return offered
 
     def _spared_worker(self) -> WorkerController | None:
         """Return the worker that starts no clusters. There is one only while all the others are there to do that."""

@@ -39,10 +39,7 @@ _SECURITY = re.compile(
 
 
 def output_of(program: str, *arguments: str) -> str:
-    path = judges.find(program)
-    if path is None:
-        judges.skip_outside_ci(judges.missing(program))
-    done = subprocess.run([path, *arguments], capture_output=True, text=True, check=True, timeout=120)
+    done = subprocess.run([judges.find(program), *arguments], capture_output=True, text=True, check=True, timeout=120)
     return done.stdout + done.stderr
 
 
@@ -50,6 +47,7 @@ def release_of(program: str) -> str:
     return output_of(program, "--version").split()[-1]
 
 
+@pytest.mark.needs(*FLAG_SETS)
 @pytest.mark.parametrize("program", FLAG_SETS)
 def test_the_tables_have_what_the_real_program_shows_in_its_help(program: str) -> None:
     release = release_of(program)
@@ -65,12 +63,14 @@ def test_the_tables_have_what_the_real_program_shows_in_its_help(program: str) -
     assert {gate[0] for gate in differing} <= {"WatchListClient"}  # The controller manager overrides this default.
 
 
+@pytest.mark.needs("etcd")
 def test_the_flags_of_the_real_etcd_are_known() -> None:
     real = set(re.findall(r"^  --([\w-]+)", output_of("etcd", "--help"), re.MULTILINE))
     assert len(real) > 50
     assert real <= {row.name for row in known_flags.of_release("etcd")} == set(etcd.flag_set().flags)
 
 
+@pytest.mark.needs("kubeadm")
 def test_the_gates_of_the_real_kubeadm_are_known() -> None:
     minor = int(output_of("kubeadm", "version", "-o", "short").split(".")[1])
     gate = r"\w+=true\|false \(.*\)"

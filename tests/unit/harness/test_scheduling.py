@@ -1,57 +1,36 @@
-"""A parallel run gives every test to a worker, begins with the longest groups, and keeps clusters off one worker."""
+"""A parallel run begins with the costly batches, and keeps a shared cluster busy while it runs."""
 
-import os
-import subprocess
-import sys
-from pathlib import Path
+from harness.session.batches import Needs
+from harness.session.scheduling import Batch, batches_of, next_batch
+from harness.session.sizes import Size
 
-import pytest
-
-from harness.session import scheduling
-
-CONFTEST = """
-from harness.session import scheduling
-
-def pytest_xdist_make_scheduler(config, log):
-    return scheduling.Scheduler(config, log)
-"""
-TEST = """
-import os
-
-def test_it():
-    with open("ran", "a") as ran:
-        print(__name__, os.environ["PYTEST_XDIST_WORKER"], file=ran)
-"""
+UNITS = Batch("units", 1.0)
+SIMULATION = Batch("simulation", 90.0)
+SERVICES = Batch("services", 20.0, starts_clusters=True, shared_style="kubeadm")
+VOLUMES = Batch("volumes", 10.0, starts_clusters=True, shared_style="kubeadm")
+UPGRADE = Batch("upgrade", 60.0, starts_clusters=True)
+DOCUMENT = Batch("document", 50.0, test_count=1, starts_clusters=True)
 
 
-def test_the_longest_groups_begin_first() -> None:
-    waiting = ["tests/e2e/test_up.py", "tests/e2e/test_rootless.py", "tests/unit/test_tidy.py"]
-    assert scheduling.next_group(waiting, may_start_clusters=True) == "tests/e2e/test_rootless.py"
-    assert scheduling.next_group(waiting, may_start_clusters=False) == "tests/unit/test_tidy.py"
+def test_the_costliest_batch_with_clusters_begins_first():
+    assert next_batch([UNITS, SIMULATION, SERVICES, UPGRADE], last=None) == UPGRADE
+    assert next_batch([UNITS, SIMULATION], last=UPGRADE) == SIMULATION
 
 
-def test_the_longest_groups_exist() -> None:
-    files = [name.removesuffix("-kubeadm") for name in scheduling.LONGEST if ".py" in name]
-    assert [name for name in files if not (scheduling.ROOT / name).exists()] == []
+def test_a_worker_stays_with_its_shared_cluster():
+    other_style = VOLUMES._replace(shared_style="systemd")
+    assert next_batch([UPGRADE, other_style, VOLUMES], last=SERVICES) == VOLUMES
+    assert next_batch([UPGRADE, other_style], last=SERVICES) == UPGRADE
 
 
-@pytest.mark.slow
-def test_all_tests_run_although_one_worker_takes_none_with_clusters(tmp_path: Path) -> None:
-    (tmp_path / "tests/e2e").mkdir(parents=True)
-    (tmp_path / "pytest.ini").touch()
-    (tmp_path / "conftest.py").write_text(CONFTEST)
-    (tmp_path / "tests/test_alone.py").write_text(TEST)
-    with_clusters = [f"test_cluster_{number}" for number in range(5)]
-    for name in with_clusters:
-        (tmp_path / f"tests/e2e/{name}.py").write_text(TEST)
-    environment = {
-        "PATH": os.environ["PATH"],
-        "PYTHONPATH": str(scheduling.ROOT / "tests"),
-        "PYTEST_DISABLE_PLUGIN_AUTOLOAD": "1",
+def test_nothing_costly_waits_behind_a_long_test():
+    assert next_batch([UPGRADE, SIMULATION, UNITS], last=DOCUMENT) == UNITS
+
+
+def test_a_batch_needs_what_any_of_its_tests_needs():
+    plan = {
+        "a::one": Needs("a", Size.MORE, starts_clusters=True, shared_style="kubeadm"),
+        "a::two": Needs("a", Size.MORE, is_online=True),
+        "b::one": Needs("b", Size.SHORT),
     }
-    command = [sys.executable, "-m", "pytest", "-p", "xdist.plugin", "--numprocesses=2", "--dist=loadscope"]
-    done = subprocess.run(command, cwd=tmp_path, env=environment, capture_output=True, text=True, check=False)
-    assert "6 passed" in done.stdout, done.stdout + done.stderr
-    workers = dict(line.split() for line in (tmp_path / "ran").read_text().splitlines())
-    assert len({workers[name] for name in with_clusters}) == 1
-    assert workers["test_alone"] != workers[with_clusters[0]]
+    assert batches_of(plan, {"a": 3.0}) == {"a": Batch("a", 3.0, 2, True, "kubeadm", True), "b": Batch("b", 0.0, 1)}

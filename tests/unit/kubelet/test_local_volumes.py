@@ -1,6 +1,5 @@
 """Which disks the kubelet may format, and when it is the node's turn to expand a volume."""
 
-import shutil
 import subprocess
 from pathlib import Path
 from typing import Any
@@ -12,9 +11,7 @@ from kubette.kubelet.volumes.local import LocalVolumes
 from kubette.kubelet.volumes.payloads import VolumeError
 from kubette.kubelet.volumes.persistent import Claimed
 
-needs_tools = pytest.mark.skipif(
-    not (shutil.which("blkid") and shutil.which("mkfs.ext2")), reason="no blkid or mkfs.ext2"
-)
+needs_tools = pytest.mark.needs("blkid", "mkfs.ext2")
 
 
 def held(path: Path, **status: Any) -> Claimed:

@@ -1,0 +1,119 @@
+"""What kubette is for, on real clusters. scripts/test runs this file, so it needs no root and no judge but kubectl."""
+
+import json
+import re
+import sys
+from pathlib import Path
+
+import pytest
+
+from harness.checks.writer import Writer
+from harness.clusters.cluster import CONTROL_PLANE
+from harness.documents import documentation
+from harness.processes.eventually import eventually
+
+PKI = "/etc/kubernetes/pki/etcd"
+ETCDCTL = f"etcdctl --cacert={PKI}/ca.crt --cert={PKI}/healthcheck-client.crt --key={PKI}/healthcheck-client.key"
+
+
+@pytest.fixture(scope="module")
+def first(new_cluster):
+    """The cluster that a reader has after the README's first block, whose output is checked on the way."""
+    cluster = new_cluster("kubette")
+    environment = cluster.environment
+    environment["PATH"] = f"{Path(sys.executable).parent}:{environment['PATH']}"
+    session = documentation.Session(environment)
+    try:
+        for step in documentation.steps_of_block(next(documentation.console_blocks("README.md"))):
+            # The default port may belong to a cluster of the user's own.
+            command = step.command.replace("scripts/up", f"scripts/up --api-port={cluster.api_port}")
+            code, printed = session.run(command)
+            assert (code, documentation.missing_line(step, printed)) == (0, ""), f"{step.command}\n{printed}"
+    finally:
+        session.close()
+    yield cluster
+    cluster.remove()
+
+
+def nodes_of_pods(cluster):
+    pods = cluster.kubectl.json("get", "pods", "--selector=app=first")["items"]
+    return {pod["spec"].get("nodeName") for pod in pods if "deletionTimestamp" not in pod["metadata"]}
+
+
+def wait_until_a_pod_reaches(cluster, service):
+    fetch = ("exec", "deployment/first", "--", "curl", "-s", "--max-time", "5", service)
+    eventually(lambda: cluster.kubectl(*fetch), lambda page: "Welcome to nginx" in page, timeout_s=120)
+
+
+def test_the_first_steps_run_a_deployment_behind_a_service(first):
+    first.kubectl("scale", "deployment/first", "--replicas=2")
+    first.kubectl("expose", "deployment/first", "--port=80")
+    first.kubectl("rollout", "status", "deployment/first")
+    wait_until_a_pod_reaches(first, "first.default.svc.cluster.local")
+
+
+def test_the_components_are_processes_and_units_of_their_machines(first):
+    processes = first.typed("controlplane", "ps aux")
+    for program in (*CONTROL_PLANE, "kubelet", "kube-proxy"):
+        assert re.search(rf"[ /]{program} --", processes), processes
+    assert "kube-apiserver" not in first.typed("node01", "ps aux")
+
+    main_pid = "systemctl show kubelet --property=MainPID --value"
+    before = first.typed("node01", main_pid)
+    first.typed("node01", "systemctl stop kubelet")
+    assert "Active: inactive (dead)" in first.refused("node01", "systemctl status kubelet")
+    assert "kubelet --" not in first.typed("node01", "ps aux")
+    first.typed("node01", "systemctl start kubelet")
+    assert "Active: active (running)" in first.typed("node01", "systemctl status kubelet")
+    assert first.typed("node01", main_pid) != before
+
+
+def test_a_drain_moves_the_pods_to_the_other_node(first):
+    drained = min(nodes_of_pods(first))
+    first.kubectl("drain", drained, "--ignore-daemonsets", "--timeout=2m", timeout_s=130)
+    first.kubectl("rollout", "status", "deployment/first")
+    assert nodes_of_pods(first) == {"node01", "node02"} - {drained}
+    assert "SchedulingDisabled" in first.kubectl("get", "node", drained)
+    first.kubectl("uncordon", drained)
+    assert "SchedulingDisabled" not in first.kubectl("get", "nodes")
+
+
+def test_a_restore_brings_back_the_state_of_the_backup(first, tmp_path):
+    backup = str(tmp_path / "backup.db")
+    first.kubectl("create", "configmap", "earlier")
+    first("backup", backup)
+    first.kubectl("delete", "configmap", "earlier")
+    first.kubectl("create", "configmap", "later")
+    first("restore", backup, "--yes", timeout_s=240)
+    found = first.kubectl("get", "configmap", "earlier", "later", "--ignore-not-found", "-o=name")
+    assert found.split() == ["configmap/earlier"]
+    # The controllers, the scheduler and the kubelets follow the restored history.
+    first.kubectl("scale", "deployment/first", "--replicas=3")
+    first.kubectl.wait("jsonpath={.status.readyReplicas}=3", "deployment/first", timeout_s=120)
+
+
+def etcd_status(cluster, machine):
+    return json.loads(cluster.on(machine, *ETCDCTL.split(), "endpoint", "status", "-w", "json"))[0]["Status"]
+
+
+def leader_among(cluster, machines):
+    """Return the machine whose member leads, or None during an election."""
+    for machine in machines:
+        status = etcd_status(cluster, machine)
+        if status.get("leader") == status["header"]["member_id"]:
+            return machine
+    return None
+
+
+@pytest.mark.batch
+def test_three_control_planes_lose_no_write_with_the_machine_of_etcds_leader(new_cluster):
+    cluster = new_cluster("three")
+    cluster.up("--control-planes=3", "--workers=0")
+    machines = {"controlplane", "controlplane02", "controlplane03"}
+    with Writer(cluster.kubeconfig, "mission") as writer:
+        lost = eventually(lambda: leader_among(cluster, machines))
+        cluster("machine", "kill", lost)
+        eventually(lambda: leader_among(cluster, machines - {lost}), what="a new leader")
+        writer.goes_on(timeout_s=120)
+    assert eventually(writer.lost, lambda _: True) == set()
+    cluster.remove()

@@ -1,0 +1,96 @@
+"""The tests of each area of the source, for `scripts/test --area NAME`. Every file is in at least one area.
+
+A pattern is a path below `tests/` in which `*` matches any text. The `.py` is left out.
+"""
+
+import fnmatch
+
+AREAS = {
+    "etcd": """
+        unit/etcd* unit/raft/* simulation/* unit/test_planted_bugs component/test_etcd* component/test_bench
+        component/test_real_apiserver e2e/test_ha e2e/course/test_etcd* e2e/course/test_backup* e2e/course/test_ha
+    """,
+    "apiserver": """
+        unit/api/* unit/apimachinery/* unit/kube_apiserver/* component/auth/* component/guards/*
+        component/test_apiserver* component/test_audit component/test_cel_upstream component/test_custom_*
+        component/test_encryption_at_rest component/test_extensions_beside_upstream component/test_feature_gates
+        component/test_judge_api component/test_output_templates component/test_service_cidrs
+        component/test_service_repair e2e/test_admission e2e/test_broken_connections e2e/test_clients
+        e2e/test_refused_fields e2e/test_security e2e/test_streams e2e/test_webhook_in_a_pod e2e/course/test_apiserver
+    """,
+    "controllers": """
+        unit/client/* unit/kube_controller_manager/* component/test_client_transport component/test_controllers
+        component/test_judge_controllers e2e/test_real_components e2e/test_volumes e2e/test_workloads
+        e2e/course/test_controllers e2e/course/test_drain e2e/course/test_lost_* e2e/course/test_managers
+    """,
+    "scheduler": """
+        unit/kube_scheduler/* component/test_scheduler_* component/test_devices_beside_upstream e2e/test_devices
+        e2e/test_hollow_nodes e2e/test_real_components e2e/course/test_managers e2e/course/test_scheduling
+    """,
+    "kubelet": """
+        unit/kubelet/* component/test_kubelet e2e/test_containerd e2e/test_csi e2e/test_devices e2e/test_hollow_nodes
+        e2e/test_limits e2e/test_node_* e2e/test_pod_fields e2e/test_resource_* e2e/test_streams e2e/test_survival
+        e2e/test_volumes e2e/test_workloads e2e/course/test_kubelet_proxy
+    """,
+    "runtime": """
+        unit/oci/* unit/runtime/* component/test_host_ports component/test_image_pull component/test_runtime
+        e2e/test_broken_connections e2e/test_cni e2e/test_*containerd e2e/test_images e2e/test_limits
+        e2e/test_node_restarts e2e/test_pod_fields e2e/test_security e2e/test_streams e2e/test_survival
+    """,
+    "network": """
+        unit/cluster_dns/* unit/kube_proxy/* unit/machines/gateway/* component/test_corefile
+        component/test_firewall_flush component/test_host_* component/test_kube_proxy* component/test_*polic*
+        e2e/test_broken_connections e2e/test_cni e2e/test_egress e2e/test_ip_families
+        e2e/test_load_balancers_and_addons e2e/test_services e2e/course/test_kubelet_proxy
+    """,
+    "kubeadm": """
+        unit/kubeadm/* component/test_real_apiserver e2e/test_kubeadm_* e2e/course/test_kubeadm
+        e2e/course/test_releases e2e/course/test_upgrade*
+    """,
+    "machines": """
+        unit/init/* unit/machines/* unit/test_kernel component/test_init component/test_machines
+        component/test_systemd_units e2e/test_machines e2e/test_other_hosts e2e/test_rootless e2e/test_server_commands
+        e2e/course/test_machines e2e/course/test_units
+    """,
+    "lifecycle": """
+        unit/cli/* unit/cluster/* unit/tools/test_snapshots e2e/test_cluster_shape e2e/test_down e2e/test_fork
+        e2e/test_formats e2e/test_ha e2e/test_interruptions e2e/test_kind_shim e2e/test_mission e2e/test_rootless
+        e2e/test_unfinished_operations e2e/test_up e2e/test_upstream* e2e/course/test_backup* e2e/course/test_ha
+    """,
+    "library": """
+        unit/checkpoints/* unit/library/* unit/testing/* component/test_envtest e2e/test_fork e2e/test_library
+        e2e/test_pytest_plugin e2e/test_rollback
+    """,
+    "explorer": """
+        unit/tools/explore/* unit/tools/chaos/* e2e/test_client_faults e2e/test_explore*
+    """,
+    "faults": """
+        unit/tools/chaos/* unit/tools/check/* unit/cli/test_clock component/test_check e2e/test_chaos e2e/test_check
+        e2e/test_client_faults e2e/test_clock e2e/test_ha
+    """,
+    "tools": """
+        unit/tools/addons/* unit/tools/doctor/* unit/tools/trace/* unit/tools/ui/* unit/tools/test_*
+        component/test_the_past component/test_ui_server e2e/test_audit e2e/test_export e2e/test_labs
+        e2e/test_load_balancers_and_addons e2e/test_ui e2e/course/test_mistakes e2e/course/test_trace
+    """,
+    "base": """
+        unit/component_base/* unit/stdx/* unit/test_* component/test_feature_gates component/test_wrong_starts
+        e2e/test_leaks e2e/test_metrics
+    """,
+    "manual": """
+        unit/*/test_reference unit/harness/test_documentation unit/test_tidy e2e/test_documentation
+    """,
+    "scripts": """
+        unit/harness/* unit/tools/test_log_check component/test_bench component/test_github component/test_judge_*
+        e2e/test_conformance_script e2e/test_installation e2e/test_judge_breakages e2e/test_planted_faults
+        e2e/test_user_network
+    """,
+}
+
+
+def patterns(area: str) -> list[str]:
+    return [f"tests/{pattern}.py" for pattern in AREAS[area].split()]
+
+
+def has(area: str, path: str) -> bool:
+    return any(fnmatch.fnmatchcase(path, pattern) for pattern in patterns(area))

@@ -1,0 +1,64 @@
+"""The recorded cost of each batch of tests, and the budgets. `scripts/test --record` rewrites `costs.json`.
+
+A cost is the batch's share of a run's time on two cores. Each second is divided among the tests that run in it, so the
+costs of a run add up to its length, however many workers it has.
+"""
+
+import json
+from collections import Counter
+from collections.abc import Hashable, Iterable, Mapping
+from pathlib import Path
+from typing import NamedTuple, TypeVar
+
+from harness.session.sizes import Size
+
+FILE = Path(__file__).with_name("costs.json")
+# scripts/test has 300 seconds. The rest is for collecting the tests, and for a slower computer.
+SHORT_S_MAX = 220.0
+# .ci/run has 1200 seconds. It installs for about 200, lints for 60, and runs most of the short tests twice.
+PART_S_MAX = 300.0
+# A batch has only one worker, so a larger one would still run long after the rest of its part.
+BATCH_S_MAX = 150.0
+# A new file of unit tests counts as this much. It is far above the average, so that recording makes room.
+UNRECORDED_S = 1.0
+
+Costs = dict[Size, dict[str, float]]
+K = TypeVar("K", bound=Hashable)
+
+
+class Span(NamedTuple):
+    start: float
+    stop: float
+
+
+def load() -> Costs:
+    return {Size(size): seconds for size, seconds in json.loads(FILE.read_text()).items()}
+
+
+def save(costs: Costs) -> None:
+    FILE.write_text(json.dumps(costs, indent=1, sort_keys=True) + "\n")
+
+
+def by_batch(costs: Costs) -> Counter[str]:
+    """Return what each batch costs in all sizes together."""
+    total: Counter[str] = Counter()
+    for seconds in costs.values():
+        total.update(seconds)
+    return total
+
+
+def shares(spans: Iterable[tuple[K, Span]]) -> Mapping[K, float]:
+    """Divide each second equally among the spans that contain it, and add up the shares of each key."""
+    changes = []
+    for key, span in spans:
+        changes += [(span.start, key, 1), (span.stop, key, -1)]
+    changes.sort(key=lambda change: change[0])
+    total = dict.fromkeys((key for _, key, _ in changes), 0.0)
+    running: Counter[K] = Counter()
+    before = 0.0
+    for now, key, step in changes:
+        for other, count in running.items():
+            total[other] += (now - before) * count / running.total()
+        running += {key: step}  # This drops a key that no longer runs.
+        before = now
+    return total

@@ -1,0 +1,60 @@
+"""Decides the size of a test, which is the smallest run that has it.
+
+A unit test or a simulation is short unless it says otherwise. A test with processes or clusters is short only if it is
+listed here, so a new one goes into CI's rotating parts.
+"""
+
+import enum
+from collections.abc import Collection
+
+IN_PROCESS = ("tests/unit/", "tests/simulation/")
+# The mission on real clusters, and a short test of each program. An entry is a file, or one test with its parameters.
+LISTED = (
+    "tests/e2e/test_mission.py",
+    "tests/component/auth/test_by_files.py",
+    "tests/component/test_controllers.py::test_a_deployment_rolls_out_and_its_service_finds_the_pods",
+    "tests/component/test_corefile.py::test_the_directives_respond_as_in_coredns",
+    "tests/component/test_envtest.py",
+    "tests/component/test_etcd.py::test_a_killed_member_comes_back_with_everything_acknowledged",
+    "tests/component/test_etcdctl_newer.py::test_keys_are_counted_and_chosen_by_revision",
+    "tests/component/test_etcdutl.py::test_keys_of_the_v2_api_are_found",
+    "tests/component/test_init.py::test_a_crash_is_restarted_until_the_start_limit",
+    "tests/component/test_init.py::test_boot_starts_what_multi_user_wants_and_status_shows_it",
+    "tests/component/test_kube_proxy.py::test_it_works_while_another_has_its_port_and_takes_the_port_when_it_is_free",
+    "tests/component/test_kubelet.py::test_a_pod_runs_with_its_configuration_and_its_log_is_read",
+    "tests/component/test_kubelet.py::test_the_node_registers_and_keeps_its_lease",
+    "tests/component/test_scheduler_extensions.py::test_profiles_score_differently_and_never_give_away_the_same_room",
+)
+_INSTALLED_JUDGES = {"kubectl"}  # It is a dependency of the package.
+
+
+class Size(enum.StrEnum):
+    SHORT = "short"  # scripts/test
+    MORE = "more"  # CI's rotating parts, and scripts/test --all
+    LONG = "long"  # scripts/test --long
+
+
+def size_of(nodeid: str, markers: Collection[str], judges: Collection[str], is_root: bool) -> Size:
+    """`markers` are the names of the test's markers, and `judges` are the programs that it needs."""
+    if "long" in markers:
+        return Size.LONG
+    if "more" in markers or not _INSTALLED_JUDGES.issuperset(judges):
+        return Size.MORE
+    if "root" in markers and not is_root:
+        return Size.MORE
+    if nodeid.startswith(IN_PROCESS) or _is_listed(nodeid):
+        return Size.SHORT
+    return Size.MORE
+
+
+def may_have_short_tests(path: str) -> bool:
+    return path.startswith(IN_PROCESS) or any(file_of(entry) == path for entry in LISTED)
+
+
+def file_of(name: str) -> str:
+    """Return the path in the name of a test or of a batch."""
+    return name.partition("::")[0]
+
+
+def _is_listed(nodeid: str) -> bool:
+    return file_of(nodeid) in LISTED or nodeid.partition("[")[0] in LISTED

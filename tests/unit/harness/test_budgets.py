@@ -1,0 +1,81 @@
+"""The recorded costs of the tests stay within the budgets of scripts/test and CI. No test is timed here."""
+
+import datetime
+import fnmatch
+from pathlib import Path
+
+import pytest
+
+from harness.session import areas, costs, sizes
+from harness.session.costs import Span
+from harness.session.rotation import Parts
+from harness.session.sizes import Size
+
+ROOT = Path(__file__).parents[3]
+FILES = {path.relative_to(ROOT).as_posix() for path in ROOT.glob("tests/**/test_*.py")}
+RECORDED = costs.load()
+
+
+def files_of(size):
+    return {sizes.file_of(batch) for batch in RECORDED[size]}
+
+
+UNRECORDED = FILES - files_of(Size.SHORT) - files_of(Size.MORE)
+
+
+def test_the_short_tests_fit_into_their_budget():
+    guessed = [path for path in UNRECORDED if sizes.may_have_short_tests(path)]
+    total_s = sum(RECORDED[Size.SHORT].values()) + len(guessed) * costs.UNRECORDED_S
+    advice = "run scripts/test --record, and if need be mark a costly test `more` or take one out of sizes.LISTED"
+    assert total_s <= costs.SHORT_S_MAX, advice
+
+
+def test_every_batch_fits_into_a_rotating_part():
+    too_costly = {batch: cost_s for batch, cost_s in RECORDED[Size.MORE].items() if cost_s > costs.BATCH_S_MAX}
+    assert too_costly == {}, "divide the file with the marker `batch`, or mark a test `long`"
+
+
+def test_every_file_with_processes_has_a_recorded_cost():
+    unrecorded = {path for path in UNRECORDED if not path.startswith(sizes.IN_PROCESS)}
+    # A file may have only long tests, and those have no budget.
+    unrecorded = {path for path in unrecorded if "mark.long" not in (ROOT / path).read_text()}
+    unrecorded |= {sizes.file_of(entry) for entry in sizes.LISTED} - files_of(Size.SHORT)
+    assert unrecorded == set(), "run scripts/test --record with these files"
+
+
+@pytest.mark.parametrize("entry", sizes.LISTED)
+def test_a_listed_test_exists(entry):
+    path, _, name = entry.partition("::")
+    assert path in FILES
+    assert not name or f"def {name}(" in (ROOT / path).read_text()
+
+
+def test_every_file_is_in_an_area():
+    assert [path for path in sorted(FILES) if not any(areas.has(area, path) for area in areas.AREAS)] == []
+
+
+@pytest.mark.parametrize("area", areas.AREAS)
+def test_every_pattern_of_an_area_matches_a_file(area):
+    assert [pattern for pattern in areas.patterns(area) if not fnmatch.filter(FILES, pattern)] == []
+
+
+def test_the_costs_of_a_run_add_up_to_the_time_in_which_tests_ran():
+    spans = [("a", Span(0, 4)), ("a", Span(4, 10)), ("b", Span(2, 6)), ("c", Span(20, 21)), ("c", Span(21, 21))]
+    assert costs.shares(spans) == {"a": 8, "b": 2, "c": 1}
+
+
+def test_the_parts_share_all_batches_and_keep_their_budget():
+    batch_costs = {f"file{number % 40}::{number}": 1.0 + number for number in range(100)}
+    parts = Parts(batch_costs, part_s_max=300)
+    for number in range(1, parts.count + 1):
+        assert 0 < sum(cost_s for batch, cost_s in batch_costs.items() if parts.number_of(batch) == number) <= 300
+    for batch in (*batch_costs, "file3::unrecorded", "unrecorded"):
+        assert 1 <= parts.number_of(batch) <= parts.count
+        assert parts.number_of(batch) in parts.numbers_of_file(sizes.file_of(batch))
+
+
+@pytest.mark.parametrize("count", [1, 7, 13, 14])
+def test_every_part_has_its_turn_also_if_people_commit_only_on_mondays(count):
+    parts = Parts({str(number): 1.0 for number in range(count)}, part_s_max=1)
+    mondays = [datetime.date(2027, 1, 4) + datetime.timedelta(weeks=week) for week in range(count + 1)]
+    assert {parts.number_on(day) for day in mondays} == set(range(1, count + 1))

@@ -1,0 +1,135 @@
+"""The options of scripts/test choose the right tests of a small project, which has its own copy of this harness."""
+
+import json
+import os
+import re
+import shutil
+import subprocess
+import sys
+from pathlib import Path
+
+import pytest
+
+pytestmark = [pytest.mark.slow, pytest.mark.needs("git")]
+
+SESSION = Path(__file__).parents[2] / "harness/session"
+CONFTEST = """
+import os
+import pytest
+from harness.session import selection
+
+def pytest_addoption(parser):
+    selection.add_options(parser)
+
+def pytest_configure(config):
+    config.pluginmanager.register(selection.Selection(config))
+
+def pytest_runtest_call(item):
+    with open("ran", "a") as ran:
+        print(item.name, os.environ.get("PYTEST_XDIST_WORKER", "main"), file=ran)
+"""
+# The markers of each test, by file.
+TESTS = {
+    "unit/kubelet/test_a": {"fast": "", "slow": "slow", "costly": "more", "judged": "needs('etcd')"},
+    "simulation/test_b": {"few": "", "many": "more"},
+    "component/test_kubelet": {"process": ""},
+    "e2e/test_mission": {"mission": "e2e"},
+    "e2e/test_new": {"new": "e2e"},
+    "e2e/test_up": {"up": "e2e"},
+}
+SHORT = {"fast", "slow", "few", "mission"}
+MORE = {"costly", "judged", "many", "process", "new", "up"}
+COSTS = {
+    "short": {"tests/unit/test_gone.py": 1},
+    "more": {"tests/e2e/test_up.py": 200, "tests/simulation/test_b.py": 160},
+}
+
+
+class Project:
+    def __init__(self, root):
+        self.root = root
+        self.printed = ""
+        self.workers = {}
+
+    def commit(self, date):
+        who = ["-c", "user.name=test", "-c", "user.email=test@localhost"]
+        environment = {**os.environ, "GIT_COMMITTER_DATE": f"{date}T23:30:00-0800"}
+        command = ["git", *who, "commit", "--quiet", "--allow-empty", "--message=change"]
+        subprocess.run(command, cwd=self.root, env=environment, check=True)
+
+    def run(self, *flags, exit_code=0):
+        """Return the names of the tests that ran."""
+        (self.root / "ran").write_text("")
+        environment = {"PATH": os.environ["PATH"], "PYTEST_DISABLE_PLUGIN_AUTOLOAD": "1"}
+        command = [sys.executable, "-m", "pytest", "-p", "xdist.plugin", "--disable-warnings", *flags]
+        done = subprocess.run(command, cwd=self.root, env=environment, capture_output=True, text=True, check=False)
+        self.printed = done.stdout + done.stderr
+        assert done.returncode == exit_code, self.printed
+        self.workers = dict(line.removeprefix("test_").split() for line in (self.root / "ran").read_text().splitlines())
+        return set(self.workers)
+
+
+@pytest.fixture
+def project(tmp_path):
+    shutil.copytree(SESSION, tmp_path / "tests/harness/session")
+    (tmp_path / "tests/harness/session/costs.json").write_text(json.dumps(COSTS))
+    (tmp_path / "pytest.ini").write_text("[pytest]\ntestpaths = tests\npythonpath = tests\n")
+    (tmp_path / "tests/conftest.py").write_text(CONFTEST)
+    for name, tests in TESTS.items():
+        lines = ["import pytest"]
+        for test, marker in tests.items():
+            lines += [f"@pytest.mark.{marker}" if marker else "", f"def test_{test}(): pass"]
+        path = tmp_path / f"tests/{name}.py"
+        path.parent.mkdir(parents=True, exist_ok=True)
+        path.write_text("\n".join(lines))
+    subprocess.run(["git", "init", "--quiet"], cwd=tmp_path, check=True)
+    return Project(tmp_path)
+
+
+@pytest.mark.parametrize(
+    ("flags", "expected"),
+    [
+        ("--quick", {"fast", "few"}),
+        ("--unit", {"fast", "slow", "costly", "judged", "few"}),
+        ("--component", {"process"}),
+        ("--e2e", {"mission", "new", "up"}),
+        ("--more", MORE),
+        ("-m more", MORE),
+        ("--all", SHORT | MORE),
+        ("--area=kubelet", {"fast", "slow", "costly", "judged", "process"}),
+        ("--long tests/e2e/test_up.py", {"up"}),
+    ],
+)
+def test_a_flag_chooses_its_tests(project, flags, expected):
+    assert project.run(*flags.split()) == expected
+
+
+def test_the_short_run_ends_with_what_it_left_out(project):
+    assert project.run("--short") == SHORT
+    assert re.fullmatch(r"Left to scripts/test --all: .* 2 files \(about 6 minutes.*", project.printed.splitlines()[-1])
+
+
+def test_the_date_of_the_last_commit_chooses_the_part_and_the_seed(project):
+    project.commit("2027-03-01")
+    first = project.run("--part")
+    assert "KUBETTE_TEST_SEED=20270301" in project.printed
+    assert project.run(re.search(r"--part=\d", project.printed)[0]) == first
+    project.commit("2027-03-02")
+    assert project.run("--part") == MORE - first
+    project.run("--part=3", exit_code=pytest.ExitCode.USAGE_ERROR)
+    assert "there is no part 3: the parts are 1 to 2" in project.printed
+
+
+def test_a_parallel_run_keeps_clusters_off_one_worker_and_records_every_batch(project):
+    assert project.run("--all", "--record", "--numprocesses=2", "--dist=loadscope") == SHORT | MORE
+    assert {project.workers[name] for name in ("mission", "new", "up")} == {"gw0"}
+    assert "gw1" in project.workers.values()
+    recorded = json.loads((project.root / "tests/harness/session/costs.json").read_text())
+    assert {Path(batch).stem for batch in recorded["short"]} == {"test_a", "test_b", "test_mission"}
+    assert len(recorded["more"]) == 5
+    assert recorded["more"]["tests/e2e/test_up.py"] < COSTS["more"]["tests/e2e/test_up.py"]
+
+
+def test_some_tests_of_a_file_are_not_recorded_as_its_cost(project):
+    project.run("--record", "-k", "fast", exit_code=pytest.ExitCode.USAGE_ERROR)
+    assert "--record needs a run of whole files" in project.printed
