@@ -29,7 +29,7 @@ from kubette.runtime.streams import sessions, streaming
 from kubette.stdx import clock, control_groups, tasks
 
 if TYPE_CHECKING:
-    from grpc.aio import Server, ServicerContext
+    from grpc.aio import ServicerContext
 
 log = logs.logger(__name__)
 
@@ -85,6 +85,7 @@ class _Backend(streaming.Backend):
 
 def _handler(grpc: ModuleType, method: services.Method, implementation: Callable[[Message], Any]) -> object:
     """Return a gRPC handler that turns CriError into its status and logs the call's failure once."""
+    from kubette.cri import grpc_server
 
     async def fail(context: "ServicerContext", error: CriError) -> None:
         log.error(f"{method.name} failed", err=error)
@@ -101,9 +102,8 @@ def _handler(grpc: ModuleType, method: services.Method, implementation: Callable
             await fail(context, CriError("UNKNOWN", str(error)))
         return None
 
-    async def stream(request: Message, context: "ServicerContext") -> AsyncIterator[Message]:
-        async for response in implementation(request):
-            yield response
+    async def stream(request: Message, context: "ServicerContext") -> None:
+        await grpc_server.send_all(implementation(request), context)
 
     options = {
         "request_deserializer": method.request.FromString,
@@ -123,23 +123,26 @@ def _disabled(grpc: ModuleType, service: str) -> object:
     return grpc.unary_unary_rpc_method_handler(refuse)
 
 
-def _grpc_server(settings: settings_module.Settings, implementations: dict[str, object]) -> "Server":
+def _serving_cri(
+    settings: settings_module.Settings, implementations: dict[str, object]
+) -> contextlib.AbstractAsyncContextManager[None]:
     # Children of this process execute at once; gRPC's fork handlers would only slow them and log.
     os.environ.setdefault("GRPC_ENABLE_FORK_SUPPORT", "false")
     import grpc
-    import grpc.aio
+
+    from kubette.cri import grpc_server
 
     sizes = [
         ("grpc.max_receive_message_length", settings.request_bytes_max or -1),
         ("grpc.max_send_message_length", settings.response_bytes_max or -1),
     ]
-    server = grpc.aio.server(options=sizes)
+    served = []
     for service, implementation in implementations.items():
         handlers = {m.name: _handler(grpc, m, getattr(implementation, m.name)) for m in services.methods(service)}
         if not settings.serves_cri:
             handlers = dict.fromkeys(handlers, _disabled(grpc, service))
-        server.add_generic_rpc_handlers((grpc.method_handlers_generic_handler(service, handlers),))
-    return server
+        served.append(grpc.method_handlers_generic_handler(service, handlers))
+    return grpc_server.serving(settings.address, served, sizes, STOP_GRACE_S)
 
 
 def _bind_socket(address: str) -> None:
@@ -207,7 +210,7 @@ async def serve(settings: settings_module.Settings) -> None:
         init.connected.is_set,
         sorted(groups.controllers - {"io"}),
     )
-    grpc_server = _grpc_server(
+    serving_cri = _serving_cri(
         settings,
         {services.RUNTIME_SERVICE: service, services.IMAGE_SERVICE: image_service.ImageService(store, settings, now)},
     )
@@ -215,14 +218,12 @@ async def serve(settings: settings_module.Settings) -> None:
         scope.start(init.listen(), name="init")
         # What happened while nobody listened is taken over before anyone may ask.
         await init.connected.wait()
-        grpc_server.add_insecure_port(f"unix://{settings.address}")
-        await grpc_server.start()
-        _set_access(settings)
-        log.info("containerd successfully booted", address=settings.address, streaming=server.port)
-        notify.ready()
         try:
-            await scope.wait()
+            async with serving_cri:
+                _set_access(settings)
+                log.info("containerd successfully booted", address=settings.address, streaming=server.port)
+                notify.ready()
+                await scope.wait()
         finally:
-            await grpc_server.stop(STOP_GRACE_S)
             executor.close()
             Path(settings.address).unlink(missing_ok=True)

@@ -14,6 +14,7 @@ import grpc
 from google.protobuf.message import Message
 
 from kubette.component_base import logs
+from kubette.cri import grpc_server
 from kubette.stdx.tasks import Scope
 
 log = logs.logger(__name__)
@@ -35,11 +36,8 @@ async def serve(path: Path, handler_of: Callable[[], grpc.GenericRpcHandler]) ->
     async with contextlib.AsyncExitStack() as stack:
         stack.callback(listener.close)
         streams = await clients.get()
-        server = grpc.aio.server(handlers=[handler_of()])
         private.unlink(missing_ok=True)
-        server.add_insecure_port(f"unix:{private}")
-        await server.start()
-        stack.push_async_callback(server.stop, None)
+        await stack.enter_async_context(grpc_server.serving(str(private), [handler_of()]))
         scope = await stack.enter_async_context(Scope())
         while True:
             scope.start(_relay(*streams, private), f"client of {path.name}")
