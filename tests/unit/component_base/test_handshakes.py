@@ -57,7 +57,8 @@ def test_the_oldest_handshake_makes_room(
                 context: ssl.SSLContext | None, first: bytes = b""
             ) -> tuple[asyncio.StreamReader, asyncio.StreamWriter]:
                 reader, writer = await asyncio.open_connection("127.0.0.1", port, ssl=context)
-                stack.callback(writer.transport.abort)
+                # The callback holds the writer, because Python closes the connection of a writer that it collects.
+                stack.callback(lambda: writer.transport.abort())
                 writer.write(first)
                 return reader, writer
 
