@@ -53,11 +53,12 @@ spec:
     volumeMounts: [{name: data, mountPath: /data}, {name: cache, mountPath: /cache}]
 """
 # The runtime starts its helper for the first exec, and keeps it. A pod's loop runs one sleep after another.
+# A machine also has mounts of the host's directories, such as the Python and the checkout. `-xdev` leaves them out.
 _OF_MACHINE = """
 crictl ps -o json | grep -o '"io.kubernetes.container.name[^,]*'
 crictl images --quiet
 ls /var/lib/kubelet/pods /var/log/pods /var/local-path-provisioner
-find /etc /root /opt /tmp /usr/local/bin -type f ! -name machine-id -exec md5sum {} +
+find /etc /root /opt /tmp /usr/local/bin -xdev -type f ! -name machine-id -exec md5sum {} +
 ps -eo comm= | grep -v 'ps\\|grep\\|bash\\|sleep\\|containerd-shim'
 ip -o link | grep -c veth
 cut -d' ' -f5 /proc/1/mountinfo | sed 's/[0-9a-f]\\{32,\\}/ID/'
