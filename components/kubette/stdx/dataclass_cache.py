@@ -23,7 +23,7 @@ _HEADER_BYTES = 8
 def in_use(file: Path) -> Iterator[None]:
     """Classes that are defined in this block use the cache. A file that cannot be read or written is ignored.
 
-    The file holds code that is executed, so it belongs in a `__pycache__` directory. No directory is created for it.
+    The file holds code that is executed, so no other user may be able to write to it. No directory is created for it.
     """
     if "exec" in vars(dataclasses):  # It no longer calls the built-in function, or this block is within another.
         yield

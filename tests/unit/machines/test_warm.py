@@ -1,15 +1,22 @@
 """What the processes of a cluster inherit from the warm parent."""
 
+import dataclasses
 import json
 import os
 import platform
+import stat
 import subprocess
 import sys
+from pathlib import Path
 
 import pytest
 
 from harness.session import judges
 from kubette.machines.isolation import namespaces
+from kubette.machines.supervision import warm
+from kubette.stdx import dataclass_cache
+
+UNCACHED = -1
 
 # The child allocates 2,000 small blocks, as a TLS handshake does, and reports on how many pages they lie.
 PARENT = """
@@ -101,3 +108,47 @@ def test_a_child_allocates_on_few_pages_and_keeps_the_users_ca_bundle() -> None:
     assert child["pages"] < 80
     assert child["bundle"] == bundle
     assert child["parsed_cas"] == 0
+
+
+@pytest.fixture
+def cache(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Path:
+    monkeypatch.setenv("XDG_CACHE_HOME", str(tmp_path))
+    return tmp_path / "kubette/dataclasses"
+
+
+def compilations() -> int:
+    """Define a dataclass as a boot does, and return how many texts were missing in the cache, or UNCACHED."""
+    with pytest.MonkeyPatch.context() as patch, warm._cached_dataclasses("all"):
+        texts = []
+
+        def counted(text: str, *arguments: str, **options: bool) -> object:
+            texts.append(text)
+            return compile(text, *arguments, **options)
+
+        patch.setattr(dataclass_cache, "compile", counted, raising=False)
+        assert dataclasses.make_dataclass("Address", ["host"])("web").host == "web"
+        return len(texts) if "exec" in vars(dataclasses) else UNCACHED
+
+
+def test_dataclasses_are_cached_in_a_private_directory_of_the_user(cache: Path) -> None:
+    assert compilations() > 0
+    assert compilations() == 0
+    assert stat.S_IMODE(cache.stat().st_mode) == 0o700
+
+
+def test_code_that_another_user_could_have_written_is_not_executed(
+    cache: Path, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    compilations()
+    cache.chmod(0o770)
+    assert compilations() == UNCACHED
+    cache.chmod(0o700)
+    monkeypatch.setattr(os, "geteuid", lambda: 4711)
+    assert compilations() == UNCACHED
+
+
+def test_a_directory_of_the_user_in_the_place_of_the_cache_is_left_alone(cache: Path) -> None:
+    cache.mkdir(mode=0o700, parents=True)
+    (cache / "notes").touch()
+    assert compilations() == UNCACHED
+    assert os.listdir(cache) == ["notes"]

@@ -14,11 +14,10 @@ import os
 import re
 import signal
 import stat
-from collections.abc import Iterator
 from pathlib import Path
 
 from kubette.machines.errors import OwnershipError
-from kubette.machines.host import ownership
+from kubette.machines.host import ownership, user_cache
 from kubette.machines.isolation import namespaces
 from kubette.stdx import boot_id, forking
 
@@ -27,25 +26,18 @@ KEY_BITS = 2048
 
 _NAME = re.compile(r"[0-9a-f]{32}-[0-9a-f]{32}\.key")
 _KEY_BYTES_MAX = 4096
-_OF_OTHERS = 0o077
 # At the lowest priority, a busy computer would take seconds to let the killed process end, and `kubette down` waits.
 _NICENESS = 10
 
 
 def of_user() -> Path | None:
     """Return the stock's directory, or None if this user has no cache directory of their own."""
-    configured = os.environ.get("XDG_CACHE_HOME", "")
-    cache = Path(configured if os.path.isabs(configured) else os.path.expanduser("~/.cache"))
-    # Under sudo, HOME may be another user's, who could not remove what root made there.
-    existing = next((path for path in (cache / "kubette", cache, cache.parent) if os.path.exists(path)), None)
-    if existing is None or not cache.is_absolute() or existing.stat().st_uid != os.geteuid():
-        return None
-    return cache / "kubette/spare-keys"
+    return user_cache.directory("spare-keys")
 
 
 def count(directory: Path | None) -> int:
     """Return how many keys seem to be in stock. Another start may take them first."""
-    with contextlib.suppress(OSError), _opened(directory) as fd:
+    with contextlib.suppress(OSError), user_cache.opened(directory) as fd:
         return len(_current_names(fd))
     return 0
 
@@ -53,7 +45,7 @@ def count(directory: Path | None) -> int:
 def take(directory: Path | None, wanted: int) -> list[bytes]:
     """Remove up to `wanted` keys from the stock, and return them in PEM."""
     keys: list[bytes] = []
-    with contextlib.suppress(OSError), _opened(directory) as fd:
+    with contextlib.suppress(OSError), user_cache.opened(directory) as fd:
         for name in _current_names(fd):
             if len(keys) == wanted:
                 break
@@ -65,8 +57,8 @@ def take(directory: Path | None, wanted: int) -> list[bytes]:
 def refill(directory: Path) -> None:
     """Generate keys until the stock is full. Do nothing while another process does that."""
     with contextlib.suppress(OSError, OwnershipError):
-        _make(directory)
-        with _opened(directory) as fd:
+        user_cache.make(directory)
+        with user_cache.opened(directory) as fd:
             fcntl.flock(fd, fcntl.LOCK_EX | fcntl.LOCK_NB)
             for name in set(_key_names(fd)) - set(_current_names(fd)):
                 os.unlink(name, dir_fd=fd)
@@ -87,31 +79,6 @@ def start_refill(directory: Path) -> int:
         refill(directory)
 
     return forking.start(work)
-
-
-def _make(directory: Path) -> None:
-    for parent in (directory.parent.parent, directory.parent):
-        parent.mkdir(mode=0o700, exist_ok=True)
-    if not os.path.lexists(directory) or (not directory.is_symlink() and directory.stat().st_uid == os.geteuid()):
-        ownership.claim(directory)
-
-
-@contextlib.contextmanager
-def _opened(directory: Path | None) -> Iterator[int]:
-    """Open a directory that no other user can enter. Later steps use the descriptor, so that it cannot be swapped."""
-    if directory is None:
-        raise FileNotFoundError("there is no stock")
-    fd = os.open(directory, os.O_RDONLY | os.O_DIRECTORY | os.O_NOFOLLOW | os.O_CLOEXEC)
-    try:
-        if not _is_private(os.fstat(fd)):
-            raise PermissionError(f"{directory} is not private")
-        yield fd
-    finally:
-        os.close(fd)
-
-
-def _is_private(status: os.stat_result) -> bool:
-    return status.st_uid == os.geteuid() and not status.st_mode & _OF_OTHERS
 
 
 def _origin(fd: int) -> str:
@@ -142,7 +109,7 @@ def _take_one(fd: int, name: str) -> list[bytes]:
         status = os.fstat(file.fileno())
         pem = file.read(_KEY_BYTES_MAX) if stat.S_ISREG(status.st_mode) else b""
     os.unlink(name, dir_fd=fd)  # Of two starts that have read the file, only one gets past this line.
-    is_sound = _is_private(status) and name.endswith(f"-{_checksum(pem)}.key")
+    is_sound = user_cache.is_private(status) and name.endswith(f"-{_checksum(pem)}.key")
     return [pem] if is_sound else []
 
 

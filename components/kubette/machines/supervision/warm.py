@@ -19,6 +19,8 @@ from pathlib import Path
 from kubette.component_base import logs
 from kubette.component_base.installation import programs
 from kubette.kernel import shared_heap
+from kubette.machines.errors import OwnershipError
+from kubette.machines.host import user_cache
 from kubette.machines.supervision import fresh_randomness
 from kubette.stdx import dataclass_cache, package
 
@@ -69,9 +71,6 @@ AT_WORK = (
 
 # Never imported here: its bytecode is there when the package was compiled as a whole.
 _LATE_MODULE = "runtime/stand_ins/wget.py"
-_DATACLASS_CACHE = Path(importlib.util.cache_from_source(__file__)).with_suffix(".dataclasses")
-# A cache drops what its block does not use, so each block has its own.
-_EARLY_DATACLASS_CACHE = _DATACLASS_CACHE.with_suffix(".early-dataclasses")
 
 
 def compile_sources() -> None:
@@ -105,7 +104,7 @@ def load_early(module: str) -> None:
         return
     gc.disable()
     try:
-        with dataclass_cache.in_use(_EARLY_DATACLASS_CACHE):
+        with _cached_dataclasses("early"):
             import_http()
             importlib.import_module(module)
     finally:
@@ -121,7 +120,7 @@ def load() -> None:
     gc.disable()
     import_http()
     entry_modules = sorted({target.partition(":")[0] for target in programs.PROGRAMS.values()})
-    with dataclass_cache.in_use(_DATACLASS_CACHE):
+    with _cached_dataclasses("all"):
         for module in (*LIBRARIES, *AT_WORK, *entry_modules):
             _import(module)
     fresh_randomness.after_every_fork()
@@ -134,6 +133,22 @@ def _import(module: str) -> None:
         importlib.import_module(module)
     except Exception as error:
         log.warning("Warm import failed", module=module, err=error)
+
+
+@contextlib.contextmanager
+def _cached_dataclasses(block: str) -> Iterator[None]:
+    """Use the user's cache of dataclasses, unless it is missing or somebody else could have written its code.
+
+    A cache drops what its block does not use, so each block has its own file. All installations share the files.
+    """
+    with contextlib.ExitStack() as stack:
+        with contextlib.suppress(OSError, OwnershipError):
+            if directory := user_cache.directory("dataclasses"):
+                user_cache.make(directory)
+                fd = stack.enter_context(user_cache.opened(directory))
+                file = Path(f"/proc/self/fd/{fd}/{block}.{sys.implementation.cache_tag}")
+                stack.enter_context(dataclass_cache.in_use(file))
+        yield
 
 
 @contextlib.contextmanager

@@ -1,0 +1,47 @@
+"""Private directories in the user's cache. What they hold only saves time, so the user may delete them at any time."""
+
+import contextlib
+import os
+from collections.abc import Iterator
+from pathlib import Path
+
+from kubette.machines.host import ownership
+
+_OF_OTHERS = 0o077
+
+
+def directory(name: str) -> Path | None:
+    """Return the path of one of these directories, or None if this user has no cache directory of their own."""
+    configured = os.environ.get("XDG_CACHE_HOME", "")
+    cache = Path(configured if os.path.isabs(configured) else os.path.expanduser("~/.cache"))
+    # Under sudo, HOME may be another user's, who could not remove what root made there.
+    existing = next((path for path in (cache / "kubette", cache, cache.parent) if os.path.exists(path)), None)
+    if existing is None or not cache.is_absolute() or existing.stat().st_uid != os.geteuid():
+        return None
+    return cache / "kubette" / name
+
+
+def make(path: Path) -> None:
+    """Create and mark the directory. Raise OSError, or OwnershipError if something of the user's is there."""
+    for parent in (path.parent.parent, path.parent):
+        parent.mkdir(mode=0o700, exist_ok=True)
+    if not os.path.lexists(path) or (not path.is_symlink() and path.stat().st_uid == os.geteuid()):
+        ownership.claim(path)
+
+
+@contextlib.contextmanager
+def opened(path: Path | None) -> Iterator[int]:
+    """Open a directory that no other user can enter. Later steps use the descriptor, so that it cannot be swapped."""
+    if path is None:
+        raise FileNotFoundError("the user has no cache directory")
+    fd = os.open(path, os.O_RDONLY | os.O_DIRECTORY | os.O_NOFOLLOW | os.O_CLOEXEC)
+    try:
+        if not is_private(os.fstat(fd)):
+            raise PermissionError(f"{path} is not private")
+        yield fd
+    finally:
+        os.close(fd)
+
+
+def is_private(status: os.stat_result) -> bool:
+    return status.st_uid == os.geteuid() and not status.st_mode & _OF_OTHERS
