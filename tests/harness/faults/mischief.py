@@ -53,12 +53,18 @@ spec:
     volumeMounts: [{name: data, mountPath: /data}, {name: cache, mountPath: /cache}]
 """
 # The runtime starts its helper for the first exec, and keeps it. A pod's loop runs one sleep after another.
-# A machine also has mounts of the host's directories, such as the Python and the checkout. `-xdev` leaves them out.
+# What is mounted within a machine's directories is the host's, such as Python and the checkout, so `find` prunes it.
+# `-xdev` would not do, because those may be on the same device as the machine's own files.
 _OF_MACHINE = """
 crictl ps -o json | grep -o '"io.kubernetes.container.name[^,]*'
 crictl images --quiet
 ls /var/lib/kubelet/pods /var/log/pods /var/local-path-provisioner
-find /etc /root /opt /tmp /usr/local/bin -xdev -type f ! -name machine-id -exec md5sum {} +
+while read -r _ _ _ _ point _; do
+  case $point in
+    /etc/*|/root/*|/opt/*|/tmp/*|/usr/local/bin/*) set -- "$@" -path "$(printf %b "$point")" -prune -o ;;
+  esac
+done < /proc/1/mountinfo
+find /etc /root /opt /tmp /usr/local/bin "$@" -type f ! -name machine-id -exec md5sum {} +
 ps -eo comm= | grep -v 'ps\\|grep\\|bash\\|sleep\\|containerd-shim'
 ip -o link | grep -c veth
 cut -d' ' -f5 /proc/1/mountinfo | sed 's/[0-9a-f]\\{32,\\}/ID/'
