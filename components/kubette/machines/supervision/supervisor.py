@@ -342,6 +342,7 @@ class Supervisor:
         power.check("pause", slot.machine.name, slot.state)
         self._set_frozen(slot, True)
         slot.state = State.PAUSED
+        log.info("Paused machine", machine=slot.machine.name)
         call.answer(slot.status())
 
     def _resume_machine(self, call: Call, params: _Params) -> None:
@@ -349,6 +350,7 @@ class Supervisor:
         power.check("resume", slot.machine.name, slot.state)
         self._set_frozen(slot, False)
         slot.state = State.RUNNING
+        log.info("Resumed machine", machine=slot.machine.name)
         call.answer(slot.status())
 
     def _reload_gateway(self, call: Call, params: _Params) -> None:
