@@ -5,7 +5,7 @@ import datetime
 import json
 import os
 import re
-from collections.abc import Collection, Iterable, Iterator
+from collections.abc import Callable, Collection, Iterable, Iterator
 from pathlib import Path
 
 from kubette.machines import layout, spec
@@ -18,7 +18,9 @@ RECENT_S = 3600.0
 HOST = "the host"
 COMPONENTS = frozenset({*names.COMPONENTS, "hollow-nodes"})
 _CRI_LINE = re.compile(r"(\S+) (?:stdout|stderr) [FP] (.*)")
+_KLOG_STAMP = re.compile(r"[IWEF](\d{4} [\d:.]+) ")
 _HEAD_BYTES = 256
+_MTIME_LAG_S_MAX = 86400.0  # A file may grow while it is read, and its clock may be stepped meanwhile.
 
 
 def recent_faults(cluster_dir: layout.Layout, period_s: float = RECENT_S) -> list[Incident]:
@@ -35,10 +37,11 @@ def _age_s(cluster_dir: layout.Layout, incident: Incident) -> float:
 
 
 class Reader:
-    """Each call of `read` goes on where the last one ended."""
+    """Each call of `read` goes on where the last one ended. `on_line` is called with every line that it reads."""
 
-    def __init__(self, cluster_dir: layout.Layout) -> None:
+    def __init__(self, cluster_dir: layout.Layout, on_line: Callable[[Line], None] = lambda line: None) -> None:
         self._cluster_dir = cluster_dir
+        self._on_line = on_line
         # A file is known by its place and its first line, because rotation renames it and a rollback may replace it.
         self._offsets: dict[tuple[Path, bytes], int] = {}
 
@@ -48,11 +51,20 @@ class Reader:
         except (spec.SpecError, OSError):
             return []
         ours = COMPONENTS - cluster.foreign_programs.keys() - ({"containerd"} if cluster.has_containerd else set())
-        found = _incidents_in(self._of_host(cluster))
+        found = self._incidents_in(self._of_host(cluster))
         for machine in cluster.machines:
             # Our kubelet and runtime also log the end of programs that are not ours.
-            found += [each for each in _incidents_in(self._of_machine(machine.name, ours)) if each.program in ours]
+            of_machine = self._incidents_in(self._of_machine(machine.name, ours))
+            found += [each for each in of_machine if each.program in ours]
         return found
+
+    def _incidents_in(self, logs: Iterable[Iterable[Line]]) -> list[Incident]:
+        return [incident for lines in logs for incident in incidents.find(self._announced(lines))]
+
+    def _announced(self, lines: Iterable[Line]) -> Iterator[Line]:
+        for line in lines:
+            self._on_line(line)
+            yield line
 
     def _of_host(self, cluster: spec.Cluster) -> Iterator[Iterable[Line]]:
         directory = self._cluster_dir.supervisor_log.parent
@@ -62,11 +74,16 @@ class Reader:
             yield self._of_plain_file(self._cluster_dir.console_log(machine.name), "init", machine.name)
 
     def _of_plain_file(self, path: Path, program: str, place: str) -> Iterator[Line]:
-        """Yield a file's new lines. Each gets the file's modification time, since a traceback has no timestamps."""
+        """Yield a file's new lines. One without a timestamp, as in a traceback, gets the file's modification time."""
         with contextlib.suppress(OSError, spec.SpecError):
-            time = clocks.read(self._cluster_dir, "" if place == HOST else place).wall_at(path.stat().st_mtime)
+            clock = clocks.read(self._cluster_dir, "" if place == HOST else place)
+            modified = clock.wall_at(path.stat().st_mtime)
             for text in self._new_lines(path, path):
-                yield Line(program, place, time, text)
+                # A machine may have another time zone.
+                time = _time_of_stamp(text, modified) if place == HOST else None
+                if time is not None and program != "gateway":  # Only the gateway follows the cluster's clock.
+                    time = clock.wall_at(time)
+                yield Line(program, place, time or modified, text)
 
     def _of_machine(self, machine: str, ours: Collection[str]) -> Iterator[Iterable[Line]]:
         root = self._cluster_dir.machine_root(machine)
@@ -108,8 +125,18 @@ class Reader:
         return whole.decode(errors="replace").split("\n")[:-1]
 
 
-def _incidents_in(logs: Iterable[Iterable[Line]]) -> list[Incident]:
-    return [incident for lines in logs for incident in incidents.find(lines)]
+def _time_of_stamp(text: str, latest: float) -> float | None:
+    """Return the time in a klog header. It has no year, so this takes the last such time up to `latest`."""
+    stamp = _KLOG_STAMP.match(text)
+    if not stamp:
+        return None
+    year = datetime.datetime.fromtimestamp(latest).year
+    for candidate in (year, year - 1):
+        with contextlib.suppress(ValueError):
+            time = datetime.datetime.strptime(f"{candidate} {stamp[1]}", "%Y %m%d %H:%M:%S.%f").timestamp()
+            if time <= latest + _MTIME_LAG_S_MAX:
+                return time
+    return None
 
 
 def _listed(root: Path, pattern: str) -> list[Path]:
