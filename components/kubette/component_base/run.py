@@ -184,6 +184,8 @@ async def _serve_until_signal(
     def stop(which: signal.Signals) -> None:
         nonlocal received
         received = which
+        # asyncio reports a leaked task only when it is collected. The end of the loop would cancel it without a word.
+        gc.collect()
         task.cancel()
 
     loop = asyncio.get_running_loop()
