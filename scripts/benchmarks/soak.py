@@ -179,6 +179,7 @@ def measure(duration_s: float, seed: int) -> bool:
             f"{len(failures)} storms failed\n"
         )
         has_no_leak = len(counts) > 1 and show(counts)
+        logs.collect(cluster_dir.root.parent, is_last=True)
         surprises = logs.take_surprises(ordinary_errors.UNDER_FAULTS)
         for surprise in surprises:
             print(f"FAULT {surprise}")

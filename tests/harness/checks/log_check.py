@@ -1,87 +1,107 @@
-"""Decides which lines of a cluster's logs fail a test or a run of upstream's suites.
+"""Reads the logs of a test's clusters, or of a run of upstream's suites, and reports the lines that fail it.
 
-A fault of kubette always does, and so does an error in the words of a Python exception. Any other error line passes
-if it only says that a peer is away, or if upstream's program logs an error in the same situation.
+A fault of kubette always does, and so does an error in the words of a Python exception. `ordinary_errors.py` sorts the
+other error lines by their cause, `disturbances.py` finds the boots, restarts and faults that may explain them, and
+`error_rules.py` decides.
 
 A component that runs out of memory or is restarted by a probe fails a test too. A busy computer does not cause such a
-restart, because a probe must fail for 40 seconds or more. A test can, and `Logs` looks for the signs of that.
+restart, because a probe must fail for 40 seconds or more. A test can, and `log_history.py` looks for the signs of that.
 """
 
 import contextlib
 import re
 import threading
+import time
 from collections.abc import Iterable, Iterator, Sequence
 from concurrent.futures import ThreadPoolExecutor
 from pathlib import Path
 
-from harness.checks import ordinary_errors
+from harness.checks import error_rules, log_history
+from harness.checks.ordinary_errors import Cause
 from kubette.cluster import fault_journal
-from kubette.machines import layout
+from kubette.machines import layout, spec
+from kubette.machines.disk import clocks
 from kubette.tools.log_check import incidents, reader
-from kubette.tools.log_check.incidents import Incident, Kind, Line
+from kubette.tools.log_check.incidents import Incident, Line
 
 HEADING = "The cluster's logs show what they should not:"
 SHOWN_MAX = 20
 FOLLOW_PERIOD_S = 0.5
-PROBING_S_MAX = 300.0  # A startup probe gives up after four minutes.
-_PYTHONS_WORDS = re.compile(
-    r"\[Errno |\[SSL|_ssl\.c:|\b[A-Z]\w+(Error|Exception)(\(|\"$)|object has no attribute|object is not |NoneType"
-    r"|Event loop is closed|Cannot connect to host|Connect call failed|<\w+Transport |bad file descriptor"
-)
 
 
-def is_surprise(incident: Incident) -> bool:
-    return incident.is_fault or bool(_PYTHONS_WORDS.search(incident.text)) or not ordinary_errors.has(incident.text)
-
-
-def surprises(logged: Iterable[Incident], expected: Sequence[str] = ()) -> list[str]:
+def describe(surprises: Iterable[Incident], expected: Sequence[str] = ()) -> list[str]:
     """`expected` are regular expressions. Lines with the same message are shown once."""
     found: dict[tuple[str, str], Incident] = {}
-    for incident in filter(is_surprise, logged):
+    for incident in surprises:
         if not any(re.search(pattern, str(incident)) for pattern in expected):
             found.setdefault((incident.program, re.sub(r"\d+", "", incident.text[:120])), incident)
     return ["\n    ".join([str(incident), *incident.details]) for incident in found.values()][:SHOWN_MAX]
 
 
 def of_files(paths: Iterable[Path]) -> list[str]:
-    """Check programs that run without a cluster. Each file is named after its program."""
+    """Check programs that run without a cluster. Each file is named after its program.
+
+    No init logs their starts and stops, so any error passes that a disturbance could explain.
+    """
     logged: list[Incident] = []
     for path in paths:
         texts = path.read_text(errors="replace").split("\n")
         logged += incidents.find(Line(path.stem, reader.HOST, 0.0, text) for text in texts)
-    return surprises(logged)
+    return describe(incident for incident in logged if error_rules.cause_of(incident) is Cause.UNKNOWN)
+
+
+class _Source:
+    """Reads all that `log_history.py` needs to know of one cluster."""
+
+    def __init__(self, cluster_dir: layout.Layout) -> None:
+        self._cluster_dir = cluster_dir
+        self._lines: list[Line] = []
+        self._reader = reader.Reader(cluster_dir, on_line=self._lines.append)
+
+    def read(self) -> log_history.Reading | None:
+        """Return None for a cluster that is being created or deleted."""
+        try:
+            cluster = self._cluster_dir.load()
+            settings = {machine.name: clocks.read(self._cluster_dir, machine.name) for machine in cluster.machines}
+            settings[reader.HOST] = clocks.read(self._cluster_dir)
+        except (spec.SpecError, OSError):
+            return None
+        self._lines.clear()
+        found = self._reader.read()
+        return log_history.Reading(
+            now=time.time(),
+            lines=list(self._lines),
+            incidents=found,
+            journal=fault_journal.read(self._cluster_dir),
+            clocks=settings,
+            has_foreign_programs=bool(cluster.foreign_programs) or cluster.has_containerd,
+        )
 
 
 class Logs:
     """The logs of all clusters in one home, which includes a test's forks."""
 
     def __init__(self) -> None:
-        self._readers: dict[Path, reader.Reader] = {}
-        self._incidents: list[Incident] = []
-        self._last_error_times: dict[tuple[Path, str], float] = {}  # By cluster and program.
+        self._clusters: dict[Path, tuple[_Source, log_history.History]] = {}
+        self._surprises: list[Incident] = []
 
-    def collect(self, home: Path, faults_only: bool = False) -> None:
-        """Read the new lines. `faults_only` is for a time in which errors and restarts are provoked on purpose."""
-        for cluster_dir in layout.clusters(home):
-            found = self._readers.setdefault(cluster_dir.root, reader.Reader(cluster_dir)).read()
-            for incident in sorted(found, key=lambda each: each.time):
-                if incident.kind is Kind.ERROR:
-                    self._last_error_times[cluster_dir.root, incident.program] = incident.time
-                if incident.is_fault or not (faults_only or self._is_provoked_restart(cluster_dir, incident)):
-                    self._incidents.append(incident)
+    def collect(self, home: Path, faults_only: bool = False, is_last: bool = False) -> None:
+        """Read and judge the new lines.
 
-    def _is_provoked_restart(self, cluster_dir: layout.Layout, incident: Incident) -> bool:
-        """A component that hangs says nothing. One that lacks a peer logs errors, which are judged by themselves."""
-        if incident.kind is not Kind.FAILED_PROBE:
-            return False
-        # A member without a quorum logs no errors, but its clients do.
-        witness = "kube-apiserver" if incident.program == "etcd" else incident.program
-        silence_s = incident.time - self._last_error_times.get((cluster_dir.root, witness), 0.0)
-        return silence_s < PROBING_S_MAX or bool(fault_journal.read(cluster_dir))
+        `faults_only` is for a time in which errors and restarts are provoked on purpose. `is_last` says that the
+        clusters are about to stop, so that the newest errors cannot wait for the evidence of a restart.
+        """
+        present = {cluster_dir.root: cluster_dir for cluster_dir in layout.clusters(home)}
+        for root in present.keys() - self._clusters.keys():
+            self._clusters[root] = (_Source(present[root]), log_history.History())
+        for root, (source, history) in self._clusters.items():
+            if root in present and (reading := source.read()):
+                history.add(reading, faults_only)
+            self._surprises += history.take_surprises(is_over=is_last or root not in present)
 
     def take_surprises(self, expected: Sequence[str] = ()) -> list[str]:
-        found = surprises(self._incidents, expected)
-        self._incidents = []
+        found = describe(self._surprises, expected)
+        self._surprises = []
         return found
 
     def check(self, expected: Sequence[str] = ()) -> None:

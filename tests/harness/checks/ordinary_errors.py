@@ -1,53 +1,115 @@
-"""The error lines that upstream's programs write too. `log_check.py` lets them pass."""
+"""Pure: sorts the error lines that upstream's programs write too, by what may explain them.
 
+`error_rules.py` decides when a line of each class passes.
+"""
+
+import enum
 import re
+from collections.abc import Iterable
 
-# Every loop of upstream's logs an error while a peer is down, starting, cut off or overloaded.
+
+class Cause(enum.Enum):
+    USER = enum.auto()  # A user's object or program is wrong, and may stay so.
+    TIMEOUT = enum.auto()
+    RACE = enum.auto()  # The next attempt succeeds.
+    OUTAGE = enum.auto()
+    REFUSAL = enum.auto()  # The API server does not know the client, or does not allow its request.
+    UNKNOWN = enum.auto()  # Nothing explains the line.
+
+
+# The patterns down to `USERS_CAUSES` are searched in a line's `err`.
+DAMAGE = ("corrupt", "code = DataLoss")
+MISSING_RULE = r'forbidden: User \\*"'
+# kubeadm binds its administrator only after it has waited for the whole control plane, and the gateway asks earlier.
+ADMIN_NOT_YET_BOUND = f"{MISSING_RULE}kubernetes-admin"
+NOT_YET_RELATED = (
+    "no relationship found between node"  # The node authorizer has not seen the pod yet, or has seen it go.
+)
+UNKNOWN_CLIENT = (r"\bUnauthorized\b", "the server has asked for the client to provide credentials")
+# Every loop of upstream's logs an error while a peer is down, starting or cut off.
 OUTAGES = (
     "connection refused",
-    "connection reset by peer",
     "connection timed out",
-    "broken pipe",
     "no route to host",
     "network is unreachable",
-    "use of closed network connection",
-    r"\bEOF\b",
-    "i/o timeout",
-    "context deadline exceeded",
-    "context canceled",
-    "code = (Unavailable|DeadlineExceeded|Canceled)",
-    "etcdserver: ",
+    "code = Unavailable",
+    "etcdserver: (no leader|not leader|leader changed|server stopped|unhealthy cluster|rpc not supported for learner)",
     "connection (error: |is closing|is draining)",
     "error reading from server",
-    "keepalive ping failed",
-    "RST_STREAM",
-    "without sending trailers",
-    "exit status -(9|15)",  # The machine is going down.
-    "[Tt]oo many requests",
     "the server is currently unable to handle the request",
-    "Timeout: ",
-    "storage is \\(re\\)initializing",
     "apiserver is shutting down",
     "etcd was restored from a backup",
+    "exit status -(9|15)",  # The machine is going down.
     "no space left on device",
 )
-# The same holds for a cache that is behind, and for an API server that does not know its clients' rights yet.
-RACES = ("the object has been modified", r'\\" not found', "already exists", "is forbidden", "Unauthorized")
-# Upstream logs these as errors, for a mistake of the user or for a race that the next attempt wins. The cause may be
-# anything. The comments say where the source of Kubernetes 1.36 has them.
-MESSAGES = (
+# A busy computer causes these too.
+TIMEOUTS = (
+    "i/o timeout",
+    "context deadline exceeded",
+    "code = DeadlineExceeded",
+    "etcdserver: request timed out",
+    "keepalive ping failed",
+    "[Tt]oo many requests",
+    "Timeout: ",
+)
+RACES = (
+    # A cache was behind.
+    "the object has been modified",
+    r'" not found',
+    "already exists",
+    "because it is being terminated",
+    r"storage is \(re\)initializing",
+    # One side has closed a connection that the other was about to use.
+    "connection reset by peer",
+    "broken pipe",
+    "use of closed network connection",
+    r"\bEOF\b",
+    "context canceled",
+    "code = Canceled",
+    "RST_STREAM",
+    "without sending trailers",
+)
+# A controller retries for as long as the user's own rules refuse what the user has asked for.
+USERS_CAUSES = (
+    "(exceeded|failed|insufficient) quota",
+    "(maximum|minimum) \\S+ usage per ",  # A LimitRange.
+    "violates PodSecurity",
+    "admission webhook .* denied the request",
+    "failed calling webhook",
+    "ValidatingAdmissionPolicy .* denied request",
+    "error looking up service account",
+    "no PriorityClass with name",
+)
+
+# Upstream logs the following messages as errors. The comments say where the source of Kubernetes 1.36 has them.
+# These tell of a user's pod, image, volume, manifest or credentials, so the cause may be anything.
+USERS_MESSAGES = (
+    # pkg/kubelet
+    "Could not process manifest file",
+    "CreatePodSandbox for pod failed",
+    "Error syncing pod, skipping",
+    "Failed to execute PostStartHook",
+    "PreStop hook failed",
+    "Unable to authenticate the request due to an error",
+    # pkg/volume and pkg/kubelet/pluginmanager have these words inside unstructured lines.
+    "RegisterPlugin error",
+    "UnmountDevice failed",
+    "UnmountVolume.TearDown failed",
+    # k8s.io/apiserver
+    "Unable to authenticate the request",
+    # k8s.io/cri-client
+    "PullImage from image service failed",
+)
+# These count as a race, unless their cause says more.
+RETRIED_MESSAGES = (
     # pkg/kubelet
     "Authorization error",
     "Container runtime network not ready",
     "Container runtime sanity check failed",
-    "Could not process manifest file",
-    "CreatePodSandbox for pod failed",
-    "Error syncing pod, skipping",
     "Error updating node status, will retry",
     "Eviction manager: failed to get summary stats",
     "Failed to create legacy symbolic link",
     "Failed to ensure lease exists, will retry",
-    "Failed to execute PostStartHook",
     "Failed to get node when trying to set owner ref to the node lease",
     "Failed to remove container",
     "Failed to remove image",
@@ -58,16 +120,11 @@ MESSAGES = (
     "Failed to start healthz server",
     "Failed to stop sandbox before removing",
     "GenericPLEG: Unable to retrieve pods",
-    "PreStop hook failed",
     "Skipping pod synchronization",
-    "Unable to authenticate the request due to an error",
     "Unable to register node with API server",
     "Unable to register node with API server, error getting existing node",
-    # pkg/volume and pkg/kubelet/pluginmanager have these words inside unstructured lines.
+    # pkg/volume has these words inside an unstructured line.
     "Failed to initialize CSINode",
-    "RegisterPlugin error",
-    "UnmountDevice failed",
-    "UnmountVolume.TearDown failed",
     # pkg/scheduler
     "delete",
     "Error occurred during async preemption",
@@ -80,10 +137,6 @@ MESSAGES = (
     "Failed to delete terminated pod",
     "Failed to delete terminating pod on out-of-service node",
     "Failed to delete unscheduled terminating pod",
-    # k8s.io/apimachinery logs this for a controller's failed sync, and for the repair of a Service's allocation.
-    "Unhandled Error",
-    # k8s.io/apiserver
-    "Unable to authenticate the request",
     # k8s.io/client-go
     "Certificate request was not signed",
     "Error initially creating lease lock",
@@ -95,7 +148,6 @@ MESSAGES = (
     "Unable to write event (retry limit exceeded!)",
     # k8s.io/cri-client
     "failed to receive streaming container event",
-    "PullImage from image service failed",
     # metrics-server, which the gateway plays.
     "Failed to scrape node",
 )
@@ -112,17 +164,33 @@ EXITS = (
 # A test that breaks a disk or takes a program's descriptors away, expects these as well.
 UNDER_FAULTS = ("logged an error: .*(read-only file system|input/output error|too many open files)",)
 
-_ORDINARY = re.compile(
-    "|".join(
-        [
-            rf' (err|error)=".*({"|".join(OUTAGES + RACES)})',
-            *(f'^"{re.escape(message)}"' for message in MESSAGES),
-            r'^"([A-Z][a-z]+(?:[A-Z][a-z]+)+|Attach|Exec) failed"',  # containerd logs each CRI call that fails.
-            *(f'^"(command failed|discovery failed|Failed to listen and serve)" err=".*{reason}' for reason in EXITS),
-        ]
-    )
+
+def _with_cause(causes: Iterable[str]) -> str:
+    return rf' (err|error)=".*({"|".join(causes)})'
+
+
+def _with_message(messages: Iterable[str]) -> str:
+    return f'^"({"|".join(map(re.escape, messages))})"'
+
+
+# The first match decides.
+_CAUSES = (
+    (_with_cause(DAMAGE), Cause.UNKNOWN),
+    (_with_cause([NOT_YET_RELATED]), Cause.RACE),  # It is worded as a refusal.
+    (_with_cause([ADMIN_NOT_YET_BOUND]), Cause.OUTAGE),
+    (_with_cause([MISSING_RULE]), Cause.REFUSAL),  # No mistake in a pod takes a right from the kubelet.
+    (_with_message(USERS_MESSAGES), Cause.USER),
+    (r'^"([A-Z][a-z]+(?:[A-Z][a-z]+)+|Attach|Exec) failed"', Cause.USER),  # containerd logs each CRI call that fails.
+    (_with_cause(USERS_CAUSES), Cause.USER),
+    (_with_cause([" is invalid: "]), Cause.UNKNOWN),
+    (_with_cause(UNKNOWN_CLIENT), Cause.REFUSAL),
+    (_with_cause(TIMEOUTS), Cause.TIMEOUT),
+    (_with_cause(OUTAGES), Cause.OUTAGE),
+    (f'^"(command failed|discovery failed|Failed to listen and serve)"{_with_cause(EXITS)}', Cause.OUTAGE),
+    (_with_cause(RACES), Cause.RACE),
+    (_with_message(RETRIED_MESSAGES), Cause.RACE),
 )
 
 
-def has(text: str) -> bool:
-    return bool(_ORDINARY.search(text))
+def cause_of(text: str) -> Cause:
+    return next((cause for pattern, cause in _CAUSES if re.search(pattern, text)), Cause.UNKNOWN)

@@ -148,7 +148,7 @@ class Cluster:
 
     def stop(self) -> None:
         """Shut it down if it runs. All its programs lose their peers at once, so only their faults are surprises."""
-        self._logs.collect(self.home)
+        self._logs.collect(self.home, is_last=True)
         if self.is_running():
             self.run("down")
             self._logs.collect(self.home, faults_only=True)

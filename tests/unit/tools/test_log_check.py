@@ -1,12 +1,15 @@
 """What real programs write when they go wrong is found in a cluster's logs, and a user's text is not."""
 
 import errno
+import os
 import subprocess
 import sys
+import time
 
 import pytest
 
-from harness.checks import log_check
+from harness.checks import error_rules, log_check
+from harness.checks.ordinary_errors import Cause
 from kubette.component_base import logs
 from kubette.etcd.zap_log import ZapSink
 from kubette.init.output.journal import Journal
@@ -99,8 +102,8 @@ def test_the_output_of_a_users_program_is_no_fault(logged):
 def test_an_error_line_passes_only_where_upstream_logs_one_too(logged, message, error, is_surprise):
     log.error(message, err=error)
     found = logged()
-    assert bool(log_check.surprises(found)) == is_surprise
-    assert log_check.surprises(found, [message]) == []
+    assert [error_rules.cause_of(each) is Cause.UNKNOWN for each in found] == [is_surprise]
+    assert log_check.describe(found, [message]) == []
 
 
 @pytest.mark.parametrize(
@@ -162,6 +165,16 @@ def test_only_the_recent_faults_of_our_own_programs_count(cluster_dir):
     assert [(each.program, each.place) for each in faults] == [("etcd", "controlplane"), ("kube-proxy", "node02")]
 
 
+def test_a_line_of_the_gateway_has_its_own_time_even_across_new_year(cluster_dir):
+    path = cluster_dir.supervisor_log.with_name("gateway.log")
+    path.parent.mkdir(exist_ok=True)
+    path.write_text(f"{NO_ETCD}\n")
+    modified = time.mktime((2026, 1, 2, 0, 0, 0, 0, 0, -1))
+    os.utime(path, (modified, modified))
+    (found,) = reader.Reader(cluster_dir).read()
+    assert time.localtime(found.time)[:6] == (2025, 12, 29, 1, 46, 4)
+
+
 def surprises_of(cluster_dir):
     found = log_check.Logs()
     found.collect(cluster_dir.root.parent)
@@ -184,6 +197,15 @@ def test_an_outage_excuses_the_failed_probes_of_only_the_components_that_it_hit(
     for name in ("etcd", "kube-apiserver", "kube-scheduler"):
         journal.write("kubelet.service", "kubelet", 4, 6, UNHEALTHY.format(name))
     assert surprises_of(cluster_dir) == ["kube-scheduler on node01 failed its probe"]
+
+
+def test_the_newest_error_is_judged_when_its_cluster_is_about_to_stop(cluster_dir):
+    journal_of(cluster_dir, "node01").write("kube-apiserver.service", "kube-apiserver", 7, 6, NO_ETCD)
+    found = log_check.Logs()
+    found.collect(cluster_dir.root.parent)
+    assert found.take_surprises() == []
+    found.collect(cluster_dir.root.parent, is_last=True)
+    assert len(found.take_surprises()) == 1
 
 
 def test_a_fault_is_found_in_a_home_that_the_harness_only_follows(cluster_dir):
