@@ -44,19 +44,17 @@ class Margins(NamedTuple):
     after_s: float
 
 
-# The other components wait for nobody's rights. If their restarts excused a refusal, then a component that exits for
-# lack of a rule would excuse itself.
+# Only the restarts of these excuse a refusal. Otherwise a controller that exits for lack of a rule would excuse itself.
 _HOLDERS_OF_RIGHTS = ("etcd", "kube-apiserver", "kubelet")
-# What each component logs once it serves. The others may move to another machine, so their absence is not followed.
+# What each component logs once it serves. The other components may come back without a word, or on another machine, so
+# their ends and starts are only moments.
 _SERVES = {
     "containerd": '"containerd successfully booted"',
     "etcd": "ready to serve client requests",
     "kube-apiserver": '"Serving securely"',
-    "kube-controller-manager": '"Attempting to acquire leader lease"',
-    "kube-scheduler": '"Attempting to acquire leader lease"',
     "kubelet": '"Started kubelet"',
 }
-_OTHER_STARTS = ('"Successfully acquired lease"', ' Proxier"', "CoreDNS-")
+_OTHER_STARTS = ('"Attempting to acquire leader lease"', '"Successfully acquired lease"', ' Proxier"', "CoreDNS-")
 _UNIT_CHANGED = re.compile(r"(Starting|Stopping|Stopped) \S+\.service|\S+\.service: (Main process exited|Deactivated)")
 _CONTAINER_EXITED = re.compile(r'"Container exited" pod="([^"]*)".* name="([^"]*)"')
 _MACHINE_CHANGED = re.compile(r'"(Started machine|Resumed machine|Paused machine|Machine went off)" machine="([^"]*)"')
