@@ -58,7 +58,7 @@ def name_client_authorities(context: ssl.SSLContext, ca_files: Iterable[str]) ->
 def on_verify_error(context: ssl.SSLContext, tolerates: Callable[[int, bytes], bool]) -> object:
     """Let a handshake go on if `tolerates` says so of an X509_V_ERR code and the certificate (DER) that has it.
 
-    OpenSSL calls the result, so keep it for as long as the context lives. Nothing changes if OpenSSL is out of reach.
+    OpenSSL calls the result, so keep it for as long as the context lives. It is None if OpenSSL is out of reach.
     """
     library = _library()
     if library is None or (pointer := _pointer(library, context)) is None:
@@ -73,6 +73,14 @@ def on_verify_error(context: ssl.SSLContext, tolerates: Callable[[int, bytes], b
     callback = _VERIFY_CALLBACK(verify)
     library.SSL_CTX_set_verify(pointer, library.SSL_CTX_get_verify_mode(pointer), callback)
     return callback
+
+
+def restore_verify_callback(context: ssl.SSLContext, callback: object) -> None:
+    """Install the result of `on_verify_error` again. From Python 3.13, a change of the verify mode removes it."""
+    library = _library()
+    assert library is not None, callback
+    pointer = _POINTER.from_address(id(context) + _POINTER_OFFSET)  # `on_verify_error` has checked it.
+    library.SSL_CTX_set_verify(pointer, library.SSL_CTX_get_verify_mode(pointer), callback)
 
 
 def _current_certificate(library: ctypes.PyDLL, store: int) -> bytes:

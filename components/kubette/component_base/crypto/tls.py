@@ -4,7 +4,7 @@ import functools
 import os
 import re
 import ssl
-from collections.abc import Iterable
+from collections.abc import Callable, Iterable
 from pathlib import Path
 from typing import Any
 
@@ -74,6 +74,20 @@ class Connection(ssl.SSLObject):
         return [each.get_info() for each in self._sslobj.get_verified_chain() or ()]  # type: ignore[attr-defined]
 
 
+def _keeping_callback(name: str) -> Any:
+    """Wrap an attribute of SSLContext whose assignment removes the verify callback, as it does from Python 3.13."""
+    inherited = getattr(ssl.SSLContext, name)
+
+    def assign(context: "Context", value: object) -> None:
+        from kubette.kernel import openssl_library
+
+        inherited.__set__(context, value)
+        if context._callback is not None:
+            openssl_library.restore_verify_callback(context, context._callback)
+
+    return property(inherited.__get__, assign)
+
+
 class Context(ssl.SSLContext):
     """A context that prefers Go's key exchanges, and checks dates by the cluster's clock in the event loop."""
 
@@ -83,8 +97,16 @@ class Context(ssl.SSLContext):
         from kubette.kernel import openssl_library
 
         tls_groups.prefer_as_go_does(self)
-        usage = SERVER_AUTH if protocol == ssl.PROTOCOL_TLS_CLIENT else CLIENT_AUTH
-        self._callback = openssl_library.on_verify_error(self, functools.partial(is_fine_for_go, usage))
+        # Open connections point to this callback too, so it is never replaced.
+        self._callback = openssl_library.on_verify_error(self, self._tolerance())
+
+    def _tolerance(self) -> Callable[[int, bytes], bool]:
+        """Return what decides whether a handshake goes on, given an X509_V_ERR code and the certificate that has it."""
+        usage = SERVER_AUTH if self.protocol == ssl.PROTOCOL_TLS_CLIENT else CLIENT_AUTH
+        return functools.partial(is_fine_for_go, usage)
+
+    verify_mode = _keeping_callback("verify_mode")
+    check_hostname = _keeping_callback("check_hostname")  # Turning it on also changes the verify mode.
 
     def wrap_bio(self, *args: Any, **kwargs: Any) -> ssl.SSLObject:
         if SYSTEM_CLOCK.setting is UNSET or self.verify_mode == ssl.CERT_NONE or self.verify_flags & NO_CHECK_TIME:

@@ -6,11 +6,11 @@ one from `getpeercert`, so code that does not know of this module sees a client 
 
 import hashlib
 import ssl
+from collections.abc import Callable
 from dataclasses import dataclass
 from typing import Any
 
 from kubette.component_base.crypto import tls, tls_words
-from kubette.kernel import openssl_library
 
 VERIFIED_MAX = 1 << 16
 
@@ -82,7 +82,9 @@ class Context(tls.Context):
         super().__init__(protocol)
         self.shaking: _Connection | None = None
         self.verified: dict[bytes, None] = {}  # This is a set, with the oldest first.
-        self._callback = openssl_library.on_verify_error(self, self._maybe_tolerate)
+
+    def _tolerance(self) -> Callable[[int, bytes], bool]:
+        return self._maybe_tolerate
 
     def _maybe_tolerate(self, code: int, der: bytes) -> bool:
         if tls.is_fine_for_go(tls.CLIENT_AUTH, code, der):
