@@ -1,4 +1,7 @@
-"""Reaches the OpenSSL that Python's `ssl` module uses, for the settings that this module does not offer."""
+"""Reaches the OpenSSL that Python's `ssl` module uses, for the settings that this module does not offer.
+
+That works only with a shared OpenSSL and a known layout of `SSLContext`. Elsewhere, `tls.Context` uses pyOpenSSL.
+"""
 
 import ctypes
 import functools
@@ -31,6 +34,10 @@ _SIGNATURES = {
 }
 
 
+def is_in_reach() -> bool:
+    return _library() is not None
+
+
 def set_groups(context: ssl.SSLContext, groups: str) -> None:
     """Set the key exchanges. Nothing changes if OpenSSL is out of reach, or refuses one of them."""
     library = _library()
@@ -43,7 +50,7 @@ def set_groups(context: ssl.SSLContext, groups: str) -> None:
 def name_client_authorities(context: ssl.SSLContext, ca_files: Iterable[str]) -> None:
     """Make a server tell its clients which CAs it accepts, as Go does, so that they can choose a certificate.
 
-    If OpenSSL is out of reach, the server names none, which lets a client send any certificate.
+    Nothing changes if OpenSSL is out of reach.
     """
     library = _library()
     if library is None or (pointer := _pointer(library, context)) is None:

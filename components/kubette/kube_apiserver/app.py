@@ -22,7 +22,6 @@ from kubette.component_base.http import http_server
 from kubette.component_base.monitoring import metrics, process_metrics
 from kubette.component_base.run import AbortError, StartupError
 from kubette.etcd_client import Client, EtcdError
-from kubette.kernel import openssl_library
 from kubette.kube_apiserver import (
     admission_plugins,
     compactor,
@@ -364,7 +363,7 @@ class App:
             context.load_verify_locations(cafile=options.requestheader_client_ca_file)
             context.verify_mode = ssl.CERT_OPTIONAL
         ca_files = (options.client_ca_file, options.requestheader_client_ca_file)
-        openssl_library.name_client_authorities(context, filter(None, ca_files))
+        context.name_client_authorities(filter(None, ca_files))
         return context, tls.ReloadingPair(context, cert, key)
 
     async def _refresh_certificates(self, pair: tls.ReloadingPair) -> None:

@@ -3,12 +3,19 @@
 import os
 import ssl
 from pathlib import Path
+from typing import Any
 
 import pytest
 
+from harness.tls.engines import openssl_library  # noqa: F401
 from harness.tls.handshakes import shake_hands, unverified_client
 from kubette.component_base.crypto import self_signed, tls
 from kubette.component_base.run import StartupError
+
+
+def serving(cert: Path, key: Path, **options: Any) -> ssl.SSLContext:
+    """A server that asks for client certificates, since only such a one ever runs on pyOpenSSL."""
+    return tls.server_context(str(cert), str(key), str(cert), **options)
 
 
 def shown(server: ssl.SSLContext) -> bytes | None:
@@ -27,7 +34,7 @@ def test_a_pair_that_is_half_renewed_changes_nothing(tmp_path: Path) -> None:
 
     write(cert, old[0], 1)
     write(key, old[1], 1)
-    context = tls.server_context(str(cert), str(key))
+    context = serving(cert, key)
     pair = tls.ReloadingPair(context, str(cert), str(key))
     write(cert, new[0], 2)
     assert not pair.refresh()
@@ -44,10 +51,10 @@ def test_a_server_speaks_the_versions_and_suites_it_is_told(tmp_path: Path) -> N
     client = unverified_client()
     client.maximum_version = ssl.TLSVersion.TLSv1_2
     suite = "TLS_ECDHE_ECDSA_WITH_AES_256_GCM_SHA384", "TLS_ECDHE_RSA_WITH_AES_256_GCM_SHA384"
-    seen, _ = shake_hands(client, tls.server_context(str(cert), str(key), cipher_suites=suite))
+    seen, _ = shake_hands(client, serving(cert, key, cipher_suites=suite))
     assert str((seen.cipher() or "")[0]).endswith("AES256-GCM-SHA384")
     with pytest.raises(ssl.SSLError):
-        shake_hands(client, tls.server_context(str(cert), str(key), min_version="VersionTLS13"))
+        shake_hands(client, serving(cert, key, min_version="VersionTLS13"))
 
 
 def test_files_that_are_no_pair_are_named_with_the_cause(tmp_path: Path) -> None:
@@ -69,6 +76,7 @@ def test_files_that_are_no_pair_are_named_with_the_cause(tmp_path: Path) -> None
 
 def test_the_suites_of_tls_1_3_alone_leave_none_for_tls_1_2() -> None:
     server = self_signed.server_context("localhost")
+    server.verify_mode = ssl.CERT_OPTIONAL
     tls.restrict(server, cipher_suites=["TLS_AES_128_GCM_SHA256", "TLS_RSA_WITH_RC4_128_SHA"])
     client = unverified_client()
     assert shake_hands(client, server)[0].version() == "TLSv1.3"

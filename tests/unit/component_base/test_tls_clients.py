@@ -1,24 +1,31 @@
 """A refused certificate never looks like a verified one, and refusals have Go's words."""
 
+import asyncio
 import contextlib
+import os
+import socket
 import ssl
 import subprocess
 from pathlib import Path
 
 import pytest
+import uvloop
 from cryptography.x509.oid import ExtendedKeyUsageOID
 
 from harness.tls import pki
+from harness.tls.engines import openssl_library  # noqa: F401
 from kubette.component_base import error_text
-from kubette.component_base.crypto import tls, tls_clients
+from kubette.component_base.crypto import tls, tls_clients, tls_resumption
+from kubette.stdx.clock import SYSTEM_CLOCK
+from kubette.stdx.clock_setting import Setting
 
 
 def shake(
-    client: ssl.SSLContext, server: ssl.SSLContext, session: ssl.SSLSession | None = None
+    client: ssl.SSLContext, server: ssl.SSLContext, session: ssl.SSLSession | None = None, name: str = "server"
 ) -> tuple[ssl.SSLObject, ssl.SSLObject]:
     up = ssl.MemoryBIO()
     down = ssl.MemoryBIO()
-    ends = client.wrap_bio(down, up, server_hostname="server", session=session), server.wrap_bio(up, down, True)
+    ends = client.wrap_bio(down, up, server_hostname=name, session=session), server.wrap_bio(up, down, True)
     for end in ends * 3:
         with contextlib.suppress(ssl.SSLWantReadError):
             end.do_handshake()
@@ -86,7 +93,123 @@ def test_a_certificate_that_is_no_ca_vouches_for_nobody(tmp_path: Path) -> None:
 
 
 @pytest.mark.needs("openssl")
-def test_a_client_ignores_the_netscape_type_as_go_does(tmp_path: Path) -> None:
-    command = "openssl req -x509 -newkey ed25519 -nodes -subj /CN=x -keyout key -out crt -addext nsCertType=client"
+@pytest.mark.parametrize("assigned", [{}, {"verify_mode": ssl.CERT_REQUIRED}, {"check_hostname": True}])
+def test_both_ends_ignore_the_netscape_type_as_go_does(tmp_path: Path, assigned: dict) -> None:
+    command = "openssl req -x509 -newkey ed25519 -nodes -subj /CN=x -keyout key -out crt -addext nsCertType=email"
     subprocess.run([*command.split(), "-addext", "subjectAltName=DNS:server"], cwd=tmp_path, check=True)
-    shake(tls.client_context(f"{tmp_path}/crt"), tls.server_context(f"{tmp_path}/crt", f"{tmp_path}/key"))
+    cert, key = f"{tmp_path}/crt", f"{tmp_path}/key"
+    client = tls.client_context(cert, cert, key, verify=not assigned)
+    client.load_verify_locations(cert)
+    for name, value in assigned.items():
+        setattr(client, name, value)
+    assert client.verify_mode == ssl.CERT_REQUIRED
+    _, served = shake(client, tls.server_context(cert, key, cert, require_client=True))
+    assert served.getpeercert()["subject"] == ((("commonName", "x"),),)
+
+
+@pytest.mark.parametrize(
+    ("name", "traits", "words"),
+    [
+        ("a.b.example", {"names": ["*.b.example"]}, ""),
+        ("a.a.b.example", {"names": ["*.b.example"]}, "valid for *.b.example, not a.a.b.example"),
+        ("ab.b.example", {"names": ["a*.b.example"]}, "valid for a*.b.example, not ab.b.example"),
+        ("::1", {"addresses": ["::1"]}, ""),
+        ("10.0.0.1", {"addresses": ["10.0.0.2"], "names": ["10.0.0.1"]}, "valid for 10.0.0.2, not 10.0.0.1"),
+        ("common", {}, "relies on legacy Common Name field, use SANs instead"),
+    ],
+)
+def test_a_client_checks_the_servers_name(tmp_path: Path, name: str, traits: dict, words: str) -> None:
+    authority = pki.Authority(tmp_path, "ca")
+    pair = authority.issue("common", **traits)
+    client = tls.client_context(authority.cert)
+    client.hostname_checks_common_name = False
+    with pytest.raises(ssl.SSLCertVerificationError) if words else contextlib.nullcontext() as refused:
+        shake(client, tls.server_context(pair.cert, pair.key), name=name)
+    assert not words or error_text.describe(refused.value).endswith(words)
+
+
+def test_dates_are_judged_by_the_clusters_clock(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
+    authority = pki.Authority(tmp_path, "ca")
+    later = authority.issue("later", names=["server"], years=(2070, 2072))
+    earlier = authority.issue("earlier", names=["server"], years=(2020, 2060))
+    in_2071 = ssl.cert_time_to_seconds("Jan 1 00:00:00 2071 GMT")
+    monkeypatch.setitem(vars(SYSTEM_CLOCK), "setting", Setting(lead_s=in_2071 - SYSTEM_CLOCK.host_wall()))
+    server = tls.server_context(later.cert, later.key, authority.cert, kind=tls_clients.Context)
+    assert shake(tls.client_context(authority.cert, later.cert, later.key), server)[1].getpeercert()
+    _, served = shake(tls.client_context(authority.cert, earlier.cert, earlier.key), server)
+    assert "is after 2060-01-01T00:00:00Z" in str(tls_clients.refusal_of(served))
+    with pytest.raises(ssl.SSLCertVerificationError, match="is after 2060-01-01T00:00:00Z"):
+        shake(tls.client_context(authority.cert), tls.server_context(earlier.cert, earlier.key))
+
+
+def test_a_server_names_the_client_cas_that_it_accepts(tmp_path: Path) -> None:
+    authorities = [pki.Authority(tmp_path, name) for name in ("first-ca", "second-ca")]
+    pair = pki.Authority(tmp_path, "ca").issue("server")
+    server = tls.server_context(pair.cert, pair.key, authorities[0].cert)
+    server.name_client_authorities(each.cert for each in authorities)
+    client = tls.client_context(verify=False)
+    client.maximum_version = ssl.TLSVersion.TLSv1_2  # This version sends the names unencrypted.
+    up = ssl.MemoryBIO()
+    down = ssl.MemoryBIO()
+    for end in (client.wrap_bio(down, up), server.wrap_bio(up, down, True)):
+        with pytest.raises(ssl.SSLWantReadError):
+            end.do_handshake()
+    sent = down.read()
+    assert b"first-ca" in sent
+    assert b"second-ca" in sent
+
+
+def test_a_server_that_requires_a_certificate_says_why_it_refuses(tmp_path: Path) -> None:
+    authority = pki.Authority(tmp_path, "ca")
+    pair = authority.issue("server", names=["server"])
+    foreign = pki.Authority(tmp_path, "other").issue("jane")
+    server = tls.server_context(pair.cert, pair.key, authority.cert, require_client=True)
+    for files, words in (((), "didn't provide a certificate"), ((foreign.cert, foreign.key), "unknown authority")):
+        with pytest.raises(ssl.SSLError) as refused:
+            shake(tls.client_context(authority.cert, *files), server)
+        assert error_text.describe(refused.value).endswith(words)
+
+
+def test_a_client_resumes_its_session_and_agrees_on_a_protocol(tmp_path: Path) -> None:
+    authority = pki.Authority(tmp_path, "ca")
+    pair = authority.issue("server", names=["server"])
+    server = tls.server_context(pair.cert, pair.key, authority.cert)
+    server.set_alpn_protocols(["http/1.1", "h2"])
+    client = tls.client_context(authority.cert, pair.cert, pair.key, kind=tls_resumption.Context)
+    client.set_alpn_protocols(["h2", "http/1.1"])
+    first = shake(client, server)
+    second = shake(client, server)
+    assert [end.session_reused for end in (*first, *second)] == [False, False, True, True]
+    assert {end.selected_alpn_protocol() for end in (*first, *second)} == {"http/1.1"}
+
+
+@pytest.mark.parametrize("new_loop", [asyncio.new_event_loop, uvloop.new_event_loop], ids=["asyncio", "uvloop"])
+def test_event_loops_and_blocking_sockets_carry_a_long_stream_to_its_end(tmp_path: Path, new_loop) -> None:
+    authority = pki.Authority(tmp_path, "ca")
+    pair = authority.issue("server", names=["server"])
+    client = tls.client_context(authority.cert, pair.cert, pair.key)
+    content = os.urandom(1 << 20)
+
+    async def echo(reader: asyncio.StreamReader, writer: asyncio.StreamWriter) -> None:
+        writer.write(await reader.readexactly(len(content)))
+        writer.close()
+
+    def ask(address: tuple[str, int]) -> bytes:
+        with client.wrap_socket(socket.create_connection(address, 10), server_hostname="server") as sock:
+            sock.sendall(content)
+            with sock.makefile("rb") as response:
+                return response.read()
+
+    async def run() -> None:
+        context = tls.server_context(pair.cert, pair.key, authority.cert, kind=tls_clients.Context)
+        async with asyncio.timeout(10), await asyncio.start_server(echo, "127.0.0.1", 0, ssl=context) as server:
+            address = server.sockets[0].getsockname()
+            assert await asyncio.to_thread(ask, address) == content
+            reader, writer = await asyncio.open_connection(*address, ssl=client, server_hostname="server")
+            writer.write(content)
+            assert await reader.read() == content
+            writer.close()
+            await writer.wait_closed()
+
+    with asyncio.Runner(loop_factory=new_loop) as runner:
+        runner.run(run())

@@ -6,7 +6,7 @@ import re
 import ssl
 from collections.abc import Callable, Iterable
 from pathlib import Path
-from typing import Any
+from typing import TYPE_CHECKING, Any
 
 from kubette.component_base import logs
 from kubette.component_base.crypto import tls_groups, tls_names, tls_words
@@ -14,6 +14,9 @@ from kubette.component_base.run import StartupError
 from kubette.stdx import system_trust
 from kubette.stdx.clock import SYSTEM_CLOCK
 from kubette.stdx.clock_setting import UNSET
+
+if TYPE_CHECKING:
+    from kubette.component_base.crypto import tls_fallback
 
 log = logs.logger(__name__)
 
@@ -89,9 +92,14 @@ def _keeping_callback(name: str) -> Any:
 
 
 class Context(ssl.SSLContext):
-    """A context that prefers Go's key exchanges, and checks dates by the cluster's clock in the event loop."""
+    """A context that prefers Go's key exchanges, and checks dates by the cluster's clock in the event loop.
+
+    Where Python's OpenSSL is out of reach, the connections that verify a certificate run on `tls_fallback`.
+    """
 
     sslobject_class = Connection
+    verify_mode = _keeping_callback("verify_mode")
+    check_hostname = _keeping_callback("check_hostname")  # Turning it on also changes the verify mode.
 
     def __init__(self, protocol: int) -> None:  # the base class takes the protocol in `__new__`
         from kubette.kernel import openssl_library
@@ -99,14 +107,64 @@ class Context(ssl.SSLContext):
         tls_groups.prefer_as_go_does(self)
         # Open connections point to this callback too, so it is never replaced.
         self._callback = openssl_library.on_verify_error(self, self._tolerance())
+        self._fallback: tls_fallback.Settings | None = None
+        if self._callback is None:
+            from kubette.component_base.crypto.tls_fallback import Settings
+
+            self._fallback = Settings(self._tolerance())
 
     def _tolerance(self) -> Callable[[int, bytes], bool]:
         """Return what decides whether a handshake goes on, given an X509_V_ERR code and the certificate that has it."""
         usage = SERVER_AUTH if self.protocol == ssl.PROTOCOL_TLS_CLIENT else CLIENT_AUTH
         return functools.partial(is_fine_for_go, usage)
 
-    verify_mode = _keeping_callback("verify_mode")
-    check_hostname = _keeping_callback("check_hostname")  # Turning it on also changes the verify mode.
+    def name_client_authorities(self, ca_files: Iterable[str]) -> None:
+        """Make a server tell its clients which CAs it accepts, as Go does, so that they can choose a certificate."""
+        from kubette.kernel import openssl_library
+
+        if self._fallback:
+            self._fallback.name_client_authorities(ca_files)
+        else:
+            openssl_library.name_client_authorities(self, ca_files)
+
+    def load_cert_chain(self, certfile: Any, keyfile: Any = None, password: Any = None) -> None:
+        assert password is None, "the fallback reads no encrypted keys"
+        super().load_cert_chain(certfile, keyfile)
+        if self._fallback:
+            self._fallback.load_pair(certfile, keyfile or certfile)
+
+    def load_verify_locations(self, cafile: Any = None, capath: Any = None, cadata: Any = None) -> None:
+        super().load_verify_locations(cafile, capath, cadata)
+        if self._fallback:
+            self._fallback.trust(cafile, capath, cadata)
+
+    def set_default_verify_paths(self) -> None:
+        super().set_default_verify_paths()
+        if self._fallback:
+            self._fallback.trust_defaults()
+
+    def set_ciphers(self, ciphers: str, /) -> None:
+        super().set_ciphers(ciphers)
+        if self._fallback:
+            self._fallback.set_ciphers(ciphers)
+
+    def set_alpn_protocols(self, alpn_protocols: Iterable[str]) -> None:
+        protocols = list(alpn_protocols)
+        super().set_alpn_protocols(protocols)
+        if self._fallback:
+            self._fallback.set_protocols(protocols)
+
+    def _wrap_bio(self, *args: Any, **kwargs: Any) -> object:
+        """The `ssl` module calls this for the inner object of an `SSLObject`."""
+        if self._fallback and self.verify_mode != ssl.CERT_NONE:
+            return self._fallback.wrap_bio(self, *args, **kwargs)
+        return super()._wrap_bio(*args, **kwargs)  # type: ignore[misc]
+
+    def _wrap_socket(self, *args: Any, **kwargs: Any) -> object:
+        """The `ssl` module calls this for the inner object of an `SSLSocket`."""
+        if self._fallback and self.verify_mode != ssl.CERT_NONE:
+            return self._fallback.wrap_socket(self, *args, **kwargs)
+        return super()._wrap_socket(*args, **kwargs)  # type: ignore[misc]
 
     def wrap_bio(self, *args: Any, **kwargs: Any) -> ssl.SSLObject:
         if SYSTEM_CLOCK.setting is UNSET or self.verify_mode == ssl.CERT_NONE or self.verify_flags & NO_CHECK_TIME:
@@ -236,7 +294,7 @@ def server_context(
     min_version: str = "",
     cipher_suites: Iterable[str] = (),
     kind: type[Context] = Context,
-) -> ssl.SSLContext:
+) -> Context:
     """Return a server's context. With `client_ca_file`, it verifies the certificates that clients send.
 
     The TLS version and the cipher suites have Go's names.

@@ -74,7 +74,7 @@ class _Connection(tls.Connection):
 
 
 class Context(tls.Context):
-    """A server's context for one event loop. Where OpenSSL is out of reach, a refusal ends the handshake."""
+    """A server's context for one event loop."""
 
     sslobject_class = _Connection
 

@@ -115,6 +115,8 @@ def load_early(module: str) -> None:
 @functools.cache
 def load() -> None:
     """Import everything, once. A program that cannot be imported is named in the log and starts cold."""
+    from kubette.kernel import openssl_library
+
     compile_sources()
     # Collecting would leave holes between the objects, which every child fills with its own, and so copies the page.
     gc.disable()
@@ -123,6 +125,8 @@ def load() -> None:
     with _cached_dataclasses("all"):
         for module in (*LIBRARIES, *AT_WORK, *entry_modules):
             _import(module)
+        if not openssl_library.is_in_reach():
+            _import("kubette.component_base.crypto.tls_fallback")
     fresh_randomness.after_every_fork()
     shared_heap.seal()
     gc.enable()
