@@ -113,6 +113,8 @@ def test_both_ends_ignore_the_netscape_type_as_go_does(tmp_path: Path, assigned:
         ("a.b.example", {"names": ["*.b.example"]}, ""),
         ("a.a.b.example", {"names": ["*.b.example"]}, "valid for *.b.example, not a.a.b.example"),
         ("ab.b.example", {"names": ["a*.b.example"]}, "valid for a*.b.example, not ab.b.example"),
+        ("a", {"names": ["a"]}, ""),
+        ("a", {"names": ["b"]}, "valid for b, not a"),
         ("::1", {"addresses": ["::1"]}, ""),
         ("10.0.0.1", {"addresses": ["10.0.0.2"], "names": ["10.0.0.1"]}, "valid for 10.0.0.2, not 10.0.0.1"),
         ("common", {}, "relies on legacy Common Name field, use SANs instead"),

@@ -11,6 +11,7 @@ import contextlib
 import functools
 import ipaddress
 import re
+import socket
 import ssl
 from collections.abc import Callable, Iterable, Iterator
 from dataclasses import dataclass
@@ -26,6 +27,7 @@ _T = TypeVar("_T")
 _RECORD_BYTES_MAX = 1 << 14  # RFC 8446 §5.1
 _CHUNK_BYTES = 1 << 16
 _PARTIAL_WRITE = 1  # SSL_MODE_ENABLE_PARTIAL_WRITE
+_HOSTNAME_MISMATCH = 62  # X509_V_ERR_HOSTNAME_MISMATCH
 _DECODED_MAX = 256
 
 
@@ -83,8 +85,8 @@ class Settings:
 
     def wrap_socket(self, context: ssl.SSLContext, sock: ssl.SSLSocket, *args: Any, **kwargs: Any) -> "Connection":
         """The socket must be a blocking one, with or without a timeout."""
-        plain = super(ssl.SSLSocket, sock)
-        wire = _Wire(functools.partial(plain.recv, _CHUNK_BYTES), plain.sendall)
+        # These are the base class's methods, since the socket's own would encrypt.
+        wire = _Wire(lambda: socket.socket.recv(sock, _CHUNK_BYTES), lambda data: socket.socket.sendall(sock, data))
         return Connection(context, self._translate(context), wire, *args, **kwargs)
 
     def _translate(self, context: ssl.SSLContext) -> SSL.Context:
@@ -138,6 +140,14 @@ class Settings:
         built.set_verify(SSL.VERIFY_PEER | required, functools.partial(_verify, self._tolerates))
 
 
+@dataclass(slots=True)
+class _Verification:
+    """What a connection shares with the verify callback."""
+
+    literal_name: str = ""  # The certificate must list this name, which OpenSSL does not check.
+    error_code: int | None = None
+
+
 def _verify(
     tolerates: Callable[[int, bytes], bool],
     connection: SSL.Connection,
@@ -146,10 +156,13 @@ def _verify(
     depth: int,
     is_good: int,
 ) -> bool:
+    verification: _Verification = connection.get_app_data()
     with contextlib.suppress(Exception):  # A certificate that cannot be judged is refused, as in `openssl_library`.
-        if is_good or tolerates(code, _Certificate.of(certificate).der):
+        if depth == 0 and verification.literal_name and not _Certificate.of(certificate).has(verification.literal_name):
+            code = _HOSTNAME_MISMATCH
+        elif is_good or tolerates(code, _Certificate.of(certificate).der):
             return True
-    connection.set_app_data(code)
+    verification.error_code = code
     return False
 
 
@@ -176,6 +189,10 @@ class _Certificate:
     @staticmethod
     def of(certificate: crypto.X509) -> "_Certificate":
         return _Certificate(crypto.dump_certificate(crypto.FILETYPE_ASN1, certificate))
+
+    def has(self, name: str) -> bool:
+        names = self.get_info().get("subjectAltName", ())
+        return any(kind == "DNS" and each.lower() == name.lower() for kind, each in names)
 
     @functools.lru_cache(_DECODED_MAX)  # noqa: B019 (the cache has a limit, and equal certificates share an entry)
     def get_info(self) -> dict[str, Any]:
@@ -220,7 +237,9 @@ class Connection:
         self._is_established = False
         self._has_read = False
         self._may_hold_records = False
+        self._verification = _Verification()
         self._tls = SSL.Connection(built)
+        self._tls.set_app_data(self._verification)
         if server_side:
             self._tls.set_accept_state()
             return
@@ -251,9 +270,9 @@ class Connection:
             is_set = library.X509_VERIFY_PARAM_set1_ip(parameters, address, len(address))
         else:
             is_set = library.X509_VERIFY_PARAM_set1_host(parameters, name.encode(), len(name))
-        if not is_set:
+        if not is_set:  # OpenSSL 4 refuses unusual names, even one that is a single letter.
             library.ERR_clear_error()
-            raise ValueError(f"cannot verify the name {name!r}")
+            self._verification.literal_name = name
 
     def do_handshake(self) -> None:
         self._run(self._tls.do_handshake)
@@ -298,7 +317,7 @@ class Connection:
             except SSL.Error as error:
                 with contextlib.suppress(OSError):
                     self._flush()  # An alert tells the other end why.
-                raise _ssl_error(error, self._tls.get_app_data()) from None
+                raise _ssl_error(error, self._verification.error_code) from None
             else:
                 self._flush()
                 return result
@@ -346,9 +365,10 @@ class Connection:
 
     @property
     def session(self) -> _Session | None:
-        session = self._tls.get_session()
+        if (session := self._tls.get_session()) is None:
+            return None
         # pyOpenSSL does not show tickets, but a server sends them before its first data.
-        return session and _Session(self._tls.get_context(), session, has_ticket=self._has_read)
+        return _Session(self._tls.get_context(), session, has_ticket=self._has_read)
 
     @property
     def session_reused(self) -> bool:
