@@ -29,7 +29,8 @@ async def join(request: web.BaseRequest, backend: Asking, switched: AnswerHead, 
     transports.keep_last_data(transport)
     try:
         transport.write(switched.received)
-        client.data_received(bytes(getattr(original, "_message_tail", b"")))
+        # aiohttp has no public name for these bytes. A default would lose them silently if it renamed the attribute.
+        client.data_received(bytes(original._message_tail))
         with contextlib.suppress(OSError, RuntimeError):  # the latter is uvloop's word for a connection that was reset
             async with asyncio.timeout(timeout_s), Scope() as scope:
                 ways = [scope.start(client.to_backend(backend.writer)), scope.start(client.to_client(backend.reader))]
