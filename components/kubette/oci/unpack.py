@@ -20,7 +20,7 @@ from kubette.oci import errors, layers, streams
 from kubette.oci.errors import ImageError
 from kubette.stdx import id_maps
 
-HEADER_BYTES_MAX = 1 << 20  # of a long name or the PAX records of one entry, as in Go
+HEADER_BYTES_MAX = 1 << 20  # of all headers of one entry. Go has this limit for each long name or set of PAX records.
 DEPTH_MAX = 256  # deeper trees could not be removed again
 BLOCK_BYTES = 4096
 _WHITEOUT = ".wh."
@@ -61,14 +61,19 @@ class _Source:
         self._file = streams.as_file(pieces)
         self._bytes_max = bytes_max
         self._position = 0
+        self._entry_start = 0
         self._last = b""
 
     def tell(self) -> int:
         return self._position
 
     def read(self, count: int) -> bytes:
-        if not 0 <= count <= HEADER_BYTES_MAX:
+        """Read a part of a header for `tarfile`. Newer Pythons read a long one in pieces, so their sum is limited."""
+        if count < 0 or self._position + count - self._entry_start > HEADER_BYTES_MAX:
             raise ImageError("archive/tar: header field too long")
+        return self._take(count)
+
+    def _take(self, count: int) -> bytes:
         self._last = self._file.read(count)
         self._position += len(self._last)
         if self._position > self._bytes_max:
@@ -84,22 +89,23 @@ class _Source:
                 archive.members.clear()
                 yield entry
                 # Some tools end an archive with its last byte of content, without padding.
-                while archive.offset > self._position and self.read(
+                while archive.offset > self._position and self._take(
                     min(archive.offset - self._position, streams.PIECE_BYTES)
                 ):
                     pass
                 archive.offset = self._position
+                self._entry_start = self._position
         except (tarfile.TarError, ValueError, IndexError, RecursionError) as error:
             raise ImageError(f"archive/tar: invalid tar header: {error}") from error
         if any(self._last):  # tarfile takes a damaged header for the end
             raise ImageError("archive/tar: invalid tar header")
-        while self.read(streams.PIECE_BYTES):
+        while self._take(streams.PIECE_BYTES):
             pass
 
     def copy(self, fd: int, offset: int, count: int) -> None:
         end = offset + count
         while offset < end:
-            piece = self.read(min(end - offset, streams.PIECE_BYTES))
+            piece = self._take(min(end - offset, streams.PIECE_BYTES))
             if not piece:
                 raise ImageError("archive/tar: unexpected EOF")
             while piece:

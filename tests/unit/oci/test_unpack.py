@@ -159,3 +159,8 @@ def test_a_layer_that_a_power_cut_may_have_hurt_is_made_anew(tmp_path: Path) -> 
 def test_a_file_is_read_through_the_layers_above_it(tmp_path: Path, above: Entry, seen: str) -> None:
     made = stored(tmp_path, layer(file("etc/passwd", "low"), file("store/passwd", "linked")), layer(above))
     assert layers.Stack([str(one) for one in made]).text("/etc/passwd") == seen
+
+
+def test_the_limit_of_headers_holds_for_each_entry_and_not_for_the_layer(tmp_path: Path) -> None:
+    archive = layer(file("big", bytes(unpack.HEADER_BYTES_MAX + 1)), file("a" * 200, "after"))
+    assert (unpacked(tmp_path, archive) / ("a" * 200)).read_text() == "after"
