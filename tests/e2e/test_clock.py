@@ -92,6 +92,7 @@ def test_five_minutes_evict_from_a_dead_node_and_end_a_lease_and_disturb_nobody_
     assert undisturbed(own) == before
 
 
+@pytest.mark.logs("Unauthorized|certificate has expired")  # It lasts until the test has renewed the certificates.
 def test_a_year_ends_the_certificates_and_their_renewal_heals(own: Cluster) -> None:
     if "running" not in [machine["state"] for machine in own.status()["machines"] if machine["name"] == "node01"]:
         own("machine", "start", "node01")

@@ -59,6 +59,13 @@ RACES = (
     "already exists",
     "because it is being terminated",
     r"storage is \(re\)initializing",
+    "required revision has been compacted",
+    "requested lease not found",
+    # An API server ended between a Service's allocation and its write.
+    "(is not allocated|has a wrong reference); repairing",
+    "appears to have leaked",
+    # A certificate has expired before its renewal.
+    "certificate (has expired|in .* is expired)",
     # One side has closed a connection that the other was about to use.
     "connection reset by peer",
     "broken pipe",
