@@ -33,6 +33,7 @@ def test_no_schedule_breaks_an_invariant(block: range) -> None:
 
 
 @pytest.mark.slow
+@pytest.mark.more
 def test_a_seed_replays_bit_for_bit_in_another_process() -> None:
     """Whatever a process's hashes are: order comes from the seed alone."""
     replayed = [

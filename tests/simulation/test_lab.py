@@ -364,6 +364,7 @@ def test_figure8_unreliable_3c(seed: int) -> None:
 
 
 @pytest.mark.slow
+@pytest.mark.more
 def test_reliable_churn_3c(seed: int) -> None:
     """TestReliableChurn3C: whatever a client was told is committed is in the log at the end, with servers crashing and
     cut off meanwhile.

@@ -366,6 +366,7 @@ PARSERS: dict[str, Parser] = {
 
 @pytest.mark.slow
 @pytest.mark.parametrize("name", PARSERS)
+@pytest.mark.more
 def test_a_parser_has_a_value_or_its_own_error_and_reads_what_is_written_for_it(name: str, is_long: bool) -> None:
     parser = PARSERS[name]
 

@@ -34,6 +34,7 @@ def test_the_committed_types_are_those_of_the_schemas(monkeypatch):
 
 
 @pytest.mark.slow
+@pytest.mark.more
 def test_mypy_finds_a_misspelt_field_however_it_is_read(tmp_path):
     # With the real `__init__.py`, mypy would read the whole library.
     for name in ("apimachinery/k8s.pyi", "stdx/mappings.py"):

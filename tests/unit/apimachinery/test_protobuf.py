@@ -92,6 +92,7 @@ def _full(schema: Schema, above: tuple[str, ...] = ()) -> Any:
 
 
 @pytest.mark.parametrize("minor", range(releases.OLDEST_MINOR, releases.NEWEST_MINOR + 1))
+@pytest.mark.more
 def test_every_field_of_every_kind_is_written_and_read(minor: int) -> None:
     """A new release or version that fails here needs a new table: see protobuf_table."""
     schemas = Schemas.load(f"v1.{minor}")

@@ -111,6 +111,7 @@ def used(path: Path) -> int:
 
 
 @pytest.mark.slow
+@pytest.mark.more
 async def test_no_flipped_bit_is_served(whole: Path, tmp_path: Path) -> None:
     """The same data, or a refusal that names file and offset; never other data, never a traceback."""
     expected = content(await boot(copy(whole, tmp_path / "as it was")))

@@ -43,6 +43,7 @@ def test_who_is_interrupted_dies_of_the_signal() -> None:
     ("words", "code"),
     [(["set", "a", "b"], -signal.SIGINT), (["watch", "a"], 0), (["exec-watch", "a", "--", "true"], 0)],
 )
+@pytest.mark.more
 def test_only_a_watch_of_the_old_api_ends_well_when_it_is_interrupted(words: list[str], code: int) -> None:
     with socket.create_server(("127.0.0.1", 0)) as server:
         url = f"http://127.0.0.1:{server.getsockname()[1]}"

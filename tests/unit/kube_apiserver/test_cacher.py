@@ -68,6 +68,7 @@ steps = st.lists(
 
 @pytest.mark.slow
 @given(steps=steps, begin=st.integers(0, 40))
+@pytest.mark.more
 def test_a_list_and_the_events_after_it_give_every_later_list(steps: list[tuple[str, str | None]], begin: int) -> None:
     cacher, _ = make()
     seen: dict[str, Any] = {}

@@ -18,6 +18,7 @@ pytestmark = pytest.mark.slow
 
 
 @pytest.mark.parametrize("ask", cel_questions.OF_THE_SERVER_ALONE)
+@pytest.mark.more
 async def test_the_answers_are_upstreams(ask: Any, tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     if ask is not cel_questions.mutating:  # a beta in that release
         monkeypatch.setenv("KUBETTE_KUBERNETES_VERSION", apiserver.REAL_RELEASE)
@@ -80,6 +81,7 @@ def test_the_rules_of_one_object_share_a_budget() -> None:
     assert (error.field, "running out of cost budget" in error.detail) == ("texts[12]", True)
 
 
+@pytest.mark.more
 def test_a_server_without_expressions_does_not_load_the_language(tmp_path: Path) -> None:
     script = f"""
 import asyncio, pathlib, sys

@@ -89,6 +89,7 @@ def test_a_tokens_time_is_in_the_largest_whole_unit(seconds: float, text: str) -
 
 
 @pytest.mark.slow
+@pytest.mark.needs("openssl")
 def test_renewal_keeps_names_and_changes_key_and_date(place: renewal.Place) -> None:
     before = {managed.name: place.read(managed) for managed in expiration.MANAGED}
     said: list[str] = []
@@ -110,6 +111,7 @@ def test_renewal_keeps_names_and_changes_key_and_date(place: renewal.Place) -> N
     assert "IP Address:192.168.56.11" in openssl("x509", "-in", certificate, "-noout", "-ext", "subjectAltName")
 
 
+@pytest.mark.needs("openssl")
 def test_a_renewed_kubeconfig_file_holds_a_key_that_fits_its_certificate(place: renewal.Place) -> None:
     chosen = [managed for managed in expiration.MANAGED if managed.name == "admin.conf"]
     server = yaml.safe_load((place.kubernetes_dir / "admin.conf").read_text())["clusters"][0]["cluster"]["server"]
@@ -178,6 +180,7 @@ def test_renewing_an_unknown_certificate_is_refused(capsys: pytest.CaptureFixtur
     assert 'unknown command "kubelet.conf" for "kubeadm certs renew"' in capsys.readouterr().err
 
 
+@pytest.mark.needs("openssl")
 def test_kubeconfig_user_makes_a_client_of_its_organizations(
     place: renewal.Place, tmp_path: Path, capsys: pytest.CaptureFixture[str]
 ) -> None:

@@ -177,6 +177,7 @@ def test_defaults_are_a_configuration(kind: str, tmp_path: Path, capsys: pytest.
 
 
 @pytest.mark.slow
+@pytest.mark.more
 def test_bash_completes(tmp_path: Path) -> None:
     """The script in a real bash, as readline would call it."""
     program = str(Path(sys.executable).with_name("kubeadm"))

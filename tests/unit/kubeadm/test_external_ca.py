@@ -45,6 +45,7 @@ def test_generate_csr_writes_a_key_and_a_request_for_everything_that_is_signed(t
 
 
 @pytest.mark.slow
+@pytest.mark.more
 def test_without_the_key_of_the_ca_what_is_signed_is_used_and_the_controllers_sign_nothing(tmp_path: Path) -> None:
     lines: list[str] = []
     certs.run(context(tmp_path, lines), NOW)

@@ -83,6 +83,7 @@ def test_none_of_its_certificates_is_made_and_no_member(tmp_path: Path) -> None:
 
 
 @pytest.mark.slow
+@pytest.mark.more
 def test_its_certificates_are_not_kubeadms_to_renew(tmp_path: Path) -> None:
     certs.run(
         Context(Cluster("v1.37.0", certificates_dir=str(tmp_path)), LOCAL, lambda _: None),

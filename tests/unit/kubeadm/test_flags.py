@@ -124,6 +124,7 @@ def test_kubeconfig_files_go_where_they_are_wanted(tmp_path: Path) -> None:
 
 @pytest.mark.slow
 @pytest.mark.root
+@pytest.mark.more
 def test_rootfs_is_where_everything_is_written(tmp_path: Path, capsys: pytest.CaptureFixture[str]) -> None:
     (tmp_path / "init.yaml").write_text(
         "{apiVersion: kubeadm.k8s.io/v1beta4, kind: InitConfiguration, localAPIEndpoint: "

@@ -43,6 +43,7 @@ def openssl(*args: str) -> str:
     ],
     ids=["rsa", "ecdsa", "gate"],
 )
+@pytest.mark.needs("openssl")
 def test_openssl_verifies_every_leaf_for_its_purpose(tmp_path: Path, fields: dict[str, Any], kind: str) -> None:
     make(tmp_path, **fields)
     for stem, authority, purpose in (
@@ -105,6 +106,7 @@ def test_shared_certificates_survive_encryption_and_refuse_a_wrong_key(tmp_path:
 
 
 @pytest.mark.slow
+@pytest.mark.needs("openssl")
 def test_pin_is_openssls_hash_of_the_public_key(tmp_path: Path) -> None:
     make(tmp_path)
     pipeline = (

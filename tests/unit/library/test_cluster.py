@@ -76,6 +76,7 @@ def test_helm_is_led_to_this_cluster_and_a_missing_one_is_named(tmp_path, monkey
     assert failure.value.stdout == f"list {cluster.kubeconfig} []\n"
 
 
+@pytest.mark.more
 def test_every_refusal_is_a_cluster_error_that_names_its_cause():
     cluster = stopped("a")
     refusals = {
@@ -144,6 +145,7 @@ def test_delete_removes_the_context_only_if_it_leads_to_this_cluster(tmp_path):
     assert kubette.Cluster.list() == []
 
 
+@pytest.mark.more
 def test_images_of_temporary_clusters_go_with_the_last_of_them_and_the_users_stay(tmp_path):
     own = stopped("own")
     own.load(image(tmp_path, "old"), tag="app:1")

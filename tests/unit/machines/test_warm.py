@@ -86,11 +86,13 @@ print("pyroute2" in sys.modules)
 
 
 @pytest.mark.slow
+@pytest.mark.more
 def test_a_boot_imports_without_collecting_garbage_and_without_pyroute2() -> None:
     done = subprocess.run([sys.executable, "-c", BOOT], capture_output=True, text=True, check=True)
     assert done.stdout.split() == ["0", "True", "False"]
 
 
+@pytest.mark.more
 def test_children_with_the_same_process_id_generate_different_keys() -> None:
     if refusal := namespaces.probe():
         judges.skip_outside_ci(refusal)

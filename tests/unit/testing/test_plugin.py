@@ -148,6 +148,7 @@ def test_it(kubectl):
 
 
 @pytest.mark.slow
+@pytest.mark.more
 def test_a_cluster_lives_as_long_as_who_asked(tmp_path: Path) -> None:
     settings = "[pytest]\nkubette_boot_ahead = false\nkubette_rollback = false"
     printed = run_pytest(
@@ -181,6 +182,7 @@ def test_a_cluster_is_rolled_back_for_the_next_test_and_one_boots_ahead_after_th
 
 @pytest.mark.slow
 @pytest.mark.parametrize(("setting", "way"), [("true", "back"), ("false", "reboot")])
+@pytest.mark.more
 def test_a_fixture_gives_each_of_its_tests_the_same_state(tmp_path: Path, setting: str, way: str) -> None:
     settings = f"[pytest]\nkubette_rollback = {setting}"
     files = {"pytest.ini": settings, "conftest.py": STAGE, "test_a.py": BETWEEN, "test_b.py": AGAIN}

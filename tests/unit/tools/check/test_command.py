@@ -128,6 +128,7 @@ _lines = st.one_of(
 @pytest.mark.slow
 @settings(max_examples=150, derandomize=True, deadline=None, database=None)
 @given(st.lists(_lines, min_size=8, max_size=25))
+@pytest.mark.more
 def test_whatever_is_taken_as_a_history_can_be_judged(lines: list[history.Line]) -> None:
     taken = [BEGIN]
     for line in map(history.encode, lines):

@@ -133,6 +133,7 @@ def test_a_hundred_unanswered_writes_do_not_explode() -> None:
     assert check([*history, operation("get", None, 3, 400, 401)]) is not None
 
 
+@pytest.mark.more
 def test_too_many_writers_at_once_are_not_called_right() -> None:
     history = [operation("put", at, None, 0, 10) for at in range(40)]
     with pytest.raises(UndecidedError):

@@ -175,6 +175,7 @@ async def recorded(kind: str, seed: int, fault: str = "", trouble: float = 0.0) 
 
 @pytest.mark.parametrize("kind", [ETCD, API])
 @pytest.mark.parametrize("seed", range(2))
+@pytest.mark.more
 async def test_a_good_store_passes_although_answers_are_lost_and_watches_must_begin_anew(kind: str, seed: int) -> None:
     made = await recorded(kind, seed, trouble=0.1)
     verdicts = verdict.judge(made)
@@ -212,6 +213,7 @@ async def test_old_registers_are_deleted() -> None:
         (API, "a watch falls silent", "watches", "is silent"),
     ],
 )
+@pytest.mark.more
 async def test_a_planted_fault_is_found_and_shown_in_a_few_lines(
     kind: str, fault: str, promise: str, words: str
 ) -> None:

@@ -22,6 +22,7 @@ def doctor(home, *flags, before=()):
 
 @pytest.mark.slow
 @pytest.mark.root
+@pytest.mark.more
 def test_without_a_cluster_the_host_is_checked_and_nothing_is_left(tmp_path):
     done = doctor(tmp_path / "home")
     assert done.returncode == 0
