@@ -63,6 +63,7 @@ BANS = {
     r"(?<!group\.)\bcreate_task\(|\bensure_future\(": ("stdx.tasks.Scope.start", r"stdx/tasks\.py"),
     r"\b(ClientSession|HTTPS?Connection|urlopen)\(": ("component_base.http.http_client", r".*/(http_client|wget)\.py"),
     r"\{(error|failure) or ": ("str(error), because an exception is true even without a text", r"^$"),
+    r"\basyncio\.shield\(": ("stdx.tasks.shielded", r"^$"),
     r"\bget_event_loop\(": ("asyncio.get_running_loop", r"^$"),
     r"^Object = dict\[": ("apimachinery.objects.Object", r"apimachinery/objects\.py"),
     r"(?<![*\w])options: Any\b": ("the program's class of options (component_base.cli.option)", r"^$"),

@@ -15,7 +15,7 @@ from kubette.component_base.feature_gates import FeatureGates
 from kubette.component_base.monitoring.metrics import Registry
 from kubette.kube_scheduler.node_info import requests
 from kubette.stdx.clock import SYSTEM_CLOCK
-from kubette.stdx.tasks import Scope
+from kubette.stdx.tasks import Scope, shielded
 
 if TYPE_CHECKING:
     from kubette.kube_scheduler.devices.binder import ClaimBinder
@@ -42,7 +42,7 @@ class DeviceWatch:
             return
         self._following = self._scope.start(self._follow(), "devices")
         with contextlib.suppress(TimeoutError):
-            await asyncio.wait_for(asyncio.shield(self._following), SYNC_TIMEOUT_S)
+            await asyncio.wait_for(shielded(self._following), SYNC_TIMEOUT_S)
 
     def _is_needed(self, pod: k8s.Pod) -> bool:
         if device_claims.entries(pod):

@@ -92,11 +92,21 @@ async def together(works: Iterable[Awaitable[object]]) -> None:
             raise outcome
 
 
+async def shielded(future: asyncio.Future[T]) -> T:
+    """Wait for a future that goes on if the caller is cancelled. Its owner must then see to its failure.
+
+    From Python 3.14, asyncio's `shield` logs such a failure with a traceback, even if the owner has handled it.
+    """
+    if not future.done():
+        await asyncio.wait([future])
+    return future.result()
+
+
 async def uninterrupted(work: Coroutine[object, None, object]) -> None:
     """Run `work` to its end. If the caller is cancelled meanwhile, the cancellation is raised afterwards."""
     task = asyncio.get_running_loop().create_task(work)
     try:
-        await asyncio.shield(task)
+        await shielded(task)
     except asyncio.CancelledError:
         await asyncio.gather(task, return_exceptions=True)
         raise

@@ -4,7 +4,7 @@ import asyncio
 
 import pytest
 
-from kubette.stdx.tasks import Scope, together
+from kubette.stdx.tasks import Scope, shielded, together
 
 
 async def fail():
@@ -73,3 +73,25 @@ async def test_together_lets_all_end_and_raises_the_first_failure_as_itself():
     with pytest.raises(KeyError, match="first"):
         await together([outlast(), fail()])
     assert ended
+
+
+async def test_a_shielded_task_outlives_its_waiter_and_only_its_owner_learns_of_its_failure():
+    logged = []
+    reported = []
+    asyncio.get_running_loop().set_exception_handler(lambda loop, context: logged.append(context))
+    released = asyncio.Event()
+
+    async def fail_later():
+        await released.wait()
+        await fail()
+
+    async with Scope(reported.append) as scope:
+        task = scope.start(fail_later())
+        with pytest.raises(TimeoutError):
+            async with asyncio.timeout(0):
+                await shielded(task)
+        released.set()
+        with pytest.raises(ValueError, match="broken"):
+            await shielded(task)
+    assert reported == [task.exception()]
+    assert logged == []

@@ -15,6 +15,7 @@ from kubette.etcd.services.lease import Lease
 from kubette.etcd_api import rpc_pb2 as pb
 from kubette.etcd_api.errors import Code, RpcError
 from kubette.etcd_api.kv_pb2 import KeyValue
+from kubette.stdx import tasks
 
 SESSION_TTL_S = 60  # of a lease that is made because the request names none (upstream's default)
 
@@ -59,7 +60,7 @@ class Sessions:
             claiming = self._kv.txn(_if_created(key, 0, [put(key, value, lease), first], [get(key), first]))
             assert isinstance(claiming, asyncio.Future)  # what puts goes through the log
             try:
-                return pb.TxnResponse.FromString(await asyncio.shield(claiming))
+                return pb.TxnResponse.FromString(await tasks.shielded(claiming))
             except asyncio.CancelledError:
                 claiming.add_done_callback(lambda _: self._abandon_claimed(key, claiming))
                 raise

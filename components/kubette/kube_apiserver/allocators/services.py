@@ -3,7 +3,6 @@
 `bootstrap/service_repair.py` repairs what a crash of a server or of etcd leaves half done.
 """
 
-import asyncio
 from collections.abc import Awaitable, Callable
 from typing import TypeVar
 
@@ -14,7 +13,7 @@ from kubette.kube_apiserver.allocators import families, needs
 from kubette.kube_apiserver.allocators.addresses import Addresses
 from kubette.kube_apiserver.allocators.needs import Holdings
 from kubette.kube_apiserver.allocators.node_ports import NodePorts
-from kubette.stdx.tasks import Scope
+from kubette.stdx.tasks import Scope, shielded
 
 log = logs.logger(__name__)
 
@@ -99,7 +98,7 @@ class ServiceAllocators:
 
     async def write(self, work: Callable[[Reservation], Awaitable[T]], dry_run: bool) -> T:
         """Run the write even if its client disconnects, because a cancelled etcd call has an unknown outcome."""
-        done: T = await asyncio.shield(self._writes.start(self._write(work, dry_run), "service-write"))
+        done: T = await shielded(self._writes.start(self._write(work, dry_run), "service-write"))
         return done
 
     async def _write(self, work: Callable[[Reservation], Awaitable[T]], dry_run: bool) -> T:

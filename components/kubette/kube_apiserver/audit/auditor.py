@@ -35,7 +35,7 @@ from kubette.kube_apiserver.auth.interfaces import AuthzAttributes, Decision, Us
 from kubette.kube_apiserver.filters.answer import Answer
 from kubette.kube_apiserver.options import Options
 from kubette.stdx.clock import Clock
-from kubette.stdx.tasks import Scope
+from kubette.stdx.tasks import Scope, shielded
 
 log = logs.logger(__name__)
 
@@ -266,7 +266,7 @@ class RecordedTrail(Trail):
         may_go_on = True
         while self._sending:
             # The event is sent even if the client hangs up meanwhile.
-            may_go_on &= await asyncio.shield(self._sending.pop(0))
+            may_go_on &= await shielded(self._sending.pop(0))
         return may_go_on
 
     def rejection(self) -> ApiError:

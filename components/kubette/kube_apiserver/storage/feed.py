@@ -29,7 +29,7 @@ from kubette.etcd_client import Client, CompactedError, EtcdError, Watcher
 from kubette.kube_apiserver.storage.history_fingerprint import HistoryFingerprint
 from kubette.kube_apiserver.storage.record import Unreadable
 from kubette.kube_apiserver.storage.values import Sealed
-from kubette.stdx import polling
+from kubette.stdx import polling, tasks
 
 log = logs.logger(__name__)
 
@@ -288,7 +288,7 @@ class Feed:
         if self._probe_next is mine:  # the first to wake sends it for all
             self._probe_next = None
             return await self._send_probe(mine)
-        return await asyncio.shield(mine)
+        return await tasks.shielded(mine)
 
     async def _send_probe(self, future: asyncio.Future[int] | None = None) -> int:
         future = future or asyncio.get_running_loop().create_future()

@@ -11,7 +11,7 @@ from collections.abc import AsyncIterator, Awaitable, Callable
 
 from kubette.kubelet.csi.volume import Identity
 from kubette.kubelet.plugins.handler import PluginError
-from kubette.stdx.tasks import Scope
+from kubette.stdx.tasks import Scope, shielded
 
 
 class PendingOperations:
@@ -35,7 +35,7 @@ class PendingOperations:
         """Run `call` to its end, even if the caller is cancelled. The caller holds the volume's lock."""
         task = self._scope.start(self._error_of(volume, call), name=f"call for {volume.name}")
         self._calls[volume.unique_name] = task
-        if error := await asyncio.shield(task):
+        if error := await shielded(task):
             raise error
 
     async def _error_of(self, volume: Identity, call: Callable[[], Awaitable[None]]) -> Exception | None:

@@ -338,7 +338,7 @@ class VolumeManager:
     async def tear_down(self, uid: str, pod: k8s.Pod | None = None) -> None:
         """Remove everything of a pod that has ended. `pod` gets the events of a CSI driver that fails."""
         if release := self._release_csi(uid, pod):
-            await asyncio.shield(release)
+            await tasks.shielded(release)
         self._in_use.pop(uid, None)
         self._paths.pop(uid, None)
         self._stats.pop(uid, None)
