@@ -42,3 +42,9 @@ def test_the_proxy_gets_every_request_but_those_for_loopback(server, monkeypatch
     monkeypatch.setenv("no_proxy", "")
     assert get("http://web.invalid/a?b") == "http://web.invalid/a?b"
     assert get(f"{server}/a?b") == "/a?b"
+
+
+def test_a_response_whose_constructor_was_interrupted_can_be_finalized() -> None:
+    response = http_client.Response.__new__(http_client.Response)
+    response.close()
+    assert response.closed

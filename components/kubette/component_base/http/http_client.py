@@ -39,6 +39,8 @@ class Response(http.client.HTTPResponse):
     """A response whose body is still to be read. Closing it closes `sock`."""
 
     sock: socket.socket
+    # Ctrl-C may come before the constructor has set this. The finalizer needs it, and Python 3.13 prints its errors.
+    fp: Any = None
 
 
 def session(
@@ -184,7 +186,7 @@ def _proxy_headers(proxy: Url) -> dict[str, str]:
 def _open_tunnel(sock: socket.socket, authority: str, proxy: Url) -> None:
     headers = [f"{name}: {value}" for name, value in {"Host": authority, **_proxy_headers(proxy)}.items()]
     sock.sendall("\r\n".join([f"CONNECT {authority} HTTP/1.1", *headers, "", ""]).encode())
-    with http.client.HTTPResponse(sock, method="CONNECT") as response:
+    with Response(sock, method="CONNECT") as response:
         try:
             response.begin()
         except TimeoutError as error:
