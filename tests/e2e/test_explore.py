@@ -58,6 +58,7 @@ def mark(project, settings):
     (project / "test_marked.py").write_text(PROJECT + "\n".join(lines))
 
 
+@pytest.mark.batch
 @pytest.mark.timeout(1800)
 @pytest.mark.parametrize("operator", OPERATORS)
 def test_each_planted_bug_is_found_and_its_replay_passes_after_the_repair(tmp_path, home, operator):

@@ -512,9 +512,11 @@ class TestAsRoot(AtTheEnd, ForEveryUser):
     who, workers = ROOT, 0
 
 
+@pytest.mark.batch("with-newuidmap")
 class TestWithNewuidmap(AtTheEnd, Once, ForEveryUser):
     who, workers = MANY_IDS, 1
 
 
+@pytest.mark.batch("without-newuidmap")
 class TestWithoutNewuidmap(AtTheEnd, Offline, ForEveryUser):
     who, workers = ONE_ID, 0
