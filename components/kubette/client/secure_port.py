@@ -101,6 +101,7 @@ def client_certificates(options: ServingOptions) -> ClientCertificates:
 
 
 def _context(options: ServingOptions) -> ssl.SSLContext:
+    context: ssl.SSLContext
     if options.tls_cert_file:
         context = tls.server_context(options.tls_cert_file, options.tls_private_key_file)
     else:
