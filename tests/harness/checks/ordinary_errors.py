@@ -25,6 +25,8 @@ ADMIN_NOT_YET_BOUND = f"{MISSING_RULE}kubernetes-admin"
 NOT_YET_RELATED = (
     "no relationship found between node"  # The node authorizer has not seen the pod yet, or has seen it go.
 )
+# API servers that start together all create that Service, and only one of them gets its address.
+SERVICE_OF_ANOTHER_SERVER = "unable to sync kubernetes service: .* provided IP is already allocated"
 UNKNOWN_CLIENT = (r"\bUnauthorized\b", "the server has asked for the client to provide credentials")
 # Every loop of upstream's logs an error while a peer is down, starting or cut off.
 OUTAGES = (
@@ -184,6 +186,7 @@ def _with_message(messages: Iterable[str]) -> str:
 _CAUSES = (
     (_with_cause(DAMAGE), Cause.UNKNOWN),
     (_with_cause([NOT_YET_RELATED]), Cause.RACE),  # It is worded as a refusal.
+    (_with_cause([SERVICE_OF_ANOTHER_SERVER]), Cause.RACE),  # It is worded as an invalid object.
     (_with_cause([ADMIN_NOT_YET_BOUND]), Cause.OUTAGE),
     (_with_cause([MISSING_RULE]), Cause.REFUSAL),  # No mistake in a pod takes a right from the kubelet.
     (_with_message(USERS_MESSAGES), Cause.USER),

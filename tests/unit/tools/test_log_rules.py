@@ -50,6 +50,11 @@ def surprising_times(*lines: Line, **facts) -> list[float]:
     [
         ("Unhandled Error", "something new", Cause.UNKNOWN),
         ("Unhandled Error", r"Pod \"web\" is invalid: spec.volumes: Not found", Cause.UNKNOWN),
+        (
+            "Unhandled Error",
+            r"unable to sync kubernetes service: Service \"kubernetes\" is invalid: provided IP is already allocated",
+            Cause.RACE,
+        ),
         ("Error updating pod", r"Pod \"web\" is invalid: status", Cause.UNKNOWN),
         ("Unhandled Error", "etcdserver: mvcc: database space exceeded", Cause.UNKNOWN),
         ("Failed to update lease", f"code = Unavailable desc = {CORRUPT}", Cause.UNKNOWN),
