@@ -15,10 +15,11 @@ from harness.session.sizes import Size
 FILE = Path(__file__).with_name("costs.json")
 # scripts/test has 300 seconds. The rest is for collecting the tests, and for a slower computer.
 SHORT_S_MAX = 220.0
-# .ci/run has 1200 seconds. It installs for about 200, lints for 60, and runs most of the short tests twice.
-PART_S_MAX = 300.0
+# .ci/run has 1200 seconds. It also installs, lints and runs most of the short tests twice, and a part may end with idle
+# workers.
+PART_S_MAX = 240.0
 # A batch has only one worker, so a larger one would still run long after the rest of its part.
-BATCH_S_MAX = 150.0
+BATCH_S_MAX = 200.0
 # A new file of unit tests counts as this much. It is far above the average, so that recording makes room.
 UNRECORDED_S = 1.0
 
