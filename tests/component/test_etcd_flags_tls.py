@@ -173,7 +173,9 @@ async def test_a_member_shows_its_own_certificate_to_members_and_looks_at_theirs
             )
         writer.close()
 
-    context = ssl.create_default_context(ssl.Purpose.CLIENT_AUTH, cafile=ours.cert)
+    # From Python 3.13, the default context is stricter than Go about a certificate's extensions.
+    context = ssl.SSLContext(ssl.PROTOCOL_TLS_SERVER)
+    context.load_verify_locations(ours.cert)
     context.verify_mode = ssl.CERT_REQUIRED
     context.load_cert_chain(server.cert, server.key)
     listening = await asyncio.start_server(other_member, "127.0.0.1", 0, ssl=context)
