@@ -173,9 +173,27 @@ def _rmdir(run: Run) -> None:
     _removed(run, {"dir": "true"})
 
 
+def _exit_at_interrupt() -> None:
+    """End the process with exit code 0 at SIGINT, as upstream's goroutine does.
+
+    A handler in Python could miss the signal. It does not run if the main thread enters its long poll first, and its
+    exception is lost if it runs inside a finalizer.
+    """
+    reader, writer = os.pipe()
+    os.set_blocking(writer, False)
+    signal.set_wakeup_fd(writer)
+    signal.signal(signal.SIGINT, lambda *_: None)
+
+    def wait() -> None:
+        os.read(reader, 1)
+        os._exit(0)
+
+    threading.Thread(target=wait, daemon=True).start()
+
+
 def _changes(run: Run, key: str) -> Iterator[dict[str, Any]]:
     """Yield a key's changes, with one long poll for each, until SIGINT. That is not a failure, here or upstream."""
-    signal.signal(signal.SIGINT, lambda *_: sys.exit())
+    _exit_at_interrupt()
     after = run.flags["after-index"]
     index = after + 1 if after > 0 else 0
     while True:
