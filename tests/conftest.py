@@ -86,3 +86,14 @@ def pytest_runtest_setup(item: pytest.Item) -> None:
         pytest.skip("needs root")
     if item.get_closest_marker("long") and not item.config.getoption("--long"):
         pytest.skip("takes minutes: runs with --long")
+
+
+@pytest.hookimpl(wrapper=True)
+def pytest_runtest_call() -> Generator[None, None, None]:
+    """Undo what a program's `main` does to signals. With SIGPIPE's default action, a later test would die of it."""
+    handlers = {which: signal.getsignal(which) for which in (signal.SIGINT, signal.SIGPIPE, signal.SIGTERM)}
+    try:
+        return (yield)
+    finally:
+        for which, handler in handlers.items():
+            signal.signal(which, handler)
