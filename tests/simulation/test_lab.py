@@ -7,7 +7,7 @@ import pytest
 from simulation.lab_cluster import ELECTION_MS, SNAPSHOT_INTERVAL, Lab, Story
 
 MAX_LOG_BYTES = 2000
-SEEDS = range(3)
+SEEDS = [0, pytest.param(1, marks=pytest.mark.more), pytest.param(2, marks=pytest.mark.more)]
 
 pytestmark = pytest.mark.parametrize("seed", SEEDS)
 

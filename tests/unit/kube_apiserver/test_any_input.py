@@ -100,6 +100,7 @@ async def failure(api: Api, method: str, path: str, body: Any = None, **more: An
 
 
 @pytest.mark.parametrize("obj", SMALLEST, ids=lambda obj: f"{obj['kind']}-{obj['apiVersion'].replace('/', '-')}")
+@pytest.mark.more
 async def test_no_object_ends_in_a_failure_of_the_server(api: Api, obj: Object) -> None:
     kind = KIND_OF[obj["apiVersion"], obj["kind"]]
     schema = api.app.core.resources.schemas.for_gvk(*kind.gvk)
