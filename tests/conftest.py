@@ -5,11 +5,14 @@ CI=true it fails: a judge that is silently absent judges nothing. `@pytest.mark.
 `@pytest.mark.long` runs with `--long` only. `harness/session/selection.py` chooses the tests of a run.
 """
 
+import ast
 import contextlib
 import gc
 import os
 import signal
+import sys
 from collections.abc import Generator, Sequence
+from typing import Any
 
 import execnet
 import hypothesis
@@ -28,6 +31,20 @@ hypothesis.settings.register_profile(
 hypothesis.settings.load_profile("kubette")
 
 
+def parse_undisturbed(*args: Any, parse: Any = ast.parse, **kwargs: Any) -> Any:
+    """Parse without collecting garbage. A finalizer's traceback would be parsed too, which CPython cannot nest.
+
+    The result would be a SystemError in whichever test is parsing (gh-106905).
+    """
+    if not gc.isenabled():
+        return parse(*args, **kwargs)
+    gc.disable()
+    try:
+        return parse(*args, **kwargs)
+    finally:
+        gc.enable()
+
+
 def pytest_addoption(parser: pytest.Parser) -> None:
     selection.add_options(parser)
     parser.addoption("--rewrite", action="store_true", help="put what stories with golden text answer into their files")
@@ -36,9 +53,10 @@ def pytest_addoption(parser: pytest.Parser) -> None:
 def pytest_configure(config: pytest.Config) -> None:
     config.pluginmanager.register(Table())
     config.pluginmanager.register(selection.Selection(config))
-    # pytest would parse all of kubette again, because it has a plugin. That is slow, and before Python 3.11.5 it can
-    # end in a SystemError when the garbage collector runs meanwhile (CPython's gh-106905).
+    # pytest would parse all of kubette again, because it has a plugin. That is slow.
     getattr(config.pluginmanager.rewrite_hook, "_must_rewrite", set()).discard("kubette")
+    if sys.version_info < (3, 11, 5):
+        ast.parse = parse_undisturbed
     # However a test starts a cluster, it has no egress unless it asks for one (inside `isolation.sealed`).
     os.environ["KUBETTE_OFFLINE"] = "true"
     if hasattr(config, "workerinput"):
