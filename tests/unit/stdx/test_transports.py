@@ -81,7 +81,7 @@ def test_a_paused_reader_gets_the_last_data_of_a_tls_connection(tmp_path: Path) 
 
     async def story() -> bytes:
         served = asyncio.get_running_loop().run_in_executor(None, serve)
-        client_tls = ssl.create_default_context(cafile=authority.cert)
+        client_tls = authority.client_context()
         reader, writer = await asyncio.open_connection(sock=ours, ssl=client_tls, server_hostname="server")
         transports.keep_last_data(writer.transport)
         writer.transport.pause_reading()
