@@ -166,9 +166,15 @@ def run_loop(work: Any) -> Any:
 
 
 def _report_loop_error(loop: asyncio.AbstractEventLoop, context: dict[str, object]) -> None:
-    """uvloop prints a traceback for each TLS connection that closes while it has something to write."""
-    if context.get("message") == "Fatal error on SSL protocol" and "closed" in str(context.get("exception")):
+    """Leave out the loop's tracebacks that only tell of a lost connection."""
+    message = context.get("message")
+    error = context.get("exception")
+    # uvloop prints one for each TLS connection that closes while it has something to write.
+    if message == "Fatal error on SSL protocol" and "closed" in str(error):
         log.v(2, "A TLS connection closed before its data was written")
+    # A stream keeps its last error in a future too, and the garbage collector may finalize that before the stream.
+    elif message == "Future exception was never retrieved" and isinstance(error, ConnectionError):
+        log.v(2, "A connection was lost", err=error)
     else:
         loop.default_exception_handler(context)
 

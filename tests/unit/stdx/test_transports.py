@@ -92,3 +92,14 @@ def test_a_paused_reader_gets_the_last_data_of_a_tls_connection(tmp_path: Path) 
         return await reader.read()
 
     assert run_loop(story()) == b"the last words"
+
+
+@pytest.mark.parametrize(("error", "is_logged"), [(ConnectionResetError, False), (KeyError, True)])
+def test_the_error_that_a_lost_stream_leaves_behind_is_not_logged(error, is_logged, caplog) -> None:
+    async def story() -> None:
+        protocol = asyncio.StreamReaderProtocol(asyncio.StreamReader())
+        protocol.connection_lost(error())
+        del protocol._closed  # The garbage collector may take this future first, if the stream is in a cycle.
+
+    run_loop(story())
+    assert ("never retrieved" in caplog.text) is is_logged
