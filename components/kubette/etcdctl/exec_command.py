@@ -10,8 +10,10 @@ from collections.abc import Mapping, Sequence
 def run(words: Sequence[str], environment: Mapping[str, str]) -> tuple[int, str]:
     """Run a command without standard input. Return its exit code and an error message, which is empty on success."""
     sys.stdout.flush()
+    # Python's own search would report a directory of the PATH that it may not enter, instead of the real cause.
+    path = shutil.which(words[0])
     try:
-        code = subprocess.run(words, env=environment, stdin=subprocess.DEVNULL, check=False).returncode
+        code = subprocess.run(words, executable=path, env=environment, stdin=subprocess.DEVNULL, check=False).returncode
     except OSError as error:
         return 1, why_not_begun(words, error)
     if code < 0:
