@@ -133,6 +133,7 @@ def test_date_tells_the_clusters_time_unless_it_is_asked_for_another(words: list
 @pytest.mark.parametrize(
     ("words", "printed"), [(["-u", "+%F %T"], "2033-05-18 03:33:20"), (["-ud", "@0", "+%F"], "1970-01-01")]
 )
+@pytest.mark.more  # It needs a program that only scripts/test --judges fetches.
 def test_the_date_of_busybox_gets_whole_seconds(tmp_path: Path, words: list[str], printed: str) -> None:
     program = tmp_path / "date"
     program.symlink_to(debian_images.busybox_program())
