@@ -8,7 +8,7 @@ from collections.abc import Iterator
 from dataclasses import dataclass
 from pathlib import Path
 
-from kubette.machines import spec
+from kubette.machines import observed, spec
 from kubette.machines.host import ownership
 from kubette.stdx import files
 
@@ -115,7 +115,10 @@ class Layout:
         return self.cluster_file.exists()
 
     def load(self) -> spec.Cluster:
-        """Read `cluster.json`. Raises SpecError if it is missing or damaged."""
+        """Return the cluster as it is today. Raises SpecError if `cluster.json` is missing or damaged."""
+        return observed.cluster(self._read_record(), self.machine_root)
+
+    def _read_record(self) -> spec.Cluster:
         try:
             return spec.from_json(json.loads(self.cluster_file.read_text()))
         except FileNotFoundError:

@@ -1,5 +1,6 @@
 """Pure: what a cluster consists of: its machines, their names and addresses. Written to `cluster.json`.
 
+`observed.py` corrects that record by what users have changed on the machines.
 A machine's address follows from its index (docs/internals.md). The constants below are those of a default cluster.
 A setting for both address families has two networks with a comma between them, and the primary one comes first.
 """
@@ -44,6 +45,7 @@ RUNTIMES = ("embedded", "containerd")
 EGRESS_BACKENDS = ("slirp4netns", "relay", "pasta")
 CARRIERS = EGRESS_BACKENDS  # the former name
 ETCD_MACHINE = "etcd-server"
+MANIFESTS_ASIDE = "/etc/kubernetes/kubette-restore"  # `kubette restore` stops static pods by moving them here.
 # For the kubelets: a machine's disk is the whole disk of whoever runs it, and how full that is says nothing about the
 # machine (as kind has it).
 DISK_IS_SHARED: dict[str, Any] = {
@@ -74,6 +76,18 @@ class SpecError(ClusterError, ValueError):
 
 
 @dataclass(frozen=True, slots=True)
+class Found:
+    """What a machine's disk says about it today. The defaults are those of a machine that nobody has looked at."""
+
+    recorded_role: str = ""
+    addresses: tuple[str, ...] = ()
+    node_name: str = ""
+    api_port: int = API_PORT
+    has_etcd: bool = False
+    is_reset: bool = False  # It had joined, and then `kubeadm reset` ran on it.
+
+
+@dataclass(frozen=True, slots=True)
 class Machine:
     """One machine. `index` counts from 0, and a machine that is added takes the lowest free one."""
 
@@ -89,10 +103,24 @@ class Machine:
     kubeadm_patches: tuple[Mapping[str, Any], ...] = field(default=(), hash=False)
     release: str = ""  # of its first packages, if it was added after the cluster had been upgraded
     network: str = field(default=MACHINE_NETWORK, compare=False)  # Its cluster sets this.
+    found: Found = field(default=Found(), compare=False)
+
+    @property
+    def assigned_addresses(self) -> tuple[str, ...]:
+        return _numbered(self.network, FIRST_HOST + self.index)
 
     @property
     def addresses(self) -> tuple[str, ...]:
-        return _numbered(self.network, FIRST_HOST + self.index)
+        return self.found.addresses or self.assigned_addresses
+
+    @property
+    def node_name(self) -> str:
+        return self.found.node_name or self.name
+
+    @property
+    def api_endpoint(self) -> str:
+        """Return the address and the port of this machine's own API server."""
+        return ip_family.host_port(self.address, self.found.api_port)
 
     @property
     def address(self) -> str:
@@ -102,7 +130,10 @@ class Machine:
     @property
     def mac_address(self) -> str:
         # Stable over reboots (a locally administered address), so that nobody's neighbour table goes stale.
-        return "02:6b:00:" + ip_family.packed(IPV4.first(self.addresses))[1:].hex(":")
+        return "02:6b:00:" + ip_family.packed(IPV4.first(self.assigned_addresses))[1:].hex(":")
+
+    def as_recorded(self) -> "Machine":
+        return replace(self, role=self.found.recorded_role or self.role, found=Found())
 
     def to_json(self) -> dict[str, object]:
         optional = {
@@ -174,11 +205,18 @@ class Cluster:
     # Machines always have IPv4, as kind's nodes do. In an IPv6 cluster, only their egress uses it.
     machine_network: str = MACHINE_NETWORK
     containerd_patches: tuple[str, ...] = ()
+    # The stored values of those fields in which the machines have turned out to differ.
+    recorded: Mapping[str, Any] = field(default_factory=dict, compare=False)
 
     def __post_init__(self) -> None:
         if any(machine.network != self.machine_network for machine in self.machines):
             placed = tuple(replace(machine, network=self.machine_network) for machine in self.machines)
             object.__setattr__(self, "machines", placed)
+
+    def as_recorded(self) -> "Cluster":
+        """Return the cluster as kubette has made it, without what was found on its machines."""
+        machines = tuple(machine.as_recorded() for machine in self.machines)
+        return replace(self, machines=machines, recorded={}, **self.recorded)
 
     @property
     def families(self) -> list[Family]:
@@ -219,8 +257,12 @@ class Cluster:
 
     @property
     def uses_load_balancer(self) -> bool:
-        """Return whether the machines reach the API through the load balancer."""
-        return self.keeps_load_balancer or len(self.control_planes) > 1
+        """Return whether the machines reach the API through the load balancer.
+
+        A control plane that the user has joined does not change the address that the other machines use.
+        """
+        roles = [machine.found.recorded_role or machine.role for machine in self.machines]
+        return self.keeps_load_balancer or roles.count("control-plane") > 1
 
     @property
     def egress(self) -> str:
@@ -247,7 +289,9 @@ class Cluster:
 
     @property
     def control_planes(self) -> tuple[Machine, ...]:
-        return tuple(m for m in self.machines if m.role == "control-plane")
+        """Return the control planes. Former workers come last, so that the first one stays the same."""
+        found = [m for m in self.machines if m.role == "control-plane"]
+        return tuple(sorted(found, key=lambda m: m.found.recorded_role == "worker"))
 
     @property
     def workers(self) -> tuple[Machine, ...]:
@@ -286,18 +330,30 @@ class Cluster:
     @property
     def etcd_members(self) -> tuple[Machine, ...]:
         """Return the machines on which etcd runs."""
+        if found := tuple(m for m in self.machines if m.found.has_etcd):
+            return found
         return (self.external_etcd,) if self.external_etcd else self.servers
 
     @property
     def servers(self) -> tuple[Machine, ...]:
-        """Return the control planes that have joined, or all of them if the user runs kubeadm."""
-        return tuple(m for m in self.control_planes if self.by_hand or m.name in self.joined)
+        """Return the control planes that have joined, or all of them if the user runs kubeadm.
+
+        One that was reset counts only if no other is left.
+        """
+        joined = tuple(m for m in self.control_planes if self.by_hand or m.name in self.joined)
+        return tuple(m for m in joined if not m.found.is_reset) or joined
+
+    @property
+    def first_server(self) -> Machine:
+        """Return the control plane whose files stand for the cluster's."""
+        return next((m for m in self.servers if m.name not in self.leaving), self.control_planes[0])
 
     @property
     def endpoint(self) -> str:
         """Return the address at which the machines reach the API. With several servers it is the load balancer's."""
-        address = self.load_balancer_address if self.uses_load_balancer else self.control_planes[0].address
-        return ip_family.host_port(address, API_PORT)
+        if self.uses_load_balancer:
+            return ip_family.host_port(self.load_balancer_address, API_PORT)
+        return self.first_server.api_endpoint
 
     @property
     def local_etcd_url(self) -> str:
@@ -343,6 +399,10 @@ class Cluster:
         )
 
     def to_json(self) -> dict[str, object]:
+        """Return the content of `cluster.json`. What was found on the machines is read again each time."""
+        return self.as_recorded()._fields_as_json()
+
+    def _fields_as_json(self) -> dict[str, object]:
         return {
             "name": self.name,
             "kubernetesVersion": self.kubernetes_version,

@@ -3,7 +3,7 @@
 A load balancer for the API (on the switch, and on the host's loopback), the cloud's route controller (`pod_routes`),
 the ports of the host that lead into the cluster (`host_bindings`), `service_balancers/`, `egress/`, the cluster's
 storage (`local_path/`) and its `resource_metrics/`. All of it follows watches and the supervisor's messages;
-nothing is polled but the health of several control planes and the age of the administrator's kubeconfig.
+nothing is polled but the health of several control planes, and what users change on the machines (`observed`).
 
 One process in two networks: its threads are in the switch's network namespace, all but one that stayed in the host's
 and opens sockets there.
@@ -24,8 +24,8 @@ from pathlib import Path
 from typing import TYPE_CHECKING
 
 from kubette.component_base import logs, run
-from kubette.machines import layout, spec
-from kubette.machines.disk import clocks
+from kubette.machines import addresses, layout, observed, spec
+from kubette.machines.disk import clocks, outside_view
 from kubette.machines.gateway import forwarding, host_bindings, node_ports, pod_routes
 from kubette.machines.gateway.egress import backends, host_ports, names, sockets
 from kubette.machines.gateway.host_listeners import LISTEN_BACKLOG, HostListeners
@@ -43,6 +43,8 @@ log = logs.logger(__name__)
 HOST_ADDRESS = "127.0.0.1"  # the default of `spec.Cluster.listen_address`
 RETRY_PORT_S = 10.0  # a port of the host that could not be opened is tried again after this
 ADMIN_POLL_S = 1.0
+MACHINES_PER_POLL = 10  # A larger cluster is looked at less often, so that the cost stays the same.
+MACHINES_CHANGED = {"machinesChanged": True}  # It tells the supervisor to look at the machines too.
 CONTROL_BYTES_MAX = 1 << 20
 
 
@@ -92,6 +94,7 @@ class Gateway:
         self._host_side = host_side
         self._balancer = LoadBalancer(cluster.control_planes, self._cut)
         self._on: set[str] = set()
+        self._init_pids: dict[str, int] = {}
         self._forwarders: list[forwarding.TcpForwarder] = []
         self._routes: dict[str, str] = {}
         self._session: ApiSession | None = None
@@ -100,10 +103,7 @@ class Gateway:
 
     @property
     def _admin(self) -> Path:
-        """Return the admin kubeconfig of the first control plane that has joined and is not being removed."""
-        staying = [each for each in self._cluster.servers if each.name not in self._cluster.leaving]
-        machine = (staying or self._cluster.control_planes)[0]
-        return self._layout.machine_root(machine.name) / self._cluster.admin_kubeconfig
+        return self._layout.machine_root(self._cluster.first_server.name) / self._cluster.admin_kubeconfig
 
     async def serve(self) -> None:
         self._loop = asyncio.get_running_loop()
@@ -125,7 +125,7 @@ class Gateway:
             self._open_egress()
             scope.start(self._balancer.check_for_ever(), "health")
             scope.start(self._follow_api(), "api")
-            scope.start(self._watch_admin_file(), "admin")
+            scope.start(self._watch_machines(), "machines")
             scope.start(self._synchronize(), "synchronize")
             await stop.wait()
             for forwarder in self._forwarders:
@@ -169,19 +169,20 @@ class Gateway:
         while line := await reader.readline():
             message = json.loads(line)
             if "cluster" in message:
-                self._set_cluster(spec.from_json(message["cluster"]))
+                self._set_cluster(observed.cluster(spec.from_json(message["cluster"]), self._layout.machine_root))
             if "machinesOn" in message:
                 on = set(message["machinesOn"])
                 for name in self._on - on:
                     self._cut(name)
                 self._on = on
+                self._init_pids = message.get("pids", {})
                 self._balancer.set_power(on)
             if message.get("reload"):
                 self._reload.set()
         stop.set()
 
     def _set_cluster(self, cluster: spec.Cluster) -> None:
-        """Follow the addition or removal of machines."""
+        """Follow the addition, the removal or a change of machines."""
         former_admin = self._admin
         former_endpoint = self._cluster.endpoint
         self._cluster = cluster
@@ -223,15 +224,28 @@ class Gateway:
         session.provisioner.set_cluster(self._cluster)
         self._wake.set()
 
-    async def _watch_admin_file(self) -> None:
-        """Reload when the admin's kubeconfig changes, because a user who runs kubeadm does not tell the gateway."""
+    async def _watch_machines(self) -> None:
+        """Follow what users do on the machines, because they do not tell the gateway when they run kubeadm or ip."""
         seen = _changed_at(self._admin)
         while True:
-            await asyncio.sleep(ADMIN_POLL_S)
+            await asyncio.sleep(ADMIN_POLL_S * max(1.0, len(self._cluster.machines) / MACHINES_PER_POLL))
+            self._note_addresses()
+            cluster = observed.cluster(self._cluster, self._layout.machine_root)
+            if observed.differ(cluster, self._cluster):
+                self._set_cluster(cluster)
+                self._writer.write(json.dumps(MACHINES_CHANGED).encode() + b"\n")
             before = seen
             seen = _changed_at(self._admin)
             if seen != before:
                 self._reload.set()
+
+    def _note_addresses(self) -> None:
+        networks = self._cluster.networks
+        for machine in self._cluster.machines:
+            if pid := self._init_pids.get(machine.name):
+                disk = outside_view.Disk(self._layout.machine_root(machine.name))
+                with contextlib.suppress(OSError):  # The machine has just gone off, or the disk is full.
+                    addresses.note(disk, machine, networks, pid)
 
     async def _synchronize(self) -> None:
         """Make routes and ports what the objects say, after every change."""

@@ -48,8 +48,8 @@ class LoadBalancer:
 
     def set_machines(self, machines: Sequence[spec.Machine]) -> None:
         """Follow a change of the control planes. Call `set_power` afterwards."""
-        before = {(backend.machine.name, backend.machine.address): backend for backend in self.backends}
-        self.backends = [before.pop((each.name, each.address), Backend(each)) for each in machines]
+        before = {(backend.machine.name, backend.machine.api_endpoint): backend for backend in self.backends}
+        self.backends = [before.pop((each.name, each.api_endpoint), Backend(each)) for each in machines]
         for removed in before.values():
             removed.line.close()
             self._on_down(removed.machine.name)
@@ -69,7 +69,8 @@ class LoadBalancer:
         rotated = self.backends[self._turn % len(self.backends) :] + self.backends[: self._turn % len(self.backends)]
         powered = [b for b in rotated if b.has_power]
         up = [b for b in powered if b.is_up]
-        return [(b.machine.name, b.machine.address, spec.API_PORT) for b in [*up, *(b for b in powered if b not in up)]]
+        down = [b for b in powered if not b.is_up]
+        return [(b.machine.name, b.machine.address, b.machine.found.api_port) for b in up + down]
 
     async def check_for_ever(self) -> None:
         context = tls.Context(ssl.PROTOCOL_TLS_CLIENT)
@@ -108,7 +109,7 @@ async def _answers(backend: Backend, context: ssl.SSLContext) -> bool:
     try:
         async with asyncio.timeout(CHECK_TIMEOUT_S):
             head, _ = await backend.line.get(
-                (address, spec.API_PORT), context, "/readyz", {"Host": ip_family.bracketed(address)}
+                (address, backend.machine.found.api_port), context, "/readyz", {"Host": ip_family.bracketed(address)}
             )
     except (OSError, TimeoutError, ValueError):
         return False

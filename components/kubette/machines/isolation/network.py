@@ -7,6 +7,7 @@ whose socket they are given.
 
 import contextlib
 import errno
+from collections.abc import Sequence
 from pathlib import Path
 from typing import Any
 
@@ -103,14 +104,14 @@ def connect(switch: Netlink, machine: spec.Machine, pid: int) -> None:
     switch.set_up(switch.existing_index(port), master=switch.existing_index(BRIDGE))
 
 
-def configure(cluster: spec.Cluster, machine: spec.Machine) -> None:
-    """Give the machine its addresses and default route, in its own network namespace."""
+def configure(cluster: spec.Cluster, machine: spec.Machine, addresses: Sequence[str] = ()) -> None:
+    """Give the machine these addresses, or else its own, and a default route. Call it in the machine's network."""
     write_sysctls(MACHINE_SYSCTLS | (IPV6_SYSCTLS if IPV6 in cluster.families else {}))
     with Netlink() as netlink:
         netlink.set_up(LOOPBACK)
         eth0 = netlink.existing_index("eth0")
         netlink.set_hardware_address(eth0, hardware_address(machine.mac_address))
-        for address, network in zip(machine.addresses, cluster.networks, strict=True):
+        for address, network in zip(addresses or machine.addresses, cluster.networks, strict=True):
             broadcast = str(network.broadcast_address) if network.version == 4 else ""
             netlink.add_address(eth0, address, network.prefixlen, broadcast)
         netlink.set_up(eth0)

@@ -20,9 +20,9 @@ from dataclasses import dataclass
 from pathlib import Path
 
 from kubette.component_base.node import hostname
-from kubette.machines import layout, spec
+from kubette.machines import addresses, layout, spec
 from kubette.machines.commands import ssh
-from kubette.machines.disk import clocks, etc_files, real_node, root_tree, seeding
+from kubette.machines.disk import clocks, etc_files, outside_view, real_node, root_tree, seeding
 from kubette.machines.isolation import cgroup_controllers, cgroups, namespaces, network
 from kubette.oci import store_protocol
 from kubette.stdx import files, forking, moved, netlink, saved_text
@@ -121,7 +121,8 @@ def _pid_1(boot: Boot, channel: socket.socket, mount_groups: Callable[[], None])
     console = open_log(boot.layout.console_log(boot.machine.name))
     root = boot.layout.machine_root(boot.machine.name)
     root.mkdir(parents=True, exist_ok=True)
-    seeding.seed(root, boot.machine, boot.cluster)
+    seeding.seed(root, boot.machine.as_recorded(), boot.cluster.as_recorded())
+    own_addresses = addresses.settle_for_boot(outside_view.Disk(root), boot.machine, boot.cluster.networks)
     sockets = {ssh.SOCKET: boot.layout.ssh_socket, store_protocol.SOCKET: boot.layout.image_socket}
     own_clock = clocks.prepare(boot.layout, boot.machine.name)
     root_tree.assemble(root, boot.layout, sockets, own_clock, boot.cluster.mounts + boot.machine.mounts)
@@ -130,7 +131,7 @@ def _pid_1(boot: Boot, channel: socket.socket, mount_groups: Callable[[], None])
         real_node.equip()
     namespaces.drop_capabilities(but="CAP_MKNOD")  # Runtimes and privileged pods create devices.
     namespaces.set_hostname(hostname.of_file(_text("/etc/hostname")) or boot.machine.name)
-    network.configure(boot.cluster, boot.machine)
+    network.configure(boot.cluster, boot.machine, own_addresses)
     _become_init()
     redirect_output(console)
     forking.close_all_but({0, 1, 2, channel.fileno()})

@@ -22,7 +22,7 @@ from typing import TypedDict
 
 from kubette.component_base import logs
 from kubette.component_base.installation.programs import PROGRAMS
-from kubette.machines import layout, os_errors, spec
+from kubette.machines import layout, observed, os_errors, spec
 from kubette.machines.disk import programs, root_tree, usr_layers
 from kubette.machines.errors import ControlError
 from kubette.machines.gateway import app as gateway
@@ -351,6 +351,7 @@ class Supervisor:
         self._set_frozen(slot, False)
         slot.state = State.RUNNING
         log.info("Resumed machine", machine=slot.machine.name)
+        self._tell_gateway()
         call.answer(slot.status())
 
     def _reload_gateway(self, call: Call, params: _Params) -> None:
@@ -364,10 +365,15 @@ class Supervisor:
         for name, slot in self._slots.items():
             if name not in names and slot.state is not State.OFF:
                 raise ControlError(f'machine "{name}" is {slot.state}')
-        self._cluster = cluster
-        self._slots = {m.name: self._slots.get(m.name) or Slot(m) for m in cluster.machines}
+        self._set_cluster(cluster)
         self._send_gateway({"cluster": cluster.to_json()})
         call.answer({})
+
+    def _set_cluster(self, cluster: spec.Cluster) -> None:
+        self._cluster = cluster
+        self._slots = {m.name: self._slots.get(m.name) or Slot(m) for m in cluster.machines}
+        for each in cluster.machines:
+            self._slots[each.name].machine = each
 
     def _refill_keys(self, call: Call, params: _Params) -> None:
         """Generate keys for the user's next cluster. The response comes first, so that nobody waits for the fork."""
@@ -575,7 +581,11 @@ class Supervisor:
         self._gateway_reports += data
         *lines, self._gateway_reports = self._gateway_reports.split(b"\n")
         for line in lines:
-            self._gateway_status = json.loads(line)
+            report = json.loads(line)
+            if report == gateway.MACHINES_CHANGED:
+                self._set_cluster(observed.cluster(self._cluster, self._layout.machine_root))
+            else:
+                self._gateway_status = report
 
     def _gateway_ended(self, code: int) -> None:
         self._gateway_pid = 0
@@ -593,7 +603,8 @@ class Supervisor:
     def _tell_gateway(self) -> None:
         """Tell the gateway which machines have power, so that it cuts the connections to the others."""
         on = [name for name, slot in self._slots.items() if slot.state is not State.OFF]
-        self._send_gateway({"machinesOn": on})
+        pids = {name: slot.pid for name, slot in self._slots.items() if slot.state is State.RUNNING}
+        self._send_gateway({"machinesOn": on, "pids": pids})
 
     # The end
 

@@ -11,12 +11,13 @@ from collections.abc import Mapping, Sequence
 from dataclasses import dataclass
 
 from kubette.cluster.errors import CommandError
+from kubette.machines import spec
 from kubette.tools.doctor.facts import MANIFESTS
 from kubette.tools.snapshots.lines import Beside, Call, Line, Until
 from kubette.tools.snapshots.member import ANSWERS, ETCD, ETCDUTL, Member
 
 BUMP_REVISION = 1_000_000_000  # what etcd's documentation proposes: more than was ever written between two snapshots
-ASIDE = "/etc/kubernetes/kubette-restore"  # manifests of what is stopped
+ASIDE = spec.MANIFESTS_ASIDE
 SCRATCH_CLIENT = 23790
 SCRATCH_PEER = 23800
 STATUS = "status.json"

@@ -1,0 +1,162 @@
+"""What a cluster is today. `cluster.json` says how kubette made it, but users change that on the machines.
+
+`Layout.load` passes every record through `cluster`, so all commands see the same facts. The facts come from the
+machines' disks, which can be read while the cluster is stopped or broken. They are never written back.
+
+| fact | where it is read |
+|---|---|
+| the release | The newest image among the API servers' manifests. |
+| a machine's role | It is a control plane if it has an API server's manifest, unit or key. |
+| whether it was reset | It has none of the files that `kubeadm join` gives a node. |
+| its node's name | The kubelet's `--hostname-override`, or /etc/hostname. |
+| its addresses | See `addresses.py`. |
+| its API server's port | `--secure-port`. |
+| etcd's members | The machines that have an etcd which belongs to this cluster. |
+| the endpoint of the API | The load balancer if the administrator's kubeconfig names it. |
+| the networks of pods and Services | `--cluster-cidr` and `--service-cluster-ip-range`. |
+| the DNS domain | The kubelet's `clusterDomain`. |
+
+A broken cluster must not look like a changed one. So the record holds wherever a disk has no usable value, and a
+single missing file changes nothing. The CA and the administrator's certificate are not recorded at all: see
+`cluster/access/admin_kubeconfig.py`. All other fields describe the host's side, or serve only to set up new machines.
+"""
+
+import dataclasses
+import ipaddress
+import re
+from collections.abc import Callable, Sequence
+from pathlib import Path
+
+from kubette.api import releases
+from kubette.component_base.node import hostname
+from kubette.machines import addresses, spec
+from kubette.machines.disk.outside_view import Disk, flag
+from kubette.stdx import ip_family
+
+_OF_CONTROL_PLANE = ("/etc/kubernetes/pki/apiserver.key", "/etc/kubernetes/controller-manager.conf")
+_OF_NODE = ("/etc/kubernetes/kubelet.conf", "/var/lib/kubelet/config.yaml", "/etc/kubernetes/pki/ca.crt")
+_KUBELET_CONFIGS = ("/var/lib/kubelet/config.yaml", "/var/lib/kubelet/kubelet-config.yaml")
+_IMAGE_TAG = re.compile(r"image:\s*\S+:(v\d\.\d{1,3}\.\d{1,3})\b")
+_DOMAIN = re.compile(r"""^clusterDomain:\s*["']?([a-z0-9][-a-z0-9.]*)""", re.MULTILINE)
+_LOOPBACKS = ("127.0.0.1", "::1", "localhost")
+
+
+@dataclasses.dataclass(frozen=True, slots=True)
+class _Reading:
+    """A machine as it is today, and the texts that start its API server and its etcd."""
+
+    machine: spec.Machine
+    disk: Disk
+    api_server: str
+    etcd: str
+
+
+def cluster(stored: spec.Cluster, machine_root: Callable[[str], Path]) -> spec.Cluster:
+    """Return the cluster as its machines describe it. `as_recorded` gives the record back."""
+    record = stored.as_recorded()
+    readings = [_read(record, machine, Disk(machine_root(machine.name))) for machine in record.machines]
+    members = _etcd_members(record, readings)
+    machines = [_with_membership(reading.machine, members) for reading in readings]
+    if not any(machine.role == "control-plane" for machine in machines):
+        # Much code needs a control plane, and to the user the last one is broken and not gone.
+        machines = [dataclasses.replace(machine, role=machine.found.recorded_role) for machine in machines]
+    facts = _cluster_facts(record, [reading for reading in readings if reading.api_server])
+    changed = {name: value for name, value in facts.items() if value and value != getattr(record, name)}
+    recorded = {name: getattr(record, name) for name in changed}
+    return dataclasses.replace(record, machines=tuple(machines), recorded=recorded, **changed)  # type: ignore[arg-type]
+
+
+def differ(one: spec.Cluster, other: spec.Cluster) -> bool:
+    """Return whether two observations differ. A plain comparison leaves out what was found on each machine."""
+    return one != other or [m.found for m in one.machines] != [m.found for m in other.machines]
+
+
+def _read(record: spec.Cluster, machine: spec.Machine, disk: Disk) -> _Reading:
+    api_server = disk.definition("kube-apiserver")
+    has_control_plane = bool(api_server) or any(map(disk.has, _OF_CONTROL_PLANE))
+    is_empty = not has_control_plane and not any(map(disk.has, _OF_NODE))
+    is_made_by_kubeadm = record.style == "kubeadm" and machine.role != "etcd"
+    role = machine.role
+    if role != "etcd" and has_control_plane:
+        role = "control-plane"
+    elif is_made_by_kubeadm and disk.has("/etc/kubernetes/kubelet.conf"):
+        role = "worker"
+    port = flag(api_server, "secure-port")
+    found = spec.Found(
+        recorded_role=machine.role,
+        addresses=addresses.noted(disk, machine, record.networks),
+        node_name=_node_name(disk),
+        api_port=int(port) if re.fullmatch("[0-9]{1,5}", port) and 0 < int(port) < 1 << 16 else spec.API_PORT,
+        is_reset=is_made_by_kubeadm and machine.name in record.joined and is_empty,
+    )
+    return _Reading(dataclasses.replace(machine, role=role, found=found), disk, api_server, disk.definition("etcd"))
+
+
+def _node_name(disk: Disk) -> str:
+    override = flag(disk.kubelet_flags(), "hostname-override")
+    name = override if hostname.is_valid(override) else hostname.of_file(disk.text("/etc/hostname"))
+    return name.lower()
+
+
+def _etcd_members(record: spec.Cluster, readings: Sequence[_Reading]) -> set[str]:
+    """Return the machines of etcd's members, or none if the disks do not tell."""
+    used = " ".join(flag(reading.api_server, "etcd-servers") for reading in readings)
+    members = [reading for reading in readings if _is_in_use(record, reading, used)]
+    known = [member.machine.address for member in members]
+    # Learners also run an etcd of their own for practice. A member that was added by hand names those that it joined.
+    for reading in readings:
+        if any(addresses.names(reading.etcd, address) for address in known if address != reading.machine.address):
+            members.append(reading)
+    return {member.machine.name for member in members}
+
+
+def _is_in_use(record: spec.Cluster, reading: _Reading, used: str) -> bool:
+    """Return whether the machine has an etcd that kubette has set up, or whose address is among those `used`."""
+    machine = reading.machine
+    own_servers = flag(reading.api_server, "etcd-servers")
+    is_used = addresses.names(used, machine.address) or any(addresses.names(own_servers, one) for one in _LOOPBACKS)
+    is_recorded = any(member.name == machine.name for member in record.etcd_members)
+    if reading.etcd:
+        return is_used or is_recorded
+    # Users stop etcd by moving its manifest away, often together with the API server's.
+    return is_recorded and (is_used or not reading.api_server) and reading.disk.has("/var/lib/etcd/member")
+
+
+def _with_membership(machine: spec.Machine, members: set[str]) -> spec.Machine:
+    return dataclasses.replace(machine, found=dataclasses.replace(machine.found, has_etcd=machine.name in members))
+
+
+def _cluster_facts(record: spec.Cluster, servers: Sequence[_Reading]) -> dict[str, object]:
+    """Return fields of the cluster as the machines with an API server have them. An unknown one is empty."""
+    if not servers:
+        return {}
+    disk = servers[0].disk
+    domain = _DOMAIN.search(disk.settings(*_KUBELET_CONFIGS))
+    pods = flag(disk.definition("kube-controller-manager"), "cluster-cidr")
+    services = flag(servers[0].api_server, "service-cluster-ip-range")
+    return {
+        # Upstream's programs stay what they are, whatever the manifests call them.
+        "kubernetes_version": "" if "kube-apiserver" in record.upstream_programs else _newest_release(servers),
+        "keeps_load_balancer": addresses.names(disk.text(f"/{record.admin_kubeconfig}"), record.load_balancer_address),
+        "pod_network": _usable_networks(record, pods),
+        "service_network": _usable_networks(record, services),
+        "dns_domain": domain and domain[1],
+    }
+
+
+def _newest_release(servers: Sequence[_Reading]) -> str:
+    """kubeadm, too, calls a cluster upgraded as soon as its first control plane is."""
+    tags = filter(None, (_IMAGE_TAG.search(server.api_server) for server in servers))
+    known = [release for tag in tags if releases.is_known(release := releases.parse(tag[1]))]
+    return str(max(known)) if known else ""
+
+
+def _usable_networks(record: spec.Cluster, text: str) -> str:
+    """Return the networks if the switch can serve them: they have the cluster's families, and leave it room."""
+    try:
+        networks = [ipaddress.ip_network(each, strict=False) for each in ip_family.listed(text)]
+    except ValueError:
+        return ""
+    has_same_families = [ip_family.of(str(network)) for network in networks] == record.families
+    is_apart = not any(network.overlaps(own) for network in networks for own in record.networks)
+    return ",".join(map(str, networks)) if has_same_families and is_apart else ""
