@@ -26,6 +26,7 @@ _EXPORTS = {
     "Event": "kubette.library.events",
     "ClusterError": "kubette.cluster.errors",
     "ConfigError": "kubette.cluster.errors",
+    "NotReadyError": "kubette.cluster.errors",
     "PhaseError": "kubette.cluster.errors",
     "ProgramError": "kubette.cluster.errors",
     "ChaosError": "kubette.tools.chaos.names",
@@ -47,6 +48,7 @@ __all__ = [
     "Kubectl",
     "Machine",
     "MachineConfig",
+    "NotReadyError",
     "PhaseError",
     "Program",
     "ProgramError",
@@ -58,7 +60,7 @@ if TYPE_CHECKING:
     from kubette.apimachinery.status import ApiError
     from kubette.cluster.clock.api import Clock
     from kubette.cluster.config import ClusterConfig
-    from kubette.cluster.errors import ClusterError, ConfigError, PhaseError, ProgramError
+    from kubette.cluster.errors import ClusterError, ConfigError, NotReadyError, PhaseError, ProgramError
     from kubette.cluster.machine_config import MachineConfig
     from kubette.library.checkpoint import Checkpoint
     from kubette.library.cluster import Cluster

@@ -6,7 +6,7 @@ import sys
 from collections.abc import Sequence
 from typing import NoReturn
 
-from kubette.cluster.errors import PhaseError
+from kubette.cluster.errors import NotReadyError, PhaseError
 from kubette.component_base.cli.flags import FlagError, HelpRequested, VersionRequested
 from kubette.stdx import linux_only
 
@@ -130,7 +130,14 @@ def _run(name: str, words: list[str]) -> int:
 
 
 def _report(error: Exception) -> None:
-    print(f"error: {error}", file=sys.stderr)
+    print(f"error: {error}", file=sys.stderr, flush=True)
+    if isinstance(error, NotReadyError):
+        from kubette.tools.doctor import verdict
+
+        verdict.diagnose(error)
+        if error.diagnosis:
+            print(f"\n{error.diagnosis}", file=sys.stderr)
+            return
     if isinstance(error, PhaseError) and error.tail:
         print(f"{error.component}, last log lines:", *(f"  {line}" for line in error.tail), sep="\n", file=sys.stderr)
 

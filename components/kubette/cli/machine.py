@@ -68,8 +68,11 @@ def run(options: Options) -> int:
         _remove(options)
     else:
         _, machine = common_flags.arguments(options, USAGE, 2, 2)
-        machine_power.switch(lifecycle.locate(options.name), verb, machine, options.timeout, options.force)
-        print(f'machine "{machine}" {SWITCHES[verb].done}')
+        cluster_dir = lifecycle.locate(options.name)
+        machine_power.switch(cluster_dir, verb, machine, options.timeout, options.force)
+        print(f'machine "{machine}" {SWITCHES[verb].done}', flush=True)
+        if verb == "start":
+            machine_power.wait_ready(cluster_dir, machine, Progress())
     return 0
 
 

@@ -45,6 +45,11 @@ def run(options: Options) -> int:
             (machine["name"], machine["role"], machine["address"], machine["state"], uptime, machine["reason"] or "-")
         )
     print(table(rows))
+    for each in cluster.nodes:
+        if each.found.is_reset:
+            print(f"{each.name} was reset, and is not a node")
+        elif each.node_name != each.name:
+            print(f"{each.name} is the node {each.node_name}")
     print(_programs(status["programs"]))
     for note in report.notes(cluster):
         print(note)

@@ -4,15 +4,15 @@ import contextlib
 import dataclasses
 import functools
 import socket
-from collections.abc import Mapping
+from collections.abc import Callable, Mapping
 from pathlib import Path
 from typing import Any
 
-from kubette.cluster import cluster_copy, diagnosis, shutdown
+from kubette.cluster import causes, cluster_copy, diagnosis, shutdown
 from kubette.cluster import config as cluster_config
-from kubette.cluster.access import kubeconfig_file
+from kubette.cluster.access import admin_kubeconfig, kubeconfig_file
 from kubette.cluster.clock import start as clock_start
-from kubette.cluster.errors import PhaseError
+from kubette.cluster.errors import NotReadyError, PhaseError
 from kubette.cluster.operations import journal, session
 from kubette.cluster.operations.operation import TRANSIENT, Needs, Operation, Steps
 from kubette.cluster.provision import hollow_nodes, spare_keys, styles
@@ -32,7 +32,11 @@ class Launch:
 
 @dataclasses.dataclass
 class Start(Operation):
-    """`kubeconfig` is the user's file that gets the cluster's context, if any does."""
+    """`kubeconfig` is the user's file that gets the cluster's context, if any does.
+
+    A server stays on when Kubernetes is broken. So the start of a cluster that has been set up is complete once its
+    machines run. If it then does not become ready, `failure` says why, and `check_ready` raises that.
+    """
 
     undo_title = "Cleaning up"
 
@@ -40,12 +44,22 @@ class Start(Operation):
     kubeconfig: str = ""
     hollow_config: str = ""
     is_first: bool = False  # Only a cluster's first boot joins machines. Later ones belong to an `AddMachines`.
+    failure: PhaseError | None = dataclasses.field(default=None, kw_only=True, metadata=TRANSIENT)
 
     def command(self) -> str:
         return "up"
 
     def steps(self) -> Steps:
-        return {"machines": self._boot, "control-plane": self._start_control_plane, "nodes": self._start_nodes}
+        return {
+            "machines": lambda: self._attempt(self._boot),
+            "control-plane": lambda: self._attempt(self._start_control_plane),
+            "nodes": self._finish,
+        }
+
+    def check_ready(self) -> None:
+        """Raise NotReadyError if the finished operation has left a cluster that is on but not ready."""
+        if self.failure is not None:
+            raise NotReadyError(self.cluster_dir.root, self.failure)
 
     def loss(self) -> str:
         is_usable = shutdown.is_up(self.cluster_dir) and self.cluster_dir.load().is_set_up
@@ -62,6 +76,30 @@ class Start(Operation):
         if isinstance(error, PhaseError):
             return diagnosis.explain(self.cluster_dir, self._bring_up.cluster, error)
         return error
+
+    def _may_stay_broken(self) -> bool:
+        return not self.is_first
+
+    def _attempt(self, step: Callable[[], None]) -> None:
+        if self.failure is not None:
+            return
+        try:
+            step()
+        except PhaseError as error:
+            if not self._may_stay_broken() or not cluster_copy.machines_in(self.cluster_dir, "running"):
+                raise
+            causes.check_disk(self.cluster_dir.root)
+            self.failure = error
+
+    def _finish(self) -> None:
+        self._attempt(self._start_nodes)
+        if self.failure is not None and not self.cluster_dir.load().by_hand:
+            # A machine that could not boot has kept the step from running that usually writes this.
+            admin_kubeconfig.write(self.cluster_dir, self.cluster_dir.load())
+        add_context(self.cluster_dir, self.kubeconfig)
+        spare_keys.restock(self.cluster_dir)
+        if self.failure is not None and self.is_resumed:
+            self.progress.warn(f"the cluster has not become ready: {self.failure}")
 
     @functools.cached_property
     def _bring_up(self) -> BringUp:
@@ -95,8 +133,6 @@ class Start(Operation):
         hollow = self.launch.hollow if self.launch else None
         hollow = hollow or hollow_nodes.read(self.cluster_dir, cluster, self.hollow_config)
         hollow_nodes.bring_up(self.cluster_dir, cluster, hollow, self.progress)
-        add_context(self.cluster_dir, self.kubeconfig)
-        spare_keys.restock(self.cluster_dir)
 
 
 @dataclasses.dataclass
@@ -113,6 +149,9 @@ class Create(Start):
 
     def is_committed(self) -> bool:
         return self.retain and bool(self.loss())
+
+    def _may_stay_broken(self) -> bool:
+        return False
 
     def close(self) -> None:
         super().close()
@@ -148,6 +187,9 @@ class Fork(Create):
     def explain(self, error: Exception) -> Exception:
         return super().explain(error) if self.cluster_dir.exists() else error
 
+    def _may_stay_broken(self) -> bool:
+        return not self.is_first
+
     def _copy(self) -> None:
         assert self.launch is not None, self.done
         source = layout.Layout(Path(self.source))
@@ -161,5 +203,5 @@ class Fork(Create):
 
 def add_context(cluster_dir: layout.Layout, kubeconfig: str) -> None:
     """Put the cluster's context into a kubeconfig of the user's, if one is named and the cluster has a context."""
-    if kubeconfig and not cluster_dir.load().by_hand:
+    if kubeconfig and not cluster_dir.load().by_hand and cluster_dir.kubeconfig.exists():
         kubeconfig_file.add(Path(kubeconfig), kubeconfig_file.read(cluster_dir.kubeconfig), cluster_dir)

@@ -407,40 +407,63 @@ def stored_settings(cluster: spec.Cluster) -> dict[str, Any]:
 
 
 def changed(cluster: spec.Cluster, changes: Mapping[str, object]) -> spec.Cluster:
-    """Return an existing cluster's state with some settings changed.
+    """Return an existing cluster's record with some settings changed.
 
-    A new value for a fixed setting is refused, not ignored. The API port is left to whoever opens it, and machines
-    that the cluster lacks are left to `missing_machines`.
+    A new value for a fixed setting is refused, not ignored. If the user has changed such a setting on the machines,
+    both its present and its first value pass. The API port is left to whoever opens it, and machines that the cluster
+    lacks are left to `missing_machines`.
     """
     wanted = _wanted(cluster, changes)
-    settings = stored_settings(cluster)
-    for name, current in settings.items():
+    record = cluster.as_recorded()
+    settings = stored_settings(record)
+    for name in [name for name in settings if name in changes]:
         value = getattr(wanted, name)
-        if name not in changes or value is None:
+        if value is None:
             continue
-        if name == "kubernetes_version" and release_setting.allows(value, current):
-            continue
-        if name == "machine_network":
-            current = cluster.machine_network
-            if set(ip_family.listed(value)) <= set(ip_family.listed(current)):
-                continue
-        if FIELDS[name].metadata["is_fixed"] and value != current:
+        if not FIELDS[name].metadata["is_fixed"]:
+            settings[name] = value
+        elif not _has_setting(cluster, name, value) and not _has_setting(record, name, value):
             raise ConfigError(
-                f'cluster "{cluster.name}" exists with {_shown(name, current)}, not {value}; '
+                f'cluster "{cluster.name}" exists with {_shown(name, _setting(cluster, name))}, not {value}; '
                 'remove it with "kubette down --purge", or start another with --name'
             )
-        settings[name] = value
     if settings["offline"] and "egress" in changes:
         raise ConfigError(f'cluster "{cluster.name}" is offline: --egress needs --offline=false')
     missing_machines(cluster, changes)
     listed = _listed_machines(wanted)
     machines = [machine_config.changed(m, listed[m.name]) if m.name in listed else m for m in cluster.machines]
     try:
-        cluster = _with_changeable(dataclasses.replace(cluster, machines=tuple(machines)), settings)
+        record = _with_changeable(dataclasses.replace(cluster, machines=tuple(machines)).as_recorded(), settings)
     except spec.SpecError as error:
         raise ConfigError(str(error)) from None
-    address_plan.check(cluster)
-    return cluster
+    address_plan.check(record)
+    return record
+
+
+def outdated(cluster: spec.Cluster, changes: Mapping[str, object]) -> list[str]:
+    """Return a sentence for each setting that was right until the user changed the cluster on its machines."""
+    wanted = _wanted(cluster, changes)
+    record = cluster.as_recorded()
+    notes = []
+    for name in [name for name in (*cluster.recorded, *COUNTS) if name in changes]:
+        value = getattr(wanted, name)
+        if _has_setting(record, name, value) and not _has_setting(cluster, name, value):
+            present = _shown(name, _setting(cluster, name))
+            notes.append(f"The cluster was changed on its machines, and keeps {present} instead of {value}.")
+    return notes
+
+
+def _setting(cluster: spec.Cluster, name: str) -> Any:
+    return cluster.machine_network if name == "machine_network" else stored_settings(cluster)[name]
+
+
+def _has_setting(cluster: spec.Cluster, name: str, value: Any) -> bool:
+    current = _setting(cluster, name)
+    if name == "kubernetes_version":
+        return release_setting.allows(value, current)
+    if name == "machine_network":
+        return set(ip_family.listed(value)) <= set(ip_family.listed(current))
+    return bool(value == current)
 
 
 def missing_machines(cluster: spec.Cluster, changes: Mapping[str, Any]) -> list[MachineConfig]:
@@ -458,6 +481,9 @@ def missing_machines(cluster: spec.Cluster, changes: Mapping[str, Any]) -> list[
     for name, role in COUNTS.items():
         current = sum(machine.role == role for machine in cluster.staying)
         count = changes.get(name, current)
+        # The command that made the cluster still starts it after the user has given a machine the other role.
+        if count == sum(machine.role == role for machine in cluster.as_recorded().staying):
+            continue
         if count < current:
             raise ConfigError(
                 f'cluster "{cluster.name}" exists with {_shown(name, current)}, not {count}; '

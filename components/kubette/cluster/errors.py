@@ -1,8 +1,10 @@
 """Pure: the errors of the library and the command line. Messages are for the user, without a leading `error:`."""
 
+from pathlib import Path
+
 from kubette.machines.errors import ClusterError
 
-__all__ = ["ClusterError", "CommandError", "ConfigError", "PhaseError", "ProgramError"]
+__all__ = ["ClusterError", "CommandError", "ConfigError", "NotReadyError", "PhaseError", "ProgramError"]
 
 
 class CommandError(ClusterError):
@@ -28,6 +30,24 @@ class PhaseError(CommandError):
 
     def __reduce__(self) -> tuple[object, ...]:
         return type(self), (self.component, str(self), self.tail, self.killed), vars(self)
+
+
+class NotReadyError(PhaseError):
+    """An existing cluster was started and has not become ready. Its machines are on, so that it can be repaired.
+
+    `cluster_name` is for `Cluster.open`, and `diagnosis` is what `kubette doctor` has found.
+    """
+
+    def __init__(self, directory: Path, cause: PhaseError) -> None:
+        message = f'cluster "{directory.name}" has not become ready, and stays on so that you can repair it: {cause}'
+        super().__init__(cause.component, message, cause.tail, cause.killed)
+        self.directory = directory
+        self.cluster_name = directory.name
+        self.diagnosis = ""
+        self.cause = cause
+
+    def __reduce__(self) -> tuple[object, ...]:
+        return type(self), (self.directory, self.cause), vars(self)
 
 
 class ProgramError(ClusterError):

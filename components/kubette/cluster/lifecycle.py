@@ -24,7 +24,7 @@ from kubette.cluster.machine_config import MachineConfig
 from kubette.cluster.operations import report, session
 from kubette.cluster.progress import Progress
 from kubette.component_base.cli.flags import parse_bool
-from kubette.machines import client, layout, spec
+from kubette.machines import client, layout, observed, spec
 from kubette.machines.disk import own_python, real_node, replacements
 from kubette.machines.host import host_network, ownership
 from kubette.machines.supervision import power, warm
@@ -95,6 +95,7 @@ def start(
     """Boot a stopped cluster and wait until its nodes are Ready. `changes` are fields of `ClusterConfig`.
 
     Machines that the changes ask for are added. That is also the only change that a running cluster takes.
+    If the cluster does not become ready, it stays on, and this raises NotReadyError.
     """
     warm.load_early(_BOOTS)
     from kubette.cluster import boots, membership
@@ -102,6 +103,9 @@ def start(
     with session.recovered(cluster_dir, progress) as current:
         if cluster_dir.is_running() and _has_work_without_boot(current, changes):
             boots.add_context(cluster_dir, kubeconfig)
+            for finished in current.finished:
+                if isinstance(finished, boots.Start):
+                    finished.check_ready()
         else:
             _check_stopped(cluster_dir)
             _boot_again(current, changes, progress, kubeconfig)
@@ -110,10 +114,18 @@ def start(
             with _changing_machines(cluster_dir, progress):
                 membership.grow(cluster_dir, changes, progress)
         cluster = cluster_dir.load()
-        for machine in () if current.interrupted else cluster.unjoined:
-            removal = report.typed(cluster_dir, f"machine remove {machine.name}")
-            progress.say(f'warning: machine "{machine.name}" has never joined the cluster; {removal} removes it')
+        if not current.interrupted:
+            _mention_idle_machines(cluster_dir, cluster, progress)
         return cluster
+
+
+def _mention_idle_machines(cluster_dir: layout.Layout, cluster: spec.Cluster, progress: Progress) -> None:
+    for machine in cluster.staying:
+        removal = report.typed(cluster_dir, f"machine remove {machine.name}")
+        if machine.found.is_reset:
+            progress.say(f'note: machine "{machine.name}" was reset, and is not a node; {removal} removes it')
+        elif machine in cluster.unjoined:
+            progress.warn(f'machine "{machine.name}" has never joined the cluster; {removal} removes it')
 
 
 def _has_work_without_boot(current: session.Session, changes: Mapping[str, object]) -> bool:
@@ -122,7 +134,7 @@ def _has_work_without_boot(current: session.Session, changes: Mapping[str, objec
     has_recovered = current.finished or current.rolled_back
     if not has_recovered and not cluster_config.missing_machines(cluster, changes):
         return False
-    is_unchanged = cluster_config.changed(cluster, changes) == cluster
+    is_unchanged = cluster_config.changed(cluster, changes) == cluster.as_recorded()
     keeps_port = changes.get("api_port") in (None, ANY_PORT, cluster.api_port)
     hollow_config = _hollow_config(ClusterConfig.from_dict(changes))
     applied = [operation.arguments().get("hollow_config") for operation in current.finished]
@@ -138,8 +150,12 @@ def _boot_again(current: session.Session, changes: Mapping[str, object], progres
     if any(entry.kind == "machine-add" for entry in current.interrupted):
         # The number of machines is known only when the addition has been finished or rolled back.
         changes = {name: value for name, value in changes.items() if name not in cluster_config.SHAPE}
-    cluster = resolve(cluster_dir.load(), changes)
-    membership.planned(cluster, cluster_config.missing_machines(cluster, changes))  # It refuses before the boot.
+    present = cluster_dir.load()
+    cluster = resolve(present, changes)
+    missing = cluster_config.missing_machines(present, changes)
+    membership.planned(observed.cluster(cluster, cluster_dir.machine_root), missing)  # It refuses before the boot.
+    for note in cluster_config.outdated(present, changes):
+        progress.say(f"note: {note}")
     hollow = hollow_nodes.read(cluster_dir, cluster, wanted.hollow_config)
     for component in replacements.outdated(cluster) if wanted.upstream else ():
         progress.say(
@@ -147,13 +163,14 @@ def _boot_again(current: session.Session, changes: Mapping[str, object], progres
             "it was created with; kubette swap replaces it."
         )
     with _prepared(cluster_dir, cluster, wanted.api_port, kubeconfig) as api_socket:
-        progress.say(f'Starting cluster "{cluster.name}" ({cluster.kubernetes_version}) ...')
+        progress.say(f'Starting cluster "{cluster.name}" ({present.kubernetes_version}) ...')
         if not cluster.is_set_up:
             removal = report.typed(cluster_dir, "down --purge")
             progress.say(f"note: this cluster was never set up completely. If it fails again, {removal} removes it.")
         launch = boots.Launch(cluster, api_socket, hollow)
         with contextlib.closing(boots.Start(cluster_dir, progress, launch, kubeconfig, _hollow_config(wanted))) as boot:
             current.run(boot)
+    boot.check_ready()
 
 
 def _hollow_config(config: ClusterConfig) -> str:
@@ -184,6 +201,7 @@ def _changing_machines(cluster_dir: layout.Layout, progress: Progress) -> Iterat
         if not cluster_dir.is_running():
             raise CommandError(f'cluster "{name}" is not running; start it with: kubette up --name {name}')
         own_python.enter(cluster_dir.python)
+        _refresh_kubeconfig(cluster_dir)
         with client.Control(cluster_dir) as control:
             try:
                 control.call("ReloadMachines")
@@ -193,6 +211,13 @@ def _changing_machines(cluster_dir: layout.Layout, progress: Progress) -> Iterat
                     "started it, restart it with kubette down and kubette up"
                 ) from None
         yield
+
+
+def _refresh_kubeconfig(cluster_dir: layout.Layout) -> None:
+    from kubette.cluster.access import admin_kubeconfig
+
+    with contextlib.suppress(CommandError):  # Whoever needs the file says that it is missing.
+        admin_kubeconfig.of_cluster(cluster_dir, cluster_dir.load())
 
 
 def fork(
@@ -207,6 +232,7 @@ def fork(
     """Copy a running or stopped cluster to `cluster_dir`, and boot the copy with `changes` to its settings.
 
     `source_lock` is held while the disks are copied. By default that is the source's own lock.
+    A copy that does not become ready stays on, and this raises NotReadyError.
     """
     warm.load_early(_BOOTS)
     from kubette.cluster import boots, cluster_copy
@@ -232,6 +258,7 @@ def fork(
             )
             with contextlib.closing(boot):
                 current.run(boot)
+        boot.check_ready()
         return cluster_dir.load()
 
 

@@ -98,13 +98,13 @@ def _parse_memory(text: str) -> int:
 
 def placed(wanted: Sequence[MachineConfig], present: Sequence[spec.Machine] = ()) -> tuple[spec.Machine, ...]:
     """Return the wanted machines with names and addresses that those `present` do not have."""
-    taken = {machine.name for machine in present}
+    taken = {name for machine in present for name in (machine.name, machine.node_name)}
     for config in wanted:
         if config.name in taken:
             raise ConfigError(f'there is already a machine "{config.name}"')
         if config.name:
             taken.add(config.name)
-    used = {machine.index for machine in present}
+    used = {index for machine in present for index in machine.indexes_in_use}
     indexes = (index for index in itertools.count() if index not in used)
     free_names = {role: itertools.filterfalse(taken.__contains__, _names(role)) for role in ("control-plane", "worker")}
     return tuple(_machine(config, config.name or next(free_names[config.role]), next(indexes)) for config in wanted)
@@ -148,6 +148,8 @@ def of_machine(machine: spec.Machine) -> MachineConfig:
 
 def changed(machine: spec.Machine, wanted: MachineConfig) -> spec.Machine:
     """Return an existing machine with new settings. A new value for a fixed setting is refused."""
+    if wanted.role == machine.found.recorded_role:  # The user may have given the machine the other role since.
+        wanted = dataclasses.replace(wanted, role=of_machine(machine).role)
     current = of_machine(machine)
     for field in dataclasses.fields(MachineConfig):
         is_same = getattr(wanted, field.name) == getattr(current, field.name)
@@ -156,4 +158,5 @@ def changed(machine: spec.Machine, wanted: MachineConfig) -> spec.Machine:
                 f'machine "{machine.name}" exists, and its setting {setting_types.camel_case(field.name)} cannot '
                 f'change; remove the machine first, with "kubette machine remove {machine.name}"'
             )
-    return dataclasses.replace(_machine(wanted, machine.name, machine.index), release=machine.release)
+    configured = _machine(wanted, machine.name, machine.index)
+    return dataclasses.replace(configured, release=machine.release, found=machine.found)

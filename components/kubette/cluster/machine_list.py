@@ -32,14 +32,14 @@ def _update_etcd_servers(cluster_dir: layout.Layout, cluster: spec.Cluster) -> N
 
 
 def _update_hosts(cluster_dir: layout.Layout, machine: spec.Machine, before: spec.Cluster, after: spec.Cluster) -> None:
-    """The lines that the user has added stay."""
+    """The lines that the user has added, changed or removed stay as they are."""
     path = cluster_dir.machine_root(machine.name) / "etc/hosts"
     if path.is_symlink() or not path.is_file():
         return
     wanted = etc_files.hosts(machine, after).encode().splitlines()
-    outdated = set(etc_files.hosts(machine, before).encode().splitlines()) - set(wanted)
-    lines = [line for line in path.read_bytes().splitlines() if line not in outdated]
-    lines += [line for line in wanted if line not in lines]
+    former = etc_files.hosts(machine, before).encode().splitlines()
+    lines = [line for line in path.read_bytes().splitlines() if line in wanted or line not in former]
+    lines += [line for line in wanted if line not in lines and line not in former]
     files.write_atomic(path, b"\n".join(lines) + b"\n")
 
 

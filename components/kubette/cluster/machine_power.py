@@ -1,12 +1,13 @@
 """The power switch of a machine. It takes away etcd's quorum only when it is forced to."""
 
-from collections.abc import Sequence
+from collections.abc import Collection, Sequence
 from typing import NamedTuple
 
-from kubette.cluster import quorum
+from kubette.cluster import fault_journal, quorum
 from kubette.cluster.access import on_machines
-from kubette.cluster.errors import CommandError
-from kubette.machines import client, layout
+from kubette.cluster.errors import CommandError, NotReadyError, PhaseError
+from kubette.cluster.progress import Progress
+from kubette.machines import client, layout, spec
 from kubette.machines.supervision import power
 
 
@@ -44,6 +45,31 @@ def switch(
                 raise CommandError(reason)
         parameters = {"timeout": timeout_s} if verb in SHUTS_DOWN else {}
         control.call(SWITCHES[verb].method, name=machine, **parameters)
+
+
+def wait_ready(cluster_dir: layout.Layout, name: str, progress: Progress) -> None:
+    """Wait until the node of a machine that was started is Ready, if it can be. Raises NotReadyError."""
+    from kubette.cluster.provision import styles
+
+    cluster = cluster_dir.load()
+    with client.Control(cluster_dir) as control:
+        running = control.init_pids()
+    machine = cluster.machine(name)
+    if fault_journal.in_force(cluster_dir) or not _can_be_ready(cluster, machine, running):
+        return
+    try:
+        styles.of(cluster)(cluster_dir, cluster, progress).wait_restarted(machine)
+    except PhaseError as error:
+        raise NotReadyError(cluster_dir.root, error) from None
+
+
+def _can_be_ready(cluster: spec.Cluster, machine: spec.Machine, running: Collection[str]) -> bool:
+    """A user who starts the machines one by one must not wait for an API whose machines are still off."""
+    is_node = machine.name in cluster.joined and machine in cluster.staying and not machine.found.is_reset
+    members = cluster.etcd_members
+    has_quorum = sum(member.name in running for member in members) > len(members) // 2
+    reached = cluster.servers if cluster.uses_load_balancer else [cluster.first_server]
+    return is_node and has_quorum and any(server.name in running for server in reached)
 
 
 def serving(control: client.Control, machines: Sequence[str]) -> set[str]:

@@ -9,7 +9,7 @@ import dataclasses
 from collections.abc import Awaitable, Callable, Iterator, Sequence
 from typing import TypeVar
 
-from kubette.apimachinery import k8s, status
+from kubette.apimachinery import k8s, meta, status
 from kubette.apimachinery.objects import Kind
 from kubette.client import resources, rest
 from kubette.cluster import causes, machine_list, machine_power
@@ -51,12 +51,12 @@ class RemoveMachine(Operation):
     def undo(self) -> None:
         if self.is_committed():
             self._take_back()
-        if not self.was_cordoned and _node(self.cluster_dir, self.name):
+        if not self.was_cordoned and (node := _node(self.cluster_dir, self.name)):
             patch = {"spec": {"unschedulable": None}}
             _ask(
                 self.cluster_dir,
-                f'uncordon node "{self.name}"',
-                lambda api: api.patch(resources.NODES, "", self.name, patch, rest.PatchType.MERGE),
+                f'uncordon node "{meta.name(node)}"',
+                lambda api: api.patch(resources.NODES, "", meta.name(node), patch, rest.PatchType.MERGE),
             )
 
     def _drain(self) -> None:
@@ -117,13 +117,13 @@ def finish(cluster_dir: layout.Layout, name: str, progress: Progress) -> None:
             _power_off(cluster_dir, name)
             # A join also fails because the name is taken, and that Node is not ours to delete.
             if name in cluster.joined or has_node(cluster_dir, machine):
-                _ask(cluster_dir, f'delete node "{name}"', lambda api: _delete_node(api, name))
+                node = machine.node_name
+                _ask(cluster_dir, f'delete node "{node}"', lambda api: _delete_node(api, node))
         smaller = dataclasses.replace(
-            cluster,
+            cluster.behind_load_balancer() if cluster.as_recorded().uses_load_balancer else cluster,
             machines=tuple(other for other in cluster.machines if other != machine),
             joined=tuple(other for other in cluster.joined if other != name),
             leaving=tuple(other for other in cluster.leaving if other != name),
-            keeps_load_balancer=cluster.uses_load_balancer,
         )
         machine_list.replace(cluster_dir, cluster, smaller)
         machine_list.delete_disk(cluster_dir, name)
@@ -136,15 +136,19 @@ def has_node(cluster_dir: layout.Layout, machine: spec.Machine) -> bool:
 
 
 def _node(cluster_dir: layout.Layout, name: str) -> k8s.Node:
-    """Return an empty object if there is no such Node, or if the Nodes are the user's business."""
-    if cluster_dir.load().by_hand:
+    """Return a machine's Node. It is empty if there is none, or if the Nodes are the user's business."""
+    cluster = cluster_dir.load()
+    if cluster.by_hand:
         return {}
-    nodes = _list(cluster_dir, resources.NODES, f"metadata.name={name}")
+    node_name = next((machine.node_name for machine in cluster.machines if machine.name == name), name)
+    nodes = _list(cluster_dir, resources.NODES, f"metadata.name={node_name}")
     return nodes[0] if nodes else {}
 
 
 def _is_etcd_member(cluster: spec.Cluster, machine: spec.Machine) -> bool:
-    return machine.role == "control-plane" and not cluster.external_etcd and not cluster.by_hand
+    """Return whether etcd may count on the machine. A control plane's member can outlive its files."""
+    is_stacked = machine.role == "control-plane" and not cluster.external_etcd
+    return not cluster.by_hand and (is_stacked or machine.found.has_etcd)
 
 
 def _refusal(cluster_dir: layout.Layout, cluster: spec.Cluster, machine: spec.Machine, force: bool) -> str:
@@ -154,18 +158,21 @@ def _refusal(cluster_dir: layout.Layout, cluster: spec.Cluster, machine: spec.Ma
         return "it holds the cluster's only etcd"
     if not others:
         return 'it is the last control plane; "kubette down --purge" deletes the whole cluster'
+    if not cluster.by_hand and cluster.endpoint == machine.api_endpoint:
+        return f"the other machines reach the API at its address, {cluster.endpoint}"
     if cluster.hollow_nodes and machine == cluster.control_planes[0]:
         return 'it runs the hollow nodes; restart the cluster with "kubette up --hollow-nodes=0" first'
     if cluster.by_hand:
         is_node = (cluster_dir.machine_root(machine.name) / "etc/kubernetes/kubelet.conf").exists()
         return 'drain it and run "kubeadm reset" on it first, or use --force' if is_node and not force else ""
     if _is_etcd_member(cluster, machine):
+        members = [one.name for one in cluster.etcd_members if one != machine and one.name not in cluster.leaving]
         with client.Control(cluster_dir) as control:
-            serving = machine_power.serving(control, others)
-        if len(serving) <= len(others) // 2:
-            away = ", ".join(name for name in others if name not in serving)
+            serving = machine_power.serving(control, members)
+        if len(serving) <= len(members) // 2:
+            away = ", ".join(name for name in members or others if name not in serving)
             return f"the remaining members of etcd would have no quorum, because etcd does not run on {away}"
-    volumes = [] if force else list(_local_volumes(_list(cluster_dir, resources.PERSISTENTVOLUMES), machine.name))
+    volumes = [] if force else list(_local_volumes(_list(cluster_dir, resources.PERSISTENTVOLUMES), machine.node_name))
     if volumes:
         return f"its disk holds the data of {', '.join(volumes)}; --force deletes that data"
     return ""
@@ -199,7 +206,7 @@ def _drain(cluster_dir: layout.Layout, cluster: spec.Cluster, name: str, timeout
         "kubectl",
         f"--kubeconfig=/{cluster.admin_kubeconfig}",
         "drain",
-        name,
+        cluster.machine(name).node_name,
         "--ignore-daemonsets",
         "--delete-emptydir-data",
         f"--timeout={timeout_s:.3f}s",
@@ -232,9 +239,9 @@ def _running(cluster_dir: layout.Layout) -> dict[str, int]:
 
 
 def _sponsor_pid(cluster_dir: layout.Layout, cluster: spec.Cluster, leaver: str) -> int:
-    """Return the PID 1 of a control plane that runs and stays."""
+    """Return the PID 1 of a control plane that runs and stays. One with an etcd of its own is preferred."""
     running = _running(cluster_dir)
-    for machine in cluster.servers:
+    for machine in sorted(cluster.servers, key=lambda server: not server.found.has_etcd):
         if machine.name in running and machine.name not in (leaver, *cluster.leaving):
             return running[machine.name]
     raise CommandError('no other control plane is running; "kubette machine start NAME" starts one')

@@ -43,7 +43,8 @@ def planned(cluster: spec.Cluster, wanted: Sequence[MachineConfig]) -> spec.Clus
         raise ConfigError(f"{refusal}: its pod network {cluster.pod_network} has no free /24")
     cluster_config.check_compatible(grown)
     component_checks.check(grown)
-    return dataclasses.replace(grown, keeps_load_balancer=grown.uses_load_balancer)
+    needs_load_balancer = any(machine.role == "control-plane" for machine in wanted)
+    return grown.behind_load_balancer() if needs_load_balancer else grown
 
 
 @dataclasses.dataclass
@@ -82,7 +83,9 @@ class AddMachines(Operation):
     def _prepare(self) -> None:
         assert self.grown is not None, self.done
         cluster = self.cluster_dir.load()
-        if self.grown.uses_load_balancer and not cluster.uses_load_balancer and not cluster.by_hand:
+        # Only the record shows that the move is complete, because it changes the machines' files one by one.
+        has_moved = cluster.as_recorded().uses_load_balancer
+        if self.grown.as_recorded().uses_load_balancer and not has_moved and not cluster.by_hand:
             with self.progress.phase("Moving the nodes to the API's load balancer"):
                 shared_endpoint.adopt(self.cluster_dir, cluster)
         bring_up = styles.of(cluster)(self.cluster_dir, self.grown, self.progress)
@@ -123,8 +126,10 @@ def _addition(cluster_dir: layout.Layout, wanted: Sequence[MachineConfig], progr
     """Return the operation, or raise the reason why the cluster or the host cannot have these machines."""
     cluster = cluster_dir.load()
     grown = planned(cluster, wanted)
-    may_be_upgraded = not cluster.by_hand and "kube-apiserver" not in cluster.foreign_programs
-    release = _upgraded_release(cluster_dir, cluster) if may_be_upgraded else ""
+    if not cluster.by_hand:
+        _check_api(cluster_dir, cluster)
+    # An older kubeadm could not join a cluster that the user has upgraded.
+    release = cluster.kubernetes_version if "kubernetes_version" in cluster.recorded else ""
     added = tuple(dataclasses.replace(m, release=release) for m in grown.machines[len(cluster.machines) :])
     grown = dataclasses.replace(grown, machines=cluster.machines + added)
     host_checks.check_memory(len(grown.machines))
@@ -132,18 +137,15 @@ def _addition(cluster_dir: layout.Layout, wanted: Sequence[MachineConfig], progr
     return AddMachines(cluster_dir, progress, [machine.name for machine in added], grown)
 
 
-def _upgraded_release(cluster_dir: layout.Layout, cluster: spec.Cluster) -> str:
-    """Return the API server's release if the user has upgraded the cluster. An older kubeadm could not join it."""
-
-    async def ask() -> str:
+def _check_api(cluster_dir: layout.Layout, cluster: spec.Cluster) -> None:
+    async def ask() -> None:
         async with cluster_api.connect(admin_kubeconfig.of_cluster(cluster_dir, cluster)) as api:
-            return (await cluster_api.reachable(api, API_TIMEOUT_S))["gitVersion"]
+            await cluster_api.reachable(api, API_TIMEOUT_S)
 
     try:
-        release = asyncio.run(ask())
+        asyncio.run(ask())
     except (*rest.FAILURES, TimeoutError) as error:
         cause = str(error) or type(error).__name__
         raise CommandError(
             f'cannot add a machine, because the API does not respond: {cause}; try "kubette doctor"'
         ) from None
-    return "" if release == cluster.kubernetes_version else release

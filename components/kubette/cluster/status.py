@@ -12,10 +12,14 @@ def read(cluster_dir: layout.Layout) -> dict[str, Any]:
     cluster = cluster_dir.load()
     if cluster_dir.is_running():
         with client.Control(cluster_dir) as control:
-            status = {"running": True, **control.status()}
+            status: dict[str, Any] = {"running": True, **control.status()}
     else:
         status = _stopped(cluster)
+    # The supervisor learns of a change on a machine a moment later, or never if it is of an earlier release.
+    facts = {m.name: {"role": m.role, "address": m.address, "node": _node(cluster, m)} for m in cluster.machines}
     return status | {
+        "kubernetesVersion": cluster.kubernetes_version,
+        "machines": [{**machine, **facts.get(machine["name"], {})} for machine in status["machines"]],
         "offline": cluster.offline,
         "hostPorts": cluster.host_ports,
         "runtime": cluster.runtime,
@@ -25,7 +29,13 @@ def read(cluster_dir: layout.Layout) -> dict[str, Any]:
     }
 
 
-def _stopped(cluster: spec.Cluster) -> dict[str, object]:
+def _node(cluster: spec.Cluster, machine: spec.Machine) -> str:
+    """Return the name under which a machine's kubelet registers, or nothing if the machine is not a node."""
+    is_node = machine in cluster.nodes and machine not in cluster.unjoined and not machine.found.is_reset
+    return machine.node_name if is_node else ""
+
+
+def _stopped(cluster: spec.Cluster) -> dict[str, Any]:
     powered_off = {"state": "off", "pid": 0, "startedAt": 0.0, "reason": ""}
     machines = [
         {"name": each.name, "role": each.role, "address": each.address, **powered_off} for each in cluster.machines

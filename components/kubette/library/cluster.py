@@ -21,7 +21,7 @@ from typing import TYPE_CHECKING, Any, Literal, Self, TextIO, Unpack, overload
 from kubette.cluster import causes, status
 from kubette.cluster import config as cluster_config
 from kubette.cluster.config import ANY_PORT, ClusterConfig, Settings
-from kubette.cluster.errors import ClusterError
+from kubette.cluster.errors import ClusterError, NotReadyError
 from kubette.cluster.machine_config import MachineConfig
 from kubette.cluster.operations import report
 from kubette.library.checkpoint import Checkpoint, checkpoint_of
@@ -162,6 +162,7 @@ class Cluster:
         """Boot a stopped cluster, and return when its nodes are Ready.
 
         Keywords change those fields of `ClusterConfig` that are not fixed, and the cluster remembers them.
+        A cluster that does not become ready stays on, and this raises `NotReadyError` with the doctor's diagnosis.
         With a command as its arguments, this method is another name for `spawn`.
         """
         __tracebackhide__ = True
@@ -171,11 +172,18 @@ class Cluster:
             return self.spawn(*command, env=env)
         if command or env is not None:
             raise TypeError("start() takes either a command or settings of the cluster")
-        worker.call(functools.partial(jobs.start, self.cluster_dir, changes), self._home, self._output)
+        try:
+            worker.call(functools.partial(jobs.start, self.cluster_dir, changes), self._home, self._output)
+        except NotReadyError:
+            self._reconnect()
+            raise
+        self._reconnect()
+        return None
+
+    def _reconnect(self) -> None:
         self._forget_clients()
         for started in self.started:
             started._reconnect()
-        return None
 
     def _forget_clients(self) -> None:
         """After a boot, the port and the certificates may be new."""
@@ -229,6 +237,7 @@ class Cluster:
 
         Only disks are copied, so to the copy it is as if all machines had lost power.
         Without a `name` the copy is temporary, as in `create`.
+        A copy that does not become ready stays on. The `NotReadyError` has its name, so that you can open it.
         """
         __tracebackhide__ = True
         from kubette.library import jobs, worker
@@ -269,6 +278,7 @@ class Cluster:
 
         The cluster's processes keep running, and the result is an empty string. If something has changed that cannot
         be undone that way, or with `reboot`, the checkpoint's disks are booted. The result then says why.
+        If that cluster does not become ready, it stays on, and this raises `NotReadyError`.
 
         Programs that `spawn` has started since the checkpoint are stopped. Those that ran at the checkpoint run
         afterwards, and are restarted if the cluster is.
@@ -282,7 +292,14 @@ class Cluster:
             if started not in kept:
                 started.stop()
         self.started[:] = kept
-        if reason := self._roll_back(target.name, _pids(kept), reboot):
+        try:
+            reason = self._roll_back(target.name, _pids(kept), reboot)
+        except NotReadyError:
+            self._forget_clients()
+            for started in kept:
+                started.restart()
+            raise
+        if reason:
             self._forget_clients()
         ended = [started for started in kept if reason or started.process.poll() is not None]
         for started in ended:

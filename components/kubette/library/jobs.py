@@ -77,9 +77,11 @@ def fork(
 ) -> None:
     from kubette.cluster import images, lifecycle
 
-    lifecycle.fork(source, cluster_dir, changes, progress)
-    if is_temporary:
-        images.mark_temporary(cluster_dir, cluster_dir.root.name)
+    try:
+        lifecycle.fork(source, cluster_dir, changes, progress)
+    finally:  # A copy that is not ready stays too.
+        if is_temporary and cluster_dir.exists():
+            images.mark_temporary(cluster_dir, cluster_dir.root.name)
 
 
 def checkpoint(cluster_dir: layout.Layout, name: str | None, programs: Sequence[int], progress: Progress) -> str:
@@ -158,6 +160,12 @@ def switch(cluster_dir: layout.Layout, verb: str, machine: str, timeout_s: float
     from kubette.cluster import machine_power
 
     machine_power.switch(cluster_dir, verb, machine, timeout_s, force)
+
+
+def wait_node(cluster_dir: layout.Layout, machine: str, progress: Progress) -> None:
+    from kubette.cluster import machine_power
+
+    machine_power.wait_ready(cluster_dir, machine, progress)
 
 
 def run(

@@ -27,7 +27,7 @@ class Machine:
 
     @property
     def name(self) -> str:
-        """The machine's host name, which is also the name of its node."""
+        """The machine's name. Its host name and its node's name are the same, unless you have changed them."""
         return self._machine.name
 
     @property
@@ -85,9 +85,15 @@ class Machine:
             raise ProgramError(f"journalctl of {self.name}", done.returncode, done.stdout, done.stderr)
         return done.stdout
 
-    def start(self) -> None:
-        """Power the machine on. This does not wait for its node to be Ready."""
+    def start(self, *, wait: bool = False) -> None:
+        """Power the machine on.
+
+        With `wait`, return when its node is Ready, as `kubette machine start` does, or raise `NotReadyError`.
+        """
+        __tracebackhide__ = True
         self._switch("start")
+        if wait:
+            worker.call(functools.partial(jobs.wait_node, self._cluster_dir, self.name), self._cluster_dir.root.parent)
 
     def stop(self, *, timeout: float = power.STOP_TIMEOUT_S, force: bool = False) -> None:
         """Shut the machine down, and cut its power if that takes more than `timeout` seconds.

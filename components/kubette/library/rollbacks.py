@@ -22,7 +22,8 @@ def roll_back(
     """Return why the checkpoint's disks were booted, or nothing if the processes have kept running.
 
     `programs` are the pids of programs on the host that belong to the checkpoint. After a boot, the user's
-    `kubeconfig` gets the checkpoint's credentials.
+    `kubeconfig` gets the checkpoint's credentials. If it does not become ready, it stays on, and this raises
+    NotReadyError.
     """
     with session.recovered(cluster_dir, progress) as current:
         if current.interrupted:
@@ -35,7 +36,7 @@ def roll_back(
             lifecycle.start(cluster_dir, {}, progress, kubeconfig=kubeconfig)
             with progress.phase("Waiting for the checkpoint's pods"):
                 _wait_serving(cluster_dir, description)
-                recording.record(cluster_dir, stored.baseline, ())
+                recording.record_if_possible(cluster_dir, stored.baseline, ())
         return rollback.reason
 
 
@@ -46,12 +47,12 @@ def _wait_serving(cluster_dir: layout.Layout, description: storage.Description) 
 
     since = serving.booted_at(cluster_dir)
     if description.has_leaders:
-        serving.wait_leaders(Api(cluster_dir.kubeconfig), since, serving.electing(cluster_dir))
+        serving.wait_leaders(Api(cluster_dir.kubeconfig), since, serving.electing(cluster_dir), cluster_dir)
     if description.ready_pods:
-        serving.wait_restarted(Api(cluster_dir.kubeconfig), set(description.ready_pods), since)
+        serving.wait_restarted(Api(cluster_dir.kubeconfig), set(description.ready_pods), since, cluster_dir)
 
 
 def renew_baseline(cluster_dir: layout.Layout, name: str, programs: Sequence[int], progress: Progress) -> None:
     """Let later rollbacks in place return to the present state. Call it only directly after a rollback."""
     with session.locked(cluster_dir, progress):
-        recording.record(cluster_dir, storage.find(cluster_dir, name).baseline, programs)
+        recording.record_if_possible(cluster_dir, storage.find(cluster_dir, name).baseline, programs)

@@ -1,4 +1,8 @@
-"""Waits until a booted cluster is usable. Ready nodes are not enough: the status of all else may predate the boot."""
+"""Waits until a booted cluster is usable. Ready nodes are not enough: the status of all else may predate the boot.
+
+A cluster that the user has changed may be broken. A wait that is given it as `changed` ends as soon as it has stalled,
+with NotReadyError.
+"""
 
 import contextlib
 import datetime
@@ -10,17 +14,22 @@ from kubette.apimachinery import k8s, meta
 from kubette.apimachinery.objects import Kind
 from kubette.client import resources
 from kubette.client.resources import Resource
-from kubette.cluster.errors import ClusterError
+from kubette.cluster import stall
+from kubette.cluster.errors import ClusterError, NotReadyError, PhaseError
 from kubette.cluster.provision import leader_leases
 from kubette.library.api import Api
 from kubette.library.events import Events
 from kubette.machines import layout, spec
 from kubette.machines.disk import clocks
+from kubette.machines.disk.outside_view import Disk, flag
+from kubette.stdx import patience
+from kubette.stdx.clock import SYSTEM_CLOCK
 from kubette.stdx.mappings import get_in
 from kubette.tools import host_view
 
 NAMESPACE = "kube-system"
 TIMEOUT_S = 240.0
+_LOOK_PERIOD_S = 3.0
 
 
 def has_services(cluster: spec.Cluster) -> bool:
@@ -30,20 +39,19 @@ def has_services(cluster: spec.Cluster) -> bool:
 
 def electing(cluster_dir: layout.Layout) -> list[str]:
     """Return the components that elect a leader. A manifest or a unit may turn that off."""
-    root = cluster_dir.machine_root(cluster_dir.load().control_planes[0].name)
-
-    def elects(name: str) -> bool:
-        for path in (f"etc/kubernetes/manifests/{name}.yaml", f"etc/systemd/system/{name}.service"):
-            with contextlib.suppress(OSError):
-                return b"--leader-elect=false" not in (root / path).read_bytes()
-        return True
-
-    return list(filter(elects, leader_leases.NAMES))
+    disk = Disk(cluster_dir.machine_root(cluster_dir.load().first_server.name))
+    return [name for name in leader_leases.NAMES if flag(disk.definition(name), "leader-elect") != "false"]
 
 
-def wait(api: Api, since: float, with_services: bool = True, leaders: Collection[str] = leader_leases.NAMES) -> None:
+def wait(
+    api: Api,
+    since: float,
+    with_services: bool = True,
+    leaders: Collection[str] = leader_leases.NAMES,
+    changed: layout.Layout | None = None,
+) -> None:
     """Wait for leaders and for Services' names and addresses, all from processes that were started after `since`."""
-    wait_leaders(api, since, leaders)
+    wait_leaders(api, since, leaders, changed)
     if not with_services:
         return
     pods = _wait(
@@ -52,6 +60,7 @@ def wait(api: Api, since: float, with_services: bool = True, leaders: Collection
         "k8s-app in (kube-dns,kube-proxy)",
         "CoreDNS and kube-proxy",
         lambda pods: all(runs(pod, since) for pod in pods),
+        changed=changed,
     )
     addresses = {pod["status"]["podIP"] for pod in pods if pod["metadata"]["labels"]["k8s-app"] == "kube-dns"}
     if addresses:
@@ -61,15 +70,18 @@ def wait(api: Api, since: float, with_services: bool = True, leaders: Collection
             "kubernetes.io/service-name=kube-dns",
             "the endpoints of DNS",
             lambda found: _ready(found) == addresses,
+            changed=changed,
         )
 
 
-def wait_leaders(api: Api, since: float, leaders: Collection[str] = leader_leases.NAMES) -> None:
+def wait_leaders(
+    api: Api, since: float, leaders: Collection[str] = leader_leases.NAMES, changed: layout.Layout | None = None
+) -> None:
     what = "the leaders of controllers and scheduler"
-    _wait(api, resources.LEASES, "", what, lambda leases: have_leaders(leases, since, leaders))
+    _wait(api, resources.LEASES, "", what, lambda leases: have_leaders(leases, since, leaders), changed=changed)
 
 
-def wait_restarted(api: Api, uids: Collection[str], since: float) -> None:
+def wait_restarted(api: Api, uids: Collection[str], since: float, changed: layout.Layout | None = None) -> None:
     """Wait until each of these pods is ready again, or has ended for good."""
 
     def is_back(pod: k8s.Pod) -> bool:
@@ -78,7 +90,11 @@ def wait_restarted(api: Api, uids: Collection[str], since: float) -> None:
     def are_back(pods: Collection[k8s.Pod]) -> bool:
         return all(is_back(pod) for pod in pods if meta.uid(pod) in uids)
 
-    _wait(api, resources.PODS, "", "the pods that were ready before", are_back, namespace="")
+    def may_come_back(pods: Collection[k8s.Pod]) -> bool:
+        """An application may take minutes to pass its probes, and only its own container knows how far it is."""
+        return any(_has_started(pod, since) for pod in pods if meta.uid(pod) in uids and not is_back(pod))
+
+    _wait(api, resources.PODS, "", "the pods that were ready before", are_back, "", changed, may_come_back)
 
 
 def booted_at(cluster_dir: layout.Layout) -> float:
@@ -122,6 +138,17 @@ def runs(pod: k8s.Pod, since: float) -> bool:
     )
 
 
+def _has_started(pod: k8s.Pod, since: float) -> bool:
+    """Return whether a container of the pod has run without failing since the boot at `since`."""
+    for kind in ("initContainerStatuses", "containerStatuses"):
+        for container in get_in(pod, "status", kind) or []:
+            started = _time(get_in(container, "state", "running", "startedAt"))
+            started_before = _time(get_in(container, "lastState", "terminated", "startedAt"))
+            if started_before < math.floor(since) <= started:
+                return True
+    return False
+
+
 def _ready(slices: Collection[k8s.EndpointSlice]) -> set[str]:
     return {
         endpoint["addresses"][0]
@@ -142,15 +169,24 @@ def _wait(
     what: str,
     holds: Callable[[Collection[Kind]], bool],
     namespace: str = NAMESPACE,
+    changed: layout.Layout | None = None,
+    is_progressing: Callable[[Collection[Kind]], bool] = lambda _: False,
 ) -> list[Kind]:
+    patient = stall.deadline(changed) if changed else patience.Deadline(math.inf, tuple)
+    end = SYSTEM_CLOCK.monotonic() + TIMEOUT_S
     with Events(api, resource.path(namespace), {"labelSelector": selector}) as events:
 
         def objects() -> list[Kind]:
             return cast(list[Kind], list(events.objects.values()))
 
-        try:
-            if not holds(objects()):
-                events.until(lambda _: holds(objects()), TIMEOUT_S)
-        except TimeoutError:
-            raise ClusterError(f"the cluster is not ready: waited {TIMEOUT_S:.0f} s for {what}") from None
+        while not holds(objects()):
+            if is_progressing(objects()):
+                patient.renew()
+            is_late = SYSTEM_CLOCK.monotonic() > end
+            if changed and (is_late or patient.has_passed()):
+                raise NotReadyError(changed.root, PhaseError(what, f"waited in vain for {what}", []))
+            if is_late:
+                raise ClusterError(f"the cluster is not ready: waited {TIMEOUT_S:.0f} s for {what}")
+            with contextlib.suppress(TimeoutError):
+                events.until(lambda _: holds(objects()), _LOOK_PERIOD_S)
         return objects()

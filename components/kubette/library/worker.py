@@ -20,7 +20,7 @@ from pathlib import Path
 from typing import IO, Any, TextIO, TypeVar, cast
 
 from kubette.cluster import causes
-from kubette.cluster.errors import ClusterError, PhaseError
+from kubette.cluster.errors import ClusterError, NotReadyError, PhaseError
 from kubette.cluster.progress import Progress
 from kubette.kernel import descriptors
 from kubette.machines import layout, os_errors
@@ -125,7 +125,13 @@ def _explained(error: Exception) -> Exception:
     if isinstance(error, subprocess.TimeoutExpired):
         return error
     error = causes.explain(error, layout.home())
-    if isinstance(error, PhaseError) and error.tail:
+    if isinstance(error, NotReadyError):
+        from kubette.tools.doctor import verdict
+
+        verdict.diagnose(error)
+    if isinstance(error, NotReadyError) and error.diagnosis:
+        error.add_note(error.diagnosis)
+    elif isinstance(error, PhaseError) and error.tail:
         error.add_note("\n  ".join([f"{error.component}, last log lines:", *error.tail]))
     if isinstance(error, ClusterError):
         return error

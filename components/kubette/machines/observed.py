@@ -21,10 +21,11 @@ single missing file changes nothing. The CA and the administrator's certificate 
 `cluster/access/admin_kubeconfig.py`. All other fields describe the host's side, or serve only to set up new machines.
 """
 
+import collections
 import dataclasses
 import ipaddress
 import re
-from collections.abc import Callable, Sequence
+from collections.abc import Callable, Mapping, Sequence
 from pathlib import Path
 
 from kubette.api import releases
@@ -56,7 +57,8 @@ def cluster(stored: spec.Cluster, machine_root: Callable[[str], Path]) -> spec.C
     record = stored.as_recorded()
     readings = [_read(record, machine, Disk(machine_root(machine.name))) for machine in record.machines]
     members = _etcd_members(record, readings)
-    machines = [_with_membership(reading.machine, members) for reading in readings]
+    node_names = collections.Counter(reading.machine.node_name for reading in readings)
+    machines = [_among_others(reading.machine, members, node_names) for reading in readings]
     if not any(machine.role == "control-plane" for machine in machines):
         # Much code needs a control plane, and to the user the last one is broken and not gone.
         machines = [dataclasses.replace(machine, role=machine.found.recorded_role) for machine in machines]
@@ -103,11 +105,14 @@ def _etcd_members(record: spec.Cluster, readings: Sequence[_Reading]) -> set[str
     used = " ".join(flag(reading.api_server, "etcd-servers") for reading in readings)
     members = [reading for reading in readings if _is_in_use(record, reading, used)]
     known = [member.machine.address for member in members]
-    # Learners also run an etcd of their own for practice. A member that was added by hand names those that it joined.
-    for reading in readings:
-        if any(addresses.names(reading.etcd, address) for address in known if address != reading.machine.address):
-            members.append(reading)
+    members += [reading for reading in readings if _has_joined(reading, known)]
     return {member.machine.name for member in members}
+
+
+def _has_joined(reading: _Reading, known: Sequence[str]) -> bool:
+    """Learners also run an etcd of their own for practice. A member that was added by hand names the `known` ones."""
+    others = [address for address in known if address != reading.machine.address]
+    return any(addresses.names(reading.etcd, address) for address in others)
 
 
 def _is_in_use(record: spec.Cluster, reading: _Reading, used: str) -> bool:
@@ -122,8 +127,11 @@ def _is_in_use(record: spec.Cluster, reading: _Reading, used: str) -> bool:
     return is_recorded and (is_used or not reading.api_server) and reading.disk.has("/var/lib/etcd/member")
 
 
-def _with_membership(machine: spec.Machine, members: set[str]) -> spec.Machine:
-    return dataclasses.replace(machine, found=dataclasses.replace(machine.found, has_etcd=machine.name in members))
+def _among_others(machine: spec.Machine, members: set[str], node_names: Mapping[str, int]) -> spec.Machine:
+    # A kubelet that is given another node's name is broken, and kubette must not drain or delete that node for it.
+    node_name = machine.node_name if node_names[machine.node_name] == 1 else machine.name
+    found = dataclasses.replace(machine.found, has_etcd=machine.name in members, node_name=node_name)
+    return dataclasses.replace(machine, found=found)
 
 
 def _cluster_facts(record: spec.Cluster, servers: Sequence[_Reading]) -> dict[str, object]:

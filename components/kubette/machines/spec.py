@@ -114,6 +114,13 @@ class Machine:
         return self.found.addresses or self.assigned_addresses
 
     @property
+    def indexes_in_use(self) -> set[int]:
+        """Return the machine's own index, and those whose addresses the user has given it."""
+        pairs = zip(self.addresses, self.assigned_addresses, strict=True)
+        offsets = [int(ipaddress.ip_address(now)) - int(ipaddress.ip_address(assigned)) for now, assigned in pairs]
+        return {self.index + offset for offset in (0, *offsets)}
+
+    @property
     def node_name(self) -> str:
         return self.found.node_name or self.name
 
@@ -217,6 +224,11 @@ class Cluster:
         """Return the cluster as kubette has made it, without what was found on its machines."""
         machines = tuple(machine.as_recorded() for machine in self.machines)
         return replace(self, machines=machines, recorded={}, **self.recorded)
+
+    def behind_load_balancer(self) -> "Cluster":
+        """Return the cluster with a record that its machines reach the API through the load balancer."""
+        recorded = {name: value for name, value in self.recorded.items() if name != "keeps_load_balancer"}
+        return replace(self, keeps_load_balancer=True, recorded=recorded)
 
     @property
     def families(self) -> list[Family]:

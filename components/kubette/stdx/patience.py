@@ -11,6 +11,7 @@ import os
 from collections.abc import AsyncIterator, Callable, Iterable
 
 from kubette.stdx import polling
+from kubette.stdx.clock import SYSTEM_CLOCK
 
 SAMPLE_PERIOD_S = 1.0
 # A wait ends at the latest after this many times its limit, because a process may be busy in vain.
@@ -41,13 +42,21 @@ def pause_s(waited_s: float, shortest_s: float) -> float:
     return max(shortest_s, min(waited_s * PAUSE_SHARE, PAUSE_S_MAX))
 
 
+def _clock() -> Callable[[], float]:
+    try:
+        return asyncio.get_running_loop().time
+    except RuntimeError:
+        return SYSTEM_CLOCK.monotonic
+
+
 class Deadline:
-    """A limit for a loop that asks again and again. It uses the clock of the running event loop."""
+    """A limit for a loop that asks again and again. Inside an event loop, it uses that loop's clock."""
 
     def __init__(self, limit_s: float, processes: Processes = visible_processes) -> None:
+        self._limit_s = limit_s
         self._left_s = limit_s
         self._processes = processes
-        self._now = asyncio.get_running_loop().time
+        self._now = _clock()
         self._started_at = self._now()
         self._sampled_at = self._started_at
 
@@ -58,6 +67,10 @@ class Deadline:
     async def pause(self, shortest_s: float) -> None:
         """Sleep before the next question."""
         await asyncio.sleep(pause_s(self._now() - self._started_at, shortest_s))
+
+    def renew(self) -> None:
+        """Grant the whole limit again, because a part of what is awaited has happened."""
+        self._left_s = self._limit_s
 
     def has_passed(self) -> bool:
         elapsed_s = self._now() - self._sampled_at
@@ -80,7 +93,7 @@ class _Attempts(polling.Attempts):
 
 
 @contextlib.asynccontextmanager
-async def timeout(limit_s: float, processes: Processes = visible_processes) -> AsyncIterator[None]:
+async def timeout(limit_s: float, processes: Processes = visible_processes) -> AsyncIterator[Deadline]:
     """Like `asyncio.timeout`, with a limit that follows progress."""
     loop = asyncio.get_running_loop()
     deadline = Deadline(limit_s, processes)
@@ -97,6 +110,6 @@ async def timeout(limit_s: float, processes: Processes = visible_processes) -> A
     async with asyncio.timeout(None) as scope:
         timer = loop.call_later(period_s, check)
         try:
-            yield
+            yield deadline
         finally:
             timer.cancel()

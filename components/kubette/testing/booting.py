@@ -61,14 +61,14 @@ def start(cluster_dir: layout.Layout, config: ClusterConfig, states: prepared.St
 def start_copy(source: layout.Layout, cluster_dir: layout.Layout) -> None:
     """Boot a copy of a test's cluster."""
     lifecycle.fork(source, cluster_dir, {"api_port": ANY_PORT}, _silent())
-    _wait_serving(cluster_dir)
+    _wait_serving(cluster_dir, may_stall=True)
 
 
-def _wait_serving(cluster_dir: layout.Layout) -> None:
+def _wait_serving(cluster_dir: layout.Layout, may_stall: bool = False) -> None:
     with_services = serving.has_services(cluster_dir.load())
-    serving.wait(
-        Api(cluster_dir.kubeconfig), serving.booted_at(cluster_dir), with_services, serving.electing(cluster_dir)
-    )
+    since = serving.booted_at(cluster_dir)
+    leaders = serving.electing(cluster_dir)
+    serving.wait(Api(cluster_dir.kubeconfig), since, with_services, leaders, cluster_dir if may_stall else None)
 
 
 def remember(cluster_dir: layout.Layout) -> None:

@@ -13,7 +13,7 @@ from typing import Any, Protocol, TypeVar, cast
 import pytest
 
 from kubette.cluster.config import ClusterConfig
-from kubette.cluster.errors import ClusterError
+from kubette.cluster.errors import ClusterError, NotReadyError
 from kubette.library.checkpoint import Checkpoint
 from kubette.machines import layout
 from kubette.testing import report, shape
@@ -234,7 +234,13 @@ class Clusters:
         return self._alive[-1]
 
     def _fork(self, source: Cluster) -> Cluster:
-        return self._own(self._made(self._daemon().fork(source.cluster_dir).wait()))
+        order = self._daemon().fork(source.cluster_dir)
+        try:
+            order.wait()
+        except NotReadyError:
+            self._own(self._made(order.cluster_dir))  # The copy is on, so it must end with its test.
+            raise
+        return self._own(self._made(order.cluster_dir))
 
     def _hand_out(self, cluster: Cluster) -> Cluster:
         if self._setting_up:

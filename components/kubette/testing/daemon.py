@@ -22,7 +22,7 @@ import setproctitle
 
 from kubette.cluster import images, lifecycle
 from kubette.cluster.config import ClusterConfig
-from kubette.cluster.errors import ClusterError, PhaseError
+from kubette.cluster.errors import ClusterError, NotReadyError, PhaseError
 from kubette.machines import layout
 from kubette.machines.isolation import namespaces
 from kubette.machines.supervision import warm
@@ -71,7 +71,7 @@ class Daemon:
         self._fork(work)
         os.close(answer_fd)
 
-    def _outcome(self, order: dict[str, Any]) -> str | dict[str, str] | None:
+    def _outcome(self, order: dict[str, Any]) -> str | dict[str, object] | None:
         cluster_dir = layout.of(order["name"])
         try:
             if order["do"] == "refresh":
@@ -89,6 +89,12 @@ class Daemon:
                 booting.stop(cluster_dir)
                 return None
             images.mark_temporary(cluster_dir, self._run.folder.name)
+        except NotReadyError as error:
+            from kubette.tools.doctor import verdict
+
+            verdict.diagnose(error)
+            cause = error.cause
+            return {"notReady": [cause.component, str(cause), cause.tail], "diagnosis": error.diagnosis}
         except PhaseError as error:
             return "\n  ".join([str(error), *error.tail])
         except _EXPLAINED as error:

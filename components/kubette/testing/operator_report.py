@@ -15,7 +15,6 @@ from kubette.client.kubeconfig import KubeconfigError
 from kubette.cluster.errors import ClusterError
 from kubette.library.api import Api
 from kubette.library.cluster import Cluster
-from kubette.machines import spec
 from kubette.stdx.clock import SYSTEM_CLOCK
 
 KINDS_MAX = 10
@@ -91,7 +90,7 @@ def last_requests(cluster: Cluster, since: float) -> Iterator[Section]:
     requests: list[Request] = []
     for machine in planned.servers:
         try:
-            requests += _recorded(cluster, machine.name, planned.admin_kubeconfig)
+            requests += _recorded(cluster, machine.name, planned.admin_kubeconfig, machine.found.api_port)
         except (ClusterError, subprocess.TimeoutExpired, ValueError) as error:
             yield f"requests to {machine.name}", [f"cannot read them: {error}"]
     by_client = collections.defaultdict(list)
@@ -105,12 +104,12 @@ def last_requests(cluster: Cluster, since: float) -> Iterator[Section]:
         yield f"last requests of {client}", [_row(one) for one in by_client[client][-REQUESTS_OF_CLIENT_MAX:]]
 
 
-def _recorded(cluster: Cluster, name: str, kubeconfig: str) -> list[Request]:
+def _recorded(cluster: Cluster, name: str, kubeconfig: str, port: int) -> list[Request]:
     """Ask one API server from its own machine, where neither the load balancer nor a partition is in the way."""
     machine = cluster.machines[name]
     if (state := machine.state) != "running":
         raise ClusterError(f"the machine is {state}")
-    server = (f"--server=https://127.0.0.1:{spec.API_PORT}", "--tls-server-name=kubernetes")
+    server = (f"--server=https://127.0.0.1:{port}", "--tls-server-name=kubernetes")
     command = ("kubectl", f"--kubeconfig=/{kubeconfig}", *server, "get", "--raw=/debug/requests")
     done = machine.run(*command, timeout=TIMEOUT_S, check=False)
     if done.returncode:

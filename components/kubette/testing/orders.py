@@ -11,7 +11,7 @@ from collections.abc import Sequence
 from kubette.cluster import host_checks
 from kubette.cluster.access.machine_commands import tail
 from kubette.cluster.config import ClusterConfig
-from kubette.cluster.errors import ClusterError, CommandError
+from kubette.cluster.errors import ClusterError, CommandError, NotReadyError, PhaseError
 from kubette.kernel import descriptors
 from kubette.machines import layout
 from kubette.machines.disk import own_python
@@ -34,8 +34,14 @@ class Order:
                 self._line = self._answers.readline()
         if not self._line:
             raise ClusterError("\n  ".join(["the daemon of this run's clusters has ended", *tail(self._run.log)]))
-        if isinstance(failure := json.loads(self._line), str):
-            raise ClusterError(failure)
+        outcome = json.loads(self._line)
+        if isinstance(outcome, str):
+            raise ClusterError(outcome)
+        if outcome and "notReady" in outcome:
+            error = NotReadyError(self.cluster_dir.root, PhaseError(*outcome["notReady"]))
+            error.diagnosis = outcome["diagnosis"]
+            error.add_note(error.diagnosis)
+            raise error
         return self.cluster_dir
 
     def reason(self) -> str:

@@ -14,8 +14,8 @@ import yaml
 
 from kubette.cluster.access import kubeconfig_owner
 from kubette.cluster.errors import CommandError
-from kubette.machines import layout, spec
-from kubette.stdx import files, go_yaml, polling
+from kubette.machines import layout
+from kubette.stdx import files, go_yaml, moved, polling
 
 SECTIONS = ("clusters", "users", "contexts")
 # The keys of a cluster entry that say how to reach and verify the server. Other keys are the user's.
@@ -65,16 +65,6 @@ def for_host(admin: dict[str, Any], context: str, api_port: int) -> dict[str, An
         "current-context": context,
         "preferences": {},
     }
-
-
-def of_cluster(cluster_dir: layout.Layout, cluster: spec.Cluster) -> Path:
-    """Write the cluster's kubeconfig for the host from that of its first control plane, and return its path."""
-    admin = cluster_dir.machine_root(cluster.control_planes[0].name) / cluster.admin_kubeconfig
-    config = for_host(read(admin), cluster.context, cluster.api_port)
-    if cluster.by_hand:  # whoever typed `kubeadm init` had no reason to have 127.0.0.1 in the server's certificate
-        config["clusters"][0]["cluster"]["tls-server-name"] = "kubernetes"
-    files.write_atomic(cluster_dir.kubeconfig, yaml.safe_dump(config, sort_keys=False), 0o600)
-    return cluster_dir.kubeconfig
 
 
 def merged(current: dict[str, Any], addition: dict[str, Any]) -> dict[str, Any]:
@@ -274,3 +264,6 @@ def remove(path: Path, context: str) -> None:
         changed = without(current, context)
         if any(len(changed[s]) != len(current.get(s) or []) for s in SECTIONS):
             write(path, changed)
+
+
+__getattr__ = moved.names(__name__)

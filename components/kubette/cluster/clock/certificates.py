@@ -14,11 +14,11 @@ from collections.abc import Iterator, Mapping
 from pathlib import Path
 
 from cryptography import x509
-from cryptography.exceptions import InvalidSignature, UnsupportedAlgorithm
 from cryptography.hazmat.primitives import hashes
 from cryptography.hazmat.primitives.asymmetric import ec, rsa
 from cryptography.hazmat.primitives.asymmetric.types import CertificatePublicKeyTypes
 
+from kubette.cluster.access.credentials import is_issued_by
 from kubette.cluster.errors import CommandError
 from kubette.cluster.provision import hard_way_certificates
 from kubette.component_base.crypto import private_keys
@@ -59,8 +59,8 @@ def renew(cluster_dir: layout.Layout, cluster: spec.Cluster) -> int:
     now = _now(cluster_dir)
     found = _certificates(contents)
     anew: dict[Certificate, Certificate] = {}
-    for authority in (each for each in found if _is_issued_by(each, each)):
-        family = [each for each in found if _is_issued_by(each, authority)]
+    for authority in (each for each in found if is_issued_by(each, each)):
+        family = [each for each in found if is_issued_by(each, authority)]
         due = [each for each in family if each.not_valid_after_utc < now]
         key = _key_of(authority, contents) if due else None
         if due and key is None and cluster.style == "systemd" and _is_of_hard_way(authority):
@@ -111,14 +111,6 @@ def _certificates(contents: Mapping[Path, bytes]) -> list[Certificate]:
         with contextlib.suppress(ValueError):
             found.append(x509.load_pem_x509_certificate(pem))
     return found
-
-
-def _is_issued_by(certificate: Certificate, authority: Certificate) -> bool:
-    try:
-        certificate.verify_directly_issued_by(authority)
-    except (InvalidSignature, UnsupportedAlgorithm, ValueError, TypeError):
-        return False
-    return True
 
 
 def _is_of_hard_way(authority: Certificate) -> bool:

@@ -143,9 +143,11 @@ class Session:
         if needs > (available if self.cluster_dir.is_running() else Needs.DISKS):
             return False
         if needs is Needs.API and not self.cluster_dir.load().by_hand:
+            from kubette.cluster.access import admin_kubeconfig
             from kubette.cluster.provision import readiness
 
-            if failure := readiness.wait_api(self.cluster_dir.kubeconfig, API_TIMEOUT_S):
+            kubeconfig = admin_kubeconfig.of_cluster(self.cluster_dir, self.cluster_dir.load())
+            if failure := readiness.wait_api(kubeconfig, API_TIMEOUT_S):
                 raise CommandError(f"the API does not respond: {failure}")
         return True
 

@@ -6,13 +6,15 @@ import datetime
 import secrets
 import socket
 from collections.abc import Callable, Iterator, Sequence
+from pathlib import Path
 from typing import Any
 
 import yaml
 
-from kubette.cluster.access import journal, kubeconfig_file
+from kubette.cluster import stall
+from kubette.cluster.access import admin_kubeconfig, journal, kubeconfig_file
 from kubette.cluster.access.machine_commands import Batch
-from kubette.cluster.errors import PhaseError
+from kubette.cluster.errors import CommandError, PhaseError
 from kubette.cluster.progress import Progress
 from kubette.cluster.provision import (
     default_storage,
@@ -32,7 +34,7 @@ from kubette.machines import client, layout, spec
 from kubette.machines.disk import clocks
 from kubette.machines.isolation import processes
 from kubette.machines.supervision import launch
-from kubette.stdx import go_yaml
+from kubette.stdx import go_yaml, patience
 from kubette.stdx.clock import SYSTEM_CLOCK
 
 READY_TIMEOUT_S = 240.0
@@ -48,10 +50,10 @@ new_token = tokens.new  # A former name.
 
 
 def ca_hash(ca_pem: bytes) -> str:
-    """Return the pin of the cluster's CA (RFC 7469: its public key)."""
+    """Return the pin of the cluster's CA (RFC 7469: its public key). During a rotation there are two, with a comma."""
     from cryptography import x509
 
-    return pki.public_key_hash(x509.load_pem_x509_certificate(ca_pem))
+    return ",".join(map(pki.public_key_hash, x509.load_pem_x509_certificates(ca_pem)))
 
 
 def init_command(cluster: spec.Cluster) -> list[str]:
@@ -104,6 +106,7 @@ class BringUp:
         self._cluster_dir = cluster_dir
         self.cluster = cluster
         self._progress = progress
+        self._has_worked = cluster.is_set_up
         self._token = tokens.new()
         self._certificate_key = secrets.token_hex(32)
         self._token_is_known = False
@@ -141,7 +144,8 @@ class BringUp:
             launch.start(self._cluster_dir, self.cluster, api_socket)
             api_socket.close()
             self.power_on()
-            self._wait_runtimes([m for m in self.cluster.nodes if m.name in self._pids])
+            if not (self._has_worked and self.cluster.joined):  # Otherwise no kubeadm follows.
+                self._wait_runtimes([m for m in self.cluster.nodes if m.name in self._pids])
 
     def power_on(self) -> None:
         """Start the machines that are off."""
@@ -171,7 +175,13 @@ class BringUp:
             self._admit(self.cluster.unjoined, self._offer_storage, self._has_joined)
         else:
             self._offer_storage()
-        self._wait_ready([m for m in self.cluster.staying if m.name in self.cluster.joined])
+        nodes = [m for m in self.cluster.staying if m.name in self.cluster.joined and not m.found.is_reset]
+        self._wait_ready(nodes, may_stall=not joins)
+
+    def wait_restarted(self, machine: spec.Machine) -> None:
+        """Wait until the node of a machine that has been switched on again is Ready."""
+        self._start_machines([machine])
+        self._wait_ready([machine], may_stall=True)
 
     def prepare(self, machine: spec.Machine) -> None:
         """Write what a machine of `self.cluster` needs on its disk before its first boot."""
@@ -232,10 +242,14 @@ class BringUp:
             off = [status["name"] for status in statuses if status["name"] in names and status["state"] == "off"]
             for name in off:
                 control.send("StartMachine", name=name)
-            try:
-                statuses += [control.result(control.receive()) for _ in off]
-            except client.ControlError as error:
-                raise PhaseError("machine", str(error), []) from error
+            failures = []
+            for _ in off:
+                try:
+                    statuses.append(control.result(control.receive()))
+                except client.ControlError as error:
+                    failures.append(error)
+        if failures:
+            raise PhaseError("machine", str(failures[0]), []) from failures[0]
         for status in statuses:
             if status["state"] == "running":
                 name = status["name"]
@@ -256,12 +270,28 @@ class BringUp:
         for init_pid in self._pids.values():
             yield from processes.of_machine(init_pid)
 
+    def _patience(self, limit_s: float, may_stall: bool) -> tuple[float, patience.Processes]:
+        """Return a wait's limit, and the processes whose work stretches it."""
+        if may_stall:
+            return stall.limit_s(self.cluster), stall.components(self._cluster_dir)
+        return limit_s, self._processes
+
     def _wait_api(self) -> None:
         with self._progress.phase("Starting the control plane"):
-            failure = readiness.wait_api(self._cluster_dir.kubeconfig, API_TIMEOUT_S, self._processes)
+            kubeconfig = self._kubeconfig()
+            failure = readiness.wait_api(kubeconfig, *self._patience(API_TIMEOUT_S, self._has_worked))
             if failure:
                 raise PhaseError("kube-apiserver", f"the API server did not respond in time: {failure}", [])
-            leader_leases.release(self._cluster_dir.kubeconfig, self._started)
+            leader_leases.release(kubeconfig, self._started_by_node(self.cluster.machines))
+
+    def _started_by_node(self, machines: Sequence[spec.Machine]) -> dict[str, float]:
+        return {m.node_name: self._started[m.name] for m in machines if m.name in self._started}
+
+    def _kubeconfig(self) -> Path:
+        try:
+            return admin_kubeconfig.of_cluster(self._cluster_dir, self.cluster)
+        except CommandError as error:
+            raise PhaseError("kubeconfig", str(error), []) from None
 
     def _wait_runtimes(self, machines: Sequence[spec.Machine]) -> None:
         """Wait for the container runtimes, because kubeadm's preflight checks connect to them."""
@@ -376,18 +406,17 @@ class BringUp:
         self._start_on(batch, machine, command, [*command.split(), *arguments])
         batch.wait_all()
 
-    def _wait_ready(self, machines: Sequence[spec.Machine]) -> None:
+    def _wait_ready(self, machines: Sequence[spec.Machine], may_stall: bool = False) -> None:
         needs_network = self.cluster.has_default_cni
         with self._progress.phase(f"Waiting for the nodes to {'be Ready' if needs_network else 'register'}"):
-            started = {m.name: self._started[m.name] for m in machines}
-            missing = readiness.wait_nodes(
-                self._cluster_dir.kubeconfig, started, READY_TIMEOUT_S, self._processes, needs_network
-            )
-            if missing:
+            limit_s, working = self._patience(READY_TIMEOUT_S, may_stall)
+            started = self._started_by_node(machines)
+            if missing := readiness.wait_nodes(self._kubeconfig(), started, limit_s, working, needs_network):
+                first = next(machine for machine in machines if machine.node_name == missing[0])
                 raise PhaseError(
-                    f"kubelet on {missing[0]}",
+                    f"kubelet on {first.name}",
                     f"nodes not Ready in time: {', '.join(missing)}",
-                    journal.tail(self._cluster_dir.machine_root(missing[0]), "kubelet"),
+                    journal.tail(self._cluster_dir.machine_root(first.name), "kubelet"),
                 )
 
     def _remember(self, **changes: Any) -> None:
@@ -395,4 +424,4 @@ class BringUp:
         self._cluster_dir.save(self.cluster)
 
     def _write_kubeconfig(self) -> None:
-        kubeconfig_file.of_cluster(self._cluster_dir, self.cluster)
+        admin_kubeconfig.write(self._cluster_dir, self.cluster)

@@ -47,7 +47,7 @@ class Members:
 
         self._retry(f'add "{machine.name}" to etcd', add)
         urls = {member["peerURLs"][0] for member in self._retry("list the members of etcd", self._list)}
-        return [other for other in self._cluster.control_planes if _peer_url(other) in urls]
+        return [other for other in self._cluster.machines if _peer_url(other) in urls]
 
     def promote(self, machine: spec.Machine) -> None:
         """Give a learner its vote as soon as it has caught up."""
@@ -70,7 +70,7 @@ class Members:
         """Return the names of the machines whose members vote."""
         members = self._retry("list the members of etcd", self._list)
         urls = {member["peerURLs"][0] for member in members if not member.get("isLearner")}
-        return [machine.name for machine in self._cluster.control_planes if _peer_url(machine) in urls]
+        return [machine.name for machine in self._cluster.machines if _peer_url(machine) in urls]
 
     def _member(self, machine: spec.Machine) -> _Member | None:
         return next((member for member in self._list() if _peer_url(machine) in member["peerURLs"]), None)

@@ -67,7 +67,7 @@ class HardWay(BringUp):
         """Write a later machine's files, with the CAs and shared keys that a control plane holds."""
         from kubette.cluster.provision import hard_way_certificates
 
-        source = self._cluster_dir.machine_root(self.cluster.servers[0].name)
+        source = self._cluster_dir.machine_root(self.cluster.first_server.name)
         now = datetime.datetime.fromtimestamp(clocks.now(self._cluster_dir), datetime.UTC)
         try:
             pairs = hard_way_certificates.issue_later(self.cluster, machine, source, now)

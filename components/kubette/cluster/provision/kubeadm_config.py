@@ -100,10 +100,11 @@ def join_configuration(
     cluster: spec.Cluster, machine: spec.Machine, token: str, pin: str, certificate_key: str
 ) -> dict[str, object]:
     """JoinConfiguration for any machine but the first control plane."""
+    discovery = {"token": token, "apiServerEndpoint": cluster.endpoint, "caCertHashes": pin.split(",")}
     join = {
         "apiVersion": _version(cluster),
         "kind": "JoinConfiguration",
-        "discovery": {"bootstrapToken": {"token": token, "apiServerEndpoint": cluster.endpoint, "caCertHashes": [pin]}},
+        "discovery": {"bootstrapToken": discovery},
         **_node(cluster, machine),
     }
     if machine.role == "control-plane":

@@ -14,6 +14,15 @@ NAMESPACE = "kube-system"
 NAMES = ("kube-controller-manager", "kube-scheduler")
 
 
+def is_held(lease: k8s.Lease, now: float) -> bool:
+    """Return whether the lease has a holder that is still renewing it. `now` is Unix time."""
+    spec = lease.get("spec") or {}
+    if not spec.get("holderIdentity") or "renewTime" not in spec:
+        return False
+    renewed = datetime.datetime.fromisoformat(spec["renewTime"]).timestamp()
+    return now < renewed + spec.get("leaseDurationSeconds", 0)
+
+
 def is_orphaned(lease: k8s.Lease, started: Mapping[str, float]) -> bool:
     """Return whether the holder last renewed the lease before its machine started."""
     spec = lease.get("spec") or {}

@@ -87,8 +87,12 @@ async def _wait_nodes(
         scope.start(reflector.Reflector(api, resources.NODES, nodes).run())
         scope.start(reflector.Reflector(api, resources.LEASES, leases, namespace=LEASE_NAMESPACE).run())
         try:
-            async with patience.timeout(timeout_s, processes):
-                while waiting():
+            async with patience.timeout(timeout_s, processes) as deadline:
+                fewest = len(since)
+                while late := waiting():
+                    if len(late) < fewest:
+                        fewest = len(late)
+                        deadline.renew()
                     await changed.wait()
                     changed.clear()
         except TimeoutError:
@@ -103,7 +107,10 @@ def wait_nodes(
     processes: patience.Processes = tuple,
     needs_network: bool = True,
 ) -> list[str]:
-    """Wait until each node is Ready and has been alive after its time in `since`. Return those that are late."""
+    """Wait until each node is Ready and has been alive after its time in `since`. Return those that are late.
+
+    The limit begins again whenever another node has become Ready.
+    """
     waiting = _wait_nodes(kubeconfig, since, timeout_s, processes, needs_network)
     return asyncio.run(while_writable(kubeconfig.parent, waiting))
 

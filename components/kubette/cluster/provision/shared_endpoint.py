@@ -5,7 +5,6 @@ The API server's certificate has the load balancer's address from the start. Eve
 """
 
 import asyncio
-import dataclasses
 from pathlib import Path
 
 from kubette.client import resources, rest
@@ -29,8 +28,8 @@ _ANNOTATION = "kubette.io/api-endpoint"
 
 def adopt(cluster_dir: layout.Layout, cluster: spec.Cluster) -> None:
     """Point the kubelets, the kube-proxies and kubeadm at the load balancer. No other pod restarts."""
-    old = cluster.endpoint
-    new = dataclasses.replace(cluster, keeps_load_balancer=True).endpoint
+    old = cluster.first_server.api_endpoint
+    new = cluster.behind_load_balancer().endpoint
     if cluster.style == "kubeadm":
         try:
             asyncio.run(_update_objects(cluster_dir.kubeconfig, old, new))

@@ -147,13 +147,17 @@ def candidates(
     Workers take turns, and control planes come last.
     """
     if not destination.port:
-        pods = [(pod.machine, pod.address, pod.port) for pod in destination.pods]
+        machines = {machine.node_name: machine.name for machine in cluster.machines}
+        pods = [(machines.get(pod.machine, pod.machine), pod.address, pod.port) for pod in destination.pods]
         return _rotated(pods, turn)
     family = destination.family or cluster.families[0]
     workers: list[tuple[str, str, int]] = []
     others: list[tuple[str, str, int]] = []
     for machine in cluster.machines:
-        is_chosen = machine.role != "etcd" if destination.machines is None else machine.name in destination.machines
+        if destination.machines is None:
+            is_chosen = machine.role != "etcd" and not machine.found.is_reset
+        else:
+            is_chosen = machine.name in destination.machines or machine.node_name in destination.machines
         if is_chosen and machine.name in powered:
             group = workers if machine.role == "worker" else others
             group.append((machine.name, family.first(machine.addresses) or machine.address, destination.port))

@@ -9,6 +9,7 @@ from typing import Protocol, TypeVar
 from kubette.apimachinery import k8s
 from kubette.client import kubeconfig, rest
 from kubette.cluster import causes
+from kubette.cluster.access import admin_kubeconfig
 from kubette.cluster.errors import CommandError
 from kubette.cluster.operations import session
 from kubette.cluster.operations.operation import TRANSIENT, Needs, Operation, Steps
@@ -178,7 +179,7 @@ def _run(cluster_dir: layout.Layout, purpose: str, work: Callable[[Site], Awaita
         raise CommandError(f'cannot {purpose}: cluster "{cluster.name}" is stopped; start it with "kubette up"')
 
     async def connected() -> T:
-        config = kubeconfig.from_file(str(cluster_dir.kubeconfig))
+        config = kubeconfig.from_file(str(admin_kubeconfig.of_cluster(cluster_dir, cluster_dir.load())))
         async with rest.Client(config, user_agent="kubette-addon") as client:
             return await work(Site(cluster_dir, cluster, client))
 

@@ -6,6 +6,7 @@ They are asked from their own machines, so that no partition is in the way.
 import asyncio
 import concurrent.futures
 import dataclasses
+import functools
 import json
 import ssl
 from typing import Any, cast
@@ -21,11 +22,11 @@ from kubette.tools.snapshots import reading
 
 ANSWER_TIMEOUT_S = 3.0
 ELECTION_TIMEOUT_S = 45.0  # a lease of upstream's 15 s runs out, is taken, and is renewed
-_HEALTH = {
-    names.API_SERVER: f"https://127.0.0.1:{spec.API_PORT}/readyz",
-    "kube-controller-manager": "https://127.0.0.1:10257/healthz",
-    "kube-scheduler": "https://127.0.0.1:10259/healthz",
-    "kubelet": "https://127.0.0.1:10250/healthz",
+_HEALTH = {  # The flag that sets the port, its default, and the path.
+    names.API_SERVER: ("secure-port", spec.API_PORT, "/readyz"),
+    "kube-controller-manager": ("secure-port", 10257, "/healthz"),
+    "kube-scheduler": ("secure-port", 10259, "/healthz"),
+    "kubelet": ("port", 10250, "/healthz"),
 }
 
 
@@ -70,18 +71,19 @@ def read_object(site: Site, path: str) -> dict[str, Any]:
     from kubette.apimachinery.status import ApiError
     from kubette.client import kubeconfig, rest, transport
 
-    async def get() -> dict[str, Any]:
+    async def get(port: int) -> dict[str, Any]:
         config = kubeconfig.from_file(
-            str(site.cluster_dir.machine_root(site.cluster.control_planes[0].name) / site.cluster.admin_kubeconfig)
+            str(site.cluster_dir.machine_root(site.cluster.first_server.name) / site.cluster.admin_kubeconfig)
         )
-        config = dataclasses.replace(config, server=f"https://127.0.0.1:{spec.API_PORT}", tls_server_name="kubernetes")
+        config = dataclasses.replace(config, server=f"https://127.0.0.1:{port}", tls_server_name="kubernetes")
         async with rest.Client(config, user_agent="kubette-chaos") as api, asyncio.timeout(ANSWER_TIMEOUT_S):
             return dict(await api.request("GET", path))
 
     for server in site.components(names.API_SERVER, [each.name for each in site.cluster.control_planes]):
         try:
             if not server.is_stopped:
-                return targets.in_network(targets.network_of(server.pid), lambda: asyncio.run(get()))
+                asking = get(site.cluster.machine(server.machine).found.api_port)
+                return targets.in_network(targets.network_of(server.pid), functools.partial(asyncio.run, asking))
         except (OSError, ApiError, transport.TransportError, kubeconfig.KubeconfigError):
             continue
     return {}
@@ -139,5 +141,9 @@ def serves(process: Process) -> bool:
         return True
     if process.name == names.ETCD:
         return bool(_ask_etcd(process, "/v3/kv/range", {"key": "AA=="}))  # a read that needs a majority
+    if process.name not in _HEALTH:
+        return True
+    flag, default, path = _HEALTH[process.name]
+    port = reading.flags_of(process.command_line()).get(flag) or default
     # 401 and 403: it answers, but not to strangers.
-    return process.name not in _HEALTH or 0 < http_status(process, _HEALTH[process.name]) < 500
+    return 0 < http_status(process, f"https://127.0.0.1:{port}{path}") < 500

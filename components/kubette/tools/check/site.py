@@ -18,7 +18,7 @@ from kubette.client import kubeconfig
 from kubette.cluster.access import admin_kubeconfig
 from kubette.cluster.errors import CommandError
 from kubette.component_base.run import StartupError
-from kubette.machines import client, layout, spec
+from kubette.machines import client, layout
 from kubette.machines.isolation import namespaces
 from kubette.stdx import forking, ip_family
 from kubette.stdx.mappings import get_in
@@ -88,17 +88,15 @@ def of(cluster_dir: layout.Layout) -> Site:
     files = [server_files.get(name, "") for name in ("etcd-cafile", "etcd-certfile", "etcd-keyfile")]
     scheme = "http" if told.get("etcd-servers", "").startswith("http://") else "https"
     servers = list(flags) if cluster.by_hand else cluster.servers
-    members = cluster.etcd_members if cluster.external_etcd else servers
+    is_known = cluster.external_etcd or any(machine.found.has_etcd for machine in cluster.machines)
+    members = cluster.etcd_members if is_known else servers
     return Site(
         cluster_dir,
         {
             each.name: Access((f"{scheme}://{ip_family.host_port(each.address, ETCD_PORT)}",), *files)
             for each in members
         },
-        {
-            each.name: replace(admin, server=f"https://{ip_family.host_port(each.address, spec.API_PORT)}")
-            for each in servers
-        },
+        {each.name: replace(admin, server=f"https://{each.api_endpoint}") for each in servers},
         replace(admin, server=f"https://{cluster.endpoint}"),
         told.get("etcd-prefix", "/registry"),
         server_files,

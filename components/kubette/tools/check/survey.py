@@ -95,7 +95,8 @@ class Survey:
                         objects[each.resource.group, each.resource.kind] = listed
         except rest.FAILURES as error:
             return Sight(unseen=[f"the API: {error}"])
-        return running.orphans(objects, found)
+        node_names = self._node_names()
+        return running.orphans(objects, [each._replace(machine=node_names.get(each.machine, each.machine)) for each in found])
 
     async def rules(self) -> Sight:
         try:
@@ -107,7 +108,9 @@ class Survey:
         except rest.FAILURES as error:
             return Sight(unseen=[f"the API: {error}"])
         sight = Sight()
-        machines = {name: each for name, each in self._site.machines().items() if name in nodes}
+        node_names = self._node_names()
+        powered = {node_names.get(name, name): each for name, each in self._site.machines().items()}
+        machines = {name: each for name, each in powered.items() if name in nodes}
         sight.unseen += [f"{name} is {state}" for name, (state, _) in machines.items() if state != "running"]
         modes: dict[str, list[str]] = {}
         async for name, done in _on_all({name: pid for name, (state, pid) in machines.items() if state == "running"}):
@@ -154,6 +157,10 @@ class Survey:
     async def logs(self, recorded_s: float) -> Sight:
         faults = reader.recent_faults(self._site.cluster_dir, max(recorded_s, reader.RECENT_S))
         return Sight(f"{count(len(faults), 'fault')} in the logs", {str(each): list(each.details) for each in faults})
+
+    def _node_names(self) -> dict[str, str]:
+        """Return the name by which the API knows each machine."""
+        return {machine.name: machine.node_name for machine in self._site.cluster_dir.load().machines}
 
     def _api(self) -> rest.Client:
         return rest.Client(self._site.balanced, AGENT, timeout_s=LOOK_TIMEOUT_S)

@@ -3,7 +3,7 @@
 from collections.abc import Collection
 from pathlib import Path
 
-from kubette.cluster import fault_journal
+from kubette.cluster import causes, fault_journal
 from kubette.cluster.errors import CommandError
 from kubette.etcd_client import EtcdError
 from kubette.machines import layout, spec
@@ -49,6 +49,17 @@ def record(cluster_dir: layout.Layout, path: Path, programs: Collection[int]) ->
         return ""
 
     live_cluster.at_switch(live, write)
+
+
+def record_if_possible(cluster_dir: layout.Layout, path: Path, programs: Collection[int]) -> str:
+    """Like `record`, but return why a broken cluster has no baseline. Its rollbacks then boot, which needs none."""
+    try:
+        record(cluster_dir, path, programs)
+    except CommandError as error:
+        causes.check_disk(cluster_dir.root)
+        path.unlink(missing_ok=True)
+        return str(error)
+    return ""
 
 
 async def _observe(

@@ -6,18 +6,21 @@ from collections.abc import Collection
 
 from kubette.apimachinery import meta
 from kubette.client import kubeconfig, resources, rest
-from kubette.cluster import cluster_copy, fault_journal
+from kubette.cluster import causes, cluster_copy, fault_journal
+from kubette.cluster.access import admin_kubeconfig
 from kubette.cluster.errors import CommandError
 from kubette.cluster.operations import report, session
 from kubette.cluster.operations.operation import TRANSIENT, Operation, Steps
 from kubette.cluster.progress import Progress
-from kubette.cluster.provision import leader_leases
+from kubette.cluster.provision import leader_leases, readiness
 from kubette.machines import layout
+from kubette.machines.disk import clocks
 from kubette.machines.host import ownership
 from kubette.stdx import files
 from kubette.stdx.clock import SYSTEM_CLOCK
-from kubette.stdx.mappings import get_in
 from kubette.tools.checkpoints import machine_images, recording, storage
+
+API_TIMEOUT_S = 10.0
 
 
 @dataclasses.dataclass
@@ -39,8 +42,11 @@ class Take(Operation):
     def _copy(self) -> None:
         draft = storage.Stored(storage.new_scratch(self.cluster_dir))
         with self.progress.phase("Waiting for the cluster to settle"):
-            recording.record(self.cluster_dir, draft.baseline, self.programs)
-            ready_pods, has_leaders = asyncio.run(_what_serves(self.cluster_dir))
+            trouble = _api_trouble(self.cluster_dir)
+            trouble = trouble or recording.record_if_possible(self.cluster_dir, draft.baseline, self.programs)
+            ready_pods, has_leaders = ([], False) if trouble else asyncio.run(_what_serves(self.cluster_dir))
+        if trouble:
+            self.progress.say(f"note: a rollback to this checkpoint will boot its disks, because {trouble}")
         with self.progress.phase("Copying the machines' disks"):
             draft.disks.root.mkdir()
             cluster_copy.copy(self.cluster_dir, draft.disks, keeps_identity=True)
@@ -54,6 +60,19 @@ class Take(Operation):
         ownership.publish(storage.scratch(self.cluster_dir), storage.named(self.cluster_dir, self.name).directory)
 
 
+def _api_trouble(cluster_dir: layout.Layout) -> str:
+    """Return why the API cannot be asked, or nothing. A broken cluster can be saved too."""
+    cluster = cluster_dir.load()
+    if cluster.by_hand:
+        return ""
+    try:
+        failure = readiness.wait_api(admin_kubeconfig.of_cluster(cluster_dir, cluster), API_TIMEOUT_S)
+    except CommandError as error:
+        causes.check_disk(cluster_dir.root)
+        failure = str(error)
+    return failure and f"the API does not respond: {failure}"
+
+
 async def _what_serves(cluster_dir: layout.Layout) -> tuple[list[str], bool]:
     """Return the UIDs of the machines' ready pods, and whether the controllers and the scheduler have leaders."""
     cluster = cluster_dir.load()
@@ -65,9 +84,9 @@ async def _what_serves(cluster_dir: layout.Layout) -> tuple[list[str], bool]:
             leases, _ = await api.list_all(resources.LEASES, "kube-system")
     except rest.FAILURES as error:
         raise CommandError(f"the API does not respond: {str(error) or type(error).__name__}") from None
-    machines = {machine.name for machine in cluster.machines}
+    machines = {machine.node_name for machine in cluster.machines}
     ready = [pod for pod in pods if pod["spec"].get("nodeName") in machines and meta.is_condition_true(pod, "Ready")]
-    held = {meta.name(lease) for lease in leases if get_in(lease, "spec", "holderIdentity")}
+    held = {meta.name(lease) for lease in leases if leader_leases.is_held(lease, clocks.now(cluster_dir))}
     return [meta.uid(pod) for pod in ready], held.issuperset(leader_leases.NAMES)
 
 

@@ -73,7 +73,7 @@ class Session:
         return shell if self.cluster.families[0] == IPV4 else _LOCAL_ETCD.sub(self.cluster.local_etcd_url, shell)
 
     def machine(self, at: str) -> str:
-        return at or self.cluster.control_planes[0].name
+        return at or self.cluster.first_server.name
 
     def run(self, exercise: Exercise, which: str, shown: Callable[[str], None] = lambda _: None) -> str:
         """Run the setup, the solution or the reset step by step. Return the lines that failed, with their output.

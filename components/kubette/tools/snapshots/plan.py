@@ -25,9 +25,8 @@ LIVE = "live.json"
 SCRATCH = "scratch.json"
 NOW = "now.json"
 THEN = "then.json"
-# of the machine itself: kubectl's own kubeconfig may go through a balancer
-READY = "curl -sfk -m 5 https://127.0.0.1:6443/readyz"
-UNTIL_READY = f"until {READY} >/dev/null; do sleep 0.3; done"
+READY = "curl -sfk -m 5 https://127.0.0.1:6443/readyz"  # A former name.
+UNTIL_READY = f"until {READY} >/dev/null; do sleep 0.3; done"  # A former name.
 KEYS = ("get", "", "--prefix", "--keys-only", "-w", "json")
 
 
@@ -179,15 +178,21 @@ def restore(members: Sequence[Member], servers: Sequence[str], are_units: bool, 
         Step(
             "start-etcd",
             "Starting etcd",
-            {m.machine: [*_start("etcd", m.is_unit), Until(m.etcdctl(*ANSWERS))] for m in members},
+            {m.machine: [*release_script("etcd", m.is_unit), Until(m.etcdctl(*ANSWERS))] for m in members},
         ),
         Step("check", "Comparing with the snapshot", {m.machine: _check_script(m, keys, work) for m in members}),
         Step(
             "start-apiserver",
             "Starting the API servers",
-            {name: [*_start("kube-apiserver", are_units), UNTIL_READY] for name in servers},
+            {name: release_script("kube-apiserver", are_units) for name in servers},
         ),
     ]
+
+
+def until_ready(port: int) -> str:
+    """Return a command that waits for the machine's own API server. One that refuses strangers counts as ready."""
+    ask = f"curl -sk -m 5 -o /dev/null -w '%{{http_code}}' https://127.0.0.1:{port}/readyz"
+    return f"until {ask} | grep -qE '^(200|401|403)'; do sleep 0.3; done"
 
 
 def _new(member: Member, identity: str) -> str:
@@ -253,7 +258,11 @@ def discard_script(member: Member, identity: str) -> list[Line]:
 
 def release_script(component: str, is_unit: bool) -> list[Line]:
     """Let a component start again, without waiting for it. It may have been broken before the restore."""
-    return [f"systemctl start --no-block {component}"] if is_unit else _start(component, is_unit)
+    if is_unit:
+        return [f"systemctl start --no-block {component}"]
+    # A manifest that the user has written since an interruption stays.
+    manifest = f"{component}.yaml"
+    return [f"[ ! -e {ASIDE}/{manifest} ] || [ -e {MANIFESTS}/{manifest} ] || mv {ASIDE}/{manifest} {MANIFESTS}/"]
 
 
 def _check_script(member: Member, keys: int, work: str) -> list[Line]:
@@ -275,14 +284,6 @@ def _stop(component: str, is_unit: bool) -> list[Line]:
 [ ! -e {MANIFESTS}/{component}.yaml ] || mv {MANIFESTS}/{component}.yaml {ASIDE}/
 until [ -z "$(crictl ps -q --name '^{component}$')" ]; do sleep 0.2; done"""
     ]
-
-
-def _start(component: str, is_unit: bool) -> list[Line]:
-    if is_unit:
-        return [f"systemctl start {component}"]
-    # A manifest that the user has written since an interruption stays.
-    manifest = f"{component}.yaml"
-    return [f"[ ! -e {ASIDE}/{manifest} ] || [ -e {MANIFESTS}/{manifest} ] || mv {ASIDE}/{manifest} {MANIFESTS}/"]
 
 
 def chosen(members: Sequence[Member], healthy: Mapping[str, bool]) -> Member:

@@ -5,16 +5,17 @@ the old data is in use, and afterwards the new data is, so neither a rollback no
 data stays on the machines.
 """
 
+import contextlib
 import functools
-from collections.abc import Callable, Sequence
+from collections.abc import Callable, Iterator, Sequence
 from dataclasses import dataclass, field
 from pathlib import Path
 
-from kubette.cluster.errors import CommandError
+from kubette.cluster.errors import CommandError, NotReadyError, PhaseError
 from kubette.cluster.operations import journal, session
 from kubette.cluster.operations.operation import TRANSIENT, Needs, Operation, Steps
 from kubette.cluster.progress import Progress
-from kubette.machines import layout
+from kubette.machines import layout, spec
 from kubette.stdx import moved
 from kubette.tools.snapshots import backup, loss, plan, shell
 from kubette.tools.snapshots.member import Member
@@ -37,13 +38,18 @@ class _NotWanted(Exception):
 
 @dataclass
 class Restore(Operation):
-    """`keys` is the number of keys in the snapshot, and `was_serving` says whether etcd responded beforehand."""
+    """`keys` is the number of keys in the snapshot, and `was_serving` says whether etcd responded beforehand.
+
+    A snapshot does not repair a broken manifest. If etcd or an API server stays away, the restore is complete all the
+    same, and `failure` says so.
+    """
 
     snapshot: str
     request: Request | None = field(default=None, metadata=TRANSIENT)
     identity: str = field(default_factory=shell.new_identity)
     keys: int = 0
     was_serving: bool = True
+    failure: PhaseError | None = field(default=None, kw_only=True, metadata=TRANSIENT)
 
     def command(self) -> str:
         return f"restore {self.snapshot}"
@@ -103,11 +109,19 @@ class Restore(Operation):
 
     def _plan(self) -> list[plan.Step]:
         cluster = self._machines.cluster
-        servers = [machine.name for machine in cluster.servers]
+        servers = [machine.name for machine in self._servers]
         return plan.restore(self._members, servers, cluster.style == "systemd", self.identity, self.keys)
 
+    @property
+    def _servers(self) -> list[spec.Machine]:
+        """An API server whose machine is off has no cache that the restore would outdate."""
+        return [machine for machine in self._machines.cluster.servers if self._machines.states[machine.name] != "off"]
+
+    def _step(self, name: str) -> plan.Step:
+        return next(step for step in self._plan() if step.name == name)
+
     def _carry_out(self, name: str) -> None:
-        (step,) = (step for step in self._plan() if step.name == name)
+        step = self._step(name)
         try:
             with self.progress.phase(step.title):
                 self._machines.carry_out(step.scripts)
@@ -162,27 +176,49 @@ class Restore(Operation):
         self._carry_out("switch")
 
     def _start(self) -> None:
-        self._carry_out("start-etcd")
-        if not self.is_resumed:  # By a later time, leases have expired and API servers may have written.
+        etcd = self._step("start-etcd")
+        with self._tolerated(), self.progress.phase(etcd.title):
+            self._machines.wait_for("etcd", etcd.scripts)
+        # By a later time, leases have expired and API servers may have written.
+        if not self.is_resumed and self.failure is None:
             self._carry_out("check")
-        self._carry_out("start-apiserver")
+        servers = self._step("start-apiserver")
+        with self._tolerated(), self.progress.phase(servers.title):
+            self._machines.carry_out(servers.scripts)
+            if self.failure is None:
+                self._machines.wait_for("kube-apiserver", self._until_ready())
         shell.remove_work(self.cluster_dir, self.identity)
         kept = ", ".join(f"{member.machine}:{plan.old(member, self.identity)}" for member in self._members)
         say = self.progress.say if self.is_resumed else print
         say(f"Restored {self.keys} keys of {self.snapshot}. The previous data is in {kept}.")
+        if self.failure is not None and self.is_resumed:
+            self.progress.warn(f'{self.failure}; try "kubette doctor"')
+
+    @contextlib.contextmanager
+    def _tolerated(self) -> Iterator[None]:
+        try:
+            yield
+        except PhaseError as error:
+            self.failure = error
+
+    def _until_ready(self) -> dict[str, list[str]]:
+        return {machine.name: [plan.until_ready(machine.found.api_port)] for machine in self._servers}
 
     def _release(self) -> None:
         machines = self._machines
-        servers = [machine.name for machine in machines.cluster.servers]
+        servers = [machine.name for machine in self._servers]
         are_units = machines.cluster.style == "systemd"
         machines.carry_out({m.machine: plan.release_script("etcd", m.is_unit) for m in self._members})
         machines.carry_out({name: plan.release_script("kube-apiserver", are_units) for name in servers})
-        if self.was_serving and not machines.succeed({name: [plan.UNTIL_READY] for name in servers}, RETURN_TIMEOUT_S):
+        if self.was_serving and not machines.succeed(self._until_ready(), RETURN_TIMEOUT_S):
             self.progress.say('warning: the API does not respond yet; try "kubette doctor"')
 
 
 def run(cluster_dir: layout.Layout, request: Request, progress: Progress) -> bool:
-    """Restore a snapshot, after dealing with an interrupted restore. Return false if it was not confirmed."""
+    """Restore a snapshot, after dealing with an interrupted restore. Return false if it was not confirmed.
+
+    Raises NotReadyError if the data was restored and the API has not come back.
+    """
     with session.locked(cluster_dir, progress) as current:
         _running_members(shell.Machines(cluster_dir))
         snapshot = _snapshot(cluster_dir, request.file, current.interrupted)
@@ -190,10 +226,13 @@ def run(cluster_dir: layout.Layout, request: Request, progress: Progress) -> boo
             print(f"A restore would first finish or roll back {current.interrupted[-1]}, which was interrupted.")
             return True
         current.recover()
+        restore = Restore(cluster_dir, progress, str(snapshot), request)
         try:
-            current.run(Restore(cluster_dir, progress, str(snapshot), request))
+            current.run(restore)
         except _NotWanted:
             return request.dry_run
+    if restore.failure is not None:
+        raise NotReadyError(cluster_dir.root, restore.failure)
     return True
 
 

@@ -1,15 +1,16 @@
 """Has the scripts of a plan carried out on the machines, and carries files between them and the host."""
 
 import functools
+import math
 import os
 import shutil
-from collections.abc import Mapping, Sequence
+from collections.abc import Callable, Mapping, Sequence
 from pathlib import Path
 
-from kubette.cluster import causes
+from kubette.cluster import causes, stall
 from kubette.cluster.access import on_machines
 from kubette.cluster.access.calls import Programs
-from kubette.cluster.errors import CommandError
+from kubette.cluster.errors import CommandError, PhaseError
 from kubette.machines import layout, spec
 from kubette.machines.host import ownership
 from kubette.stdx import files
@@ -71,16 +72,34 @@ class Machines:
                 )
                 raise CommandError("\n".join([f"on {name}: {why}", *done.output.splitlines()[-TAIL_LINES:]]))
 
-    def _all(self, scripts: Mapping[str, Sequence[Line]], timeout_s: float) -> dict[str, on_machines.Done]:
+    def wait_for(self, component: str, scripts: Mapping[str, Sequence[Line]]) -> None:
+        """Run scripts that end when a component works. Raises PhaseError if it does not, once the wait has stalled."""
+        deadline = stall.deadline(self._cluster_dir)
+
+        def check() -> None:
+            if deadline.has_passed():
+                raise PhaseError(component, f"{component} did not respond in time", [])
+
+        for name, done in self._all(scripts, math.inf, check).items():
+            if done.code != 0:
+                said = done.output.splitlines()[-TAIL_LINES:]
+                raise PhaseError(component, f"cannot start {component} on {name}", said)
+
+    def _all(
+        self, scripts: Mapping[str, Sequence[Line]], timeout_s: float, also_check: Callable[[], None] = lambda: None
+    ) -> dict[str, on_machines.Done]:
+        def check() -> None:
+            causes.check_disk(self._cluster_dir.root)
+            also_check()
+
         programs = Programs()
-        check_disk = functools.partial(causes.check_disk, self._cluster_dir.root)
         started = {}
         try:
             for name, lines in scripts.items():
                 started[name] = on_machines.start(
                     self._pids[name], functools.partial(script.carry_out, lines, programs)
                 )
-            return {name: on_machines.finish(started.pop(name), timeout_s, check_disk) for name in scripts}
+            return {name: on_machines.finish(started.pop(name), timeout_s, check) for name in scripts}
         finally:
             for one in started.values():  # After Ctrl-C, they must not work against the rollback.
                 on_machines.finish(one, 0.0)

@@ -80,7 +80,7 @@ class EtcdWatch:
         context.check_hostname = False
         context.verify_mode = ssl.CERT_NONE
         pairs: list[Path] = [self._cluster_dir.machine_root(name) / pair for pair in _OWN_PAIRS]
-        for pair in (*pairs, self._cluster_dir.machine_root(self._cluster.control_planes[0].name) / _API_SERVERS_PAIR):
+        for pair in (*pairs, self._cluster_dir.machine_root(self._cluster.first_server.name) / _API_SERVERS_PAIR):
             with contextlib.suppress(OSError):
                 context.load_cert_chain(f"{pair}.crt", f"{pair}.key", password="")
                 break

@@ -137,7 +137,8 @@ def machine_of(node: k8s.Node | None, name: str, machines: Iterable[spec.Machine
     """Return a node's machine by its name, or by its address if it joined under another name."""
     addresses = [one.get("address") for one in get_in(node, "status", "addresses") or ()]
     found = list(machines)
-    return next((m for m in found if m.name == name), None) or next((m for m in found if m.address in addresses), None)
+    named = next((m for m in found if m.node_name == name), None)
+    return named or next((m for m in found if m.address in addresses), None)
 
 
 def is_provided(volume: k8s.PersistentVolume | None) -> bool:

@@ -26,8 +26,8 @@ Address = tuple[str, int]
 
 def api_addresses(cluster: spec.Cluster, of_components: bool) -> frozenset[Address]:
     """Return where pods reach the API, and on request also where the control plane's own programs do."""
-    hosts = [cluster.load_balancer_address, *(machine.address for machine in cluster.servers)]
-    direct = [(host, spec.API_PORT) for host in hosts if of_components]
+    servers = [(machine.address, machine.found.api_port) for machine in cluster.servers]
+    direct = [(cluster.load_balancer_address, spec.API_PORT), *servers] if of_components else []
     return frozenset([(cluster.service_address, _SERVICE_PORT), *direct])
 
 

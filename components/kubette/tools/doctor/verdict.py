@@ -1,0 +1,16 @@
+"""Adds the doctor's diagnosis to the error about a cluster that has not become ready."""
+
+from kubette.cluster.errors import ClusterError, NotReadyError
+from kubette.machines import layout
+from kubette.tools.doctor import conditions, finding, gather, report
+
+
+def diagnose(error: NotReadyError) -> None:
+    """Fill in `error.diagnosis`, unless the doctor finds nothing. The process must have a single thread."""
+    cluster_dir = layout.Layout(error.directory)
+    try:
+        findings = finding.examine(gather.gather(cluster_dir, cluster_dir.load()), conditions.TABLE)
+    except (ClusterError, OSError):  # The error itself still says what has failed.
+        return
+    if finding.faults(findings):
+        error.diagnosis = report.text(cluster_dir.root.name, findings, len(conditions.TABLE))
