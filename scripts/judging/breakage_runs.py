@@ -9,22 +9,19 @@ import functools
 import importlib
 import json
 import os
-import shutil
 import sys
 import traceback
 from collections.abc import Callable, Iterable, Sequence
 from pathlib import Path
 
-from judging.breakages import API, UNITS, Breakage
+from judging.breakages import API, PATCHES, UNITS, Breakage, share_files
 from judging.broken_machine import NODE_GRACE_S, BrokenMachine
 from judging.symptoms import Symptoms
 from kubette import Cluster, ClusterConfig, ClusterError
 from kubette.component_base.installation import programs
 from kubette.stdx import forking
-from kubette.tools.doctor.facts import CONTROL_PLANE
 
 WORKERS_MAX = 4
-_SHARED_FILES = ("admin.conf", "pki/ca.crt", "pki/ca.key", "pki/front-proxy-ca.crt", "pki/front-proxy-ca.key")
 _QUICK_KUBELET = {
     "kind": "KubeletConfiguration",
     "nodeLeaseDurationSeconds": 8,
@@ -32,7 +29,6 @@ _QUICK_KUBELET = {
     "nodeStatusReportFrequency": "5m",
     "fileCheckFrequency": "5s",
 }
-_QUICK_POD = {"metadata": {"annotations": {"judged": "never"}}, "spec": {"terminationGracePeriodSeconds": 2}}
 
 
 @dataclasses.dataclass(frozen=True, slots=True)
@@ -96,17 +92,14 @@ def _config(base: ClusterConfig, workers: int, loses_api: bool) -> ClusterConfig
         workers=workers,
         offline=True,
         extra_args={"kube-controller-manager": manager},
-        kubeadm_patches=[_QUICK_KUBELET, *({"target": name, "patch": _QUICK_POD} for name in CONTROL_PLANE)],
+        kubeadm_patches=[_QUICK_KUBELET, *PATCHES],
     )
 
 
 def _prepare(cluster: Cluster) -> None:
     """Give each machine the files that the scripts use, and a pod whose log kubectl can ask for."""
-    source = cluster.machines["controlplane"].root / "etc/kubernetes"
-    for name, machine in cluster.machines.items():
-        shutil.copytree(source / "manifests", machine.root / "root/judge/manifests")
-        for file in _SHARED_FILES:
-            shutil.copy(source / file, machine.root / "root/judge")
+    share_files(cluster.machines["controlplane"].root, [machine.root for machine in cluster.machines.values()])
+    for name in cluster.machines:
         BrokenMachine(cluster, name).shell("new_pod witness")
     # A leader may or may not lose its lease in an outage, or on a busy host. Its own breakages bring the election back.
     for target in ("kube-scheduler", "kube-controller-manager"):

@@ -1,12 +1,22 @@
-"""Reads the ways to break a cluster from breakages.yaml."""
+"""Reads the ways to break a cluster from breakages.yaml, and gives them what they need on a machine."""
 
+import shutil
+from collections.abc import Iterable
 from dataclasses import dataclass
 from pathlib import Path
 
 import yaml
 
+from kubette.tools import lab
+from kubette.tools.doctor.facts import CONTROL_PLANE
+
 UNITS = ("kubelet", "containerd")
 API = ("kube-apiserver", "etcd")
+_QUICK_POD = {"metadata": {"annotations": {"judged": "never"}}, "spec": {"terminationGracePeriodSeconds": 2}}
+# A cluster needs these kubeadm patches, because the scripts replace a static pod by changing that annotation.
+PATCHES = tuple({"target": name, "patch": _QUICK_POD} for name in CONTROL_PLANE)
+_HELPERS = (Path(lab.__file__).with_name("helpers.sh"), Path(__file__).with_name("breakage_helpers.sh"))
+_SHARED_FILES = ("admin.conf", "pki/ca.crt", "pki/ca.key", "pki/front-proxy-ca.crt", "pki/front-proxy-ca.key")
 
 
 @dataclass(frozen=True, slots=True)
@@ -21,6 +31,16 @@ class Breakage:
     ask: str = "kubectl logs witness-$node"  # It needs the API server, etcd, the kubelet and the runtime.
     undo: str = ""  # Files are put back without this.
     hold_s: float = 0  # Some symptoms come only after a timeout of the component.
+    lasts: bool = True  # Whether it is still there after a boot.
+
+    @property
+    def applying(self) -> str:
+        """Return the script together with the restart of its target."""
+        if self.restarts and self.target in UNITS:
+            return f"{self.script}\nsystemctl restart $target || true"
+        if self.restarts and self.target != "kube-proxy":
+            return f"draft_manifest\n{self.script}\ninstall_manifest"
+        return self.script
 
     @property
     def logger(self) -> str:
@@ -35,3 +55,18 @@ class Breakage:
 def load() -> list[Breakage]:
     by_target = yaml.safe_load(Path(__file__).with_suffix(".yaml").read_text())
     return [Breakage(target=target, **fields) for target, listed in by_target.items() for fields in listed]
+
+
+def with_helpers(script: str, target: str, node: str) -> str:
+    """Return a whole shell script that may use the words of breakage_helpers.sh."""
+    helpers = [path.read_text() for path in _HELPERS]
+    return "\n".join([f"set -e; target={target}; node={node}", *helpers, script])
+
+
+def share_files(control_plane: Path, machines: Iterable[Path]) -> None:
+    """Give each machine the control plane's files that the scripts use. The paths are the machines' roots."""
+    source = control_plane / "etc/kubernetes"
+    for root in machines:
+        shutil.copytree(source / "manifests", root / "root/judge/manifests")
+        for file in _SHARED_FILES:
+            shutil.copy(source / file, root / "root/judge")

@@ -5,6 +5,7 @@ kubelet:
   script: systemctl stop kubelet
   line: Stopped
   cause: kubelet-not-running
+  lasts: false
   restarts: false
 - name: kubelet-binary-path
   script: drop_in kubelet ExecStart= ExecStart=/usr/local/bin/kubelet
@@ -164,6 +165,7 @@ containerd:
   script: systemctl stop containerd
   line: Skipping pod synchronization
   cause: container-runtime-not-running
+  lasts: false
   log: kubelet
   restarts: false
 - name: runtime-binary-path

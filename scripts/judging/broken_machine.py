@@ -9,21 +9,20 @@ from collections.abc import Iterator
 from pathlib import Path
 
 from judging import symptoms
-from judging.breakages import UNITS, Breakage
+from judging.breakages import UNITS, Breakage, with_helpers
 from judging.symptoms import Symptoms
 from kubette import Cluster
 from kubette.cluster import diagnosis
 from kubette.cluster.access import on_machines
 from kubette.cluster.access.calls import Programs
 from kubette.stdx import polling
-from kubette.tools import host_view, lab
+from kubette.tools import host_view
 from kubette.tools.doctor import conditions, finding, gather, reading
 
 NODE_GRACE_S = 12
 COMMAND_S_MAX = 150
 LINE_S_MAX = 45
 SETTLE_S_MAX = 40
-_HELPERS = (Path(lab.__file__).with_name("helpers.sh"), Path(__file__).with_name("breakage_helpers.sh"))
 _PROPERTIES = "Id,ActiveState,SubState,Result,ExecMainStatus,NRestarts"
 _HEALTH = {
     "kube-scheduler": "https://localhost:10259/readyz",
@@ -55,9 +54,7 @@ class BrokenMachine:
         self._old_logs: set[Path] = set()
 
     def shell(self, script: str, target: str = "", check: bool = True) -> on_machines.Done:
-        helpers = [path.read_text() for path in _HELPERS]
-        whole = "\n".join([f"set -e; target={target}; node={self._name}", *helpers, script])
-        done = on_machines.run(self._pid, ["bash", "-c", whole], COMMAND_S_MAX)
+        done = on_machines.run(self._pid, ["bash", "-c", with_helpers(script, target, self._name)], COMMAND_S_MAX)
         if check and done.code:
             raise ChildProcessError(f"cannot run {script!r} on {self._name}: exit code {done.code}: {done.output}")
         return done
@@ -66,12 +63,7 @@ class BrokenMachine:
         self._since = math.ceil(time.time())  # The times of events have whole seconds.
         time.sleep(max(0, self._since - time.time()))
         self._old_logs = self._log_files(breakage.target) if breakage.restarts else set()
-        script = breakage.script
-        if breakage.restarts and breakage.target in UNITS:
-            script += "\nsystemctl restart $target || true"
-        elif breakage.restarts and breakage.target != "kube-proxy":
-            script = f"draft_manifest\n{script}\ninstall_manifest"
-        self.shell(script, breakage.target)
+        self.shell(breakage.applying, breakage.target)
 
     def repair(self, breakage: Breakage) -> None:
         target = breakage.target

@@ -136,6 +136,25 @@ def new_cluster(request: pytest.FixtureRequest) -> Iterator[Callable[..., Cluste
         shutil.rmtree(directory, ignore_errors=True)
 
 
+@pytest.fixture
+def scratch_cluster() -> Iterator[Callable[[str], Cluster]]:
+    """Makes clusters for one test that breaks them in too many ways to list. Only faults count in their logs."""
+    made: list[Cluster] = []
+    directory = Path(tempfile.mkdtemp(prefix="kubette-e2e-"))
+
+    def make(name: str) -> Cluster:
+        made.append(Cluster(name, directory))
+        return made[-1]
+
+    try:
+        with log_check.no_faults_in(directory / "home"):
+            yield make
+    finally:
+        for cluster in made:
+            cluster.run("down", "--purge")
+        shutil.rmtree(directory, ignore_errors=True)
+
+
 @pytest.fixture(scope="session")
 def style(request: pytest.FixtureRequest) -> str:
     """kubeadm or systemd."""
