@@ -50,7 +50,8 @@ def flags() -> FlagSet:
     description = (
         "Add a machine to a running cluster: kubette machine add [NAME]\n"
         "Drain a machine and delete it with its disk: kubette machine remove NAME\n"
-        f"Use the power switch of a machine: {USAGE}"
+        f"Use the power switch of a machine: {USAGE}\n"
+        "A start returns when the node is Ready."
     )
     return common_flags.flag_set("machine", description, positional=True, options=Options)
 

@@ -59,7 +59,7 @@ class Start(Operation):
     def check_ready(self) -> None:
         """Raise NotReadyError if the finished operation has left a cluster that is on but not ready."""
         if self.failure is not None:
-            raise NotReadyError(self.cluster_dir.root, self.failure)
+            raise NotReadyError(self.cluster_dir.root.name, self.failure)
 
     def loss(self) -> str:
         is_usable = shutdown.is_up(self.cluster_dir) and self.cluster_dir.load().is_set_up

@@ -1,7 +1,7 @@
-"""Which component failed first, read off the machines' own files: the answer to a cluster that does not come up.
+"""Reads from the machines' files which component has failed first, when a new cluster does not come up.
 
 Components depend on each other in the order they are asked about; the first one that is missing, restarting or silent
-is named.
+is named. A cluster that has worked before stays on instead, and gets the doctor's diagnosis.
 """
 
 import re
@@ -46,7 +46,7 @@ def first_failure(cluster_dir: layout.Layout, cluster: spec.Cluster) -> tuple[st
             if has_failed(lines):
                 return f"etcd.service on {machine.name}", lines
             continue
-        logs = {component: path for component, path in restarted(root) if path is not None}
+        logs = {component: path for component, path in restarted(root, states[machine.name]["startedAt"]) if path}
         for component in (*CONTROL_PLANE, *sorted(logs.keys() - set(CONTROL_PLANE))):
             if component in logs:
                 return f"{component} on {machine.name}", [content(line) for line in tail(logs[component])]
@@ -83,11 +83,14 @@ def has_failed(lines: list[str]) -> bool:
     )
 
 
-def restarted(root: Path) -> Iterator[tuple[str, Path | None]]:
-    """Yield each container that has restarted, with its last log that is not empty."""
+def restarted(root: Path, booted_at: float = 0.0) -> Iterator[tuple[str, Path | None]]:
+    """Yield each container that has ended and restarted since the boot, with its last log that is not empty.
+
+    The boot itself restarts every container, so a count of restarts shows no failure.
+    """
     for folder in sorted((root / "var/log/pods").glob("*/*")):
         runs = sorted((int(log.stem), log) for log in folder.glob("*.log") if log.stem.isdigit())
-        if runs and runs[-1][0] > 0:
+        if any(log.stat().st_mtime >= booted_at for _, log in runs[:-1]):
             filled = [log for _, log in runs if log.stat().st_size > 0]
             yield folder.name, filled[-1] if filled else runs[-1][1]
 

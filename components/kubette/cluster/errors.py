@@ -1,7 +1,5 @@
 """Pure: the errors of the library and the command line. Messages are for the user, without a leading `error:`."""
 
-from pathlib import Path
-
 from kubette.machines.errors import ClusterError
 
 __all__ = ["ClusterError", "CommandError", "ConfigError", "NotReadyError", "PhaseError", "ProgramError"]
@@ -38,16 +36,15 @@ class NotReadyError(PhaseError):
     `cluster_name` is for `Cluster.open`, and `diagnosis` is what `kubette doctor` has found.
     """
 
-    def __init__(self, directory: Path, cause: PhaseError) -> None:
-        message = f'cluster "{directory.name}" has not become ready, and stays on so that you can repair it: {cause}'
+    def __init__(self, cluster_name: str, cause: PhaseError) -> None:
+        message = f'cluster "{cluster_name}" has not become ready, and stays on so that you can repair it: {cause}'
         super().__init__(cause.component, message, cause.tail, cause.killed)
-        self.directory = directory
-        self.cluster_name = directory.name
+        self.cluster_name = cluster_name
         self.diagnosis = ""
         self.cause = cause
 
     def __reduce__(self) -> tuple[object, ...]:
-        return type(self), (self.directory, self.cause), vars(self)
+        return type(self), (self.cluster_name, self.cause), vars(self)
 
 
 class ProgramError(ClusterError):

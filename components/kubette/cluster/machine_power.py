@@ -60,7 +60,7 @@ def wait_ready(cluster_dir: layout.Layout, name: str, progress: Progress) -> Non
     try:
         styles.of(cluster)(cluster_dir, cluster, progress).wait_restarted(machine)
     except PhaseError as error:
-        raise NotReadyError(cluster_dir.root, error) from None
+        raise NotReadyError(cluster_dir.root.name, error) from None
 
 
 def _can_be_ready(cluster: spec.Cluster, machine: spec.Machine, running: Collection[str]) -> bool:

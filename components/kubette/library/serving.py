@@ -184,7 +184,7 @@ def _wait(
                 patient.renew()
             is_late = SYSTEM_CLOCK.monotonic() > end
             if changed and (is_late or patient.has_passed()):
-                raise NotReadyError(changed.root, PhaseError(what, f"waited in vain for {what}", []))
+                raise NotReadyError(changed.root.name, PhaseError(what, f"waited in vain for {what}", []))
             if is_late:
                 raise ClusterError(f"the cluster is not ready: waited {TIMEOUT_S:.0f} s for {what}")
             with contextlib.suppress(TimeoutError):

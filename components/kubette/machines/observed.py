@@ -2,19 +2,7 @@
 
 `Layout.load` passes every record through `cluster`, so all commands see the same facts. The facts come from the
 machines' disks, which can be read while the cluster is stopped or broken. They are never written back.
-
-| fact | where it is read |
-|---|---|
-| the release | The newest image among the API servers' manifests. |
-| a machine's role | It is a control plane if it has an API server's manifest, unit or key. |
-| whether it was reset | It has none of the files that `kubeadm join` gives a node. |
-| its node's name | The kubelet's `--hostname-override`, or /etc/hostname. |
-| its addresses | See `addresses.py`. |
-| its API server's port | `--secure-port`. |
-| etcd's members | The machines that have an etcd which belongs to this cluster. |
-| the endpoint of the API | The load balancer if the administrator's kubeconfig names it. |
-| the networks of pods and Services | `--cluster-cidr` and `--service-cluster-ip-range`. |
-| the DNS domain | The kubelet's `clusterDomain`. |
+docs/configuration.md lists them.
 
 A broken cluster must not look like a changed one. So the record holds wherever a disk has no usable value, and a
 single missing file changes nothing. The CA and the administrator's certificate are not recorded at all: see

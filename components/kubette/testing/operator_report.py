@@ -90,7 +90,7 @@ def last_requests(cluster: Cluster, since: float) -> Iterator[Section]:
     requests: list[Request] = []
     for machine in planned.servers:
         try:
-            requests += _recorded(cluster, machine.name, planned.admin_kubeconfig, machine.found.api_port)
+            requests += _recorded(cluster, machine.name, planned.admin_kubeconfig)
         except (ClusterError, subprocess.TimeoutExpired, ValueError) as error:
             yield f"requests to {machine.name}", [f"cannot read them: {error}"]
     by_client = collections.defaultdict(list)
@@ -104,11 +104,12 @@ def last_requests(cluster: Cluster, since: float) -> Iterator[Section]:
         yield f"last requests of {client}", [_row(one) for one in by_client[client][-REQUESTS_OF_CLIENT_MAX:]]
 
 
-def _recorded(cluster: Cluster, name: str, kubeconfig: str, port: int) -> list[Request]:
+def _recorded(cluster: Cluster, name: str, kubeconfig: str) -> list[Request]:
     """Ask one API server from its own machine, where neither the load balancer nor a partition is in the way."""
     machine = cluster.machines[name]
     if (state := machine.state) != "running":
         raise ClusterError(f"the machine is {state}")
+    port = cluster.cluster_dir.load().machine(name).found.api_port
     server = (f"--server=https://127.0.0.1:{port}", "--tls-server-name=kubernetes")
     command = ("kubectl", f"--kubeconfig=/{kubeconfig}", *server, "get", "--raw=/debug/requests")
     done = machine.run(*command, timeout=TIMEOUT_S, check=False)

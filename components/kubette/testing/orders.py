@@ -38,7 +38,7 @@ class Order:
         if isinstance(outcome, str):
             raise ClusterError(outcome)
         if outcome and "notReady" in outcome:
-            error = NotReadyError(self.cluster_dir.root, PhaseError(*outcome["notReady"]))
+            error = NotReadyError(self.cluster_dir.root.name, PhaseError(*outcome["notReady"]))
             error.diagnosis = outcome["diagnosis"]
             error.add_note(error.diagnosis)
             raise error

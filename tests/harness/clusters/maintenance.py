@@ -84,8 +84,8 @@ def rotate_service_account_key(cluster: Cluster) -> Iterator[str]:
     _type(
         cluster,
         "controlplane",
-        r"""mv $pki/sa.pub $pki/sa-old.pub; rm $pki/sa.key; kubeadm init phase certs sa
-        edit kube-apiserver 's#.*--service-account-key-file=.*#&\n    - --service-account-key-file='$pki'/sa-old.pub#'
+        """mv $pki/sa.pub $pki/sa-old.pub; rm $pki/sa.key; kubeadm init phase certs sa
+        add_flag kube-apiserver --service-account-key-file=$pki/sa-old.pub
         api_responds; restart kube-controller-manager""",
     )
     yield "tokens are signed with a new key, and the old one is still trusted"
@@ -104,7 +104,7 @@ END
 """
 
     rewrite = "api_responds; kubectl get secrets -A -o json | kubectl replace -f -"
-    flag = r"""edit kube-apiserver 's#^    - kube-apiserver$#&\n    - --encryption-provider-config='$pki'/encryption.yaml#'"""
+    flag = "add_flag kube-apiserver --encryption-provider-config=$pki/encryption.yaml"
     cluster.kubectl("create", "secret", "generic", "kept", "--from-literal=a=b")
     _type(cluster, "controlplane", f"{configured('one')}{flag}; {rewrite}")
     _type(cluster, "controlplane", f"{configured('two', 'one')}restart kube-apiserver; {rewrite}")
@@ -128,7 +128,8 @@ def rotate_cluster_ca(cluster: Cluster) -> Iterator[str]:
         _type(
             cluster,
             "node01",
-            f"printf %s '{trusted}' >$pki/ca.crt; trust $pki/ca.crt /etc/kubernetes/kubelet.conf; systemctl restart kubelet",
+            f"""printf %s '{trusted}' >$pki/ca.crt
+            trust $pki/ca.crt /etc/kubernetes/kubelet.conf; systemctl restart kubelet""",
         )
         _type(cluster, "controlplane", "restart_pods")
 
@@ -208,7 +209,8 @@ def _repoint(cluster: Cluster, old: str, new: str) -> None:
         cluster,
         "controlplane",
         f"""api_responds
-        edit_config_map kube-public cluster-info s/{old}/{new}/; edit_config_map kube-system kube-proxy s/{old}/{new}/""",
+        edit_config_map kube-public cluster-info s/{old}/{new}/
+        edit_config_map kube-system kube-proxy s/{old}/{new}/""",
     )
     _type(
         cluster, "node01", f"sed -i s/{old}/{new}/ /etc/kubernetes/kubelet.conf /etc/hosts; systemctl restart kubelet"

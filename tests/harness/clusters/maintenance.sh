@@ -26,6 +26,8 @@ edit() {
   replaced "$1" mv "/etc/kubernetes/$1.draft" "$manifests/$1.yaml"
 }
 
+add_flag() { edit "$1" "s#^    - $1\$#&\n    - $2#"; }
+
 restart_pods() {
   kubectl -n kube-system delete pods -l 'k8s-app in (kube-dns,kube-proxy)' --now
   kubectl -n kube-system rollout status daemonset/kube-proxy

@@ -9,6 +9,7 @@ AREAS = {
     "etcd": """
         unit/etcd* unit/raft/* simulation/* unit/test_planted_bugs component/test_etcd* component/test_bench
         component/test_real_apiserver e2e/test_ha e2e/course/test_etcd* e2e/course/test_backup* e2e/course/test_ha
+        e2e/test_broken_boots e2e/test_broken_copies e2e/test_maintenance
     """,
     "apiserver": """
         unit/api/* unit/apimachinery/* unit/kube_apiserver/* component/auth/* component/guards/*
@@ -56,6 +57,7 @@ AREAS = {
         unit/cli/* unit/cluster/* unit/tools/test_snapshots e2e/test_cluster_shape e2e/test_down e2e/test_fork
         e2e/test_formats e2e/test_ha e2e/test_interruptions e2e/test_kind_shim e2e/test_mission e2e/test_rootless
         e2e/test_unfinished_operations e2e/test_up e2e/test_upstream* e2e/course/test_backup* e2e/course/test_ha
+        e2e/test_broken_boots e2e/test_broken_copies e2e/test_maintenance
     """,
     "library": """
         unit/checkpoints/* unit/library/* unit/testing/* component/test_envtest e2e/test_fork e2e/test_library

@@ -1,5 +1,6 @@
 """What the command line refuses, and in which words."""
 
+import os
 import socket
 from pathlib import Path
 
@@ -105,3 +106,12 @@ def test_a_container_that_was_started_again_is_named_with_its_last_words(tmp_pat
     restarted = list(diagnosis.restarted(tmp_path))
     assert restarted == [("etcd", folder / "0.log")]
     assert diagnosis.content((folder / "0.log").read_text().strip()) == "cannot open the WAL"
+
+
+def test_a_container_that_only_the_boot_has_restarted_has_not_failed(tmp_path: Path) -> None:
+    folder = tmp_path / "var/log/pods/kube-system_etcd-controlplane_1/etcd"
+    folder.mkdir(parents=True)
+    for name, written_at in (("0.log", 100), ("1.log", 300)):
+        (folder / name).write_text("2026-01-01T00:00:00Z stderr F serving\n")
+        os.utime(folder / name, (written_at, written_at))
+    assert not list(diagnosis.restarted(tmp_path, booted_at=200))

@@ -7,7 +7,7 @@ from kubette.tools.doctor import conditions, finding, gather, report
 
 def diagnose(error: NotReadyError) -> None:
     """Fill in `error.diagnosis`, unless the doctor finds nothing. The process must have a single thread."""
-    cluster_dir = layout.Layout(error.directory)
+    cluster_dir = layout.of(error.cluster_name)
     try:
         findings = finding.examine(gather.gather(cluster_dir, cluster_dir.load()), conditions.TABLE)
     except (ClusterError, OSError):  # The error itself still says what has failed.

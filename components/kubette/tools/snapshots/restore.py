@@ -232,7 +232,7 @@ def run(cluster_dir: layout.Layout, request: Request, progress: Progress) -> boo
         except _NotWanted:
             return request.dry_run
     if restore.failure is not None:
-        raise NotReadyError(cluster_dir.root, restore.failure)
+        raise NotReadyError(cluster_dir.root.name, restore.failure)
     return True
 
 
