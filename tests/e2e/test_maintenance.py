@@ -1,5 +1,6 @@
 """kubette's commands stay right while a user upgrades a cluster, rotates its keys, and changes its nodes by hand."""
 
+import json
 import random
 from collections.abc import Callable
 from pathlib import Path
@@ -45,8 +46,14 @@ def perform(cluster: Cluster, procedure: Procedure, adds_control_plane: bool) ->
 
 def check_running(cluster: Cluster) -> None:
     eventually(lambda: check_status(cluster), lambda _: True, what="status agrees with the API")
-    # The pods that a step has restarted may need a moment.
-    eventually(lambda: cluster("doctor"), lambda said: "nothing is wrong" in said, timeout_s=90)
+    # The components that a step has restarted may be in their back-off.
+    eventually(lambda: findings(cluster), lambda found: not found, timeout_s=180, what="the doctor finds nothing")
+
+
+def findings(cluster: Cluster) -> list[dict[str, str]]:
+    """Two control planes are a step on the way to three, and the doctor is right to warn of them."""
+    found = json.loads(cluster.run("doctor", "-o", "json").stdout)["findings"]
+    return [finding for finding in found if finding["id"] != "etcd-members-even"]
 
 
 def check_status(cluster: Cluster) -> None:
