@@ -116,7 +116,11 @@ class Layout:
 
     def load(self) -> spec.Cluster:
         """Return the cluster as it is today. Raises SpecError if `cluster.json` is missing or damaged."""
-        return observed.cluster(self._read_record(), self.machine_root)
+        record = self._read_record()
+        try:
+            return observed.cluster(record, self.machine_root)
+        except (ValueError, TypeError, AttributeError) as error:  # Only now are the record's values put to use.
+            raise spec.SpecError(f"cannot read {self.cluster_file}: it has a wrong value: {error}") from error
 
     def _read_record(self) -> spec.Cluster:
         try:

@@ -13,10 +13,11 @@ import collections
 import dataclasses
 import ipaddress
 import re
-from collections.abc import Callable, Mapping, Sequence
+from collections.abc import Callable, Iterator, Mapping, Sequence
 from pathlib import Path
 
 from kubette.api import releases
+from kubette.component_base import version
 from kubette.component_base.node import hostname
 from kubette.machines import addresses, spec
 from kubette.machines.disk.outside_view import Disk, flag
@@ -25,7 +26,8 @@ from kubette.stdx import ip_family
 _OF_CONTROL_PLANE = ("/etc/kubernetes/pki/apiserver.key", "/etc/kubernetes/controller-manager.conf")
 _OF_NODE = ("/etc/kubernetes/kubelet.conf", "/var/lib/kubelet/config.yaml", "/etc/kubernetes/pki/ca.crt")
 _KUBELET_CONFIGS = ("/var/lib/kubelet/config.yaml", "/var/lib/kubelet/kubelet-config.yaml")
-_IMAGE_TAG = re.compile(r"image:\s*\S+:(v\d\.\d{1,3}\.\d{1,3})\b")
+_VERSION = re.compile(r"(v\d\.\d{1,3}\.\d{1,3})\b")
+_IMAGE_TAG = re.compile(rf"image:\s*\S*kube-\S+:{_VERSION.pattern}")
 _DOMAIN = re.compile(r"""^clusterDomain:\s*["']?([a-z0-9][-a-z0-9.]*)""", re.MULTILINE)
 _LOOPBACKS = ("127.0.0.1", "::1", "localhost")
 
@@ -50,7 +52,8 @@ def cluster(stored: spec.Cluster, machine_root: Callable[[str], Path]) -> spec.C
     if not any(machine.role == "control-plane" for machine in machines):
         # Much code needs a control plane, and to the user the last one is broken and not gone.
         machines = [dataclasses.replace(machine, role=machine.found.recorded_role) for machine in machines]
-    facts = _cluster_facts(record, [reading for reading in readings if reading.api_server])
+    servers = [each for each in readings if each.machine.role == "control-plane" and not each.machine.found.is_reset]
+    facts = _cluster_facts(record, servers)
     changed = {name: value for name, value in facts.items() if value and value != getattr(record, name)}
     recorded = {name: getattr(record, name) for name in changed}
     return dataclasses.replace(record, machines=tuple(machines), recorded=recorded, **changed)  # type: ignore[arg-type]
@@ -123,16 +126,16 @@ def _among_others(machine: spec.Machine, members: set[str], node_names: Mapping[
 
 
 def _cluster_facts(record: spec.Cluster, servers: Sequence[_Reading]) -> dict[str, object]:
-    """Return fields of the cluster as the machines with an API server have them. An unknown one is empty."""
+    """Return fields of the cluster as its control planes have them. An unknown one is empty."""
     if not servers:
         return {}
-    disk = servers[0].disk
+    first = next((server for server in servers if server.api_server), servers[0])
+    disk = first.disk
     domain = _DOMAIN.search(disk.settings(*_KUBELET_CONFIGS))
     pods = flag(disk.definition("kube-controller-manager"), "cluster-cidr")
-    services = flag(servers[0].api_server, "service-cluster-ip-range")
+    services = flag(first.api_server, "service-cluster-ip-range")
     return {
-        # Upstream's programs stay what they are, whatever the manifests call them.
-        "kubernetes_version": "" if "kube-apiserver" in record.upstream_programs else _newest_release(servers),
+        "kubernetes_version": _newest_release(record, servers),
         "keeps_load_balancer": addresses.names(disk.text(f"/{record.admin_kubeconfig}"), record.load_balancer_address),
         "pod_network": _usable_networks(record, pods),
         "service_network": _usable_networks(record, services),
@@ -140,11 +143,24 @@ def _cluster_facts(record: spec.Cluster, servers: Sequence[_Reading]) -> dict[st
     }
 
 
-def _newest_release(servers: Sequence[_Reading]) -> str:
+def _newest_release(record: spec.Cluster, servers: Sequence[_Reading]) -> str:
     """kubeadm, too, calls a cluster upgraded as soon as its first control plane is."""
-    tags = filter(None, (_IMAGE_TAG.search(server.api_server) for server in servers))
-    known = [release for tag in tags if releases.is_known(release := releases.parse(tag[1]))]
-    return str(max(known)) if known else ""
+    # Units have no images, and upstream's programs stay what they are, whatever the manifests call them.
+    if record.style != "kubeadm" or "kube-apiserver" in record.upstream_programs:
+        return ""
+    found = [release for server in servers if (release := _release(server))]
+    return str(max(found)) if found else ""
+
+
+def _release(server: _Reading) -> releases.Release | None:
+    """Return the API server's release. If its manifest is broken or away, the programs beside it tell."""
+
+    def versions() -> Iterator[str]:
+        yield from _IMAGE_TAG.findall(server.api_server)
+        yield from _IMAGE_TAG.findall(server.disk.definition("kube-controller-manager"))
+        yield from _VERSION.findall(server.disk.text(f"{version.RELEASES_DIRECTORY}/kubelet"))
+
+    return next(filter(releases.is_known, map(releases.parse, versions())), None)
 
 
 def _usable_networks(record: spec.Cluster, text: str) -> str:

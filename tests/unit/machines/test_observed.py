@@ -73,6 +73,20 @@ def test_an_image_that_cannot_run_is_no_release(cluster_dir, tag):
     assert cluster_dir.load().kubernetes_version == "v1.35.2"
 
 
+def test_an_upgraded_cluster_keeps_its_release_while_its_manifests_are_away(cluster_dir):
+    write(cluster_dir, "controlplane", "var/lib/kubette/releases/kubelet", "v1.36.1\n")
+    assert cluster_dir.load().kubernetes_version == "v1.35.2"
+    remove(cluster_dir, "controlplane", f"{MANIFESTS}/kube-apiserver.yaml")
+    assert cluster_dir.load().kubernetes_version == "v1.36.1"
+
+
+@pytest.mark.parametrize("damage", [{"machineNetwork": "none"}, {"machineNetwork": 3}, {"serviceNetwork": None}])
+def test_a_wrong_value_in_the_record_is_named_as_such(cluster_dir, damage):
+    cluster_dir.cluster_file.write_text(json.dumps(json.loads(cluster_dir.cluster_file.read_text()) | damage))
+    with pytest.raises(spec.SpecError, match=r"cluster\.json"):
+        cluster_dir.load()
+
+
 def test_saving_writes_nothing_that_was_found(cluster_dir):
     before = json.loads(cluster_dir.cluster_file.read_text())
     control_plane(cluster_dir, "node01", "--service-cluster-ip-range=10.200.0.0/16", release="v1.36.1")

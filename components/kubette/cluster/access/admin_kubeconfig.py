@@ -71,7 +71,7 @@ def _refresh(cluster_dir: layout.Layout, cluster: spec.Cluster) -> None:
 
 def _access(config: Config) -> tuple[object, ...]:
     server = config["clusters"][0]["cluster"]
-    return server.get("certificate-authority-data"), server.get("tls-server-name"), config["users"][0]["user"]
+    return config["users"][0]["user"], *map(server.get, ("server", "certificate-authority-data", "tls-server-name"))
 
 
 def _may_be_outdated(cluster_dir: layout.Layout, cluster: spec.Cluster) -> bool:

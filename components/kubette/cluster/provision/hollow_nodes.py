@@ -96,16 +96,14 @@ def bring_up(cluster_dir: layout.Layout, cluster: spec.Cluster, wanted: Wanted, 
 def _files(cluster_dir: layout.Layout, cluster: spec.Cluster, config: bytes) -> hard_way_files.Tree:
     machine = cluster.control_planes[0]
     made = hard_way_files.Tree()
-    authority = pki.load_authority(
-        cluster_dir.machine_root(machine.name)
-        / ("etc/kubernetes/pki" if cluster.style == "kubeadm" else hard_way_files.KUBERNETES),
-        "ca",
-    )
+    inside = "etc/kubernetes/pki" if cluster.style == "kubeadm" else hard_way_files.KUBERNETES
+    directory = cluster_dir.machine_root(cluster.first_server.name) / inside
+    authority = pki.load_authority(directory, "ca")
     # By the group, priority and fairness treats their heartbeats as it does those of other nodes.
     leaf = pki.Leaf(NAME, "ca", USER, ("system:nodes",), client=True, server=True, sans=(machine.name, machine.address))
     (key,) = pki.new_keys(1, "ECDSA-P256")
     now = datetime.datetime.fromtimestamp(clocks.now(cluster_dir), datetime.UTC)
-    ca = pki.pem(authority.certificate)
+    ca = (directory / "ca.crt").read_bytes()  # During a rotation, it has the old CA too.
     pair = (pki.pem(pki.sign(leaf, key, authority, now)), pki.key_pem(key))
     made.add(f"{_FOLDER}/config.yaml", config)
     made.add(f"{_FOLDER}/ca.crt", ca)

@@ -174,7 +174,7 @@ def _rmdir(run: Run) -> None:
 
 
 def _exit_at_interrupt() -> None:
-    """End the process with exit code 0 at SIGINT, as upstream's goroutine does.
+    """End the process with exit code 0 at SIGINT.
 
     A handler in Python could miss the signal. It does not run if the main thread enters its long poll first, and its
     exception is lost if it runs inside a finalizer.
