@@ -45,7 +45,8 @@ class _Reading:
 def cluster(stored: spec.Cluster, machine_root: Callable[[str], Path]) -> spec.Cluster:
     """Return the cluster as its machines describe it. `as_recorded` gives the record back."""
     record = stored.as_recorded()
-    readings = [_read(record, machine, Disk(machine_root(machine.name))) for machine in record.machines]
+    networks = record.networks
+    readings = [_read(record, networks, machine, Disk(machine_root(machine.name))) for machine in record.machines]
     members = _etcd_members(record, readings)
     node_names = collections.Counter(reading.machine.node_name for reading in readings)
     machines = [_among_others(reading.machine, members, node_names) for reading in readings]
@@ -64,7 +65,7 @@ def differ(one: spec.Cluster, other: spec.Cluster) -> bool:
     return one != other or [m.found for m in one.machines] != [m.found for m in other.machines]
 
 
-def _read(record: spec.Cluster, machine: spec.Machine, disk: Disk) -> _Reading:
+def _read(record: spec.Cluster, networks: Sequence[ip_family.Network], machine: spec.Machine, disk: Disk) -> _Reading:
     api_server = disk.definition("kube-apiserver")
     has_control_plane = bool(api_server) or any(map(disk.has, _OF_CONTROL_PLANE))
     is_empty = not has_control_plane and not any(map(disk.has, _OF_NODE))
@@ -77,7 +78,7 @@ def _read(record: spec.Cluster, machine: spec.Machine, disk: Disk) -> _Reading:
     port = flag(api_server, "secure-port")
     found = spec.Found(
         recorded_role=machine.role,
-        addresses=addresses.noted(disk, machine, record.networks),
+        addresses=addresses.noted(disk, machine, networks),
         node_name=_node_name(disk),
         api_port=int(port) if re.fullmatch("[0-9]{1,5}", port) and 0 < int(port) < 1 << 16 else spec.API_PORT,
         is_reset=is_made_by_kubeadm and machine.name in record.joined and is_empty,
@@ -94,9 +95,10 @@ def _node_name(disk: Disk) -> str:
 def _etcd_members(record: spec.Cluster, readings: Sequence[_Reading]) -> set[str]:
     """Return the machines of etcd's members, or none if the disks do not tell."""
     used = " ".join(flag(reading.api_server, "etcd-servers") for reading in readings)
-    members = [reading for reading in readings if _is_in_use(record, reading, used)]
+    recorded = {member.name for member in record.etcd_members}
+    members = [reading for reading in readings if _is_in_use(reading, used, reading.machine.name in recorded)]
     known = [member.machine.address for member in members]
-    members += [reading for reading in readings if _has_joined(reading, known)]
+    members += [reading for reading in readings if reading.etcd and _has_joined(reading, known)]
     return {member.machine.name for member in members}
 
 
@@ -106,16 +108,17 @@ def _has_joined(reading: _Reading, known: Sequence[str]) -> bool:
     return any(addresses.names(reading.etcd, address) for address in others)
 
 
-def _is_in_use(record: spec.Cluster, reading: _Reading, used: str) -> bool:
+def _is_in_use(reading: _Reading, used: str, is_recorded: bool) -> bool:
     """Return whether the machine has an etcd that kubette has set up, or whose address is among those `used`."""
+    if not reading.etcd and not is_recorded:
+        return False
     machine = reading.machine
     own_servers = flag(reading.api_server, "etcd-servers")
     is_used = addresses.names(used, machine.address) or any(addresses.names(own_servers, one) for one in _LOOPBACKS)
-    is_recorded = any(member.name == machine.name for member in record.etcd_members)
     if reading.etcd:
         return is_used or is_recorded
     # Users stop etcd by moving its manifest away, often together with the API server's.
-    return is_recorded and (is_used or not reading.api_server) and reading.disk.has("/var/lib/etcd/member")
+    return (is_used or not reading.api_server) and reading.disk.has("/var/lib/etcd/member")
 
 
 def _among_others(machine: spec.Machine, members: set[str], node_names: Mapping[str, int]) -> spec.Machine:
@@ -126,7 +129,7 @@ def _among_others(machine: spec.Machine, members: set[str], node_names: Mapping[
 
 
 def _cluster_facts(record: spec.Cluster, servers: Sequence[_Reading]) -> dict[str, object]:
-    """Return fields of the cluster as its control planes have them. An unknown one is empty."""
+    """Return fields of the cluster as its control planes have them. A false value leaves the record's."""
     if not servers:
         return {}
     first = next((server for server in servers if server.api_server), servers[0])
@@ -137,8 +140,8 @@ def _cluster_facts(record: spec.Cluster, servers: Sequence[_Reading]) -> dict[st
     return {
         "kubernetes_version": _newest_release(record, servers),
         "keeps_load_balancer": addresses.names(disk.text(f"/{record.admin_kubeconfig}"), record.load_balancer_address),
-        "pod_network": _usable_networks(record, pods),
-        "service_network": _usable_networks(record, services),
+        "pod_network": pods != record.pod_network and _usable_networks(record, pods),
+        "service_network": services != record.service_network and _usable_networks(record, services),
         "dns_domain": domain and domain[1],
     }
 

@@ -1,8 +1,8 @@
 """Reads a machine's files from the host, whether the machine runs or not. The user may have done anything to them."""
 
+import functools
 import os
 import re
-import stat
 from pathlib import Path
 
 from kubette.machines import spec
@@ -12,37 +12,50 @@ from kubette.stdx import saved_text
 FILE_BYTES_MAX = 1 << 20
 MANIFESTS = "/etc/kubernetes/manifests"
 _UNITS = "/etc/systemd/system"
-_COMMENT = re.compile(r"^\s*#.*$", re.MULTILINE)
+_COMMENT = re.compile(r"^[ \t]*#.*$", re.MULTILINE)
 
 
 class Disk:
-    """All paths are absolute paths on the machine, and symbolic links are resolved within it."""
+    """All paths are absolute paths on the machine, and symbolic links are resolved within it.
+
+    It remembers which paths are links, because every command reads many files. So make a new one for each look.
+    """
 
     def __init__(self, root: Path) -> None:
         self._root = str(root).rstrip("/")
+        self._link_at = functools.cache(functools.partial(_link_at, self._root))
 
     def path(self, path: str) -> Path:
         """Return a path as the host sees it. Raises OSError for a loop of links."""
-        return Path(layers.inside(self._root, path))
+        return Path(self._resolved(path))
 
     def has(self, path: str) -> bool:
         try:
-            return self.path(path).exists()
+            return os.access(self._resolved(path), os.F_OK)
         except OSError:
             return False
 
     def text(self, path: str) -> str:
         """Return a file's text, or nothing if it cannot be read. A named pipe in its place must not block us."""
         try:
-            with open(os.open(self.path(path), os.O_RDONLY | os.O_NONBLOCK), "rb") as file:
-                is_file = stat.S_ISREG(os.fstat(file.fileno()).st_mode)
-                return saved_text.decode_leniently(file.read(FILE_BYTES_MAX)) if is_file else ""
+            fd = os.open(self._resolved(path), os.O_RDONLY | os.O_NONBLOCK | os.O_CLOEXEC)
         except OSError:
             return ""
+        try:
+            size = os.fstat(fd).st_size  # Pipes and devices have none.
+            return saved_text.decode_leniently(os.read(fd, min(size, FILE_BYTES_MAX)))
+        except OSError:
+            return ""
+        finally:
+            os.close(fd)
+
+    def _resolved(self, path: str) -> str:
+        return self._root + layers.resolve(path, self._link_at)
 
     def settings(self, *paths: str) -> str:
         """Return the text of these files without their comments."""
-        return _COMMENT.sub("", "\n".join(map(self.text, paths))).strip()
+        text = "\n".join(map(self.text, paths))
+        return (_COMMENT.sub("", text) if "#" in text else text).strip()
 
     def definition(self, component: str) -> str:
         """Return the text that starts a component: its static pod's manifest, or its unit with the drop-ins."""
@@ -55,7 +68,7 @@ class Disk:
     def drop_ins(self, component: str) -> list[str]:
         directory = f"{_UNITS}/{component}.service.d"
         try:
-            names = os.listdir(self.path(directory))
+            names = os.listdir(self._resolved(directory))
         except OSError:
             return []
         return [f"{directory}/{name}" for name in sorted(names) if name.endswith(".conf")]
@@ -64,6 +77,13 @@ class Disk:
         """Return the text of the files from which the kubelet gets its flags. Later ones override earlier ones."""
         units = (f"{_UNITS}/kubelet.service", *self.drop_ins("kubelet"))
         return self.settings(*units, "/var/lib/kubelet/kubeadm-flags.env", "/etc/default/kubelet")
+
+
+def _link_at(root: str, path: str) -> str | None:
+    try:
+        return os.readlink(root + path)
+    except (OSError, ValueError):
+        return None
 
 
 def flag(text: str, name: str) -> str:
