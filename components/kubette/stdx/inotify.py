@@ -6,6 +6,7 @@ is not told: whoever waits reads the files again (level-triggered), so that a lo
 
 import asyncio
 import contextlib
+import errno
 import os
 
 from kubette.kernel import syscalls
@@ -21,7 +22,32 @@ IN_DELETE_SELF = 0x400
 IN_MOVE_SELF = 0x800
 CHANGES_OF_DIRECTORY = IN_CLOSE_WRITE | IN_MOVED_FROM | IN_MOVED_TO | IN_CREATE | IN_DELETE | IN_ATTRIB | IN_DELETE_SELF
 CHANGES_OF_FILE = IN_MODIFY | IN_ATTRIB | IN_DELETE_SELF | IN_MOVE_SELF
+INSTANCES_SYSCTL = "fs.inotify.max_user_instances"
+WATCHES_SYSCTL = "fs.inotify.max_user_watches"
 _READ_BYTES = 65536
+# The kernel's words for these two errors point at ulimit and at the disk, which are rarely the cause.
+_SYSCTLS = {errno.EMFILE: INSTANCES_SYSCTL, errno.ENOSPC: WATCHES_SYSCTL}
+
+
+def describe(error: OSError) -> str:
+    """Return why an inotify call has failed. For a limit that is used up, this names its sysctl."""
+    cause = os.strerror(error.errno or 0).lower()
+    if sysctl := _SYSCTLS.get(error.errno or 0):
+        return f"{cause}; raise the sysctl {sysctl} on the host"
+    return cause
+
+
+def refusal() -> str | None:
+    """Try to watch a directory, and return why that is impossible now."""
+    try:
+        descriptor = syscalls.inotify_init()
+        try:
+            syscalls.inotify_add_watch(descriptor, "/", IN_DELETE_SELF)
+        finally:
+            os.close(descriptor)
+    except OSError as error:
+        return describe(error)
+    return None
 
 
 class Watcher:

@@ -8,6 +8,7 @@ import shutil
 import struct
 import subprocess
 import sys
+import time
 from collections.abc import Iterable, Iterator, Sequence
 from pathlib import Path
 
@@ -405,6 +406,7 @@ _IN_MODIFY = 0x2
 _IN_CREATE = 0x100
 _IN_MOVED_FROM = 0x40
 _IN_MOVED_TO = 0x80
+_POLL_S = 0.25  # Only where inotify cannot be used.
 
 
 class Follower:
@@ -413,11 +415,15 @@ class Follower:
     def __init__(self, directory: str) -> None:
         self._directory = directory
         Path(directory).mkdir(parents=True, exist_ok=True)
+        self._is_notified = True
         try:
             self._fd = syscalls.inotify_init()
             syscalls.inotify_add_watch(self._fd, directory, _IN_MODIFY | _IN_CREATE | _IN_MOVED_TO | _IN_MOVED_FROM)
         except OSError as error:
-            raise UsageError(f"Failed to watch {directory}: {error.strerror}") from error
+            from kubette.stdx import inotify  # It imports asyncio, which would slow every start.
+
+            print(f"Failed to watch {directory}, polling it instead: {inotify.describe(error)}", file=sys.stderr)
+            self._is_notified = False
 
     def records(self, accept: Filter, last: Record | None) -> Iterable[Record]:
         """Yield the wanted records after `last`, without end."""
@@ -432,6 +438,9 @@ class Follower:
             yield from tail.more(accept)
 
     def _wait(self) -> None:
+        if not self._is_notified:
+            time.sleep(_POLL_S)
+            return
         data = os.read(self._fd, 64 * 1024)
         assert len(data) >= struct.calcsize("iIII")
 

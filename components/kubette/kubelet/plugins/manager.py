@@ -67,7 +67,7 @@ class PluginManager:
             try:
                 watcher = stack.enter_context(inotify.Watcher())
             except OSError as error:
-                log.warning("Cannot watch the plugin directory, polling it instead", err=error)
+                log.warning("Cannot watch the plugin directory, polling it instead", err=inotify.describe(error))
                 watcher = None
             while True:
                 sockets, is_watched = self._scan(watcher)

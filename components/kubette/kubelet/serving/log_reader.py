@@ -59,8 +59,10 @@ async def read(
         stack.callback(lambda: file.close())  # whichever it is by then
         watcher: inotify.Watcher | None = None
         if options.follow and is_notified:
-            watcher = stack.enter_context(inotify.Watcher())
-            watcher.add(path, inotify.CHANGES_OF_FILE)
+            # Without inotify, the check once a second finds the new lines.
+            with contextlib.suppress(OSError):
+                watcher = stack.enter_context(inotify.Watcher())
+                watcher.add(path, inotify.CHANGES_OF_FILE)
         # So many lines are so many, even if the container goes on writing.
         end = file.seek(0, os.SEEK_END)
         file.seek(tail_position(file, options.tail, end) if options.tail is not None else 0)
@@ -93,7 +95,8 @@ async def read(
                 file = renewed
                 rest = b""
                 if watcher is not None:
-                    watcher.add(path, inotify.CHANGES_OF_FILE)
+                    with contextlib.suppress(OSError):
+                        watcher.add(path, inotify.CHANGES_OF_FILE)
                 continue
             has_changed = await (asyncio.sleep(CHECK_S, False) if watcher is None else watcher.wait(CHECK_S))
             if not has_changed and not await is_running():

@@ -1,12 +1,15 @@
 """Reads pods from this machine's files and from the API server (kubelet/config). `url_source` is the third source.
 
 The file source uses inotify, and also rereads the directory every `fileCheckFrequency` in case it missed an event.
+Without inotify it polls the directory, and keeps trying to get inotify back.
 Every file whose name does not begin with a dot counts, even an editor's backup. If two files describe the same pod, the
 last by name wins. Both rules are upstream's and surprise people, so the log points them out. A file that cannot be
 parsed keeps its pod until the next of those rereadings, so a half-written manifest does not kill etcd.
 """
 
 import asyncio
+import contextlib
+import errno
 import os
 from collections.abc import Callable, Mapping
 from pathlib import Path
@@ -28,6 +31,7 @@ log = logs.logger(__name__)
 
 MANIFEST_BYTES_MAX = 10 << 20  # upstream's limit of a config file
 RESCAN_S_MIN = 0.5
+POLL_S = 1.0  # Only while the path is not watched.
 SETTLE_S = 0.02  # an editor's write, rename and chmod are one change
 
 
@@ -72,6 +76,7 @@ class FileSource:
         self._by_file: dict[str, tuple[bytes, k8s.Pod | None]] = {}
         self._unparsable: set[str] = set()
         self._doubles: dict[str, str] = {}  # file -> the one that counts in its place
+        self._has_reported_inotify = False
         self.has_synced = False
 
     def scan(self, is_periodic: bool = False) -> None:
@@ -154,26 +159,53 @@ class FileSource:
 
     async def run(self) -> None:
         """Follow the directory until cancelled."""
-        with inotify.Watcher() as watcher:
+        with contextlib.ExitStack() as stack:
+            watcher: inotify.Watcher | None = None
             watched: tuple[int, int] | None = None
             has_event = False
+            unwatched_s = 0.0
             while True:
-                watched = self._watch(watcher, watched)
-                self.scan(is_periodic=not has_event)
-                has_event = bool(await watcher.wait(self._rescan_s if watched else min(self._rescan_s, 1.0)))
-                if has_event:
-                    await asyncio.sleep(SETTLE_S)
+                watcher = watcher or self._new_watcher(stack)
+                watched = self._watch(watcher, watched) if watcher else None
+                # A poll stands in for an event, so it must not drop the pod of a half-written manifest either.
+                is_periodic = not has_event if watched else unwatched_s >= self._rescan_s
+                self.scan(is_periodic)
+                if is_periodic:
+                    unwatched_s = 0.0
+                if watcher and watched:
+                    has_event = await watcher.wait(self._rescan_s)
+                    if has_event:
+                        await asyncio.sleep(SETTLE_S)
+                else:
+                    await asyncio.sleep(min(self._rescan_s, POLL_S))
+                    unwatched_s += POLL_S
+
+    def _new_watcher(self, stack: contextlib.ExitStack) -> inotify.Watcher | None:
+        try:
+            return stack.enter_context(inotify.Watcher())
+        except OSError as error:
+            self._report_inotify(error)
+            return None
 
     def _watch(self, watcher: inotify.Watcher, watched: tuple[int, int] | None) -> tuple[int, int] | None:
-        """Watch the path, again if it was replaced by another; None while it does not exist."""
+        """Watch the path, again if it was replaced by another; None while it does not exist or cannot be watched."""
         try:
             stat = os.stat(self._path)
             identity = (stat.st_dev, stat.st_ino)
             if identity != watched:
                 watcher.add(self._path, inotify.CHANGES_OF_DIRECTORY | inotify.IN_MODIFY)
             return identity
-        except OSError:
+        except OSError as error:
+            if error.errno == errno.ENOSPC:
+                self._report_inotify(error)
             return None
+
+    def _report_inotify(self, error: OSError) -> None:
+        """Log upstream's line, but only once, because polling does the job."""
+        if not self._has_reported_inotify:
+            self._has_reported_inotify = True
+            cause = f"unable to create inotify: {inotify.describe(error)}"
+            log.error("Unable to read config path", err=cause, path=self._path)
 
 
 class ApiSource:

@@ -8,7 +8,7 @@ from kubette.cluster.errors import CommandError
 from kubette.machines import layout, os_errors
 from kubette.machines.disk import programs, real_node
 from kubette.oci import network
-from kubette.stdx import system_trust
+from kubette.stdx import inotify, system_trust
 from kubette.tools.doctor import host_trials
 
 
@@ -83,6 +83,12 @@ FEATURES = (
         host_trials.tracing,
         "`kubette chaos disk` fails, and so do images that change their user where only one user ID is mapped.",
         "Allow ptrace: kernel.yama.ptrace_scope must be less than 3, and no seccomp profile may deny it.",
+    ),
+    Feature(
+        "file watches",
+        lambda: inotify.refusal() or "",
+        "kubette's programs poll their files instead. Upstream's kubelet and many images do not start.",
+        needs_machines=False,
     ),
     Feature(
         "network",
