@@ -1,7 +1,8 @@
 """`kubette doctor`: what is wrong with a cluster, why, and what to do; it works on a cluster whose API server is away,
 or that is stopped.
 
-Facts are gathered first (`gather`), all judgement is pure (`conditions/`). Exit code 1 when anything was found.
+It first collects facts and tries what a user needs (`gather`, `probes/`). All judgement is pure (`conditions/`).
+The exit code is 1 when a fault was found.
 """
 
 import json
@@ -49,11 +50,12 @@ def run(options: Options) -> int:
     cluster_dir = layout.of(options.name)
     if options.host or not (ownership.is_ours(cluster_dir.root) or "name" in options.changed or layout.clusters()):
         return _check_host(as_json=options.output == "json")
-    findings = finding.examine(gather.gather(cluster_dir, operations.load(cluster_dir)), conditions.TABLE)
+    facts = gather.gather(cluster_dir, operations.load(cluster_dir))
+    findings = finding.examine(facts, conditions.TABLE)
     if options.output == "json":
-        print(json.dumps(report.document(options.name, findings), indent=2))
+        print(json.dumps(report.document(options.name, findings, facts.probes), indent=2))
     else:
-        print(report.text(options.name, findings, len(conditions.TABLE)))
+        print(report.text(options.name, findings, len(conditions.TABLE), facts.probes))
     return 1 if finding.faults(findings) else 0
 
 

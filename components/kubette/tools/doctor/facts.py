@@ -4,8 +4,10 @@ Whatever could not be read is absent, and a condition that needs it finds nothin
 has no `objects`, a machine without power has files but no units.
 """
 
+import math
 from collections.abc import Iterator, Mapping
 from dataclasses import dataclass, field
+from enum import StrEnum
 from typing import Any, cast
 
 from kubette.apimachinery import k8s, meta
@@ -46,6 +48,12 @@ class Certificate:
     signer: str = ""
     key: str = ""  # fingerprint of its public key
     is_ca: bool = False
+    bundled: tuple[str, ...] = ()  # the keys of the further certificates in its file
+    signer_key: str = ""  # It tells which certificate of a bundle has signed.
+
+    @property
+    def all_keys(self) -> set[str]:
+        return {self.key, *self.bundled}
 
 
 @dataclass(frozen=True, slots=True)
@@ -78,6 +86,7 @@ class Container:
     attempt: int
     log: tuple[str, ...] = ()
     stand_in: str = ""  # what runs instead of the real image, if anything
+    created: float = math.inf  # Unix time on its machine
 
 
 @dataclass(frozen=True, slots=True)
@@ -92,6 +101,35 @@ class Etcd:
     alarms: tuple[str, ...] = ()  # `memberID:1 alarm:NOSPACE`
     error: str = ""
     lacks: str = ""
+
+
+class Need(StrEnum):
+    """What a user needs of a cluster. The values are printed."""
+
+    WRITE = "writes"
+    LIST = "lists"
+    CLIENT = "credentials"
+    SERVICE = "Services"
+    LOOKUP = "name lookups"
+    LOGS = "logs"
+    CONTROLLERS = "controllers"
+
+
+class Outcome(StrEnum):
+    WORKED = "worked"
+    FAILED = "failed"
+    UNTRIED = "untried"
+
+
+@dataclass(frozen=True, slots=True)
+class Probe:
+    """One thing that the doctor has tried. `detail` is the error, or the reason why it could not be tried."""
+
+    need: Need
+    subject: str
+    outcome: Outcome
+    detail: str = ""
+    machine: str = ""
 
 
 @dataclass(frozen=True, slots=True)
@@ -116,6 +154,17 @@ class Machine:
     # component → the flags it knows, asked when one is unknown
     programs: Mapping[str, tuple[str, ...]] = field(default_factory=dict)
     etcd: Etcd | None = None
+    node: str = ""  # the name of its Node, if that is known
+    api_port: int = 6443
+    is_reset: bool = False
+    uptime_s: float = math.inf
+    inotify_error: str = ""
+    # path of a file with several public keys → all their fingerprints
+    key_bundles: Mapping[str, tuple[str, ...]] = field(default_factory=dict)
+
+    @property
+    def node_name(self) -> str:
+        return self.node or self.name
 
     @property
     def is_control_plane(self) -> bool:
@@ -123,13 +172,18 @@ class Machine:
 
     def flags(self, component: str) -> dict[str, str]:
         """Return the flags a component is started with, as `--flag=value` or `--flag value`; the last one counts."""
-        found = {}
+        return dict(self._flag_pairs(component))
+
+    def flag_values(self, component: str, flag: str) -> list[str]:
+        """Return every value of a flag that may be repeated."""
+        return [value for name, value in self._flag_pairs(component) if name == flag]
+
+    def _flag_pairs(self, component: str) -> Iterator[tuple[str, str]]:
         words = self.commands.get(component, ())[1:]
         for word, following in zip(words, (*words[1:], "-"), strict=False):
             name, is_whole, value = word.lstrip("-").partition("=")
             if word.startswith("-"):
-                found[name] = value if is_whole or following.startswith("-") else following
-        return found
+                yield name, value if is_whole or following.startswith("-") else following
 
     def manifest(self, component: str) -> Manifest | None:
         return next((m for m in self.manifests if m.path == f"{MANIFESTS}/{component}.yaml"), None)
@@ -145,6 +199,22 @@ class Machine:
 
     def container(self, name: str) -> Container | None:
         return next((c for c in self.containers if c.name == name and c.namespace == "kube-system"), None)
+
+    def log(self, component: str) -> tuple[str, ...]:
+        """Return the last lines of a component, whether it is a container or a unit."""
+        container = self.container(component)
+        return container.log if container else self.journals.get(component, ())
+
+    def has_ended(self, component: str) -> bool:
+        """Return whether a component has exited, or waits for its next start after a failure."""
+        if container := self.container(component):
+            return container.state == "CONTAINER_EXITED"
+        return get_in(self.units, component, "SubState") in ("auto-restart", "failed")
+
+    def runs(self, component: str) -> bool:
+        if container := self.container(component):
+            return container.state == "CONTAINER_RUNNING"
+        return get_in(self.units, component, "SubState") == "running"
 
 
 @dataclass(frozen=True, slots=True)
@@ -169,12 +239,36 @@ class Facts:
     operations: tuple[Mapping[str, Any], ...] = ()  # the unfinished ones, as `kubette status` lists them
     own_faults: tuple[Incident, ...] = ()  # the recent ones
     wants_proxy: bool = True  # The proxy mode none leaves kube-proxy out on purpose.
+    wants_cni: bool = True  # `--disable-default-cni` leaves the network plugin to the user.
+    by_hand: bool = False  # `--machines-only` leaves all of Kubernetes to the user.
+    dns_domain: str = "cluster.local"
+    probes: tuple[Probe, ...] = ()
+    # resource, such as `widgets.example.com` → its objects that have a deletionTimestamp
+    being_deleted: Mapping[str, list[Object]] = field(default_factory=dict)
+
+    def tried(self, need: Need, outcome: Outcome, machine: str | None = None) -> list[Probe]:
+        """Return the probes with this outcome, of all machines or of one."""
+        found = (probe for probe in self.probes if probe.need is need and probe.outcome is outcome)
+        return [probe for probe in found if machine in (None, probe.machine)]
+
+    def works(self, need: Need, machine: str | None = None) -> bool:
+        """Return whether something was tried, and nothing has failed."""
+        return bool(self.tried(need, Outcome.WORKED, machine)) and not self.tried(need, Outcome.FAILED, machine)
+
+    def machine_of(self, node: str) -> Machine | None:
+        return next((machine for machine in self.machines if machine.node_name == node), None)
+
+    @property
+    def is_emptied(self) -> bool:
+        """Return whether etcd has lost the data. Users can also delete the one key, or never write it."""
+        if not any(machine.etcd and machine.etcd.lacks for machine in self.machines):
+            return False
+        has_workloads = bool(self.listed("deployments") or self.listed("daemonsets"))
+        return not has_workloads and not (self.by_hand and self.style == "systemd")
 
     def knows(self, resource: str) -> bool:
         """Return whether the list of this resource is reliable, so that an object's absence means something."""
-        return resource in (self.objects or {}) and not any(
-            machine.etcd and machine.etcd.lacks for machine in self.machines
-        )
+        return resource in (self.objects or {}) and not self.is_emptied
 
     def listed(self, resource: str) -> list[Object]:
         """Return the objects of a resource, or none if the API server did not list them."""

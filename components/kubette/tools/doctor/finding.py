@@ -1,5 +1,6 @@
 """Pure: what the doctor says: a condition is a kind of trouble, a finding is one case of it."""
 
+import re
 from collections.abc import Callable, Iterable
 from dataclasses import asdict, dataclass
 
@@ -11,13 +12,33 @@ NOTE = "note"  # worth knowing, but no fault: the cluster counts as healthy
 
 
 @dataclass(frozen=True, slots=True)
+class Match:
+    """Selects findings: by a pattern for their whole id, by one of their places, and by words that they contain."""
+
+    ids: str
+    places: tuple[str, ...] = ()
+    words: str = ""
+
+    def selects(self, finding: "Finding") -> bool:
+        if not re.fullmatch(self.ids, finding.id) or (self.places and finding.where not in self.places):
+            return False
+        return self.words in f"{finding.where}\n{finding.what}\n{finding.why}"
+
+
+@dataclass(frozen=True, slots=True)
 class Seen:
-    """One case: where, what was seen (upstream's words where there are any), why that is so, and what to type."""
+    """One case: where, what was seen (upstream's words where there are any), why that is so, and what to type.
+
+    A case is left out if one of its `causes` is found as a fault, or if it is among the `effects` of another case.
+    """
 
     where: str
     what: str
     why: str
     remedy: str
+    is_note: bool = False  # This case is no fault, whatever its condition's severity.
+    causes: tuple[Match, ...] = ()
+    effects: tuple[Match, ...] = ()
 
 
 @dataclass(frozen=True, slots=True)
@@ -44,13 +65,21 @@ class Finding:
 
 
 def examine(facts: Facts, conditions: Iterable[Condition]) -> list[Finding]:
-    """Return every case of every condition: errors, warnings, then notes, each in the table's order."""
-    found = [
-        Finding(condition.id, condition.severity, seen.where, seen.what, seen.why, seen.remedy)
-        for condition in conditions
-        for seen in condition.find(facts)
-    ]
-    return sorted(dict.fromkeys(found), key=lambda finding: (ERROR, WARNING, NOTE).index(finding.severity))
+    """Return the cases that no other one explains: errors, warnings, then notes, each in the table's order."""
+    cases: dict[Finding, Seen] = {}
+    for condition in conditions:
+        for seen in condition.find(facts):
+            severity = NOTE if seen.is_note else condition.severity
+            cases[Finding(condition.id, severity, seen.where, seen.what, seen.why, seen.remedy)] = seen
+    effects = {(finding.id, match) for finding, seen in cases.items() for match in seen.effects}
+    all_faults = faults(cases)
+    found = []
+    for finding, seen in cases.items():
+        is_effect = any(source != finding.id and match.selects(finding) for source, match in effects)
+        has_cause = any(match.selects(other) for match in seen.causes for other in all_faults if other != finding)
+        if not is_effect and not has_cause:
+            found.append(finding)
+    return sorted(found, key=lambda finding: (ERROR, WARNING, NOTE).index(finding.severity))
 
 
 def faults(findings: Iterable[Finding]) -> list[Finding]:

@@ -1,69 +1,42 @@
 """Collects the facts: from the machines' files as the host sees them, from one script on each machine that has power,
-from the API server if it answers.
+from the API server if it answers, and from the probes.
 
-Everything that cannot be had is left out; nothing here judges.
+Everything that cannot be had is left out; nothing here judges. There are two rounds, because the lists say what
+there is to try. In each round the machines and the API server work at the same time.
 """
 
 import asyncio
+import dataclasses
+import math
 import os
 import stat
 from pathlib import Path
 
-from kubette.apimachinery.objects import Kind, Object
-from kubette.client import kubeconfig, resources, rest
-from kubette.client.resources import Resource
+from kubette.client import kubeconfig, rest
 from kubette.cluster.access import admin_kubeconfig
 from kubette.cluster.errors import CommandError
 from kubette.cluster.operations import report as operations
 from kubette.machines import layout, os_errors, spec
 from kubette.machines.disk import clocks
 from kubette.machines.statuses import GatewayStatus, MachineStatus
+from kubette.stdx.clock import SYSTEM_CLOCK
 from kubette.tools import host_view
 from kubette.tools.doctor import machine_files, machine_report, manifests, pki
-from kubette.tools.doctor.facts import MANIFESTS, Facts, File, Machine
+from kubette.tools.doctor.facts import MANIFESTS, Facts, File, Machine, Need, Outcome, Probe
+from kubette.tools.doctor.probes import from_host, from_machines, lists, targets
 from kubette.tools.log_check import reader
 
 SCRIPT_TIMEOUT_S = 30.0
-API_TIMEOUT_S = 5.0
-LISTED: tuple[Resource, ...] = (
-    resources.NODES,
-    resources.PODS,
-    resources.SERVICES,
-    resources.ENDPOINTSLICES,
-    resources.DEPLOYMENTS,
-    resources.REPLICASETS,
-    resources.DAEMONSETS,
-    resources.EVENTS,
-    resources.LEASES,
-    resources.NAMESPACES,
-    resources.SERVICEACCOUNTS,
-    resources.CONFIGMAPS,
-    resources.SECRETS,
-    resources.PERSISTENTVOLUMECLAIMS,
-    resources.RESOURCEQUOTAS,
-    resources.PODDISRUPTIONBUDGETS,
-    resources.CERTIFICATESIGNINGREQUESTS,
-    resources.NETWORKPOLICIES,
-    resources.APISERVICES,
-    Resource(
-        "admissionregistration.k8s.io",
-        "v1",
-        "validatingwebhookconfigurations",
-        "ValidatingWebhookConfiguration",
-        namespaced=False,
-    ),
-    Resource(
-        "admissionregistration.k8s.io",
-        "v1",
-        "mutatingwebhookconfigurations",
-        "MutatingWebhookConfiguration",
-        namespaced=False,
-    ),
-)
+# The second round gets what the first has left of the whole time, but enough for a slow computer.
+WHOLE_S = 13.0
+SECOND_ROUND_S_MIN = 6.0
+API_TIMEOUT_S = lists.TIMEOUT_S  # These two have moved.
+LISTED = lists.LISTED
 
 
 def gather(cluster_dir: layout.Layout, cluster: spec.Cluster) -> Facts:
-    """Collect all facts about a cluster. This takes a second or two."""
+    """Collect all facts about a cluster, and try what a user needs of it. Nothing in the cluster is changed."""
+    began = SYSTEM_CLOCK.monotonic()
     states: dict[str, MachineStatus] = {}
     surroundings: GatewayStatus = {}
     if cluster_dir.is_running():
@@ -71,40 +44,67 @@ def gather(cluster_dir: layout.Layout, cluster: spec.Cluster) -> Facts:
         states = {each["name"]: each for each in status["machines"]}
         surroundings = status.get("gateway") or {}
     wanted = {m.name: machine_report.Wanted(cluster.style, m.role == "control-plane") for m in cluster.nodes}
-    reports = machine_report.of_all(
-        {name: each["pid"] for name, each in states.items() if each["state"] == "running" and name in wanted},
-        wanted,
-        SCRIPT_TIMEOUT_S,
-    )
-    objects, version, error = _api(cluster_dir, cluster) if states else (None, "", "the cluster is stopped")
-    machines = tuple(
-        _machine(cluster_dir.machine_root(m.name), m, states.get(m.name), reports.get(m.name)) for m in cluster.nodes
-    )
+    pids = {name: each["pid"] for name, each in states.items() if each["state"] == "running" and name in wanted}
+    started = machine_report.start_all(pids, wanted)
+    try:
+        listing = _listing(cluster_dir, cluster) if states else lists.Listing(error="the cluster is stopped")
+        # Ages are counted from here, so that slow probes do not make a lease look old.
+        now = clocks.now(cluster_dir)
+    finally:
+        reports = machine_report.finish_all(started, pids, SCRIPT_TIMEOUT_S)
+    machines = tuple(_machine(cluster_dir, m, states.get(m.name), reports.get(m.name)) for m in cluster.nodes)
     unusable = os_errors.disk_error(cluster_dir.root)
-    return Facts(
-        clocks.now(cluster_dir),
+    facts = Facts(
+        now,
         cluster.style,
-        version,
+        listing.version,
         cluster.endpoint,
         bool(states),
         machines,
-        objects,
-        error,
+        listing.objects(),
+        listing.error,
         surroundings,
         operations=tuple(operations.unfinished(cluster_dir)),
         wants_proxy=cluster.components.proxy_mode != "none",
+        wants_cni=cluster.has_default_cni,
+        by_hand=cluster.by_hand,
+        dns_domain=cluster.dns_domain,
+        being_deleted=listing.being_deleted(),
         own_faults=tuple(reader.recent_faults(cluster_dir)),
         disk_fault=f"{cluster_dir.root}: {str(unusable.strerror).lower()}" if unusable else "",
         disk_remedy=os_errors.remedy(unusable, cluster_dir.root) if unusable else "",
     )
+    left_s = max(SECOND_ROUND_S_MIN, began + WHOLE_S - SYSTEM_CLOCK.monotonic())
+    return dataclasses.replace(facts, probes=tuple(_probes(facts, listing, pids, left_s)))
+
+
+def _probes(facts: Facts, listing: lists.Listing, pids: dict[str, int], timeout_s: float) -> list[Probe]:
+    plans = {machine.name: targets.plan(facts, machine) for machine in facts.powered}
+    # The forks come first, because a child must not inherit a running event loop.
+    started = from_machines.start_all(pids, plans)
+    try:
+        if listing.config:
+            probes = [*listing.probes, *asyncio.run(from_host.run(listing, facts, timeout_s))]
+        else:
+            why = "the API server does not respond" if facts.is_running else listing.error
+            probes = [Probe(need, "", Outcome.UNTRIED, why) for need in Need if need is not Need.CLIENT]
+    finally:
+        outputs = machine_report.outputs(started, from_machines.TIMEOUT_S)
+    for name, output in outputs.items():
+        probes += from_machines.read(name, plans[name], output)
+    return probes
 
 
 def _machine(
-    root: Path, machine: spec.Machine, state: MachineStatus | None, report: machine_report.Report | None
+    cluster_dir: layout.Layout, machine: spec.Machine, state: MachineStatus | None, report: machine_report.Report | None
 ) -> Machine:
+    root = cluster_dir.machine_root(machine.name)
     files = machine_files.read(root)
-    certificates, keys = pki.read({path: file.text for path, file in files.items() if file.text})
+    texts = {path: file.text for path, file in files.items() if file.text}
+    certificates, keys = pki.read(texts)
     report = report or machine_report.Report()
+    uptime_s = SYSTEM_CLOCK.host_wall() - state["startedAt"] if state else math.inf
+    booted = clocks.now(cluster_dir, machine.name) - uptime_s
     return Machine(
         machine.name,
         machine.role,
@@ -122,10 +122,16 @@ def _machine(
         keys,
         report.units,
         report.journals,
-        report.containers,
+        machine_report.of_this_boot(report.containers, booted),
         manifests.commands(files, report.command_lines),
         report.programs,
         report.etcd,
+        node=machine.node_name,
+        api_port=machine.found.api_port,
+        is_reset=machine.found.is_reset,
+        uptime_s=uptime_s,
+        inotify_error=report.inotify_error,
+        key_bundles=pki.key_bundles(texts),
     )
 
 
@@ -143,35 +149,11 @@ def _folders(root: Path) -> dict[str, File]:
     return found
 
 
-def _api(cluster_dir: layout.Layout, cluster: spec.Cluster) -> tuple[dict[str, list[Object]] | None, str, str]:
-    """Return the lists, the API server's version, and what was refused, or why there is no answer."""
+def _listing(cluster_dir: layout.Layout, cluster: spec.Cluster) -> lists.Listing:
     try:
-        return asyncio.run(_ask(admin_kubeconfig.of_cluster(cluster_dir, cluster)))
+        config = kubeconfig.from_file(str(admin_kubeconfig.of_cluster(cluster_dir, cluster)))
+        return asyncio.run(lists.run(config))
     except (*rest.FAILURES, CommandError) as error:
-        return None, "", str(error)
+        return lists.Listing(error=str(error))
     except (OSError, ValueError, LookupError, kubeconfig.KubeconfigError) as error:
-        return None, "", f"cannot use {cluster_dir.kubeconfig.name}: {error}"
-
-
-async def _ask(path: Path) -> tuple[dict[str, list[Object]], str, str]:
-    async with rest.Client(kubeconfig.from_file(str(path)), user_agent="kubette", timeout_s=API_TIMEOUT_S) as api:
-        version = await api.request("GET", "/version", {})
-        listed: dict[str, list[Object]] = {}
-        refusals = []
-        async with asyncio.TaskGroup() as group:
-            tasks = {resource.resource: group.create_task(_list(api, resource)) for resource in LISTED}
-        for name, task in tasks.items():
-            objects = task.result()
-            if isinstance(objects, str):
-                refusals.append(objects)
-            else:
-                listed[name] = objects
-        return listed, str(version.get("gitVersion", "")), next(iter(refusals), "")
-
-
-async def _list(api: rest.Client, resource: Resource[Kind]) -> list[Kind] | str:
-    """Return the objects, or why there are none to be had."""
-    try:
-        return (await api.list_all(resource))[0]
-    except rest.FAILURES as error:
-        return str(error)
+        return lists.Listing(error=f"cannot use {cluster_dir.kubeconfig.name}: {error}")

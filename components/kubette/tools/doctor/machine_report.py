@@ -2,7 +2,6 @@
 
 import contextlib
 import functools
-import io
 import json
 import os
 import re
@@ -15,6 +14,9 @@ from typing import Any
 from kubette.cluster import diagnosis
 from kubette.cluster.access import on_machines
 from kubette.cluster.access.calls import Programs
+from kubette.kernel import descriptors
+from kubette.stdx import inotify
+from kubette.stdx.clock import SYSTEM_CLOCK
 from kubette.stdx.mappings import get_in
 from kubette.tools.doctor.facts import CONTROL_PLANE, Container, Etcd
 from kubette.tools.host_view import read_text
@@ -67,15 +69,24 @@ class Report:
     command_lines: Mapping[str, tuple[str, ...]] = field(default_factory=dict)
     programs: Mapping[str, tuple[str, ...]] = field(default_factory=dict)
     etcd: Etcd | None = None
+    inotify_error: str = ""
+
+
+def of_this_boot(containers: tuple[Container, ...], booted: float) -> tuple[Container, ...]:
+    """Leave out the containers that ended with an earlier boot. They look as if they had crashed."""
+    return tuple(each for each in containers if each.state == "CONTAINER_RUNNING" or each.created >= booted)
 
 
 def tell(wanted: Wanted, programs: Programs) -> int:
     """Print the machine's report. This runs on the machine itself."""
+    _section("inotify")
+    print(inotify.refusal() or "")
     _section("units")
     programs.call(["systemctl", "show", *(f"{unit}.service" for unit in UNITS), "-p", PROPERTIES])
     for unit in ("containerd", *_asked(wanted)):
         _section(f"journal {unit}")
-        programs.call(["journalctl", "-u", unit, "-n", str(JOURNAL_LINES), "--no-pager", "-o", "cat"], silent=True)
+        # What an earlier boot has logged says nothing about this one.
+        programs.call(["journalctl", "-b", "-u", unit, f"-n{JOURNAL_LINES}", "--no-pager", "-o", "cat"], silent=True)
     _section("kubelet")
     print(*_running_kubelet(), sep="\n")
     _section("containers")
@@ -117,16 +128,19 @@ def _tell_etcd(client: Mapping[str, str], programs: Programs) -> None:
     os.environ |= {"ETCDCTL_API": "3", **dict(zip(names, (*pair, endpoints), strict=True))}
     _section("members")
     with contextlib.redirect_stderr(sys.stdout):
-        programs.call([*_ETCDCTL, "member", "list", "-w", "json"])
+        if programs.call([*_ETCDCTL, "member", "list", "-w", "json"]):
+            return  # Each further call would wait for its timeout too.
     _section("statuses")
     programs.call([*_ETCDCTL, "endpoint", "status", "--cluster", "-w", "json"], silent=True)
     _section("alarms")
     programs.call([*_ETCDCTL, "alarm", "list"], silent=True)
     _section("lacks")
-    answer = io.TextIOWrapper(io.BytesIO())
-    with contextlib.redirect_stdout(answer):
+    # It needs a descriptor, because etcdctl may run as a process of its own.
+    with open(descriptors.memory_file("keys"), "w") as answer, contextlib.redirect_stdout(answer):
         code = programs.call([*_ETCDCTL, "get", client["origin"], "--keys-only"], silent=True)
-    if code == 0 and not answer.buffer.tell():
+        answer.flush()
+        is_empty = os.fstat(answer.fileno()).st_size == 0
+    if code == 0 and is_empty:
         print(client["origin"])
 
 
@@ -144,11 +158,24 @@ def _asked(wanted: Wanted) -> tuple[str, ...]:
 
 def of_all(pids: Mapping[str, int], wanted: Mapping[str, Wanted], timeout_s: float) -> dict[str, Report]:
     """Return the reports of the machines that could be entered."""
+    return finish_all(start_all(pids, wanted), pids, timeout_s)
+
+
+def start_all(pids: Mapping[str, int], wanted: Mapping[str, Wanted]) -> dict[str, on_machines.Started]:
     programs = Programs()
-    started = {
-        name: on_machines.start(pid, functools.partial(tell, wanted[name], programs)) for name, pid in pids.items()
-    }
-    reports = {name: read(on_machines.finish(one, timeout_s).output) for name, one in started.items()}
+    return {name: on_machines.start(pid, functools.partial(tell, wanted[name], programs)) for name, pid in pids.items()}
+
+
+def outputs(started: Mapping[str, on_machines.Started], timeout_s: float) -> dict[str, str]:
+    """Wait for processes on several machines. The timeout is for all of them together."""
+    deadline = SYSTEM_CLOCK.monotonic() + timeout_s
+    return {name: on_machines.finish(one, deadline - SYSTEM_CLOCK.monotonic()).output for name, one in started.items()}
+
+
+def finish_all(
+    started: Mapping[str, on_machines.Started], pids: Mapping[str, int], timeout_s: float
+) -> dict[str, Report]:
+    reports = {name: read(output) for name, output in outputs(started, timeout_s).items()}
     for name, report in reports.items():
         for component in sorted(c for c in CONTROL_PLANE if _UNKNOWN_FLAG.search("\n".join(_words_of(report, c)))):
             usage = on_machines.run(pids[name], [component, "--help"], timeout_s).output
@@ -187,6 +214,7 @@ def read(output: str) -> Report:
         containers=_containers(sections),
         command_lines={"kubelet": tuple(sections["kubelet"])} if any(sections.get("kubelet", ())) else {},
         etcd=_etcd(sections) if "members" in sections else None,
+        inotify_error="".join(sections.get("inotify", ())),
     )
 
 
@@ -219,7 +247,7 @@ def _containers(sections: Mapping[str, list[str]]) -> tuple[Container, ...]:
         # In a crash loop, the next attempt runs for a moment before it has written anything.
         is_looping = attempt and lines and _LAST_WORDS.search(lines[-1])
         state = "CONTAINER_EXITED" if is_looping else each["state"]
-        found.append(Container(name, pod, namespace, state, attempt, lines, stand_in))
+        found.append(Container(name, pod, namespace, state, attempt, lines, stand_in, int(each["createdAt"]) / 1e9))
     # A static pod that was edited is a new pod: the newest of its name counts.
     found.sort(key=lambda c: -max(created[c.pod, c.name]))
     return tuple({(c.namespace, c.pod, c.name): c for c in reversed(found)}.values())
@@ -238,5 +266,5 @@ def _etcd(sections: Mapping[str, list[str]]) -> Etcd:
         tuple(members.get("members") or ()),
         tuple(statuses),
         tuple(line for line in sections.get("alarms", []) if "alarm:" in line),
-        lacks="".join(sections.get("lacks", [])).strip(),
+        lacks=next((line for line in sections.get("lacks", ()) if line.startswith("/registry/")), ""),
     )

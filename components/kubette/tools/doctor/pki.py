@@ -2,8 +2,10 @@
 
 import base64
 import binascii
+import contextlib
 import hashlib
-from collections.abc import Mapping
+import re
+from collections.abc import Mapping, Sequence
 from typing import Any
 
 from cryptography import x509
@@ -17,6 +19,7 @@ from kubette.stdx.mappings import get_in
 from kubette.tools.doctor.facts import Certificate
 
 _KUBECONFIG_ENDS = (".conf", ".kubeconfig", "/kubeconfig", "/.kube/config")
+_PEM = re.compile(r"-----BEGIN ([A-Z ]+)-----.*?-----END \1-----", re.DOTALL)
 _UNREADABLE = (ValueError, TypeError, UnsupportedAlgorithm, binascii.Error)
 
 
@@ -36,14 +39,30 @@ def read(texts: Mapping[str, str]) -> tuple[tuple[Certificate, ...], dict[str, s
             pems[path] = text
         if "PRIVATE KEY-----" in text or "-----BEGIN PUBLIC KEY-----" in text:
             keys[path] = _key_of(text)
-    loaded: dict[str, x509.Certificate] = {}
-    for path, text in pems.items():
-        try:
-            loaded[path] = x509.load_pem_x509_certificate(text[text.index("-----BEGIN CERTIFICATE-----") :].encode())
-        except _UNREADABLE:
-            continue
-    authorities = {path: certificate for path, certificate in loaded.items() if _is_ca(certificate) and "(" not in path}
-    return tuple(_certificate(path, each, authorities) for path, each in sorted(loaded.items())), keys
+    bundles = {path: bundle for path, text in sorted(pems.items()) if (bundle := _load_all(text))}
+    authorities: list[tuple[str, x509.Certificate]] = []
+    for path, bundle in bundles.items():
+        authorities += [(path, each) for each in bundle if _is_ca(each) and "(" not in path]
+    return tuple(_certificate(path, bundle, authorities) for path, bundle in bundles.items()), keys
+
+
+def key_bundles(texts: Mapping[str, str]) -> dict[str, tuple[str, ...]]:
+    """Return the fingerprints in each file that has several keys. Such files serve to rotate a key."""
+    found = {}
+    for path, text in texts.items():
+        blocks = [block[0] for block in _PEM.finditer(text) if block[1].endswith("KEY")]
+        if len(blocks) > 1:
+            found[path] = tuple(map(_key_of, blocks))
+    return found
+
+
+def _load_all(text: str) -> list[x509.Certificate]:
+    found = []
+    for block in _PEM.finditer(text):
+        if block[1] == "CERTIFICATE":
+            with contextlib.suppress(*_UNREADABLE):
+                found.append(x509.load_pem_x509_certificate(block[0].encode()))
+    return found
 
 
 def _of_kubeconfig(path: str, text: str, keys: dict[str, str]) -> dict[str, str]:
@@ -94,17 +113,25 @@ def _names(certificate: x509.Certificate) -> tuple[str, ...]:
     return tuple(str(name.value) for name in names)
 
 
-def _certificate(path: str, certificate: x509.Certificate, authorities: Mapping[str, x509.Certificate]) -> Certificate:
+def _certificate(
+    path: str, bundle: Sequence[x509.Certificate], authorities: Sequence[tuple[str, x509.Certificate]]
+) -> Certificate:
+    """Describe a file by its first certificate. A bundle of CAs is valid for as long as any of them is."""
+    certificate = bundle[0]
+    dated = bundle if _is_ca(certificate) else [certificate]
+    signer, authority = next(((at, ca) for at, ca in authorities if _has_signed(ca, certificate)), ("", None))
     return Certificate(
         path,
         certificate.subject.rfc4514_string(),
         certificate.issuer.rfc4514_string(),
-        certificate.not_valid_before_utc.timestamp(),
-        certificate.not_valid_after_utc.timestamp(),
+        min(each.not_valid_before_utc.timestamp() for each in dated),
+        max(each.not_valid_after_utc.timestamp() for each in dated),
         _names(certificate),
-        next((at for at, ca in sorted(authorities.items()) if _has_signed(ca, certificate)), ""),
+        signer,
         _fingerprint(certificate.public_key()),
         _is_ca(certificate),
+        tuple(_fingerprint(each.public_key()) for each in bundle[1:]),
+        _fingerprint(authority.public_key()) if authority else "",
     )
 
 

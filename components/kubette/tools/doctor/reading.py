@@ -9,7 +9,9 @@ from dataclasses import dataclass
 from datetime import datetime
 
 from kubette.apimachinery import k8s, meta
+from kubette.apimachinery.objects import Object
 from kubette.stdx.mappings import get_in
+from kubette.tools.doctor.facts import Facts
 
 _ERR = re.compile(r'\berr="((?:[^"\\]|\\.)*)"')
 _RECENT_S = 30
@@ -24,13 +26,13 @@ def container_statuses(pod: k8s.Pod) -> list[k8s.ContainerStatus]:
     return [*(status.get("initContainerStatuses") or ()), *(status.get("containerStatuses") or ())]
 
 
-def in_namespace(obj: k8s.KubeObject) -> str:
+def in_namespace(obj: k8s.KubeObject | Object) -> str:
     """Return ` -n NAMESPACE` for a command line, or nothing for `default`."""
     namespace = get_in(obj, "metadata", "namespace", default="")
     return f" -n {namespace}" if namespace not in ("", "default") else ""
 
 
-def condition(obj: k8s.KubeObject, kind: str) -> k8s.AnyCondition:
+def condition(obj: k8s.KubeObject | Object, kind: str) -> k8s.AnyCondition:
     """Return the object's condition of that type, or an empty dict."""
     return meta.condition(obj, kind) or {}
 
@@ -73,6 +75,26 @@ def near(wrong: str, known: Iterable[str]) -> str:
 def matches(labels: dict[str, str] | None, selector: dict[str, str]) -> bool:
     """Return whether the labels match a Service's selector."""
     return all((labels or {}).get(key) == value for key, value in selector.items())
+
+
+def slices_by_service(slices: Iterable[k8s.EndpointSlice]) -> dict[str, list[k8s.EndpointSlice]]:
+    """Return the EndpointSlices by the key of their Service."""
+    found: dict[str, list[k8s.EndpointSlice]] = {}
+    for each in slices:
+        service = meta.labels(each).get("kubernetes.io/service-name")
+        found.setdefault(f"{meta.namespace(each)}/{service}", []).append(each)
+    return found
+
+
+def ready_endpoints(slices: Iterable[k8s.EndpointSlice]) -> list[k8s.Endpoint]:
+    endpoints = (endpoint for each in slices for endpoint in each.get("endpoints") or ())
+    return [endpoint for endpoint in endpoints if get_in(endpoint, "conditions", "ready") is not False]
+
+
+def awaits_cni(facts: Facts) -> bool:
+    """Return whether the network plugin was left to the user, who has not installed one yet."""
+    is_installed = any(path.startswith("/etc/cni/net.d/") for machine in facts.machines for path in machine.files)
+    return not facts.wants_cni and not is_installed
 
 
 def is_recent(line: str, now: float) -> bool:

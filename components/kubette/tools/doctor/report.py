@@ -1,16 +1,27 @@
 """Pure: how findings are shown."""
 
 from collections.abc import Sequence
+from dataclasses import asdict
 
+from kubette.tools.doctor.facts import Need, Outcome, Probe
 from kubette.tools.doctor.finding import ERROR, NOTE, Condition, Finding, faults
 
 
-def text(cluster: str, findings: Sequence[Finding], checked: int) -> str:
+def text(cluster: str, findings: Sequence[Finding], checked: int, probes: Sequence[Probe] = ()) -> str:
     """Return a paragraph for each fault: what was seen, the reason, the remedy. Then a line for each note."""
     notes = [finding for finding in findings if finding.severity == NOTE]
     lines = [f"note: {note.where}: {note.what}  [{note.id}]" for note in notes]
     remedies = [f"    do:   {remedy}" for remedy in dict.fromkeys(note.remedy for note in notes)]
-    return "\n".join([_faults_text(cluster, faults(findings), checked), *lines, *remedies])
+    return "\n".join([_faults_text(cluster, faults(findings), checked), *_worked(findings, probes), *lines, *remedies])
+
+
+def _worked(findings: Sequence[Finding], probes: Sequence[Probe]) -> list[str]:
+    """Return the line that says what "nothing is wrong" rests on."""
+    worked = {probe.need for probe in probes if probe.outcome is Outcome.WORKED}
+    worked -= {probe.need for probe in probes if probe.outcome is Outcome.FAILED}
+    if faults(findings) or not worked:
+        return []
+    return [f"These were tried and work: {', '.join(need for need in Need if need in worked)}."]
 
 
 def _faults_text(cluster: str, findings: Sequence[Finding], checked: int) -> str:
@@ -34,12 +45,13 @@ def _count(number: int, noun: str) -> str:
     return f"{number} {noun}{'' if number == 1 else 's'}"
 
 
-def document(cluster: str, findings: Sequence[Finding]) -> dict[str, object]:
+def document(cluster: str, findings: Sequence[Finding], probes: Sequence[Probe] = ()) -> dict[str, object]:
     return {
         "cluster": cluster,
         "healthy": not faults(findings),
         "findings": [finding.to_json() for finding in faults(findings)],
         "notes": [finding.to_json() for finding in findings if finding.severity == NOTE],
+        "probes": [asdict(probe) for probe in probes],
     }
 
 

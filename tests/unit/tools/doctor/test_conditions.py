@@ -1,6 +1,7 @@
 """Each condition named in a cluster that is broken so, and none in one that is whole."""
 
 import base64
+import re
 import time
 from collections.abc import Callable
 from dataclasses import replace
@@ -9,7 +10,18 @@ from typing import Any
 import pytest
 
 from kubette.tools.doctor import conditions, finding, report
-from kubette.tools.doctor.facts import Certificate, Container, Etcd, Facts, File, Machine, Manifest
+from kubette.tools.doctor.facts import (
+    Certificate,
+    Container,
+    Etcd,
+    Facts,
+    File,
+    Machine,
+    Manifest,
+    Need,
+    Outcome,
+    Probe,
+)
 from kubette.tools.log_check.incidents import Incident, Kind
 
 from . import healthy
@@ -206,6 +218,93 @@ FAILED = {"ActiveState": "activating", "SubState": "auto-restart", "Result": "ex
 WEB = pod("broken", labels={"app": "broken"})
 
 
+def probed(need: Need, subject: str, error: str = "", machine: str = "") -> Break:
+    """A probe that has failed with this error, or has worked."""
+    probe = Probe(need, subject, Outcome.FAILED if error else Outcome.WORKED, error, machine)
+    return lambda facts: replace(facts, probes=(*facts.probes, probe))
+
+
+def being_deleted(resource: str, name: str, namespace: str = "") -> Break:
+    held = deleted(obj(name, namespace), 90, finalizers=["example.com/hold"])
+    return lambda facts: replace(facts, being_deleted={resource: [held]})
+
+
+def unjoined(index: int) -> Break:
+    return both(without(index, KUBELET_CONF), unit(index, "kubelet", **FAILED))
+
+
+def emptied(facts: Facts) -> Facts:
+    nothing = replace(facts, objects={resource: [] for resource in facts.objects or {}})
+    return etcd(1, 1, lacks="/registry/configmaps/kube-system/kubeadm-config")(nothing)
+
+
+KUBELET_CONF = "/etc/kubernetes/kubelet.conf"
+ADMIN_CONF = "/etc/kubernetes/admin.conf"
+UNKNOWN_CA = 'Get "https://192.168.56.11:6443/api": x509: certificate signed by unknown authority'
+REFUSED = 'Get "https://192.168.56.11:6444/api": dial tcp 192.168.56.11:6444: connect: connection refused'
+BAD_WEBHOOK = 'failed calling webhook "policy.example.com": x509: certificate has expired'
+NO_SPACE = container("etcd", "CONTAINER_EXITED", 2, "Error: write /var/lib/etcd/wal: no space left on device")
+BACKED = listed("endpointslices", obj("web-1", "default", labels={"kubernetes.io/service-name": "web"}, endpoints=[{}]))
+STUCK_CRD = both(
+    listed("customresourcedefinitions", deleted(obj("widgets.example.com"), 90)),
+    being_deleted("widgets.example.com", "first", "default"),
+)
+# Condition, what its files show, what the running cluster shows, and words that its finding must have.
+SUSPICIONS: list[tuple[str, Break, Break, str]] = [
+    (
+        "certificate-signer-wrong",
+        certified(f"{PKI}/apiserver.crt", signer=f"{PKI}/etcd/ca.crt"),
+        probed(Need.CLIENT, KUBELET_CONF, UNKNOWN_CA, "node01"),
+        f"not by {PKI}/ca.crt",
+    ),
+    (
+        "certificate-key-mismatch",
+        on(0, keys=lambda m: {**m.keys, f"{PKI}/apiserver.key": "another"}),
+        container("kube-apiserver", "CONTAINER_EXITED", 1, "Error: tls: private key does not match public key"),
+        "private key does not match public key",
+    ),
+    (
+        "certificate-expired",
+        certified("/var/lib/kubelet/pki/kubelet-client-current.pem", not_after=NOW - 5),
+        probed(Need.CLIENT, KUBELET_CONF, "Unauthorized", "controlplane"),
+        "rm /var/lib/kubelet/pki/kubelet-client-",
+    ),
+    (
+        "service-account-key-mismatch",
+        on(0, keys=lambda m: {**m.keys, f"{PKI}/sa.pub": "another"}),
+        probed(Need.CLIENT, "pod/kube-proxy-node01", "Unauthorized", "node01"),
+        "Unauthorized",
+    ),
+    (
+        "apiserver-certificate-names",
+        certified(f"{PKI}/apiserver.crt", names=("kubernetes.default.svc",)),
+        probed(Need.CLIENT, KUBELET_CONF, "x509: certificate is valid for 10.96.0.1, not 192.168.56.11", "node01"),
+        "not 192.168.56.11",
+    ),
+    (
+        "kubeconfig-server-wrong",
+        file(1, KUBELET_CONF, healthy.KUBECONFIG.replace("6443", "6444")),
+        probed(Need.CLIENT, KUBELET_CONF, REFUSED, "node01"),
+        "https://192.168.56.11:6444",
+    ),
+    (
+        "kubeconfig-ca-mismatch",
+        certified(f"{KUBELET_CONF} (certificate authority)", key="another"),
+        probed(Need.CLIENT, KUBELET_CONF, UNKNOWN_CA, "controlplane"),
+        "signed by unknown authority",
+    ),
+    (
+        "kubeconfig-client-unknown",
+        certified(f"{ADMIN_CONF} (client certificate)", signer=""),
+        probed(Need.CLIENT, ADMIN_CONF, "Unauthorized", "controlplane"),
+        "Unauthorized",
+    ),
+    ("etcd-data-dir-wrong", on(0, folders={}), on(0, etcd=Etcd(error="x")), "no such directory"),
+    ("etcd-emptied", etcd(1, 1, lacks="/registry/x"), emptied, "etcdctl snapshot restore"),
+    ("node-not-joined", without(0, KUBELET_CONF), unjoined(0), "kubeadm init phase kubeconfig kubelet"),
+]
+
+
 def without_api(facts: Facts) -> Facts:
     return replace(facts, objects=None, api_error="dial tcp 127.0.0.1:6443: connect: connection refused")
 
@@ -226,21 +325,53 @@ STORIES: list[tuple[str, Break, str]] = [
     ("host-disk-unwritable", lambda facts: replace(facts, disk_fault="/x: full", disk_remedy="free some"), "free some"),
     ("machine-off", on(1, state="off", reason="killed"), "kubette machine start node01"),
     ("machine-off", on(1, state="paused"), "kubette machine resume node01"),
-    ("node-not-joined", without(0, "/etc/kubernetes/kubelet.conf"), "kubeadm init"),
+    *((condition, both(files, proof), words) for condition, files, proof, words in SUSPICIONS),
+    ("machine-disk-full", NO_SPACE, "no space left on device"),
+    ("host-inotify-exhausted", on(1, inotify_error="too many open files"), "fs.inotify.max_user_instances"),
+    (
+        "host-inotify-exhausted",
+        container("etcd", "CONTAINER_EXITED", 1, "Error: inotify_add_watch /sys: no space left on device"),
+        "fs.inotify.max_user_watches",
+    ),
+    (
+        "client-refused",
+        probed(Need.CLIENT, "pod/kube-proxy-a", "Unauthorized", "node01"),
+        "restart daemonset/kube-proxy",
+    ),
+    ("client-refused", probed(Need.CLIENT, KUBELET_CONF, "a new error", "node01"), "a new error"),
+    ("list-failed", probed(Need.LIST, "widgets.v1.example.com", "a new error"), "a new error"),
+    ("write-failed", probed(Need.WRITE, "create pods in default", "a new error"), "a new error"),
+    (
+        "webhook-failing",
+        both(BACKED, listed("mutatingwebhookconfigurations", webhook("web")), probed(Need.WRITE, "x", BAD_WEBHOOK)),
+        "kubectl delete mutatingwebhookconfigurations policy",
+    ),
+    ("controller-behind", probed(Need.CONTROLLERS, "job", "job/a has not started"), "the job controller"),
+    ("logs-unavailable", probed(Need.LOGS, "node/node01", "a new error", "node01"), "a new error"),
+    ("service-unreachable", probed(Need.SERVICE, "service/web", "a new error", "node01"), "a new error"),
+    ("lookup-failed", probed(Need.LOOKUP, "web", "a new error", "node01"), "a new error"),
+    (
+        "probe-untried",
+        lambda f: replace(f, probes=(Probe(Need.LOGS, "", Outcome.UNTRIED, "why"),)),
+        "logs, because why",
+    ),
+    ("crd-stuck", STUCK_CRD, "widgets.example.com/first (example.com/hold)"),
+    ("object-stuck", being_deleted("secrets", "kept", "team"), "kubectl patch secrets/kept -n team"),
+    ("node-not-joined", both(unjoined(0), on(0, files={})), "kubeadm init"),
     (
         "node-not-joined",
-        both(on(0, files={}), both(on(1, role="control-plane"), file(1, "/etc/kubernetes/admin.conf"))),
+        both(unjoined(0), on(0, files={}), both(on(1, role="control-plane"), file(1, "/etc/kubernetes/admin.conf"))),
         "run kubeadm join --control-plane on controlplane",
     ),
-    ("node-not-joined", without(1, "/etc/kubernetes/kubelet.conf"), "kubeadm token create --print-join-command"),
+    ("node-not-joined", unjoined(1), "kubeadm token create --print-join-command"),
     (
         "node-not-joined",
-        both(without(1, "/etc/kubernetes/kubelet.conf"), listed("secrets", token(60))),
+        both(unjoined(1), listed("secrets", token(60))),
         "sha256:key of ca, and no token is valid now",
     ),
     (
         "node-not-joined",
-        both(without(1, "/etc/kubernetes/kubelet.conf"), listed("secrets", token(-60))),
+        both(unjoined(1), listed("secrets", token(-60))),
         "valid tokens begin with abcdef",
     ),
     (
@@ -450,11 +581,6 @@ STORIES: list[tuple[str, Break, str]] = [
         "in 3 days",
     ),
     (
-        "certificate-signer-wrong",
-        certified(f"{PKI}/apiserver-etcd-client.crt", signer=f"{PKI}/ca.crt"),
-        f"not by {PKI}/etcd/ca.crt",
-    ),
-    (
         "certificate-not-trusted",
         flag("kube-apiserver", "etcd-cafile", f"{PKI}/ca.crt"),
         "does not know the CA that signed etcd's serving certificate",
@@ -464,33 +590,7 @@ STORIES: list[tuple[str, Break, str]] = [
         flag("kube-apiserver", "etcd-certfile", f"{PKI}/apiserver.crt"),
         "etcd does not know the CA",
     ),
-    (
-        "certificate-key-mismatch",
-        on(0, keys=lambda m: {**m.keys, f"{PKI}/apiserver.key": "another"}),
-        "private key does not match public key",
-    ),
-    ("service-account-key-mismatch", on(0, keys=lambda m: {**m.keys, f"{PKI}/sa.pub": "another"}), "Unauthorized"),
-    (
-        "apiserver-certificate-names",
-        certified(f"{PKI}/apiserver.crt", names=("kubernetes.default.svc",)),
-        "not 192.168.56.11",
-    ),
     ("key-permissions", file(0, f"{PKI}/ca.key", "key", 0o644), "chmod 600"),
-    (
-        "kubeconfig-server-wrong",
-        file(1, "/etc/kubernetes/kubelet.conf", healthy.KUBECONFIG.replace("6443", "6444")),
-        "https://192.168.56.11:6444",
-    ),
-    (
-        "kubeconfig-ca-mismatch",
-        certified("/etc/kubernetes/kubelet.conf (certificate authority)", key="another"),
-        "signed by unknown authority",
-    ),
-    (
-        "kubeconfig-client-unknown",
-        certified("/etc/kubernetes/admin.conf (client certificate)", signer=""),
-        "Unauthorized",
-    ),
     ("etcd-unavailable", on(0, etcd=Etcd(error="context deadline exceeded")), "context deadline exceeded"),
     (
         "etcd-unavailable",
@@ -509,14 +609,12 @@ STORIES: list[tuple[str, Break, str]] = [
         ),
         "the external etcd does not respond at https://127.0.0.1:2379",
     ),
-    ("etcd-data-dir-wrong", on(0, folders={}), "no such directory"),
     (
         "etcd-data-dir-wrong",
         both(on(0, folders={"/var/lib/etcd": File("", 0o700)}, etcd=Etcd(error="x"))),
         "it is empty",
     ),
     ("etcd-data-dir-open", on(0, folders={"/var/lib/etcd": File("member", 0o755)}), "Mode is 0755"),
-    ("etcd-emptied", etcd(1, 1, lacks="/registry/configmaps/kube-system/kubeadm-config"), "etcdctl snapshot restore"),
     ("etcd-data-dir-wrong", unit(0, "etcd", User="etcd"), "chown -R etcd:etcd /var/lib/etcd"),
     ("etcd-split", restored_alone, "cp10: cluster a; cp11: cluster b"),
     ("etcd-alarm", etcd(1, 1, alarms=("memberID:1 alarm:NOSPACE ",)), "etcdctl alarm disarm"),
@@ -880,6 +978,7 @@ def test_a_healthy_cluster_yields_nothing() -> None:
 def test_what_is_broken_is_named(condition: str, broken: Break, words: str) -> None:
     findings = [one for one in found(broken(healthy.facts())) if one.id == condition]
     assert findings
+    assert {one.severity for one in findings} == {each.severity for each in conditions.TABLE if each.id == condition}
     assert any(words in f"{one.what}\n{one.why}\n{one.remedy}\n{one.where}" for one in findings), findings
     assert all(one.where and one.what and one.why and one.remedy for one in findings)
 
@@ -936,10 +1035,6 @@ def test_a_claim_that_nobody_uses_waits_without_fault() -> None:
 
 
 def test_what_an_emptied_etcd_has_lost_is_not_named_piece_by_piece() -> None:
-    emptied = both(
-        etcd(1, 1, lacks="/registry/x"),
-        lambda facts: replace(facts, objects={resource: [] for resource in facts.objects or {}}),
-    )
     assert [one.id for one in found(emptied(healthy.facts()))] == ["etcd-emptied"]
 
 
@@ -950,3 +1045,119 @@ def test_without_an_api_server_nothing_is_said_about_objects() -> None:
 def test_a_proxy_that_was_left_out_on_purpose_is_not_missing() -> None:
     facts = listed("daemonsets", keep=False)(healthy.facts())
     assert found(replace(facts, wants_proxy=False)) == []
+
+
+def fault_ids(broken: Break) -> list[str]:
+    return [one.id for one in finding.faults(found(broken(healthy.facts())))]
+
+
+@pytest.mark.parametrize("files", [row[1] for row in SUSPICIONS], ids=[row[0] for row in SUSPICIONS])
+def test_files_alone_are_no_reason_to_overwrite_or_delete(files: Break) -> None:
+    for one in found(files(healthy.facts())):
+        assert one.severity == finding.NOTE
+        assert not re.search(r"\brm |kubeadm|restore|set-cluster|openssl", one.remedy)
+
+
+def changed_facts(**changes: Any) -> Break:
+    return lambda facts: replace(facts, **changes)
+
+
+def renamed(facts: Facts) -> Facts:
+    nodes = listed("nodes", healthy.node("controlplane"), healthy.node("blue"), keep=False)
+    return both(on(1, node="blue"), nodes, spec("pods", "kube-proxy-node01", nodeName="blue"))(facts)
+
+
+MAINTENANCE: dict[str, Break] = {
+    "a virtual IP": both(
+        file(1, KUBELET_CONF, "server: https://api.example.com:443"), probed(Need.CLIENT, KUBELET_CONF, "", "node01")
+    ),
+    "another port": both(
+        on(0, api_port=7443), file(0, ADMIN_CONF, "server: https://127.0.0.1:7443"), file(1, "/etc/kubernetes/a.conf")
+    ),
+    "a renamed node": renamed,
+    "a bundle of CAs": both(
+        certified(f"{PKI}/ca.crt", key="new", bundled=("key of ca",)),
+        certified(f"{PKI}/apiserver.crt", signer_key="key of ca"),
+        certified(f"{ADMIN_CONF} (client certificate)", signer_key="new"),
+    ),
+    "two service account keys": both(
+        file(0, f"{PKI}/old.pub"),
+        on(0, keys=lambda m: {**m.keys, f"{PKI}/old.pub": "old"}),
+        on(
+            0,
+            commands=lambda m: {
+                **m.commands,
+                "kube-apiserver": (*m.commands["kube-apiserver"], f"--service-account-key-file={PKI}/old.pub"),
+            },
+        ),
+    ),
+    "an expired backup": certified(f"{PKI}/apiserver.crt.old", not_after=NOW - 5),
+    "an etcd member on a worker": both(
+        on(1, commands={"etcd": ("etcd", "--listen-client-urls=https://0.0.0.0:2379")}),
+        flag("kube-apiserver", "etcd-servers", "https://127.0.0.1:2379,https://192.168.56.12:2379"),
+    ),
+    "the user's own DNS": both(
+        listed("deployments", keep=False),
+        file(1, "/var/lib/kubelet/config.yaml", "clusterDNS: [169.254.20.10]"),
+        probed(Need.LOOKUP, "kubernetes", "", "node01"),
+    ),
+    "the user's own proxy": both(
+        listed("daemonsets", keep=False),
+        unit(1, "kube-proxy"),
+        probed(Need.SERVICE, "service/kubernetes", "", "node01"),
+    ),
+    "a lease from before a jump of the clock": both(
+        spec("leases", "kube-scheduler", renewTime=stamp(9000)), probed(Need.CONTROLLERS, "kube-scheduler")
+    ),
+}
+
+
+@pytest.mark.parametrize("name", MAINTENANCE)
+def test_correct_maintenance_yields_nothing(name: str) -> None:
+    assert found(MAINTENANCE[name](healthy.facts())) == []
+
+
+def test_a_machine_that_was_reset_and_deleted_is_only_a_note() -> None:
+    gone = both(unjoined(1), on(1, is_reset=True), listed("nodes", healthy.node("controlplane"), keep=False))
+    assert [(one.id, one.severity) for one in found(gone(healthy.facts()))] == [("node-not-joined", finding.NOTE)]
+
+
+def test_a_full_disk_is_the_only_finding() -> None:
+    consequences = both(NO_SPACE, without_api, on(0, etcd=Etcd(error="x")), manifest("kube-scheduler", error="empty"))
+    assert fault_ids(consequences) == ["machine-disk-full"]
+    assert fault_ids(both(consequences, changed_facts(disk_fault="/x: full"))) == ["host-disk-unwritable"]
+
+
+def test_a_failed_probe_that_a_rule_explains_is_not_reported_again() -> None:
+    failed = both(
+        probed(Need.LOGS, "node/node01", "connection refused", "node01"),
+        probed(Need.LOOKUP, "kubernetes", "i/o timeout", "controlplane"),
+        probed(Need.WRITE, "webhook policy.example.com", BAD_WEBHOOK),
+    )
+    causes = both(
+        unit(1, "kubelet", ActiveState="inactive", SubState="dead"),
+        listed("validatingwebhookconfigurations", webhook("absent")),
+        spec("deployments", "coredns", replicas=0),
+    )
+    assert fault_ids(both(failed, causes)) == ["kubelet-not-running", "webhook-unavailable", "dns-down"]
+    assert fault_ids(STUCK_CRD) == ["crd-stuck"]
+
+
+def test_a_fault_on_another_machine_does_not_hide_a_failed_probe() -> None:
+    stopped = unit(1, "kubelet", ActiveState="inactive", SubState="dead")
+    assert "logs-unavailable" in fault_ids(both(stopped, probed(Need.LOGS, "node/controlplane", "x", "controlplane")))
+
+
+def test_a_webhook_that_refuses_leases_is_named_in_place_of_the_leader() -> None:
+    refused = container("kube-scheduler", "CONTAINER_RUNNING", 1, BAD_WEBHOOK.replace('"', '\\"'))
+    dead = listed("validatingwebhookconfigurations", webhook("absent"))
+    assert fault_ids(both(dead, refused, spec("leases", "kube-scheduler", renewTime=stamp(90)))) == [
+        "webhook-unavailable"
+    ]
+
+
+def test_only_what_has_worked_is_said_to_work() -> None:
+    probes = (Probe(Need.WRITE, "a", Outcome.WORKED), Probe(Need.LOOKUP, "b", Outcome.UNTRIED, "DNS is starting"))
+    _, worked, note, _ = report.text("a", found(replace(healthy.facts(), probes=probes)), 1, probes).splitlines()
+    assert worked == "These were tried and work: writes."
+    assert note.startswith("note: not tried: name lookups (b), because DNS is starting")

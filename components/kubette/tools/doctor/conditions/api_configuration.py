@@ -5,9 +5,8 @@ from collections.abc import Iterator
 from dataclasses import dataclass
 
 from kubette.stdx import go_yaml
-from kubette.stdx.mappings import get_in
 from kubette.tools.doctor import reading
-from kubette.tools.doctor.facts import Facts, Machine
+from kubette.tools.doctor.facts import Facts, Machine, Need, Outcome
 from kubette.tools.doctor.finding import ERROR, WARNING, Condition, Seen
 
 _SERVER = "kube-apiserver"
@@ -36,21 +35,11 @@ class Refusal:
     error: str
 
 
-def _log(machine: Machine) -> tuple[str, ...]:
-    container = machine.container(_SERVER)
-    return container.log if container else machine.journals.get(_SERVER, ())
-
-
-def _has_ended(machine: Machine) -> bool:
-    container = machine.container(_SERVER)
-    if container:
-        return container.state == "CONTAINER_EXITED"
-    return get_in(machine.units, _SERVER, "SubState") in ("auto-restart", "failed")
-
-
 def refusals(facts: Facts) -> Iterator[Refusal]:
-    for machine in filter(_has_ended, facts.control_planes):
-        error = reading.last_error(_log(machine))
+    for machine in facts.control_planes:
+        if not machine.has_ended(_SERVER):
+            continue
+        error = reading.last_error(machine.log(_SERVER))
         # The file of --authorization-config names files itself, and no flag leads to those.
         if "no such file" in error and "kubeConfigFile" not in error:
             continue  # Other conditions tell a missing file from a missing volume.
@@ -92,10 +81,13 @@ def _is_lost_with_container(machine: Machine, path: str) -> bool:
 
 
 def undecryptable(facts: Facts) -> Iterator[Seen]:
+    errors = [
+        error for error in (facts.api_error, *(p.detail for p in facts.tried(Need.LIST, Outcome.FAILED))) if error
+    ]
     for machine in facts.control_planes:
-        told = next((line for line in (facts.api_error, *reversed(_log(machine))) if _UNDECRYPTABLE.search(line)), "")
+        told = next((line for line in (*errors, *reversed(machine.log(_SERVER))) if _UNDECRYPTABLE.search(line)), "")
         # An old line of the log proves nothing once everything can be listed again.
-        if not told or not facts.api_error:
+        if not told or not errors:
             continue
         path = machine.flags(_SERVER).get("encryption-provider-config")
         if path:
@@ -129,7 +121,7 @@ def _written_in_the_clear(text: str) -> list[str]:
 def oidc_unreachable(facts: Facts) -> Iterator[Seen]:
     for machine in facts.control_planes:
         flags = machine.flags(_SERVER)
-        told = [line for line in _log(machine) if _OIDC_FAILURE in line and reading.is_recent(line, facts.now)]
+        told = [line for line in machine.log(_SERVER) if _OIDC_FAILURE in line and reading.is_recent(line, facts.now)]
         if told and ("oidc-issuer-url" in flags or "authentication-config" in flags):
             path = flags.get("authentication-config") or machine.file_to_edit(_SERVER, "--oidc-")
             why = "the API server cannot read the issuer's discovery document, so it refuses all of its tokens"

@@ -1,12 +1,17 @@
-"""Pure: certificates, keys and kubeconfigs: what has expired, what does not belong together, who may read what."""
+"""Pure: certificates, keys and kubeconfigs: what has expired, what does not belong together, who may read what.
+
+Most remedies here overwrite a file, so most conditions ask `evidence` whether anything fails.
+"""
 
 import re
 from collections.abc import Iterator
 from datetime import UTC, datetime
 
 from kubette.stdx import ip_family
-from kubette.tools.doctor.facts import Certificate, Facts, Machine
+from kubette.tools.doctor import evidence
+from kubette.tools.doctor.facts import Certificate, Facts, Machine, Need, Outcome
 from kubette.tools.doctor.finding import ERROR, WARNING, Condition, Seen
+from kubette.tools.doctor.probes import targets
 
 SOON_S = 30 * 86400.0  # kubeadm's certificates live a year; a month is time enough to notice
 _PRIVATE = re.compile(
@@ -28,6 +33,8 @@ _SIGNERS = {
     "/var/lib/kubernetes/kube-api-server.crt": "/var/lib/kubernetes/ca.crt",
     "/var/lib/kubelet/kubelet.crt": "/var/lib/kubelet/ca.crt",
 }
+_KUBELET_CLIENT = "/var/lib/kubelet/pki/kubelet-client-current.pem"
+_KUBELET_SERVING = "/var/lib/kubelet/pki/kubelet.crt"
 _AUTHORITIES = ("/etc/kubernetes/pki/ca.crt", "/var/lib/kubernetes/ca.crt", "/var/lib/kubelet/ca.crt")
 # Flag with a certificate of etcd's clients or of etcd, and the flag on the other side that must have signed it.
 _TRUST = (
@@ -75,6 +82,8 @@ def _renewal(facts: Facts, path: str) -> str:
             f"openssl x509 -in {path.partition(' ')[0]} -noout -dates; sign a new one with the CA and "
             "restart what uses it"
         )
+    if path == _KUBELET_SERVING:
+        return "rm /var/lib/kubelet/pki/kubelet.{crt,key}; systemctl restart kubelet"
     if "/var/lib/kubelet/pki" in path or path.startswith("/etc/kubernetes/kubelet.conf"):
         return (
             "rm /var/lib/kubelet/pki/kubelet-client-*; kubeadm init phase kubeconfig kubelet (workers: kubeadm join "
@@ -84,13 +93,39 @@ def _renewal(facts: Facts, path: str) -> str:
 
 
 def _in_use(machine: Machine) -> Iterator[Certificate]:
-    """Yield the certificates in use. The kubelet keeps old ones, but only `kubelet-client-current.pem` counts."""
+    """Yield the certificates in use. The kubelet keeps old ones, and so do users who rotate a certificate."""
+    named = {*_SIGNERS, *_SIGNERS.values(), *targets.kubeconfigs(machine)}
+    for component in machine.commands:
+        named.update(machine.flags(component).values())
+    # A kubeconfig or the kubelet's configuration may name a file too.
+    configurations = "".join(
+        file.text for path, file in machine.files.items() if path.endswith(("conf", "config", "yaml"))
+    )
     for certificate in machine.certificates:
-        if not re.search(r"/kubelet-(client|server)-\d{4}-", certificate.path):
+        path = certificate.path.partition(" (")[0]
+        if path in named or path in configurations or path.endswith(("-current.pem", _KUBELET_SERVING)):
             yield certificate
 
 
+def _is_the_kubelets(path: str) -> bool:
+    return path.startswith(("/var/lib/kubelet/pki/", "/etc/kubernetes/kubelet.conf"))
+
+
+def _proof(facts: Facts, machine: Machine, path: str, pattern: str = evidence.UNTRUSTED) -> str | None:
+    """Return an error that a wrong certificate at this path would cause. A probe that has used it has the last word."""
+    kubeconfig = "/etc/kubernetes/kubelet.conf" if path == _KUBELET_CLIENT else path.partition(" (")[0]
+    if probe := evidence.of_kubeconfig(facts, machine, kubeconfig):
+        if probe.outcome is Outcome.WORKED:
+            return None
+        if re.search(pattern, probe.detail):
+            return probe.detail
+    if path.startswith(("/var/lib/kubelet/kubelet.", _KUBELET_SERVING)) and facts.works(Need.LOGS, machine.name):
+        return None
+    return evidence.failure(facts, machine, pattern)
+
+
 def expired(facts: Facts) -> Iterator[Seen]:
+    """Report expired certificates that are in use. The cluster's clock proves that their next handshake fails."""
     for machine in facts.machines:
         for certificate in _in_use(machine):
             if certificate.not_after <= facts.now:
@@ -102,7 +137,13 @@ def expired(facts: Facts) -> Iterator[Seen]:
             else:
                 continue
             what = f"x509: certificate has expired or is not yet valid: current time {_date(facts.now)} is {limit}"
-            yield Seen(machine.name, f"{certificate.path}: {what}", why, _renewal(facts, certificate.path))
+            seen = Seen(machine.name, f"{certificate.path}: {what}", why, _renewal(facts, certificate.path))
+            # The remedy for a kubelet deletes its files, and by default nobody verifies its serving certificate.
+            if _is_the_kubelets(certificate.path):
+                seen = evidence.weighed(
+                    seen, _proof(facts, machine, certificate.path, f"{evidence.UNTRUSTED}|expired|bootstrap")
+                )
+            yield seen
 
 
 def expiring(facts: Facts) -> Iterator[Seen]:
@@ -111,12 +152,12 @@ def expiring(facts: Facts) -> Iterator[Seen]:
             left = certificate.not_after - facts.now
             if 0 < left < min(SOON_S, (certificate.not_after - certificate.not_before) / 3):
                 what = f"{certificate.path} expires {_date(certificate.not_after)}"
-                yield Seen(
-                    machine.name,
-                    what,
-                    f"it expires in {int(left // 86400)} days, and is then rejected",
-                    _renewal(facts, certificate.path),
-                )
+                why = f"it expires in {int(left // 86400)} days, and is then rejected"
+                if not _is_the_kubelets(certificate.path):
+                    yield Seen(machine.name, what, why, _renewal(facts, certificate.path))
+                elif certificate.path != _KUBELET_SERVING:
+                    remedy = "the kubelet should renew it by itself: kubectl get csr; journalctl -u kubelet -n 20"
+                    yield Seen(machine.name, what, why, remedy)
 
 
 def wrong_signer(facts: Facts) -> Iterator[Seen]:
@@ -130,17 +171,18 @@ def wrong_signer(facts: Facts) -> Iterator[Seen]:
                     if known[path].signer
                     else f"its issuer {known[path].issuer} is not a CA of this machine"
                 )
-                yield Seen(
-                    machine.name,
-                    what,
-                    f"{by}, not by {authority}",
-                    f"openssl verify -CAfile {authority} {path}; {_renewal(facts, path)}",
-                )
+                remedy = f"openssl verify -CAfile {authority} {path}; {_renewal(facts, path)}"
+                seen = Seen(machine.name, what, f"{by}, not by {authority}", remedy)
+                yield evidence.weighed(seen, _proof(facts, machine, path))
 
 
 def _is_signed_by(leaf: Certificate, authority: Certificate, known: dict[str, Certificate]) -> bool:
     """Return whether the CA signed the leaf. This compares keys, because the same CA may be in several files."""
-    return leaf.signer in known and known[leaf.signer].key == authority.key
+    return _signer_key(leaf, known) in authority.all_keys
+
+
+def _signer_key(leaf: Certificate, known: dict[str, Certificate]) -> str:
+    return leaf.signer_key or (known[leaf.signer].key if leaf.signer in known else "")
 
 
 def trust(facts: Facts) -> Iterator[Seen]:
@@ -171,57 +213,55 @@ def key_mismatch(facts: Facts) -> Iterator[Seen]:
             flags = machine.flags(component)
             pairs |= {(flags.get(certificate, ""), flags.get(key, "")) for certificate, key in _PAIRS}
         for certificate, key in sorted(pairs):
-            if certificate in known and machine.keys.get(key) and machine.keys[key] != known[certificate].key:
+            if certificate in known and machine.keys.get(key) and machine.keys[key] not in known[certificate].all_keys:
                 what = f"{certificate}, {key}: tls: private key does not match public key"
-                yield Seen(
-                    machine.name,
-                    what,
-                    "the certificate and the key belong to different key pairs",
-                    _renewal(facts, certificate),
+                why = "the certificate and the key belong to different key pairs"
+                seen = Seen(machine.name, what, why, _renewal(facts, certificate))
+                yield evidence.weighed(
+                    seen, _proof(facts, machine, certificate, r"(?i)private key|key.values.mismatch")
                 )
 
 
 def service_account_key(facts: Facts) -> Iterator[Seen]:
     for machine in facts.control_planes:
-        apiserver = machine.flags("kube-apiserver")
-        manager = machine.flags("kube-controller-manager")
-        verify = apiserver.get("service-account-key-file", "")
-        sign = apiserver.get("service-account-signing-key-file", "")
         known = dict(machine.keys) | {c.path: c.key for c in machine.certificates if c.path not in machine.keys}
-        for other, who in (
-            (sign, "kube-apiserver"),
-            (manager.get("service-account-private-key-file", ""), "kube-controller-manager"),
+        # During a rotation the flag is repeated, or its file has several keys.
+        files = machine.flag_values("kube-apiserver", "service-account-key-file")
+        if not files or not all(map(known.get, files)):
+            continue
+        accepted = {key for path in files for key in machine.key_bundles.get(path, (known[path],))}
+        for who, flag in (
+            ("kube-apiserver", "service-account-signing-key-file"),
+            ("kube-controller-manager", "service-account-private-key-file"),
         ):
-            if known.get(verify) and known.get(other) and known[verify] != known[other]:
-                what = f"{verify} is not the public key of {other}"
-                yield Seen(
-                    machine.name,
-                    what,
-                    f"tokens that {who} signs are refused: Unauthorized",
-                    f"openssl pkey -in {other} -pubout -out {verify}",
-                )
+            signing = machine.flags(who).get(flag, "")
+            if known.get(signing) and known[signing] not in accepted:
+                what = f"{' or '.join(files)} is not the public key of {signing}"
+                why = f"tokens that {who} signs are refused: Unauthorized"
+                remedy = f"openssl pkey -in {signing} -pubout >> {files[-1]}; then restart kube-apiserver"
+                proof = evidence.failure(facts, machine, "Unauthorized|invalid bearer token")
+                yield evidence.weighed(Seen(machine.name, what, why, remedy), proof)
 
 
 def serving_names(facts: Facts) -> Iterator[Seen]:
-    """kube-apiserver's certificate must carry the addresses by which it is asked."""
+    """Report an address that the API server's certificate lacks, if a client has refused the server for it."""
     for machine in facts.control_planes:
         path = machine.flags("kube-apiserver").get("tls-cert-file", "")
         certificate = _by_path(machine).get(path)
+        if certificate is None:
+            continue
         wanted = [machine.address, ip_family.split_port(facts.endpoint)[0], "kubernetes.default.svc"]
-        for name in dict.fromkeys(filter(None, wanted if certificate else ())):
-            if certificate and name not in certificate.names:
+        for name in dict.fromkeys(filter(None, wanted)):
+            proof = evidence.failure(facts, machine, rf"x509: .*(not|certificate for) {re.escape(name)}\b")
+            if name not in certificate.names and proof:
                 kind = "IP SANs" if name[0].isdigit() or ":" in name else "SANs"
                 what = f"x509: certificate is valid for {', '.join(certificate.names)}, not {name}"
+                why = f"{path} lacks {name} among its {kind}: clients that use it refuse the server"
                 remedy = (
                     f"rm {path.removesuffix('.crt')}.*; kubeadm init phase certs apiserver "
                     f"--apiserver-cert-extra-sans={name}"
                 )
-                yield Seen(
-                    machine.name,
-                    what,
-                    f"{path} lacks {name} among its {kind}: clients that use it refuse the server",
-                    remedy,
-                )
+                yield Seen(machine.name, what, why, remedy)
 
 
 def permissions(facts: Facts) -> Iterator[Seen]:
@@ -234,74 +274,84 @@ def permissions(facts: Facts) -> Iterator[Seen]:
                 )
 
 
-def _kubeconfigs(machine: Machine) -> Iterator[tuple[str, str]]:
-    for path, file in machine.files.items():
-        found = re.search(r"^\s*server:\s*[\"']?(\S+?)[\"']?\s*$", file.text, re.MULTILINE)
-        if found and "certificate-authority" in file.text and (path.endswith((".conf", "config"))):
+def _servers(machine: Machine) -> Iterator[tuple[str, str]]:
+    for path in targets.kubeconfigs(machine):
+        if found := re.search(r"^\s*server:\s*[\"']?(\S+?)[\"']?\s*$", machine.files[path].text, re.MULTILINE):
             yield path, found[1]
 
 
+def _has_worked(facts: Facts, machine: Machine, path: str) -> bool:
+    probe = evidence.of_kubeconfig(facts, machine, path)
+    return probe is not None and probe.outcome is Outcome.WORKED
+
+
+def _refusal(facts: Facts, machine: Machine, path: str, pattern: str) -> str | None:
+    """Return the error of a request with this kubeconfig, if it matches the pattern."""
+    probe = evidence.of_kubeconfig(facts, machine, path)
+    return probe.detail if probe and probe.outcome is Outcome.FAILED and re.search(pattern, probe.detail) else None
+
+
 def kubeconfig_server(facts: Facts) -> Iterator[Seen]:
+    """Report a server that is none of the known ones and does not respond. A DNS name or a virtual IP may work."""
+    known = {facts.endpoint, *(ip_family.host_port(m.address, m.api_port) for m in facts.control_planes)}
     for machine in facts.machines:
-        allowed = {f"https://{facts.endpoint}"}
-        if machine.is_control_plane:
-            allowed |= {
-                f"https://{ip_family.host_port(host, 6443)}"
-                for host in (
-                    machine.address,
-                    "127.0.0.1",
-                    "::1",
-                    "localhost",
-                    *(m.address for m in facts.control_planes),
-                )
-            }
-        for path, server in _kubeconfigs(machine):
-            if server.rstrip("/") not in allowed:
-                what = f"{path}: server: {server}"
-                why = (
-                    f"the API server is at https://{facts.endpoint}, so clients with this file get "
-                    "connection refused or a timeout"
-                )
-                yield Seen(
-                    machine.name,
-                    what,
-                    why,
-                    f"kubectl config set-cluster kubernetes --server=https://{facts.endpoint} --kubeconfig={path}",
-                )
+        loopbacks = ("127.0.0.1", "::1", "localhost") if machine.is_control_plane else ()
+        allowed = known | {ip_family.host_port(host, machine.api_port) for host in loopbacks}
+        for path, server in _servers(machine):
+            if server.rstrip("/").removeprefix("https://") in allowed or _has_worked(facts, machine, path):
+                continue
+            why = f"the API server is at https://{facts.endpoint}, and this file names {server}"
+            remedy = f"kubectl config set-cluster kubernetes --server=https://{facts.endpoint} --kubeconfig={path}"
+            # While no API server runs, the right address fails too.
+            proof = (
+                _refusal(facts, machine, path, r'^Get "(?!.*x509)|no response') if facts.objects is not None else None
+            )
+            yield evidence.weighed(Seen(machine.name, f"{path}: server: {server}", why, remedy), proof)
+
+
+def _embedded(facts: Facts, machine: Machine, part: str) -> Iterator[tuple[str, Certificate]]:
+    """Yield a certificate of each kubeconfig that is in use, and that is not known to work."""
+    known = _by_path(machine)
+    for path in targets.kubeconfigs(machine):
+        if f"{path} ({part})" in known and not _has_worked(facts, machine, path):
+            yield path, known[f"{path} ({part})"]
+
+
+def _authority_keys(facts: Facts) -> set[str]:
+    keys: set[str] = set()
+    for machine in facts.control_planes:
+        keys = keys.union(*(c.all_keys for c in machine.certificates if c.path in _AUTHORITIES))
+    return keys
 
 
 def kubeconfig_authority(facts: Facts) -> Iterator[Seen]:
     """Report a kubeconfig whose CA is that of another cluster, or an earlier CA of this one."""
-    keys = {c.key for m in facts.control_planes for c in m.certificates if c.path in _AUTHORITIES}
+    keys = _authority_keys(facts)
     for machine in facts.machines if keys else ():
-        for certificate in machine.certificates:
-            path, _, part = certificate.path.partition(" (")
-            if part == "certificate authority)" and certificate.key not in keys:
+        for path, certificate in _embedded(facts, machine, "certificate authority"):
+            if not certificate.all_keys & keys:
                 what = f"{path}: x509: certificate signed by unknown authority"
                 why = "its certificate-authority-data is not this cluster's CA: its user does not trust the API server"
-                yield Seen(
-                    machine.name,
-                    what,
-                    why,
-                    (
-                        "take certificate-authority-data from another kubeconfig, or: kubeadm init phase "
-                        f"kubeconfig {_phase(path)}"
-                    ),
+                remedy = (
+                    "take certificate-authority-data from another kubeconfig, or: kubeadm init phase "
+                    f"kubeconfig {_phase(path)}"
                 )
+                yield evidence.weighed(Seen(machine.name, what, why, remedy), _refusal(facts, machine, path, "x509"))
 
 
 def kubeconfig_client(facts: Facts) -> Iterator[Seen]:
-    authorities = {c.path: c.key for m in facts.control_planes for c in m.certificates if c.path in _AUTHORITIES}
-    for machine in facts.machines:
+    keys = _authority_keys(facts)
+    for machine in facts.machines if keys else ():
         known = _by_path(machine)
-        for certificate in machine.certificates:
-            path, _, part = certificate.path.partition(" (")
-            # A worker has the CA only; kubeadm does not give it the key, but the certificate is there to verify with.
-            if part == "client certificate)" and authorities and any(a in known for a in _AUTHORITIES):
-                if certificate.signer not in known or known[certificate.signer].key not in authorities.values():
-                    what = f"{path}: You must be logged in to the server (Unauthorized)"
-                    why = f"its client certificate {certificate.subject} was not signed by this cluster's CA"
-                    yield Seen(machine.name, what, why, f"kubeadm init phase kubeconfig {_phase(path)}")
+        # A worker has the CA only; kubeadm does not give it the key, but the certificate is there to verify with.
+        if not known.keys() & set(_AUTHORITIES):
+            continue
+        for path, certificate in _embedded(facts, machine, "client certificate"):
+            if _signer_key(certificate, known) not in keys:
+                what = f"{path}: You must be logged in to the server (Unauthorized)"
+                why = f"its client certificate {certificate.subject} was not signed by this cluster's CA"
+                seen = Seen(machine.name, what, why, f"kubeadm init phase kubeconfig {_phase(path)}")
+                yield evidence.weighed(seen, _refusal(facts, machine, path, evidence.UNTRUSTED))
 
 
 def _phase(path: str) -> str:

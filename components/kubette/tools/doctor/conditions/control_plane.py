@@ -4,13 +4,16 @@ from collections.abc import Iterator
 
 from kubette.api import releases
 from kubette.apimachinery import k8s, meta
+from kubette.apimachinery.objects import Object
 from kubette.client import resources
 from kubette.stdx.mappings import get_in
 from kubette.tools.doctor import reading
-from kubette.tools.doctor.facts import Facts
-from kubette.tools.doctor.finding import ERROR, WARNING, Condition, Seen
+from kubette.tools.doctor.facts import Facts, Need, Outcome
+from kubette.tools.doctor.finding import ERROR, WARNING, Condition, Match, Seen
+from kubette.tools.doctor.probes import progress, writes
 
-LEADERS = ("kube-controller-manager", "kube-scheduler")
+LEADERS = progress.LEADERS
+ELECTION_S = 25.0  # A lease lasts 15 s, and the API server needs some more to start.
 _EFFECTS = {
     "kube-controller-manager": "no replica is created or replaced, no lost node is noticed, and no endpoint is updated",
     "kube-scheduler": "new pods stay Pending without a node and without an event",
@@ -40,11 +43,7 @@ def apiserver_down(facts: Facts) -> Iterator[Seen]:
 
 
 def administrator_forbidden(facts: Facts) -> Iterator[Seen]:
-    if (
-        facts.objects is not None
-        and "is forbidden: User" in facts.api_error
-        and not any(m.etcd and m.etcd.lacks for m in facts.machines)
-    ):
+    if facts.objects is not None and "is forbidden: User" in facts.api_error and not facts.is_emptied:
         binding = "clusterrolebinding kubeadm:cluster-admins --clusterrole=cluster-admin --group=kubeadm:cluster-admins"
         why = (
             "no binding grants permissions to the group in the administrator's certificate; with kubeadm, "
@@ -60,8 +59,11 @@ def administrator_forbidden(facts: Facts) -> Iterator[Seen]:
 
 def leader_lost(facts: Facts) -> Iterator[Seen]:
     leases = {meta.key(lease): lease.get("spec") or {} for lease in facts.all(resources.LEASES)}
-    for name in LEADERS if facts.knows("leases") else ():
-        if any(machine.flags(name).get("leader-elect") == "false" for machine in facts.control_planes):
+    renewing = {probe.subject for probe in facts.tried(Need.CONTROLLERS, Outcome.WORKED)}
+    for name in progress.elected(facts) if facts.knows("leases") else ():
+        # After a boot, the new process must wait until the lease of the old one has run out.
+        is_campaigning = any(m.uptime_s < ELECTION_S and m.runs(name) for m in facts.control_planes)
+        if name in renewing or is_campaigning:
             continue
         spec = leases.get(f"kube-system/{name}")
         limit = 2 * float((spec or {}).get("leaseDurationSeconds") or 15)
@@ -181,35 +183,50 @@ def apiservice_unavailable(facts: Facts) -> Iterator[Seen]:
             )
 
 
-def webhook_down(facts: Facts) -> Iterator[Seen]:
-    services = {meta.key(s) for s in facts.all(resources.SERVICES)}
-    backed = set()
-    for endpoint_slice in facts.all(resources.ENDPOINTSLICES):
-        endpoints = endpoint_slice.get("endpoints") or []
-        if any(get_in(endpoint, "conditions", "ready") is not False for endpoint in endpoints):
-            metadata = endpoint_slice["metadata"]
-            service = get_in(metadata, "labels", "kubernetes.io/service-name")
-            backed.add(f"{metadata.get('namespace')}/{service}")
-    for resource in ("validatingwebhookconfigurations", "mutatingwebhookconfigurations"):
+def webhooks(facts: Facts) -> Iterator[tuple[str, str, Object]]:
+    """Yield each admission webhook with the resource and the name of its configuration."""
+    for resource in writes.WEBHOOK_RESOURCES:
         for configuration in facts.listed(resource):
             for webhook in configuration.get("webhooks") or []:
-                service = get_in(webhook, "clientConfig", "service")
-                if service is None or webhook.get("failurePolicy", "Fail") != "Fail":
-                    continue
-                key = f"{service.get('namespace')}/{service.get('name')}"
-                if key in services and key in backed:
-                    continue
-                told = (
-                    f'service "{service.get("name")}" not found'
-                    if key not in services
-                    else f'no endpoints available for service "{service.get("name")}"'
-                )
-                what = f'Internal error occurred: failed calling webhook "{webhook.get("name")}": {told}'
-                why = (
-                    "its failurePolicy is Fail, so every matching request is refused while the webhook does not respond"
-                )
-                remedy = f"bring the webhook's pods up, or: kubectl delete {resource} {meta.key(configuration)}"
-                yield Seen(f"{resource}/{meta.key(configuration)}", what, why, remedy)
+                yield resource, meta.key(configuration), webhook
+
+
+def webhook_effects(facts: Facts, name: str) -> tuple[Match, ...]:
+    """Return what a broken webhook causes. Components log its name when it refuses their leases and their status."""
+    words = f'failed calling webhook "{name}"'
+
+    def is_refused(log: tuple[str, ...]) -> bool:
+        return any(words in line.replace("\\", "") for line in log)
+
+    effects = [Match("(?!webhook-).*", words=words)]
+    for machine in facts.powered:
+        if is_refused(machine.log("kubelet")):
+            effects.append(Match("node-not-ready|kube-proxy-missing", (f"node/{machine.node_name}",)))
+        for leader in LEADERS:
+            if is_refused(machine.log(leader)):
+                effects.append(Match("leader-lost", (leader,)))
+                effects.append(Match("static-pod-crash-loop|unit-not-running", (machine.name,), "leaderelection lost"))
+    return tuple(effects)
+
+
+def webhook_down(facts: Facts) -> Iterator[Seen]:
+    services = {meta.key(service): service for service in facts.all(resources.SERVICES)}
+    slices = reading.slices_by_service(facts.all(resources.ENDPOINTSLICES))
+    for resource, configuration, webhook in webhooks(facts) if facts.knows("services") else ():
+        service = get_in(webhook, "clientConfig", "service")
+        if service is None or webhook.get("failurePolicy", "Fail") != "Fail":
+            continue
+        key = f"{service.get('namespace')}/{service.get('name')}"
+        if key not in services:
+            told = f'service "{service.get("name")}" not found'
+        elif reading.ready_endpoints(slices.get(key, ())) or get_in(services[key], "spec", "type") == "ExternalName":
+            continue
+        else:
+            told = f'no endpoints available for service "{service.get("name")}"'
+        what = f'Internal error occurred: failed calling webhook "{webhook.get("name")}": {told}'
+        why = "its failurePolicy is Fail, so every matching request is refused while the webhook does not respond"
+        remedy = f"bring the webhook's pods up, or: kubectl delete {resource} {configuration}"
+        yield Seen(f"{resource}/{configuration}", what, why, remedy, effects=webhook_effects(facts, webhook["name"]))
 
 
 def csr_pending(facts: Facts) -> Iterator[Seen]:

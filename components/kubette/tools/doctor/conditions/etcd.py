@@ -62,7 +62,7 @@ def down(facts: Facts) -> Iterator[Seen]:
 def emptied(facts: Facts) -> Iterator[Seen]:
     """Find an etcd that works, but has none of this cluster's data."""
     for machine, etcd in _answers(facts):
-        if etcd.lacks:
+        if etcd.lacks and facts.is_emptied:
             why = (
                 "etcd started with an empty data directory, so all objects are gone; that includes the RBAC "
                 "rules, so the administrator gets Forbidden"
@@ -202,11 +202,15 @@ def data_dir(facts: Facts) -> Iterator[Seen]:
     for machine in facts.powered:
         flags = machine.flags("etcd")
         path = _host_path(machine, flags.get("data-dir", ""))
-        if not path or not path.startswith(("/var/lib/etcd", "/opt/etcd")):
+        if not re.fullmatch(r"/(var/lib|opt)/etcd[^/]*", path):  # The facts have no other directories.
             continue
         folder = machine.folders.get(path)
         answered = machine.etcd is not None and not machine.etcd.error
-        if folder is None or (not answered and "member" not in folder.text.split()):
+        if folder is None and answered:
+            what = f"--data-dir {path}: no such directory, but etcd still responds"
+            remedy = "put the directory back before etcd restarts"
+            yield Seen(machine.name, what, "the directory was moved or removed", remedy, is_note=True)
+        elif folder is None or (not answered and "member" not in folder.text.split()):
             snapshot = f"etcdctl snapshot restore FILE --data-dir {path}"
             why = (
                 "etcd is configured with this directory; if it is empty, etcd starts a new, empty cluster "

@@ -7,7 +7,7 @@ from typing import Any
 from kubette.stdx import go_yaml
 from kubette.stdx.mappings import get_in
 from kubette.tools.doctor import reading
-from kubette.tools.doctor.facts import Facts, Machine
+from kubette.tools.doctor.facts import Facts, Machine, Need
 from kubette.tools.doctor.finding import ERROR, WARNING, Condition, Seen
 
 _NO_STREAMS = "kubectl logs and kubectl exec fail for the pods of this node"
@@ -88,9 +88,11 @@ def client_ca_wrong(facts: Facts) -> Iterator[Seen]:
         shown = server.flags("kube-apiserver").get("kubelet-client-certificate")
         issuers |= {each.issuer for each in server.certificates if each.path == shown}
     for machine, path, config in _configured(facts) if issuers else ():
+        if facts.works(Need.LOGS, machine.name):
+            continue
         file = machine.flags("kubelet").get("client-ca-file") or _client_ca_file(config)
         authority = next((each for each in machine.certificates if each.path == file), None)
-        # The facts have only the first certificate of a bundle.
+        # The facts have only the first subject of a bundle.
         if authority and authority.subject not in issuers and machine.files[file].text.count("BEGIN CERT") == 1:
             why = f"this CA has not signed the API server's client certificate, so {_NO_STREAMS}"
             yield Seen(machine.name, f"clientCAFile: {file}", why, _edit(path))
@@ -117,7 +119,7 @@ def static_pod_not_started(facts: Facts) -> Iterator[Seen]:
     """Report a container that never ran. It has no log, so only the kubelet's journal has the cause."""
     for machine in facts.powered:
         for manifest in machine.manifests:
-            pod = f"{manifest.name}-{machine.name}"
+            pod = f"{manifest.name}-{machine.node_name}"
             if manifest.error or any(c.pod == pod and c.state == "CONTAINER_RUNNING" for c in machine.containers):
                 continue
             journal = machine.journals.get("kubelet", ())

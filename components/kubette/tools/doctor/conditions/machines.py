@@ -3,12 +3,14 @@
 import re
 from collections.abc import Iterator
 
+from kubette.apimachinery import meta
 from kubette.client import resources
 from kubette.stdx import ip_family
 from kubette.stdx.mappings import get_in
 from kubette.tools.doctor import reading
-from kubette.tools.doctor.facts import CONTROL_PLANE, MANIFESTS, Facts, Machine
-from kubette.tools.doctor.finding import ERROR, WARNING, Condition, Seen
+from kubette.tools.doctor.conditions import shortages
+from kubette.tools.doctor.facts import CONTROL_PLANE, MANIFESTS, Facts, Machine, Need
+from kubette.tools.doctor.finding import ERROR, WARNING, Condition, Match, Seen
 
 _CONFIG_ERROR = re.compile(
     r"(failed to load kubelet config file.*|failed to load Kubelet config file.*|.*KubeletConfiguration.*)"
@@ -16,10 +18,7 @@ _CONFIG_ERROR = re.compile(
 _FLAG_ERROR = re.compile(r"(?:Error: )?((?:unknown flag: |invalid argument ).*|failed to parse kubelet flag.*)")
 
 
-def host_disk(facts: Facts) -> Iterator[Seen]:
-    if facts.disk_fault:
-        why = "the disks of all machines are in this directory, so etcd and the other components cannot write"
-        yield Seen("host", facts.disk_fault, why, facts.disk_remedy)
+host_disk = shortages.host_disk  # It has moved.
 
 
 def cluster_stopped(facts: Facts) -> Iterator[Seen]:
@@ -191,10 +190,27 @@ def unit_disabled(facts: Facts) -> Iterator[Seen]:
 
 def not_joined(facts: Facts) -> Iterator[Seen]:
     """Report a machine that is powered on but has not joined as a node."""
+    if facts.by_hand and facts.is_running and not any(map(_has_begun, facts.machines)):
+        what = "Kubernetes is not set up yet, because the cluster was created with --machines-only"
+        remedy = "kubeadm init" if facts.style == "kubeadm" else "install etcd and the other components as units"
+        effects = (Match("apiserver-unreachable|etcd-unavailable|kubelet-not-running|unit-disabled"),)
+        yield Seen("cluster", what, "setting it up is left to you", remedy, is_note=True, effects=effects)
+        return
     for machine in facts.powered:
-        if facts.style != "kubeadm" or "/etc/kubernetes/kubelet.conf" in machine.files:
+        kubeconfig = machine.flags("kubelet").get("kubeconfig", "")
+        if facts.style != "kubeadm" or {"/etc/kubernetes/kubelet.conf", kubeconfig} & machine.files.keys():
             continue
         what = "open /etc/kubernetes/kubelet.conf: no such file or directory"
+        node = facts.find(resources.NODES, machine.node_name)
+        if node and meta.is_condition_true(node, "Ready") and _is_steady(machine) and not machine.is_reset:
+            why = "the kubelet still works, but needs a kubeconfig for its next start"
+            yield Seen(machine.name, f"{what}; {why}", why, "put the file back", is_note=True)
+            continue
+        if "/etc/kubernetes/admin.conf" in machine.files and machine.manifest("kube-apiserver"):
+            why = "the control plane is set up on this machine, but its kubelet has lost its kubeconfig"
+            remedy = "put the file back, or: kubeadm init phase kubeconfig kubelet; systemctl restart kubelet"
+            yield Seen(machine.name, what, why, remedy)
+            continue
         # A second kubeadm init would found another cluster, with a CA of its own.
         peer = _set_up_control_plane(facts, other_than=machine)
         if machine.is_control_plane and peer is None:
@@ -209,7 +225,7 @@ def not_joined(facts: Facts) -> Iterator[Seen]:
         )
         if machine.is_control_plane and peer is not None:
             remedy = (
-                f"kubectl delete node {machine.name} --ignore-not-found, and then "
+                f"kubectl delete node {machine.node_name} --ignore-not-found, and then "
                 f"run kubeadm join --control-plane on {machine.name}; this prints the whole command on {peer.name}: "
                 "kubeadm token create --print-join-command "
                 "--certificate-key $(kubeadm init phase upload-certs --upload-certs | tail -1)"
@@ -219,7 +235,21 @@ def not_joined(facts: Facts) -> Iterator[Seen]:
                 "run kubeadm token create --print-join-command on a control plane, and run the printed command "
                 f"on {machine.name}"
             )
-        yield Seen(machine.name, what, why, remedy)
+        # The cluster misses nothing if the user has deleted the Node too, or has yet to join the machine.
+        if facts.knows("nodes") and node is None and (machine.is_reset or facts.by_hand):
+            effects = (Match("unit-disabled", (machine.name,)),)
+            yield Seen(machine.name, "this machine is not a node", why, remedy, is_note=True, effects=effects)
+        else:
+            yield Seen(machine.name, what, why, remedy)
+
+
+def _has_begun(machine: Machine) -> bool:
+    """Return whether the user has installed any part of a control plane."""
+    return any(component in machine.commands for component in CONTROL_PLANE)
+
+
+def _is_steady(machine: Machine) -> bool:
+    return machine.runs("kubelet") and not _is_between_failures(machine, "kubelet")
 
 
 def _set_up_control_plane(facts: Facts, other_than: Machine) -> Machine | None:
@@ -273,6 +303,8 @@ def cluster_dns(facts: Facts) -> Iterator[Seen]:
     service = facts.find(resources.SERVICES, "kube-system/kube-dns")
     address = get_in(service, "spec", "clusterIP")
     for machine in facts.machines:
+        if facts.works(Need.LOOKUP, machine.name):
+            continue  # The user has another DNS server, such as a cache on each node.
         for path in ("/var/lib/kubelet/config.yaml", "/var/lib/kubelet/kubelet-config.yaml"):
             text = machine.files[path].text if path in machine.files else ""
             configured = re.findall(r"^clusterDNS:\s*\[?\s*(?:\n\s*- )?[\"']?([0-9a-fA-F.:]+)", text, re.MULTILINE)
@@ -290,7 +322,6 @@ def cluster_dns(facts: Facts) -> Iterator[Seen]:
 
 
 CONDITIONS = (
-    Condition("host-disk-unwritable", ERROR, "the disk of the host is full or read-only", host_disk),
     Condition("cluster-stopped", ERROR, "the cluster is stopped", cluster_stopped),
     Condition("machine-off", ERROR, "a machine is off or paused", machine_off),
     Condition("node-not-joined", ERROR, "a machine never became a node, or was reset", not_joined),

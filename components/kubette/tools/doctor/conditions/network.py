@@ -8,7 +8,7 @@ from kubette.client import resources
 from kubette.stdx.mappings import get_in
 from kubette.tools.doctor import reading
 from kubette.tools.doctor.facts import Container, Facts
-from kubette.tools.doctor.finding import ERROR, WARNING, Condition, Seen
+from kubette.tools.doctor.finding import ERROR, WARNING, Condition, Match, Seen
 
 _DNS_PORT = 53
 _EDIT_COREFILE = "kubectl -n kube-system edit configmap coredns"
@@ -42,6 +42,17 @@ def _corefile_fault(container: Container) -> Iterator[Seen]:
 
 
 def cni_broken(facts: Facts) -> Iterator[Seen]:
+    if reading.awaits_cni(facts) and facts.all(resources.NODES):
+        what = "the nodes are NotReady until you install a network plugin, because the default one is disabled"
+        effects = (
+            Match("node-not-ready", words="NetworkPluginNotReady"),
+            Match("dns-down", words="available"),
+            Match("pod-unschedulable", words="untolerated taint"),
+            Match("rollout-stuck", words="coredns"),
+        )
+        why = "/etc/cni/net.d has no configuration"
+        yield Seen("cluster", what, why, "install a CNI plugin", is_note=True, effects=effects)
+        return
     failures = {}
     for node in facts.all(resources.NODES):
         message = str(reading.condition(node, "Ready").get("message") or "")
@@ -58,12 +69,13 @@ def cni_broken(facts: Facts) -> Iterator[Seen]:
     for name, message in failures.items():
         first = _first_cni_file(facts, name)
         why = f"the runtime uses {first}, the first file by name" if first else "/etc/cni/net.d has no configuration"
-        remedy = f"kubette ssh {name} -- ls /etc/cni/net.d /opt/cni/bin"
+        machine = facts.machine_of(name)
+        remedy = f"kubette ssh {machine.name if machine else name} -- ls /etc/cni/net.d /opt/cni/bin"
         yield Seen(f"node/{name}", message, f"no pod of this node gets an address; {why}", remedy)
 
 
 def _first_cni_file(facts: Facts, name: str) -> str:
-    files = next((machine.files for machine in facts.machines if machine.name == name), {})
+    files = next((machine.files for machine in facts.machines if machine.node_name == name), {})
     return min((path for path in files if re.fullmatch(r"/etc/cni/net\.d/.*\.(conf|conflist|json)", path)), default="")
 
 

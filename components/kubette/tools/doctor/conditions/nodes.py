@@ -2,12 +2,13 @@
 
 from collections.abc import Iterator
 
+from kubette.api import hollow_nodes
 from kubette.apimachinery import k8s, meta
 from kubette.client import resources
 from kubette.stdx.mappings import get_in
 from kubette.tools.doctor import reading
-from kubette.tools.doctor.facts import Facts
-from kubette.tools.doctor.finding import ERROR, WARNING, Condition, Seen
+from kubette.tools.doctor.facts import Facts, Need
+from kubette.tools.doctor.finding import ERROR, WARNING, Condition, Match, Seen
 
 _PRESSURES = {
     "MemoryPressure": "the kubelet evicts pods, those over their memory requests first",
@@ -19,8 +20,8 @@ STARTING_S = 20.0  # a pod, a DaemonSet's or a namespace's first moments
 
 
 def _machine(facts: Facts, name: str) -> bool:
-    """Return whether that machine has power."""
-    return any(machine.name == name for machine in facts.powered)
+    """Return whether the machine of that node has power."""
+    return any(machine.node_name == name for machine in facts.powered)
 
 
 def not_ready(facts: Facts) -> Iterator[Seen]:
@@ -33,16 +34,20 @@ def not_ready(facts: Facts) -> Iterator[Seen]:
             f"NotReady: {ready.get('reason', 'no condition')}: "
             f"{ready.get('message', 'the kubelet has not reported yet')}"
         )
+        machine = facts.machine_of(name)
         if ready.get("status") == "Unknown":
             why = "its kubelet has stopped renewing its lease: after 5 minutes its pods are replaced elsewhere"
-            remedy = (
-                f"kubette ssh {name} -- systemctl status kubelet"
-                if _machine(facts, name)
-                else f"kubette machine start {name}"
-            )
+            if hollow_nodes.LABEL in meta.labels(node):
+                remedy = f"kubectl describe node {name}"
+            elif machine is None:
+                remedy = f"no machine has this node name; if it was renamed: kubectl delete node {name}"
+            elif machine.state == "running":
+                remedy = f"kubette ssh {machine.name} -- systemctl status kubelet"
+            else:
+                remedy = f"kubette machine start {machine.name}"
         else:
             why = "its kubelet is alive and says why it cannot take pods"
-            remedy = f"kubectl describe node {name}; kubette logs {name} kubelet"
+            remedy = f"kubectl describe node {name}; kubette logs {machine.name if machine else name} kubelet"
         yield Seen(f"node/{name}", what, why, remedy)
 
 
@@ -51,14 +56,14 @@ def missing(facts: Facts) -> Iterator[Seen]:
     known = {meta.key(node) for node in facts.all(resources.NODES)}
     for machine in facts.powered if facts.knows("nodes") else ():
         joined = "/etc/kubernetes/kubelet.conf" in machine.files or "/var/lib/kubelet/kubeconfig" in machine.files
-        if joined and machine.name not in known:
+        if joined and machine.node_name not in known:
             why = (
                 "the Node was deleted, or its kubelet cannot reach the API server; a kubelet registers its "
                 "node when it starts"
             )
             yield Seen(
                 machine.name,
-                f'nodes "{machine.name}" not found',
+                f'nodes "{machine.node_name}" not found',
                 why,
                 "systemctl restart kubelet; journalctl -u kubelet -n 20",
             )
@@ -103,7 +108,7 @@ def pod_cidr(facts: Facts) -> Iterator[Seen]:
 
 
 def dns_down(facts: Facts) -> Iterator[Seen]:
-    if not (facts.knows("services") and facts.knows("deployments")):
+    if not (facts.knows("services") and facts.knows("deployments")) or facts.works(Need.LOOKUP):
         return
     what = ""
     why = ""
@@ -125,9 +130,11 @@ def dns_down(facts: Facts) -> Iterator[Seen]:
     elif not get_in(deployment, "status", "availableReplicas") and reading.age_s(deployment, facts.now) > STARTING_S:
         what = f"coredns 0/{deployment['spec'].get('replicas', 1)} available"
         why = "its pods do not become Ready"
-        if not facts.wants_proxy:
-            why += " (the proxy mode is none, so they reach the API only once something replaces kube-proxy)"
-    if what:
+    if what.startswith("coredns") and not facts.wants_proxy and not facts.works(Need.SERVICE):
+        what = "the proxy mode is none, so DNS waits until something replaces kube-proxy"
+        effects = (Match("pod-not-ready|rollout-stuck", words="coredns"),)
+        yield Seen("kube-system/coredns", what, why, "install a Service proxy", is_note=True, effects=effects)
+    elif what:
         yield Seen("kube-system/coredns", what, f"{why}: no name of a Service is resolved in any pod", remedy)
 
 
@@ -135,6 +142,8 @@ def proxy_missing(facts: Facts) -> Iterator[Seen]:
     if not facts.knows("daemonsets") or facts.style != "kubeadm" or not facts.wants_proxy:
         return
     if not any(meta.key(d) == "kube-system/kube-proxy" for d in facts.all(resources.DAEMONSETS)):
+        if _has_own_proxy(facts):
+            return
         why = "Services have no proxy rules, so their addresses do not work, unless something else replaces kube-proxy"
         yield Seen(
             "kube-system/kube-proxy",
@@ -162,6 +171,20 @@ def proxy_missing(facts: Facts) -> Iterator[Seen]:
                 why,
                 "kubectl -n kube-system get daemonset kube-proxy; kubectl -n kube-system describe daemonset kube-proxy",
             )
+
+
+def _has_own_proxy(facts: Facts) -> bool:
+    """Return whether Services work, and something runs that can keep their rules current. Old rules work too."""
+    if not facts.works(Need.SERVICE):
+        return False
+    if any(machine.runs("kube-proxy") for machine in facts.powered):
+        return True
+    for pod in facts.all(resources.PODS):
+        is_daemon = any(owner["kind"] in ("DaemonSet", "Node") for owner in meta.owner_references(pod))
+        is_on_host = get_in(pod, "spec", "hostNetwork") and meta.labels(pod).get("tier") != "control-plane"
+        if is_daemon and is_on_host and meta.is_condition_true(pod, "Ready") and not meta.is_being_deleted(pod):
+            return True
+    return False
 
 
 def proxy_crashing(facts: Facts) -> Iterator[Seen]:

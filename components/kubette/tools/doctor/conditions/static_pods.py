@@ -4,11 +4,11 @@ import posixpath
 import re
 from collections.abc import Iterator
 
-from kubette.stdx import go_yaml
+from kubette.stdx import go_yaml, ip_family
 from kubette.stdx.mappings import get_in
 from kubette.tools.doctor import reading
 from kubette.tools.doctor.conditions import api_configuration
-from kubette.tools.doctor.facts import CONTROL_PLANE, MANIFESTS, Container, Facts, Machine
+from kubette.tools.doctor.facts import CONTROL_PLANE, MANIFESTS, Container, Facts, Machine, Need
 from kubette.tools.doctor.finding import ERROR, WARNING, Condition, Seen
 
 _UNKNOWN_FLAG = re.compile(r"(?:unknown flag: --?|flag provided but not defined: --?)([\w-]+)")
@@ -80,7 +80,7 @@ def duplicate(facts: Facts) -> Iterator[Seen]:
                     f"{', '.join(hidden)} have no effect"
                 )
                 extra = " ".join(sorted(paths, key=len)[1:])
-                yield Seen(machine.name, f"the static pod {name} runs as {used} says", why, f"mv {extra} /root/")
+                yield Seen(machine.name, f"the static pod {name} runs as {used} says", why, f"mv -i {extra} /root/")
 
 
 def missing(facts: Facts) -> Iterator[Seen]:
@@ -88,11 +88,12 @@ def missing(facts: Facts) -> Iterator[Seen]:
         external = "etcd" not in machine.commands and not _is_local(
             machine.flags("kube-apiserver").get("etcd-servers", "127.0.0.1")
         )
-        present = {m.name.removesuffix(f"-{machine.name}") for m in machine.manifests} | {
+        present = {m.name.removesuffix(f"-{machine.node_name}") for m in machine.manifests} | {
             m.path.rpartition("/")[2].removesuffix(".yaml") for m in machine.manifests
         }
         for component in CONTROL_PLANE:
-            if component not in present and not (component == "etcd" and external):
+            is_unit = get_in(machine.units, component, "LoadState") == "loaded"
+            if component not in present and not is_unit and not (component == "etcd" and external):
                 what = f"{MANIFESTS}/{component}.yaml: no such file or directory"
                 why = (
                     f"the kubelet runs the manifests in this directory, so it stopped {component} when that file "
@@ -254,19 +255,36 @@ def host_path_wrong(facts: Facts) -> Iterator[Seen]:
                     yield Seen(machine.name, told, why, f"correct that hostPath: vi {manifest.path}")
 
 
+def _etcd_urls(machine: Machine) -> set[str]:
+    """Return the client URLs of a machine's etcd. A wildcard address stands for the machine's own and the loopback."""
+    urls = set()
+    for url in filter(None, machine.flags("etcd").get("listen-client-urls", "").split(",")):
+        wildcard = re.fullmatch(r"(\w+://)(?:0\.0\.0\.0|\[::\]):(\d+)/?", url)
+        if wildcard:
+            hosts = (machine.address, "127.0.0.1", "::1")
+            urls |= {wildcard[1] + ip_family.host_port(host, int(wildcard[2])) for host in hosts}
+        else:
+            urls.add(url)
+    return urls
+
+
 def etcd_endpoint(facts: Facts) -> Iterator[Seen]:
     """Report an etcd endpoint of kube-apiserver on which nothing listens."""
     listening: set[str] = set()
-    for machine in facts.control_planes:
-        listening.update(url for url in machine.flags("etcd").get("listen-client-urls", "").split(",") if url)
+    for machine in facts.machines:
+        listening.update(_etcd_urls(machine))
+        for member in machine.etcd.members if machine.etcd else ():
+            listening.update(member.get("clientURLs") or ())  # A member may be on a machine that is no node.
     if not listening:
         return  # etcd is not ours
     for machine in facts.control_planes:
-        own = set(machine.flags("etcd").get("listen-client-urls", "").split(","))
+        own = _etcd_urls(machine)
         for url in filter(None, machine.flags("kube-apiserver").get("etcd-servers", "").split(",")):
             is_local = _is_local(url)
             meanings = {url.replace("//localhost:", f"//{host}:").rstrip("/") for host in ("127.0.0.1", "[::1]")}
-            if meanings & (own if is_local else listening):
+            is_only_one = "," not in machine.flags("kube-apiserver")["etcd-servers"]
+            is_shown_to_work = is_only_one and facts.works(Need.LIST) and len(list(facts.control_planes)) == 1
+            if meanings & (own if is_local else listening) or is_shown_to_work:
                 continue
             scheme = url.replace("http://", "https://") in listening
             why = (

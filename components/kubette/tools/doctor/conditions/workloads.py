@@ -6,6 +6,7 @@ from kubette.apimachinery import k8s, meta
 from kubette.client import resources
 from kubette.stdx.mappings import get_in
 from kubette.tools.doctor import reading
+from kubette.tools.doctor.conditions import deletions
 from kubette.tools.doctor.facts import Facts
 from kubette.tools.doctor.finding import ERROR, WARNING, Condition, Seen
 
@@ -186,31 +187,7 @@ def default_account(facts: Facts) -> Iterator[Seen]:
             )
 
 
-def namespace_stuck(facts: Facts) -> Iterator[Seen]:
-    for namespace in facts.all(resources.NAMESPACES):
-        status = namespace.get("status") or {}
-        since = facts.now - reading.moment(namespace["metadata"].get("deletionTimestamp") or "")
-        told = [
-            c
-            for c in status.get("conditions") or []
-            if c.get("status") == "True"
-            and c.get("type")
-            in (
-                "NamespaceContentRemaining",
-                "NamespaceFinalizersRemaining",
-                "NamespaceDeletionDiscoveryFailure",
-                "NamespaceDeletionContentFailure",
-            )
-        ]
-        if status.get("phase") == "Terminating" and told and since > 60:
-            name = meta.key(namespace)
-            yield Seen(
-                f"namespace/{name}",
-                f"Terminating: {told[-1].get('message')}",
-                "objects in it have finalizers, or an API cannot be asked",
-                f"kubectl get namespace {name} -o yaml",
-            )
-
+namespace_stuck = deletions.namespace_stuck  # It has moved.
 
 CONDITIONS = (
     Condition("service-selects-nothing", ERROR, "a Service's selector matches no pod", selects_nothing),
@@ -221,7 +198,6 @@ CONDITIONS = (
     ),
     Condition("rollout-stuck", ERROR, "a rollout exceeded its deadline", progress),
     Condition("service-account-missing", ERROR, "a namespace has no default service account", default_account),
-    Condition("namespace-stuck", WARNING, "a namespace is stuck in Terminating", namespace_stuck),
     Condition("budget-blocks-drain", WARNING, "a PodDisruptionBudget allows no disruption at all", budget_blocks),
     Condition("quota-used-up", WARNING, "a ResourceQuota is used up", quota_full),
 )

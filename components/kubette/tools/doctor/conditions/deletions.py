@@ -1,0 +1,112 @@
+"""Pure: finds objects of any kind whose deletion does not finish. Pods have a condition of their own."""
+
+from collections.abc import Iterator
+
+from kubette.apimachinery import meta
+from kubette.apimachinery.objects import Object
+from kubette.client import resources
+from kubette.stdx.mappings import get_in
+from kubette.tools.doctor import reading
+from kubette.tools.doctor.facts import Facts
+from kubette.tools.doctor.finding import WARNING, Condition, Match, Seen
+
+STUCK_S = 15.0  # A controller removes its finalizer within a second or two, unless it waits for something.
+NAMESPACE_STUCK_S = 60.0  # Its pods have a grace period of 30 s by default.
+NAMED_MAX = 3
+_DEFINITIONS = resources.CUSTOMRESOURCEDEFINITIONS.group_resource
+_NAMESPACE_CONDITIONS = (
+    "NamespaceContentRemaining",
+    "NamespaceFinalizersRemaining",
+    "NamespaceDeletionDiscoveryFailure",
+    "NamespaceDeletionContentFailure",
+)
+_START_CONTROLLER = "start the controller that owns the finalizer; if it is gone for good"
+
+
+def _waited_s(facts: Facts, obj: Object) -> float:
+    return facts.now - reading.moment(meta.deletion_timestamp(obj)) if meta.is_being_deleted(obj) else 0.0
+
+
+def _named(resource: str, obj: Object) -> str:
+    return f"{resource}/{meta.name(obj)}{reading.in_namespace(obj)}"
+
+
+def _held(objects: list[tuple[str, Object]]) -> str:
+    """Return the first few objects with their finalizers."""
+    named = [f"{_named(resource, obj)} ({', '.join(meta.finalizers(obj))})" for resource, obj in objects[:NAMED_MAX]]
+    more = f" and {len(objects) - NAMED_MAX} more" if len(objects) > NAMED_MAX else ""
+    return f"finalizers hold {', '.join(named)}{more}"
+
+
+def _release(resource: str, obj: Object) -> str:
+    patch = """--type=merge -p '{"metadata":{"finalizers":null}}'"""
+    return f"{_START_CONTROLLER}: kubectl patch {_named(resource, obj)} {patch}"
+
+
+def _with_finalizers(facts: Facts) -> Iterator[tuple[str, Object]]:
+    for resource, objects in facts.being_deleted.items():
+        yield from ((resource, obj) for obj in objects if meta.finalizers(obj))
+
+
+def definition_stuck(facts: Facts) -> Iterator[Seen]:
+    for definition in facts.listed("customresourcedefinitions"):
+        if _waited_s(facts, definition) <= STUCK_S:
+            continue
+        name = meta.name(definition)
+        told = reading.condition(definition, "Terminating").get("message") or "its deletion does not finish"
+        instances = [(resource, obj) for resource, obj in _with_finalizers(facts) if resource == name]
+        if instances:
+            why = f"a definition is deleted after its objects, and {_held(instances)}"
+            remedy = _release(*instances[0])
+        else:
+            why = f"its objects cannot be listed or deleted, or {_held([(_DEFINITIONS, definition)])}"
+            remedy = f"kubectl get {name} --all-namespaces; kubectl describe crd {name}"
+        yield Seen(f"crd/{name}", f"Terminating: {told}", why, remedy)
+
+
+def namespace_stuck(facts: Facts) -> Iterator[Seen]:
+    for namespace in facts.listed("namespaces"):
+        if _waited_s(facts, namespace) <= NAMESPACE_STUCK_S:
+            continue
+        name = meta.name(namespace)
+        told = [reading.condition(namespace, kind) for kind in _NAMESPACE_CONDITIONS]
+        messages = [str(each.get("message")) for each in told if each.get("status") == "True"]
+        contents = [(resource, obj) for resource, obj in _with_finalizers(facts) if meta.namespace(obj) == name]
+        remedy = f"kubectl get namespace {name} -o yaml"
+        if contents:
+            why = _held(contents)
+        elif messages:
+            why = "objects in it have finalizers, or an API cannot be asked"
+        else:
+            own = [*(get_in(namespace, "spec", "finalizers") or ()), *meta.finalizers(namespace)]
+            why = f"no controller has removed its finalizers: {', '.join(own)}"
+        what = ": ".join(("Terminating", *messages[-1:]))
+        yield Seen(f"namespace/{name}", what, why, remedy)
+
+
+def object_stuck(facts: Facts) -> Iterator[Seen]:
+    # Claims and the owners of a foreground deletion rightly wait for pods that have a grace period.
+    is_pod_leaving = any(_waited_s(facts, pod) < 0 for pod in facts.being_deleted.get("pods", ()))
+    for resource, obj in _with_finalizers(facts):
+        finalizers = set(meta.finalizers(obj))
+        if resource in ("pods", "namespaces", _DEFINITIONS) or _waited_s(facts, obj) <= STUCK_S:
+            continue
+        is_protected = all(name == "foregroundDeletion" or name.endswith("-protection") for name in finalizers)
+        if is_protected and is_pod_leaving:
+            continue
+        name = _named(resource, obj)
+        remedy = _release(resource, obj)
+        if is_protected:
+            remedy = f"it goes when nothing uses it any more: kubectl describe {name}"
+        causes = (
+            Match("crd-stuck", (f"crd/{resource}",)),
+            Match("namespace-stuck", (f"namespace/{meta.namespace(obj)}",)),
+        )
+        yield Seen(name, "Terminating", f"finalizers hold it: {', '.join(sorted(finalizers))}", remedy, causes=causes)
+
+
+CONDITIONS = (
+    Condition("crd-stuck", WARNING, "a CustomResourceDefinition is stuck in Terminating", definition_stuck),
+    Condition("namespace-stuck", WARNING, "a namespace is stuck in Terminating", namespace_stuck),
+    Condition("object-stuck", WARNING, "finalizers keep an object from being deleted", object_stuck),
+)

@@ -1,0 +1,61 @@
+"""Pure: finds full disks and exhausted limits of the host. They break components whose configuration is right."""
+
+import re
+from collections.abc import Iterator, Sequence
+
+from kubette.tools.doctor import reading
+from kubette.tools.doctor.facts import CONTROL_PLANE, Facts
+from kubette.tools.doctor.finding import ERROR, WARNING, Condition, Match, Seen
+
+_NO_ROOM = re.compile(r"no space left on device|disk quota exceeded", re.IGNORECASE)
+_NO_INOTIFY = re.compile(r"(inotify|fsnotify|watcher).*(too many open files|no space left on device)", re.IGNORECASE)
+# A full disk can cause almost anything, and can even truncate a file that the user has just saved.
+_ALL_CONSEQUENCES = (Match(r"(?!operation-|cluster-stopped|machine-off|host-inotify-).*"),)
+_HELD_BACK = "other findings are left out until the disk has room"
+
+
+def host_disk(facts: Facts) -> Iterator[Seen]:
+    if facts.disk_fault:
+        why = "the disks of all machines are in this directory, so etcd and the other components cannot write"
+        yield Seen("host", facts.disk_fault, f"{why}; {_HELD_BACK}", facts.disk_remedy, effects=_ALL_CONSEQUENCES)
+
+
+def machine_disk(facts: Facts) -> Iterator[Seen]:
+    """Report a component that has exited for lack of space, although the host's disk has some."""
+    for machine in () if facts.disk_fault else facts.powered:
+        for component in filter(machine.has_ended, ("kubelet", "containerd", *CONTROL_PLANE)):
+            log = reading.last_run(machine.log(component))
+            told = reading.last_error(log) or "".join(log[-1:])
+            if _NO_ROOM.search(told) and not _NO_INOTIFY.search(told):
+                why = f"{component} has exited because its disk was full; {_HELD_BACK}"
+                remedy = f"kubette ssh {machine.name} -- df -h; free some space, and {component} starts again by itself"
+                yield Seen(machine.name, f"{component}: {told}", why, remedy, effects=_ALL_CONSEQUENCES)
+
+
+def inotify(facts: Facts) -> Iterator[Seen]:
+    """Report that no file can be watched now, or that a program has exited for that reason."""
+    errors = [machine.inotify_error for machine in facts.powered if machine.inotify_error]
+    effects = []
+    for machine in facts.powered:
+        logs: list[Sequence[str]] = [c.log for c in machine.containers if c.state == "CONTAINER_EXITED"]
+        logs += [reading.last_run(machine.log(unit)) for unit in machine.units if machine.has_ended(unit)]
+        for log in logs:
+            told = reading.last_error(log)
+            if _NO_INOTIFY.search(told):
+                errors.append(told)
+                effects.append(Match("static-pod-crash-loop|kube-proxy-crash-loop", (machine.name,), told))
+    if errors:
+        sysctl = "max_user_watches" if _NO_ROOM.search(errors[0]) else "max_user_instances"
+        why = (
+            f"all programs of this user share the limit fs.inotify.{sysctl}, and it is used up; kubette's own "
+            "programs then poll their files, but upstream's kubelet and many images do not start"
+        )
+        remedy = f"stop other clusters, or double the value of: sysctl fs.inotify.{sysctl}"
+        yield Seen("host", f"inotify: {errors[0].partition('; ')[0]}", why, remedy, effects=tuple(effects))
+
+
+CONDITIONS = (
+    Condition("host-disk-unwritable", ERROR, "the disk of the host is full or read-only", host_disk),
+    Condition("machine-disk-full", ERROR, "a component has exited because its disk is full", machine_disk),
+    Condition("host-inotify-exhausted", WARNING, "the host has no inotify instances or watches left", inotify),
+)

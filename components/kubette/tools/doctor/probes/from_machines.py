@@ -1,0 +1,174 @@
+"""Tries the targets in a process on each machine, with that machine's network, files and clock.
+
+The process prints one line of JSON for each result. No credential leaves its machine.
+"""
+
+import asyncio
+import contextlib
+import functools
+import json
+import os
+import secrets
+import socket
+import struct
+from collections.abc import Mapping, Sequence
+from pathlib import Path
+
+from kubette.client import kubeconfig, rest
+from kubette.cluster.access import on_machines
+from kubette.stdx import ip_family, polling
+from kubette.tools.doctor.facts import Outcome, Probe
+from kubette.tools.doctor.probes import lists
+from kubette.tools.doctor.probes.targets import Connection, Lookup, ProxyHealth, Request, Target
+
+TIMEOUT_S = 10.0  # of the whole process
+ATTEMPT_S = 1.5  # of a connection or a query, which take milliseconds
+REQUEST_S = 4.0  # The API server is busy with the other probes.
+# A failure must last this long, because rules and tokens follow a change only after a moment.
+RETRY_S = 2.0
+RETRY_PAUSE_S = 1.0
+_PROXY_HEALTH_PORT = 10256
+_DNS_PORT = 53
+_DNS_ERRORS = {0: "no address", 2: "SERVFAIL", 3: "NXDOMAIN", 5: "REFUSED"}
+
+Result = tuple[Outcome, str]
+_WORKED: Result = (Outcome.WORKED, "")
+
+
+def start_all(pids: Mapping[str, int], plans: Mapping[str, Sequence[Target]]) -> dict[str, on_machines.Started]:
+    return {name: on_machines.start(pids[name], functools.partial(_tell, plan)) for name, plan in plans.items() if plan}
+
+
+def read(machine: str, plan: Sequence[Target], output: str) -> list[Probe]:
+    """Return a probe for each target. One without a line was not tried."""
+    results: dict[int, Result] = {}
+    for line in output.splitlines():
+        with contextlib.suppress(ValueError, TypeError):  # A warning may stand between the results.
+            index, outcome, detail = json.loads(line)
+            results[index] = (Outcome(outcome), detail)
+    missing = (Outcome.UNTRIED, "the machine did not report a result")
+    return [Probe(one.need, one.subject, *results.get(index, missing), machine) for index, one in enumerate(plan)]
+
+
+def _tell(plan: Sequence[Target]) -> int:
+    async def tell_one(index: int, target: Target) -> None:
+        print(json.dumps([index, *await try_patiently(target)]), flush=True)
+
+    async def tell_all() -> None:
+        async with asyncio.TaskGroup() as group:
+            for index, target in enumerate(plan):
+                group.create_task(tell_one(index, target))
+
+    asyncio.run(tell_all())
+    return 0
+
+
+async def try_patiently(target: Target) -> Result:
+    outcome, detail = _WORKED
+    async for _ in polling.Attempts(RETRY_S, RETRY_PAUSE_S):
+        outcome, detail = await _try(target)
+        if outcome is not Outcome.FAILED:
+            break
+        if target.excuse:
+            return Outcome.UNTRIED, target.excuse
+    return outcome, detail
+
+
+async def _try(target: Target) -> Result:
+    match target:
+        case Request():
+            return await _request(target)
+        case Connection():
+            return await _connection(target)
+        case ProxyHealth():
+            return await _proxy_health(target)
+        case Lookup():
+            return await _lookup(target)
+
+
+async def _request(target: Request) -> Result:
+    try:
+        config = kubeconfig.load(target.kubeconfig) if target.kubeconfig else _of_pod(target)
+        if not (config.cert_data or config.cert_file or config.token or config.token_file):
+            return Outcome.UNTRIED, "it has neither a client certificate nor a token"
+        async with rest.Client(config, user_agent="kubette") as api, asyncio.timeout(REQUEST_S):
+            for path in target.paths:
+                await api.request_bytes("GET", path, {"limit": "1"})
+    except (*rest.FAILURES, TimeoutError) as error:
+        return Outcome.FAILED, lists.describe(error)
+    except (kubeconfig.KubeconfigError, OSError, ValueError) as error:
+        return Outcome.FAILED if target.kubeconfig else Outcome.UNTRIED, str(error)
+    return _WORKED
+
+
+def _of_pod(target: Request) -> kubeconfig.ClientConfig:
+    volumes = Path("/var/lib/kubelet/pods", target.pod_uid, "volumes/kubernetes.io~projected")
+    for volume in volumes.glob("kube-api-access-*"):
+        token = (volume / "token").read_text().strip()
+        return kubeconfig.ClientConfig(target.server, ca_file=str(volume / "ca.crt"), token=token)
+    raise kubeconfig.KubeconfigError("the pod has no service account token")
+
+
+def _cause(error: OSError) -> str:
+    return os.strerror(error.errno).lower() if error.errno and error.errno > 0 else "i/o timeout"
+
+
+async def _dial_error(address: str, port: int) -> str | None:
+    try:
+        async with asyncio.timeout(ATTEMPT_S):
+            _, writer = await asyncio.open_connection(address, port)
+    except OSError as error:
+        return f"dial tcp {ip_family.host_port(address, port)}: {_cause(error)}"
+    writer.close()
+    return None
+
+
+async def _connection(target: Connection) -> Result:
+    error = await _dial_error(target.address, target.port)
+    if error is None:
+        return _WORKED
+    direct = await asyncio.gather(*(_dial_error(*endpoint) for endpoint in target.endpoints))
+    if refusal := next(filter(None, direct), None):
+        return Outcome.UNTRIED, f"an endpoint accepts no connection itself: {refusal}"
+    return Outcome.FAILED, error
+
+
+async def _proxy_health(target: ProxyHealth) -> Result:
+    url = f"http://{ip_family.host_port(target.address, _PROXY_HEALTH_PORT)}/livez"
+    try:
+        async with asyncio.timeout(REQUEST_S):
+            reader, writer = await asyncio.open_connection(target.address, _PROXY_HEALTH_PORT)
+            with contextlib.closing(writer):
+                writer.write(b"GET /livez HTTP/1.0\r\n\r\n")
+                status = (await reader.readline()).decode(errors="replace").strip()
+    except ConnectionRefusedError:
+        return Outcome.UNTRIED, f"its health check is not at {url}"
+    except OSError as error:
+        return Outcome.FAILED, f'Get "{url}": {_cause(error)}'
+    return (Outcome.FAILED, f'Get "{url}": {status}') if " 503" in status else _WORKED
+
+
+async def _lookup(target: Lookup, port: int = _DNS_PORT) -> Result:
+    failure = f"lookup {target.subject} on {ip_family.host_port(target.server, port)}"
+    address = ip_family.packed(target.address)
+    # RFC 1035 §4.1: the header asks for recursion, and one question for an A or an AAAA record follows.
+    header = secrets.token_bytes(2) + struct.pack("!5H", 0x0100, 1, 0, 0, 0)
+    labels = b"".join(bytes([len(label) & 0x3F]) + label for label in target.subject.strip(".").encode().split(b"."))
+    query = header + labels + struct.pack("!BHH", 0, 1 if len(address) == 4 else 28, 1)
+    loop = asyncio.get_running_loop()
+    try:
+        with socket.socket(socket.AF_INET6 if ":" in target.server else socket.AF_INET, socket.SOCK_DGRAM) as client:
+            client.setblocking(False)
+            async with asyncio.timeout(ATTEMPT_S):
+                await loop.sock_connect(client, (target.server, port))
+                await loop.sock_sendall(client, query)
+                response = await loop.sock_recv(client, 4096)
+    except OSError as error:
+        return Outcome.FAILED, f"{failure}: {_cause(error)}"
+    flags, _, answers = struct.unpack_from("!3H", response.ljust(len(header), b"\0"), 2)
+    code = flags & 0xF
+    if code or not answers:
+        return Outcome.FAILED, f"{failure}: {_DNS_ERRORS.get(code, f'response code {code}')}"
+    if target.must_match and address not in response[len(query) :]:
+        return Outcome.FAILED, f"{failure}: the response does not have the Service's address {target.address}"
+    return _WORKED

@@ -1,0 +1,124 @@
+"""Pure: finds work that a controller should have done by now, and leases that nobody has renewed."""
+
+from collections.abc import Iterator
+from dataclasses import dataclass
+
+from kubette.apimachinery import meta
+from kubette.apimachinery.objects import Object
+from kubette.client import resources
+from kubette.client.resources import Resource
+from kubette.stdx.mappings import get_in
+from kubette.tools.doctor import reading
+from kubette.tools.doctor.facts import Facts
+
+LEADERS = ("kube-controller-manager", "kube-scheduler")
+PATIENCE_S = 10.0  # A controller needs milliseconds, but it may be busy or just elected.
+RENEWAL_S_MAX = 6.0  # A leader renews its lease every two seconds.
+_OBSERVING: dict[str, Resource] = {
+    "deployment": resources.DEPLOYMENTS,
+    "replicaset": resources.REPLICASETS,
+    "daemonset": resources.DAEMONSETS,
+    "statefulset": resources.STATEFULSETS,
+    "replicationcontroller": resources.REPLICATIONCONTROLLERS,
+    "disruption": resources.PODDISRUPTIONBUDGETS,
+}
+_BUILT_IN_SIGNERS = (
+    "kubernetes.io/kube-apiserver-client",
+    "kubernetes.io/kube-apiserver-client-kubelet",
+    "kubernetes.io/kubelet-serving",
+)
+
+
+@dataclass(frozen=True, slots=True)
+class Lag:
+    """One piece of undone work. `sources` are the lists that would show that it has been done."""
+
+    controller: str
+    what: str
+    sources: tuple[Resource, ...]
+
+
+def renewal(facts: Facts, leader: str) -> str | None:
+    """Return when a leader last renewed its lease, or None if nobody holds it."""
+    lease = facts.find(resources.LEASES, f"kube-system/{leader}")
+    return get_in(lease, "spec", "renewTime") if get_in(lease, "spec", "holderIdentity") else None
+
+
+def is_leading(facts: Facts, leader: str) -> bool:
+    return abs(facts.now - reading.moment(renewal(facts, leader))) <= RENEWAL_S_MAX
+
+
+def elected(facts: Facts) -> list[str]:
+    """Return the components that use leader election."""
+    return [name for name in LEADERS if all(m.flags(name).get("leader-elect") != "false" for m in facts.control_planes)]
+
+
+def lags(facts: Facts) -> list[Lag]:
+    return [*_unobserved(facts), *_without_status(facts), *_without_endpoints(facts), *_without_root_ca(facts)]
+
+
+def _settled(facts: Facts, resource: Resource) -> Iterator[Object]:
+    """Yield the objects whose spec nobody has written for a while."""
+    for obj in facts.listed(resource.resource):
+        entries = get_in(obj, "metadata", "managedFields") or ()
+        times = [entry.get("time") for entry in entries if entry.get("subresource") != "status"]
+        changed = max(map(reading.moment, (meta.creation_timestamp(obj), *times)))
+        if facts.now - changed > PATIENCE_S and not meta.is_being_deleted(obj):
+            yield obj
+
+
+def _named(resource: Resource, obj: Object) -> str:
+    return f"{resource.kind.lower()}/{meta.name(obj)}{reading.in_namespace(obj)}"
+
+
+def _unobserved(facts: Facts) -> Iterator[Lag]:
+    for controller, resource in _OBSERVING.items():
+        for obj in _settled(facts, resource):
+            observed = get_in(obj, "status", "observedGeneration") or 0
+            if observed < meta.generation(obj):
+                what = (
+                    f"{_named(resource, obj)} has generation {meta.generation(obj)}, but observedGeneration {observed}"
+                )
+                yield Lag(controller, what, (resource,))
+
+
+def _without_status(facts: Facts) -> Iterator[Lag]:
+    for job in _settled(facts, resources.JOBS):
+        is_ours = job["spec"].get("managedBy", "kubernetes.io/job-controller") == "kubernetes.io/job-controller"
+        if is_ours and not job["spec"].get("suspend") and not job.get("status"):
+            yield Lag("job", f"{_named(resources.JOBS, job)} has not started", (resources.JOBS,))
+    for quota in _settled(facts, resources.RESOURCEQUOTAS):
+        if get_in(quota, "spec", "hard") and not get_in(quota, "status", "hard"):
+            what = f"{_named(resources.RESOURCEQUOTAS, quota)} has no status"
+            yield Lag("resourcequota", what, (resources.RESOURCEQUOTAS,))
+    for request in _settled(facts, resources.CERTIFICATESIGNINGREQUESTS):
+        is_due = meta.is_condition_true(request, "Approved") and not meta.is_condition_true(request, "Failed")
+        is_ours = request["spec"].get("signerName") in _BUILT_IN_SIGNERS
+        if is_due and is_ours and not get_in(request, "status", "certificate"):
+            what = f"csr/{meta.name(request)} is approved, but has no certificate"
+            yield Lag("certificatesigningrequest-signing", what, (resources.CERTIFICATESIGNINGREQUESTS,))
+
+
+def _without_endpoints(facts: Facts) -> Iterator[Lag]:
+    slices = reading.slices_by_service(facts.all(resources.ENDPOINTSLICES))
+    pods = {meta.uid(pod) for pod in facts.all(resources.PODS)}
+    sources = (resources.SERVICES, resources.ENDPOINTSLICES)
+    for service in _settled(facts, resources.SERVICES) if facts.knows("endpointslices") else ():
+        if not service["spec"].get("selector") or service["spec"].get("type") == "ExternalName":
+            continue
+        name = _named(resources.SERVICES, service)
+        if meta.key(service) not in slices:
+            yield Lag("endpointslice", f"{name} has no EndpointSlice", sources)
+        for endpoint in reading.ready_endpoints(slices.get(meta.key(service), ())) if facts.knows("pods") else ():
+            target = endpoint.get("targetRef") or {}
+            if target.get("kind") == "Pod" and target.get("uid") and target["uid"] not in pods:
+                what = f"{name} still leads to the deleted pod {target.get('name')}"
+                yield Lag("endpointslice", what, (*sources, resources.PODS))
+
+
+def _without_root_ca(facts: Facts) -> Iterator[Lag]:
+    published = {meta.namespace(one) for one in facts.all(resources.CONFIGMAPS) if meta.name(one) == "kube-root-ca.crt"}
+    for namespace in _settled(facts, resources.NAMESPACES) if facts.knows("configmaps") else ():
+        if meta.name(namespace) not in published:
+            what = f"namespace/{meta.name(namespace)} has no ConfigMap kube-root-ca.crt"
+            yield Lag("root-ca-certificate-publisher", what, (resources.NAMESPACES, resources.CONFIGMAPS))

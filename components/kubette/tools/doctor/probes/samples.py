@@ -1,0 +1,116 @@
+"""Pure: objects for dry runs. They must be valid, because validating webhooks only see what has passed validation."""
+
+from collections.abc import Mapping
+from typing import Any
+
+from kubette.apimachinery.objects import Object
+from kubette.stdx.mappings import get_in
+
+NAME = "kubette-doctor"
+_LABELS = {"app": NAME}
+_AMOUNTS = {"cpu": "100m", "memory": "64Mi"}
+# It meets the restricted Pod Security Standard, which is checked before any validating webhook.
+_POD = {
+    "containers": [
+        {
+            "name": "pause",
+            "image": "registry.k8s.io/pause:3.10",
+            "resources": {"requests": _AMOUNTS, "limits": _AMOUNTS},
+            "securityContext": {"allowPrivilegeEscalation": False, "capabilities": {"drop": ["ALL"]}},
+        }
+    ],
+    "securityContext": {"runAsNonRoot": True, "seccompProfile": {"type": "RuntimeDefault"}},
+}
+_TEMPLATE = {"metadata": {"labels": _LABELS}, "spec": _POD}
+_WORKLOAD = {"spec": {"selector": {"matchLabels": _LABELS}, "template": _TEMPLATE}}
+_JOB = {"spec": {"template": {"spec": {**_POD, "restartPolicy": "Never"}}}}
+_BINDING = {"roleRef": {"apiGroup": "rbac.authorization.k8s.io", "kind": "ClusterRole", "name": "view"}}
+_VOLUME = {"accessModes": ["ReadWriteOnce"]}
+# The order is that of preference, for a webhook that matches several of them.
+BODIES: Mapping[str, Object] = {
+    "configmaps": {},
+    "secrets": {},
+    "serviceaccounts": {},
+    "pods": {"spec": _POD},
+    "services": {"spec": {"clusterIP": "None", "ports": [{"port": 80}]}},  # It is headless, so it needs no address.
+    "namespaces": {},
+    "nodes": {},
+    "endpoints": {},
+    "limitranges": {},
+    "resourcequotas": {},
+    "persistentvolumeclaims": {"spec": {**_VOLUME, "resources": {"requests": {"storage": "1Gi"}}}},
+    "persistentvolumes": {"spec": {**_VOLUME, "capacity": {"storage": "1Gi"}, "hostPath": {"path": f"/{NAME}"}}},
+    "replicationcontrollers": {"spec": {"template": _TEMPLATE}},
+    "deployments.apps": _WORKLOAD,
+    "replicasets.apps": _WORKLOAD,
+    "daemonsets.apps": _WORKLOAD,
+    "statefulsets.apps": _WORKLOAD,
+    "jobs.batch": _JOB,
+    "cronjobs.batch": {"spec": {"schedule": "0 0 * * *", "jobTemplate": _JOB}},
+    "horizontalpodautoscalers.autoscaling": {
+        "spec": {"maxReplicas": 1, "scaleTargetRef": {"apiVersion": "apps/v1", "kind": "Deployment", "name": NAME}}
+    },
+    "poddisruptionbudgets.policy": {"spec": {"maxUnavailable": 1}},
+    "leases.coordination.k8s.io": {},
+    "ingresses.networking.k8s.io": {"spec": {"defaultBackend": {"service": {"name": NAME, "port": {"number": 80}}}}},
+    "ingressclasses.networking.k8s.io": {"spec": {"controller": f"example.com/{NAME}"}},
+    "networkpolicies.networking.k8s.io": {"spec": {"podSelector": {}}},
+    "roles.rbac.authorization.k8s.io": {},
+    "clusterroles.rbac.authorization.k8s.io": {},
+    "rolebindings.rbac.authorization.k8s.io": _BINDING,
+    "clusterrolebindings.rbac.authorization.k8s.io": _BINDING,
+    "storageclasses.storage.k8s.io": {"provisioner": f"example.com/{NAME}"},
+    "priorityclasses.scheduling.k8s.io": {"value": 1},
+    "runtimeclasses.node.k8s.io": {"handler": NAME},
+}
+# The name of a definition follows from its content.
+DEFINITION: Object = {
+    "metadata": {"name": f"probes.{NAME}.example.com"},
+    "spec": {
+        "group": f"{NAME}.example.com",
+        "scope": "Namespaced",
+        "names": {"plural": "probes", "kind": "Probe"},
+        "versions": [
+            {"name": "v1", "served": True, "storage": True, "schema": {"openAPIV3Schema": {"type": "object"}}}
+        ],
+    },
+}
+
+
+def of_definition(definition: Object, version: str) -> Object:
+    """Return a custom resource with only its required fields. It may still break a pattern or a CEL rule."""
+    served: Object = next((each for each in definition["spec"]["versions"] if each["name"] == version), {})
+    return _fields(get_in(served, "schema", "openAPIV3Schema") or {})
+
+
+def _fields(schema: Mapping[str, Any]) -> Object:
+    return {name: _value(get_in(schema, "properties", name) or {}) for name in schema.get("required") or ()}
+
+
+def _value(schema: Mapping[str, Any]) -> object:
+    if "default" in schema:
+        return schema["default"]
+    if schema.get("enum"):
+        return schema["enum"][0]
+    match schema.get("type"):
+        case "object":
+            return _fields(schema)
+        case "array":
+            return [_value(schema.get("items") or {})] if schema.get("minItems") else []
+        case "integer" | "number":
+            return schema.get("minimum", min(1, schema.get("maximum", 1)))
+        case "boolean":
+            return False
+        case _:
+            return "a" * max(1, schema.get("minLength", 1))
+
+
+def labels_for(selector: Mapping[str, Any]) -> dict[str, str]:
+    """Return labels that a label selector selects."""
+    labels = {}
+    for expression in selector.get("matchExpressions") or ():
+        if expression["operator"] == "In":
+            labels[expression["key"]] = expression["values"][0]
+        elif expression["operator"] == "Exists":
+            labels.setdefault(expression["key"], NAME)
+    return labels | (selector.get("matchLabels") or {})
