@@ -216,7 +216,10 @@ def key_mismatch(facts: Facts) -> Iterator[Seen]:
             if certificate in known and machine.keys.get(key) and machine.keys[key] not in known[certificate].all_keys:
                 what = f"{certificate}, {key}: tls: private key does not match public key"
                 why = "the certificate and the key belong to different key pairs"
-                seen = Seen(machine.name, what, why, _renewal(facts, certificate))
+                remedy = _renewal(facts, certificate)
+                if own := next((path for path, each in machine.keys.items() if each == known[certificate].key), None):
+                    remedy = f"the certificate's key is {own}: name that file in place of {key}"
+                seen = Seen(machine.name, what, why, remedy)
                 yield evidence.weighed(
                     seen, _proof(facts, machine, certificate, r"(?i)private key|key.values.mismatch")
                 )

@@ -14,6 +14,8 @@ from kubette.tools.doctor.probes import progress, writes
 
 LEADERS = progress.LEADERS
 ELECTION_S = 25.0  # A lease lasts 15 s, and the API server needs some more to start.
+# Upstream's first check of an aggregated API may come before kube-proxy's rules, and the next comes after 30 s.
+AGGREGATION_S = 60.0
 _EFFECTS = {
     "kube-controller-manager": "no replica is created or replaced, no lost node is noticed, and no endpoint is updated",
     "kube-scheduler": "new pods stay Pending without a node and without an event",
@@ -172,15 +174,19 @@ def apiservers_skew(facts: Facts) -> Iterator[Seen]:
 def apiservice_unavailable(facts: Facts) -> Iterator[Seen]:
     for service in facts.all(resources.APISERVICES):
         condition = reading.condition(service, "Available")
-        if condition.get("status") == "False":
-            name = meta.key(service)
-            why = "an aggregated API cannot be reached, so kubectl prints warnings and namespaces cannot be deleted"
-            yield Seen(
-                f"apiservice/{name}",
-                f"{condition.get('reason')}: {condition.get('message')}",
-                why,
-                f"kubectl describe apiservice {name}; bring its Service up, or: kubectl delete apiservice {name}",
-            )
+        if condition.get("status") != "False":
+            continue
+        name = meta.key(service)
+        where = f"apiservice/{name}"
+        what = f"{condition.get('reason')}: {condition.get('message')}"
+        why = "an aggregated API cannot be reached, so kubectl prints warnings and namespaces cannot be deleted"
+        is_booting = any(machine.uptime_s < AGGREGATION_S for machine in facts.control_planes)
+        if is_booting and condition.get("reason") == "FailedDiscoveryCheck":
+            effects = (Match("list-failed", words=name.partition(".")[2]),)
+            yield Seen(where, f"it is not available yet: {what}", why, "wait a moment", is_note=True, effects=effects)
+        else:
+            remedy = f"kubectl describe apiservice {name}; bring its Service up, or: kubectl delete apiservice {name}"
+            yield Seen(where, what, why, remedy)
 
 
 def webhooks(facts: Facts) -> Iterator[tuple[str, str, Object]]:
@@ -202,6 +208,8 @@ def webhook_effects(facts: Facts, name: str) -> tuple[Match, ...]:
     for machine in facts.powered:
         if is_refused(machine.log("kubelet")):
             effects.append(Match("node-not-ready|kube-proxy-missing", (f"node/{machine.node_name}",)))
+            # Pods that cannot report their new addresses leave the Services with old endpoints.
+            effects.append(Match("lookup-failed|dns-down"))
         for leader in LEADERS:
             if is_refused(machine.log(leader)):
                 effects.append(Match("leader-lost", (leader,)))

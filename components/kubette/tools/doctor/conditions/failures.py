@@ -150,7 +150,7 @@ def _pod_refused(probe: Probe, causes: tuple[Match, ...]) -> Seen:
 def _proxy_causes(facts: Facts, machine: str) -> list[Match]:
     here = _places(facts, machine)
     return [
-        Match(f"{_OF_NODE}|kube-proxy-(missing|crash-loop)", (*here, "kube-system/kube-proxy")),
+        Match(f"{_OF_NODE}|kubelet-not-registered|kube-proxy-(missing|crash-loop)", (*here, "kube-system/kube-proxy")),
         Match("unit-not-running|kubeconfig-.*", here, "kube-proxy"),
         Match("client-refused|pod-.*", words="kube-proxy"),
         Match("service-account-key-mismatch"),
@@ -179,6 +179,7 @@ def lookup_failed(facts: Facts) -> Iterator[Seen]:
             # The DNS pods may be on any node.
             Match("dns-down|corefile-invalid|cni-broken|machine-off|node-not-ready"),
             Match("client-refused|pod-.*", words="coredns"),
+            Match("leader-lost", ("kube-controller-manager",)),  # Nobody updates the endpoints of DNS.
             Match("service-.*", words="kube-dns"),
         ]
         why = "the DNS server that this node gives to its pods does not resolve the name of a Service"

@@ -193,7 +193,9 @@ def not_joined(facts: Facts) -> Iterator[Seen]:
     if facts.by_hand and facts.is_running and not any(map(_has_begun, facts.machines)):
         what = "Kubernetes is not set up yet, because the cluster was created with --machines-only"
         remedy = "kubeadm init" if facts.style == "kubeadm" else "install etcd and the other components as units"
-        effects = (Match("apiserver-unreachable|etcd-unavailable|kubelet-not-running|unit-disabled"),)
+        effects = (
+            Match("apiserver-unreachable|etcd-unavailable|(kubelet|container-runtime)-not-running|unit-disabled"),
+        )
         yield Seen("cluster", what, "setting it up is left to you", remedy, is_note=True, effects=effects)
         return
     for machine in facts.powered:

@@ -9,7 +9,7 @@ from kubette.stdx.mappings import get_in
 from kubette.tools.doctor import reading
 from kubette.tools.doctor.conditions import api_configuration
 from kubette.tools.doctor.facts import CONTROL_PLANE, MANIFESTS, Container, Facts, Machine, Need
-from kubette.tools.doctor.finding import ERROR, WARNING, Condition, Seen
+from kubette.tools.doctor.finding import ERROR, WARNING, Condition, Match, Seen
 
 _UNKNOWN_FLAG = re.compile(r"(?:unknown flag: --?|flag provided but not defined: --?)([\w-]+)")
 _BAD_VALUE = re.compile(r"invalid argument .*? for \"?--([\w-]+)")
@@ -18,6 +18,8 @@ _FILE_FLAG = re.compile(
     r"-(file|cafile|certfile|keyfile|certificate|authority|key)$|^(kubeconfig|config|authentication-kubeconfig|"
     r"authorization-kubeconfig)$"
 )
+# A leader exits when it cannot renew its lease, and nothing is wrong with its manifest.
+_OF_LOST_LEASE = (Match("etcd-(unavailable|alarm)|apiserver-unreachable"),)
 _DANGEROUS_PLUGINS = {
     "NamespaceLifecycle": "objects can be made in namespaces that do not exist or are being deleted",
     "ServiceAccount": "pods get no service account and no token: what talks to the API from a pod fails",
@@ -155,6 +157,7 @@ def crash_loop(facts: Facts) -> Iterator[Seen]:
                     what,
                     why,
                     f"crictl ps -a --name {container.name}; crictl logs ID; vi {MANIFESTS}/{container.name}.yaml",
+                    causes=_OF_LOST_LEASE if "leaderelection lost" in told else (),
                 )
 
 

@@ -23,6 +23,10 @@ _DRY_RUN = {"dryRun": "All"}
 
 async def run(listing: lists.Listing, facts: Facts, timeout_s: float) -> list[Probe]:
     assert listing.config is not None
+    if resources.SERVICES not in listing.items and resources.NODES not in listing.items:
+        # Its storage hangs, or it refuses the administrator. Every other request would only wait or fail as well.
+        needs = (Need.WRITE, Need.LOGS, Need.CONTROLLERS, Need.SERVICE, Need.LOOKUP)
+        return [Probe(need, "", Outcome.UNTRIED, "the API server lists neither nodes nor Services") for need in needs]
     timeout_s = min(timeout_s, WRITE_TIMEOUT_S)
     async with rest.Client(listing.config, user_agent="kubette") as api, asyncio.TaskGroup() as group:
         tasks = [group.create_task(_write(api, None, [write], timeout_s)) for write in writes.plain()]
@@ -136,10 +140,11 @@ async def _controllers(api: rest.Client, facts: Facts) -> list[Probe]:
 
 async def _listed_again(api: rest.Client, facts: Facts, wanted: set[Resource]) -> Facts:
     objects = dict(facts.objects or {})
+    patience = lists.Patience()
 
     async def refresh(resource: Resource) -> None:
         with contextlib.suppress(*rest.FAILURES, TimeoutError):  # The first look stands then.
-            objects[resource.resource] = await lists.fetch(api, resource)
+            objects[resource.resource] = await lists.fetch(api, patience, resource)
 
     async with asyncio.TaskGroup() as group:
         for resource in wanted:

@@ -1,8 +1,9 @@
 """Lists every kind that discovery names. The lists are a probe, and they are also what the conditions read."""
 
 import asyncio
+import contextlib
 import dataclasses
-from collections.abc import Iterator
+from collections.abc import AsyncIterator, Iterator
 from dataclasses import dataclass, field
 
 from kubette.apimachinery import meta
@@ -75,6 +76,25 @@ class Listing:
         return found
 
 
+class Patience:
+    """Ends requests when none of them has had a response for a while. So a busy server is not taken for a hung one."""
+
+    def __init__(self) -> None:
+        self._waiting: set[asyncio.Timeout] = set()
+
+    @contextlib.asynccontextmanager
+    async def limit(self) -> AsyncIterator[None]:
+        async with asyncio.timeout(TIMEOUT_S) as own:
+            self._waiting.add(own)
+            try:
+                yield
+            finally:
+                self._waiting.remove(own)
+        for other in self._waiting:
+            if not other.expired():
+                other.reschedule(asyncio.get_running_loop().time() + TIMEOUT_S)
+
+
 def _is_whole(resource: Resource) -> bool:
     """Return whether the doctor reads more than the metadata. The server decrypts and converts either way."""
     return resource.group_resource in _WHOLE or resource.group == _ADMISSION
@@ -92,26 +112,27 @@ async def run(config: ClientConfig) -> Listing:
 
 
 async def _run(config: ClientConfig) -> Listing:
-    async with rest.Client(config, user_agent="kubette", timeout_s=TIMEOUT_S) as api:
-        version = await api.request("GET", "/version", {})
+    async with rest.Client(config, user_agent="kubette") as api:
+        version = await api.request("GET", "/version", timeout_s=TIMEOUT_S)
+        patience = Patience()
         listing = Listing(config, str(version.get("gitVersion", "")))
         async with asyncio.TaskGroup() as group:
-            known = [group.create_task(_list(api, resource, listing)) for resource in LISTED]
-            await _discover(api, listing)
+            known = [group.create_task(_list(api, patience, resource, listing)) for resource in LISTED]
+            await _discover(api, patience, listing)
             for each in listing.served:
                 if "list" in each.verbs and each.resource.group_resource not in (*_WHOLE, _SKIPPED):
-                    group.create_task(_list(api, each.resource, listing))
+                    group.create_task(_list(api, patience, each.resource, listing))
             await asyncio.wait(known)
             for resource in _converted_versions(listing):
-                group.create_task(_list(api, resource, listing))
+                group.create_task(_list(api, patience, resource, listing))
     listing.error = next(filter(None, (task.result() for task in known)), "")
     listing.probes.sort(key=lambda probe: probe.subject)
     return listing
 
 
-async def _discover(api: rest.Client, listing: Listing) -> None:
+async def _discover(api: rest.Client, patience: Patience, listing: Listing) -> None:
     try:
-        async with asyncio.timeout(TIMEOUT_S):
+        async with patience.limit():
             found = await discovery.discover(api)
     except (*rest.FAILURES, TimeoutError) as error:
         listing.probes.append(Probe(Need.LIST, "API groups", Outcome.FAILED, describe(error)))
@@ -134,11 +155,11 @@ def _converted_versions(listing: Listing) -> Iterator[Resource]:
                     yield dataclasses.replace(resource, version=version["name"])
 
 
-async def _list(api: rest.Client, resource: Resource, listing: Listing) -> str | None:
+async def _list(api: rest.Client, patience: Patience, resource: Resource, listing: Listing) -> str | None:
     """Add a list to the listing, or return why there is none."""
     subject = f"{resource.resource}.{resource.version}.{resource.group}" if resource.group else resource.resource
     try:
-        listing.items[resource] = await fetch(api, resource)
+        listing.items[resource] = await fetch(api, patience, resource)
     except (*rest.FAILURES, TimeoutError) as error:
         # A kind may be removed between discovery and its list.
         if not (isinstance(error, ApiError) and error.code == 404):
@@ -148,11 +169,11 @@ async def _list(api: rest.Client, resource: Resource, listing: Listing) -> str |
     return None
 
 
-async def fetch(api: rest.Client, resource: Resource) -> list[Object]:
+async def fetch(api: rest.Client, patience: Patience, resource: Resource) -> list[Object]:
     """Return all objects of a resource. Raises TimeoutError or one of `rest.FAILURES`."""
     metadata_only = not _is_whole(resource)
     # The client would go on for minutes with a server that keeps asking for a retry.
-    async with asyncio.timeout(TIMEOUT_S):
+    async with patience.limit():
         page = await api.list(resource, limit=rest.PAGE_SIZE, metadata_only=metadata_only)
     if get_in(page, "metadata", "continue"):
         return (await api.list_all(resource, metadata_only=metadata_only))[0]
