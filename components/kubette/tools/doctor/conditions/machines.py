@@ -240,7 +240,8 @@ def not_joined(facts: Facts) -> Iterator[Seen]:
         # The cluster misses nothing if the user has deleted the Node too, or has yet to join the machine.
         if facts.knows("nodes") and node is None and (machine.is_reset or facts.by_hand):
             effects = (Match("unit-disabled", (machine.name,)),)
-            yield Seen(machine.name, "this machine is not a node", why, remedy, is_note=True, effects=effects)
+            what = f"this machine is not a node, because {why}"  # A note is printed without its reason.
+            yield Seen(machine.name, what, why, remedy, is_note=True, effects=effects)
         else:
             yield Seen(machine.name, what, why, remedy)
 
