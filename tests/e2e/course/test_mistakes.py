@@ -32,10 +32,10 @@ LOG = {
 
 def found(cluster: Cluster, condition: str) -> str:
     """What the doctor says of it, all on one line; empty when it finds no such thing."""
-    findings = json.loads(cluster.run("doctor", "-o", "json").stdout)["findings"]
+    said = json.loads(cluster.run("doctor", "-o", "json").stdout)
     return "; ".join(
         f"{each['where']}: {each['what']} ({each['why']}): {each['remedy']}"
-        for each in findings
+        for each in said["findings"] + said["notes"]
         if each["id"] == condition
     )
 
