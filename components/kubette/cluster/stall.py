@@ -17,6 +17,8 @@ from kubette.stdx import patience
 LIMIT_S = 45.0
 # Upstream's clients back off for up to 30 seconds more.
 FOREIGN_LIMIT_S = 90.0
+_STREAK_MIN = 3
+_LOOKS_PER_SEARCH = 3  # A search reads all of /proc.
 _COMM_BYTES_MAX = 15
 _NAMES = {name[:_COMM_BYTES_MAX] for name in (*foreign_program.COMPONENTS, "containerd")}
 
@@ -26,14 +28,32 @@ def limit_s(cluster: spec.Cluster) -> float:
 
 
 def components(cluster_dir: layout.Layout) -> patience.Processes:
-    """Return a function that lists the processes whose work prolongs a wait."""
+    """Return a function that lists the processes whose work prolongs a wait. Call it about once a second."""
     with client.Control(cluster_dir) as control:
-        init_pids = list(control.init_pids().values())
+        return _Busy(list(control.init_pids().values())).look
 
-    def listed() -> list[int]:
-        return [pid for init in init_pids for pid in processes.of_machine(init) if pid == init or _is_component(pid)]
 
-    return listed
+class _Busy:
+    """Finds the components that work without a break, as one that is starting does.
+
+    On a busy computer an idle component, too, spends much time in the queue for a processor. But it is seldom there at
+    several looks in a row.
+    """
+
+    def __init__(self, init_pids: list[int]) -> None:
+        self._init_pids = init_pids
+        self._looks = 0
+        self._components: list[int] = []
+        self._streaks: dict[int, int] = {}
+
+    def look(self) -> list[int]:
+        if self._looks % _LOOKS_PER_SEARCH == 0:
+            inside = [pid for init in self._init_pids for pid in processes.of_machine(init)]
+            self._components = self._init_pids + list(filter(_is_component, inside))
+        self._looks += 1
+        working = filter(patience.is_working, self._components)
+        self._streaks = {pid: self._streaks.get(pid, 0) + 1 for pid in working}
+        return [pid for pid, streak in self._streaks.items() if streak >= _STREAK_MIN]
 
 
 def deadline(cluster_dir: layout.Layout) -> patience.Deadline:

@@ -29,7 +29,8 @@ def visible_processes() -> list[int]:
     return [int(name) for name in os.listdir("/proc") if name.isdigit()]
 
 
-def _is_working(pid: int) -> bool:
+def is_working(pid: int) -> bool:
+    """Return whether a process runs, or waits for a processor or a disk."""
     try:
         with open(f"/proc/{pid}/stat", "rb", buffering=0) as file:
             return file.read().rpartition(b") ")[2][:1] in _WORKING_STATES
@@ -76,8 +77,8 @@ class Deadline:
         elapsed_s = self._now() - self._sampled_at
         if elapsed_s < SAMPLE_PERIOD_S:
             return elapsed_s > self._left_s
-        is_working = any(_is_working(pid) for pid in self._processes() if pid != os.getpid())
-        self._left_s -= elapsed_s / STRETCH_MAX if is_working else elapsed_s
+        has_work = any(is_working(pid) for pid in self._processes() if pid != os.getpid())
+        self._left_s -= elapsed_s / STRETCH_MAX if has_work else elapsed_s
         self._sampled_at += elapsed_s
         return self._left_s < 0
 
