@@ -6,13 +6,13 @@ from collections.abc import Callable
 
 import pytest
 
+from harness.clusters import doctor_visits
 from harness.clusters.cluster import Cluster
-from harness.processes.eventually import eventually
 from harness.session import rotation
 from judging import breakages
 from judging.breakages import UNITS, Breakage
 
-pytestmark = [pytest.mark.batch, pytest.mark.needs("openssl", "curl")]
+pytestmark = [pytest.mark.batch, pytest.mark.needs("openssl"), pytest.mark.timeout(900)]
 
 BREAKAGES = breakages.load()
 UP_TIMEOUT_S = 400.0  # On a busy computer, `up` takes the work of a crash loop for progress.
@@ -53,10 +53,10 @@ def boot_broken(cluster: Cluster, breakage: Breakage) -> None:
         assert "stays on so that you can repair it" in started.stderr
         assert re.search(breakage.cause, started.stderr)
     elif breakage.lasts:  # The nodes are Ready, so it takes the doctor to see what is wrong.
-        eventually(lambda: cluster.run("doctor").stdout, re.compile(breakage.cause).search, timeout_s=90)
+        doctor_visits.wait_for(cluster, lambda findings: re.search(breakage.cause, str(findings)))
 
     type_there(repair(breakage))
-    eventually(lambda: cluster("doctor"), lambda said: "nothing is wrong" in said, timeout_s=180)
+    doctor_visits.wait_healthy(cluster)
 
 
 def repair(breakage: Breakage) -> str:

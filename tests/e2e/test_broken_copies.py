@@ -6,6 +6,7 @@ from collections.abc import Callable
 import pytest
 
 import kubette
+from harness.clusters import doctor_visits
 from harness.clusters.cluster import Cluster
 from harness.processes.eventually import eventually
 
@@ -51,7 +52,7 @@ def test_a_webhook_that_blocks_the_nodes_can_be_deleted_in_a_fork(scratch_cluste
 
     assert copy.kubectl("config", "current-context").strip() == "kubette-copy"
     copy.kubectl("delete", "validatingwebhookconfiguration", "gatekeeper")
-    eventually(lambda: copy("doctor"), timeout_s=120)
+    doctor_visits.wait_healthy(copy)
 
 
 def test_a_checkpoint_without_an_api_is_booted_and_repaired(scratch_cluster: Callable[[str], Cluster]) -> None:

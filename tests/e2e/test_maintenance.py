@@ -1,12 +1,12 @@
 """kubette's commands stay right while a user upgrades a cluster, rotates its keys, and changes its nodes by hand."""
 
-import json
 import random
 from collections.abc import Callable
 from pathlib import Path
 
 import pytest
 
+from harness.clusters import doctor_visits
 from harness.clusters.cluster import UP_TIMEOUT_S, Cluster
 from harness.clusters.maintenance import PROCEDURES, Procedure
 from harness.processes.eventually import eventually
@@ -46,14 +46,8 @@ def perform(cluster: Cluster, procedure: Procedure, adds_control_plane: bool) ->
 
 def check_running(cluster: Cluster) -> None:
     eventually(lambda: check_status(cluster), lambda _: True, what="status agrees with the API")
-    # The components that a step has restarted may be in their back-off.
-    eventually(lambda: findings(cluster), lambda found: not found, timeout_s=180, what="the doctor finds nothing")
-
-
-def findings(cluster: Cluster) -> list[dict[str, str]]:
-    """Two control planes are a step on the way to three, and the doctor is right to warn of them."""
-    found = json.loads(cluster.run("doctor", "-o", "json").stdout)["findings"]
-    return [finding for finding in found if finding["id"] != "etcd-members-even"]
+    # Two control planes are a step on the way to three, and the doctor is right to warn of them.
+    doctor_visits.wait_healthy(cluster, "etcd-members-even")
 
 
 def check_status(cluster: Cluster) -> None:

@@ -1,5 +1,6 @@
 """Correct maintenance by hand, in the order that upstream's guides give. Every step leaves a healthy cluster."""
 
+import shutil
 from collections.abc import Callable, Iterator, Mapping
 from dataclasses import dataclass, field
 from pathlib import Path
@@ -23,7 +24,8 @@ class Procedure:
 
 
 def _type(cluster: Cluster, machine: str, lines: str) -> str:
-    return cluster.typed(machine, f"{_WORDS.read_text()}\n{lines}", timeout_s=_TIMEOUT_S)
+    shutil.copy(_WORDS, cluster.home / cluster.name / "machines" / machine / "root")
+    return cluster.typed(machine, f". /root/{_WORDS.name}\n{lines}", timeout_s=_TIMEOUT_S)
 
 
 def _address(cluster: Cluster, machine: str) -> str:
@@ -122,7 +124,7 @@ def rotate_cluster_ca(cluster: Cluster) -> Iterator[str]:
             edit_config_map kube-public cluster-info "s#(certificate-authority-data:).*#\\1 $(base64 -w0 $pki/ca.crt)#"
             restart kube-apiserver kube-controller-manager kube-scheduler; systemctl restart kubelet
             until kubectl -n kube-system get configmap kube-root-ca.crt -o 'jsonpath={{.data.ca\\.crt}}' |
-              cmp -s - $pki/ca.crt; do sleep 0.5; done""",
+              cmp -s - $pki/ca.crt; do sleep 1; done""",
         )
         trusted = _type(cluster, "controlplane", "cat $pki/ca.crt")
         _type(
@@ -173,8 +175,7 @@ def rotate_other_cas(cluster: Cluster) -> Iterator[str]:
         cluster,
         "controlplane",
         """new_authority etcd/ca etcd-ca; renew etcd-server etcd-peer etcd-healthcheck-client apiserver-etcd-client
-        cp /root/new-ca.crt $pki/etcd/ca.crt
-        replaced etcd crictl stop $(container_of etcd); restart kube-apiserver""",
+        cp /root/new-ca.crt $pki/etcd/ca.crt; restart etcd kube-apiserver""",
     )
     yield "etcd has a new CA"
 

@@ -3,20 +3,23 @@ set -e
 pki=/etc/kubernetes/pki
 manifests=/etc/kubernetes/manifests
 
-api_responds() { until kubectl --request-timeout=5s get --raw=/readyz >/dev/null 2>&1; do sleep 0.5; done; }
-container_of() { crictl ps -q --name "^$1\$"; }
+api_responds() { until kubectl --request-timeout=5s get --raw=/readyz >/dev/null 2>&1; do sleep 1; done; }
+process_of() { pgrep --exact --newest "${1:0:15}" || true; }
 
 # replaced COMPONENT COMMAND…: run a command, and wait until a new container of the static pod runs.
 replaced() {
   local old new
-  old=$(container_of "$1")
+  old=$(process_of "$1")
   "${@:2}"
-  until new=$(container_of "$1") && [ -n "$new" ] && [ "$new" != "$old" ]; do sleep 0.5; done
+  until new=$(process_of "$1") && [ -n "$new" ] && [ "$new" != "$old" ]; do sleep 0.5; done
 }
+
+# A component that has just lost its lease is not running anyway.
+stop() { pkill --exact "${1:0:15}" || true; }
 
 restart() {
   local each
-  for each in "$@"; do replaced "$each" crictl stop --timeout=5 "$(container_of "$each")"; done
+  for each in "$@"; do replaced "$each" stop "$each"; done
   api_responds
 }
 
