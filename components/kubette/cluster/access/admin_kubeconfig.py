@@ -101,7 +101,7 @@ def _for_host(cluster_dir: layout.Layout, cluster: spec.Cluster, admin: Config) 
     config = kubeconfig_file.for_host(admin, cluster.context, cluster.api_port)
     serving, _ = _server_certificates(cluster_dir, cluster)
     # Whoever issues the server's certificate with kubeadm has no reason to put 127.0.0.1 into it.
-    if cluster.by_hand or credentials.lacks_loopback(serving):
+    if cluster.by_hand or credentials.lacks_address(serving, "127.0.0.1"):
         config["clusters"][0]["cluster"]["tls-server-name"] = "kubernetes"
     return config
 

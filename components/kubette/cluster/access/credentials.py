@@ -19,8 +19,8 @@ def work(config: dict[str, Any], serving_pem: str, client_authorities_pem: str, 
     return is_server_trusted and _is_chained(client, _parsed(client_authorities_pem.encode()))
 
 
-def lacks_loopback(serving_pem: str) -> bool:
-    """Return whether a client that connects to 127.0.0.1 would refuse this certificate for its names."""
+def lacks_address(serving_pem: str, address: str) -> bool:
+    """Return whether a client that connects to the address would refuse this certificate for its names."""
     chain = _parsed(serving_pem.encode())
     if not chain:
         return False
@@ -28,7 +28,7 @@ def lacks_loopback(serving_pem: str) -> bool:
         names = chain[0].extensions.get_extension_for_class(x509.SubjectAlternativeName).value
     except (x509.ExtensionNotFound, ValueError):
         return True
-    return ipaddress.ip_address("127.0.0.1") not in names.get_values_for_type(x509.IPAddress)
+    return ipaddress.ip_address(address) not in names.get_values_for_type(x509.IPAddress)
 
 
 def is_issued_by(certificate: x509.Certificate, authority: x509.Certificate) -> bool:

@@ -1,19 +1,28 @@
 """Moves a cluster with one control plane behind the load balancer, so that it can get a second one.
 
 These are the steps that an administrator takes on a kubeadm cluster that was made without `controlPlaneEndpoint`.
-The API server's certificate has the load balancer's address from the start. Every step can be repeated.
+Every step can be repeated.
 """
 
 import asyncio
+import contextlib
+import dataclasses
 from pathlib import Path
 
 from kubette.client import resources, rest
+from kubette.client.kubeconfig import from_file
+from kubette.cluster.access import credentials
 from kubette.cluster.access.machine_commands import Batch
 from kubette.cluster.errors import CommandError
+from kubette.component_base.crypto import private_keys
 from kubette.kubeadm import cluster_api
+from kubette.kubeadm.certificates import pki
+from kubette.kubeadm.configuration.config import ConfigError
 from kubette.machines import client, layout, spec
-from kubette.stdx import files, go_yaml
+from kubette.machines.disk.outside_view import Disk, flag
+from kubette.stdx import files, go_yaml, polling
 
+RELOAD_TIMEOUT_S = 90.0
 _ADMIN_FILES = {
     "kubeadm": ("etc/kubernetes/admin.conf", "etc/kubernetes/super-admin.conf", "root/.kube/config"),
     "systemd": ("var/lib/kubernetes/admin.kubeconfig",),
@@ -30,6 +39,7 @@ def adopt(cluster_dir: layout.Layout, cluster: spec.Cluster) -> None:
     """Point the kubelets, the kube-proxies and kubeadm at the load balancer. No other pod restarts."""
     old = cluster.first_server.api_endpoint
     new = cluster.behind_load_balancer().endpoint
+    _certify(cluster_dir, cluster)
     if cluster.style == "kubeadm":
         try:
             asyncio.run(_update_objects(cluster_dir.kubeconfig, old, new))
@@ -49,6 +59,49 @@ def adopt(cluster_dir: layout.Layout, cluster: spec.Cluster) -> None:
                 command = ["systemctl", "try-restart", *_NODE_UNITS[cluster.style]]
                 batch.start(machine.name, pids[machine.name], "systemctl", command, cluster_dir.up_log)
         batch.wait_all()
+
+
+def _certify(cluster_dir: layout.Layout, cluster: spec.Cluster) -> None:
+    """kubette's certificates have the load balancer's address, but one that the user has issued may lack it."""
+    address = cluster.load_balancer_address
+    for machine in cluster.servers:
+        disk = Disk(cluster_dir.machine_root(machine.name))
+        try:
+            _add_address(disk, address)
+        except (ConfigError, OSError, ValueError) as error:
+            raise CommandError(
+                f"cannot add the load balancer's address {address} to the API server's certificate on {machine.name}: "
+                f"{error}; issue that certificate with this address, and try again"
+            ) from None
+    try:
+        asyncio.run(_wait_served(cluster_dir.kubeconfig, address))
+    except (*rest.FAILURES, TimeoutError) as error:
+        raise CommandError(f"the API server does not serve a certificate for {address}: {error}") from None
+
+
+def _add_address(disk: Disk, address: str) -> None:
+    definition = disk.definition("kube-apiserver")
+    path = flag(definition, "tls-cert-file")
+    if not credentials.lacks_address(disk.text(path), address):
+        return
+    certificate = pki.load_certificate(disk.path(path))
+    ca_file = disk.path(flag(definition, "client-ca-file"))
+    authority = pki.load_authority(ca_file.parent, ca_file.stem)
+    key = private_keys.load(disk.path(flag(definition, "tls-private-key-file")).read_bytes())
+    if not credentials.is_issued_by(certificate, authority.certificate) or not isinstance(key, pki.Key):
+        raise ValueError("it is not one that the cluster's CA has issued")
+    files.write_atomic(disk.path(path), pki.pem(pki.with_name(certificate, key, authority, address)), durable=True)
+
+
+async def _wait_served(kubeconfig: Path, address: str) -> None:
+    """An API server reads its certificate again within a minute."""
+    config = dataclasses.replace(from_file(str(kubeconfig)), tls_server_name=address)
+    async with cluster_api.connect(config) as api:
+        async for _ in polling.Attempts(RELOAD_TIMEOUT_S, 1.0):
+            with contextlib.suppress(*rest.FAILURES):
+                await api.request("GET", "/version")
+                return
+        await api.request("GET", "/version")
 
 
 def _replace_in(path: Path, old: str, new: str) -> None:

@@ -201,6 +201,14 @@ def renewed(
     )
 
 
+def with_name(certificate: x509.Certificate, key: Key, authority: Authority, san: str) -> x509.Certificate:
+    """Return a certificate that is also valid for this name or address. It keeps its key and its end."""
+    names = [*(_extension(certificate, x509.SubjectAlternativeName) or ()), *_alternative_names([san])]
+    uses = list(_extension(certificate, x509.ExtendedKeyUsage) or [])
+    end = certificate.not_valid_after_utc
+    return _issue(certificate.subject, uses, x509.SubjectAlternativeName(names), key, authority, end)
+
+
 _Extension = TypeVar("_Extension", bound=x509.ExtensionType)
 
 
