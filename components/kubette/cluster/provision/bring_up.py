@@ -210,7 +210,7 @@ class BringUp:
     def _write_configuration(self, machine: spec.Machine, path: str) -> None:
         """Write the file for `kubeadm init`, with this run's token."""
         made = Tree()
-        documents = kubeadm_config.configuration(self.cluster, self._token, self._certificate_key)
+        documents = kubeadm_config.configuration(self.cluster, self._token, self._certificate_key, machine)
         made.add(path, yaml.safe_dump_all(documents, sort_keys=False), 0o600)
         tree_writer.write(self._cluster_dir.machine_root(machine.name), made)
 

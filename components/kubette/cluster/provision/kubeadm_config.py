@@ -113,15 +113,20 @@ def join_configuration(
     return _in_its_version(cluster, _patched(join, patches_of(cluster, machine)))
 
 
-def configuration(cluster: spec.Cluster, token: str, certificate_key: str) -> list[dict[str, object]]:
-    """InitConfiguration, ClusterConfiguration and the components' documents for the first control plane."""
-    first = cluster.control_planes[0]
+def configuration(
+    cluster: spec.Cluster, token: str, certificate_key: str, machine: spec.Machine | None = None
+) -> list[dict[str, object]]:
+    """InitConfiguration, ClusterConfiguration and the components' documents, by default for the first control plane."""
+    first = machine or cluster.control_planes[0]
+    endpoint: dict[str, object] = {"advertiseAddress": first.address}
+    if first.found.api_port != spec.API_PORT:
+        endpoint["bindPort"] = first.found.api_port
     patches = patches_of(cluster, first)
     init = {
         "apiVersion": _version(cluster),
         "kind": "InitConfiguration",
         "bootstrapTokens": [{"token": token}],
-        "localAPIEndpoint": {"advertiseAddress": first.address},
+        "localAPIEndpoint": endpoint,
         **_node(cluster, first),
     }
     if cluster.uses_load_balancer:

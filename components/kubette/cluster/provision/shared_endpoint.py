@@ -5,7 +5,6 @@ Every step can be repeated.
 """
 
 import asyncio
-import contextlib
 import dataclasses
 from pathlib import Path
 
@@ -20,7 +19,7 @@ from kubette.kubeadm.certificates import pki
 from kubette.kubeadm.configuration.config import ConfigError
 from kubette.machines import client, layout, spec
 from kubette.machines.disk.outside_view import Disk, flag
-from kubette.stdx import files, go_yaml, polling
+from kubette.stdx import files, go_yaml
 
 RELOAD_TIMEOUT_S = 90.0
 _ADMIN_FILES = {
@@ -97,11 +96,7 @@ async def _wait_served(kubeconfig: Path, address: str) -> None:
     """An API server reads its certificate again within a minute."""
     config = dataclasses.replace(from_file(str(kubeconfig)), tls_server_name=address)
     async with cluster_api.connect(config) as api:
-        async for _ in polling.Attempts(RELOAD_TIMEOUT_S, 1.0):
-            with contextlib.suppress(*rest.FAILURES):
-                await api.request("GET", "/version")
-                return
-        await api.request("GET", "/version")
+        await cluster_api.reachable(api, RELOAD_TIMEOUT_S)
 
 
 def _replace_in(path: Path, old: str, new: str) -> None:

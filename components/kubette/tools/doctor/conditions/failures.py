@@ -163,7 +163,7 @@ def service_unreachable(facts: Facts) -> Iterator[Seen]:
         services = _listed(probe.subject for probe in probes if probe.subject != "kube-proxy")
         reasons = [f"this node cannot reach {services}"] if services else []
         if any(probe.subject == "kube-proxy" for probe in probes):
-            reasons.append("kube-proxy hangs or cannot write its rules")
+            reasons.append("kube-proxy hangs, cannot write its rules, or has lost its health port to another program")
         why = "; ".join(reasons)
         remedy = f"kubette logs {first.machine} kube-proxy"
         if facts.style == "kubeadm":

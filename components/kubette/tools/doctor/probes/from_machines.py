@@ -145,7 +145,7 @@ async def _proxy_health(target: ProxyHealth) -> Result:
         return Outcome.UNTRIED, f"its health check is not at {url}"
     except OSError as error:
         return Outcome.FAILED, f'Get "{url}": {_cause(error)}'
-    return (Outcome.FAILED, f'Get "{url}": {status}') if " 503" in status else _WORKED
+    return _WORKED if " 200" in status else (Outcome.FAILED, f'Get "{url}": {status or "EOF"}')
 
 
 async def _lookup(target: Lookup, port: int = _DNS_PORT) -> Result:
