@@ -121,7 +121,9 @@ def new_cluster(request: pytest.FixtureRequest) -> Iterator[Callable[..., Cluste
 
     def make(name: str, place: Path | None = None, **options: Any) -> Cluster:
         if place is None:
-            place = directory / name
+            # A worker may come back to a file for another of its batches, and then uses the same name again.
+            earlier = sum(cluster.name == name for cluster in made)
+            place = directory / (f"{name}-{earlier}" if earlier else name)
             place.mkdir()
         cluster = Cluster(name, place, **options)
         made.append(cluster)
