@@ -96,7 +96,8 @@ class Survey:
         except rest.FAILURES as error:
             return Sight(unseen=[f"the API: {error}"])
         node_names = self._node_names()
-        return running.orphans(objects, [each._replace(machine=node_names.get(each.machine, each.machine)) for each in found])
+        on_nodes = [each._replace(machine=node_names.get(each.machine, each.machine)) for each in found]
+        return running.orphans(objects, on_nodes)
 
     async def rules(self) -> Sight:
         try:
