@@ -50,6 +50,7 @@ class NodeIPAMController(QueueController):
         node = self._nodes.get(name)
         if node is None or plan.pod_cidrs(objects.spec(node)):
             return DONE
+        is_first_attempt = name not in self._given
         cidrs = self._given.get(name) or plan.allocate_all(self._sets)
         if cidrs is None:
             message = f"Node {name} status is now: CIDRNotAvailable"
@@ -66,8 +67,9 @@ class NodeIPAMController(QueueController):
             )
         except FAILURES as error:
             # Only a refusal is known to have had no effect; otherwise the same subnets are tried again.
-            if error.definite:
-                plan.release_all(self._sets, self._given.pop(name, []))
+            # The node keeps what an earlier attempt has given it, or what the cache has shown meanwhile.
+            if error.definite and is_first_attempt and self._given.get(name) == cidrs:
+                plan.release_all(self._sets, self._given.pop(name))
             raise
         return DONE
 
