@@ -137,4 +137,5 @@ def test_an_issuer_that_was_sent_along_may_be_revoked_too(authority: Authority) 
             Tls("cert", "key", crl_file=authority.revoke(Issued("", "", serial))), "client", check_address=False
         )
         reason = verifier.refusal(caller)
-        assert reason == ("" if is_in else f"transport: certificate serial {serial:040x} revoked")
+        shown = serial.to_bytes(20).lstrip(b"\0").hex()  # etcd prints whole bytes, without leading zero bytes.
+        assert reason == ("" if is_in else f"transport: certificate serial {shown} revoked")
