@@ -196,6 +196,7 @@ containerd:
   cause: cni-broken
   log: kubelet
   restarts: false
+  lasts: false  # The runtime writes its own file again when the kubelet tells it the pod CIDR.
 - name: cni-plugin-missing
   script: |
     write /etc/cni/net.d/00-old.conflist '{"cniVersion":"0.4.0","name":"old","plugins":[{"type":"weave-net"}]}'
