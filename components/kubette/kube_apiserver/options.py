@@ -136,7 +136,7 @@ class Options(AuditOptions, AuthOptions, ComponentOptions, ProfilingOptions):
     )
     secure_port: int = option.integer(6443, "The port on which to serve HTTPS with authentication and authorization.")
     service_account_extend_token_expiration: bool = option.boolean(
-        False, "Make the tokens that are projected into pods good for a year, for old clients."
+        True, "Make the tokens that are projected into pods good for a year, for old clients."
     )
     service_account_issuer: list[str] = option.strings(
         (), "Identifier of the service account token issuer; the first is used to issue, all are accepted."

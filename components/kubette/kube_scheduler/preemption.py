@@ -13,6 +13,7 @@ from kubette.stdx.mappings import get_in
 
 _NOT_HELPFUL = unresolvable("Preemption is not helpful for scheduling")
 _NO_VICTIMS = unresolvable("No preemption victims found for incoming pod")
+DEFAULT_ARGUMENTS = {"minCandidateNodesPercentage": 10, "minCandidateNodesAbsolute": 100}
 
 
 @dataclass(frozen=True, slots=True)
@@ -53,11 +54,9 @@ def preempt(
         # the pod.
         has_state = any(rejection.plugin == "DynamicResources" for rejection in failure.rejections.values())
         return Verdict((), "" if has_state else "not found")
-    args = args or {}
+    args = DEFAULT_ARGUMENTS | (args or {})
     hopeful = sum(rejection.resolvable for rejection in failure.rejections.values())
-    enough = max(
-        hopeful * args.get("minCandidateNodesPercentage", 10) // 100, args.get("minCandidateNodesAbsolute", 100)
-    )
+    enough = max(hopeful * args["minCandidateNodesPercentage"] // 100, args["minCandidateNodesAbsolute"])
     verdict = _verdict(profile, pod, snapshot, failure, budgets, promised, enough)
     if verdict.message and devices_plugin:
         remedy = devices_plugin.remedy(pod, snapshot, failure)

@@ -19,6 +19,8 @@ from kubette.kube_scheduler.framework import (
 from kubette.kube_scheduler.node_info import NodeInfo
 from kubette.stdx.mappings import get_in
 
+HARD_WEIGHT = 1  # the default of hardPodAffinityWeight
+
 _REQUIRED: Final = "requiredDuringSchedulingIgnoredDuringExecution"
 _PREFERRED: Final = "preferredDuringSchedulingIgnoredDuringExecution"
 
@@ -141,7 +143,7 @@ class InterPodAffinity(Plugin):
 
     def attractions(self, theirs: Wishes) -> list[tuple[Term, int]]:
         """Return the weighted terms with which a scheduled pod attracts or repels other pods."""
-        hard_weight = self.args.get("hardPodAffinityWeight", 1)
+        hard_weight = self.args.get("hardPodAffinityWeight", HARD_WEIGHT)
         return [*theirs.preferred, *((term, hard_weight) for term in theirs.near if hard_weight)]
 
     def pre_score(self, pod: k8s.Pod, snapshot: Snapshot, nodes: Sequence[NodeInfo]) -> dict[Domain, int] | Skip:

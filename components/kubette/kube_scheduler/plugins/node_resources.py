@@ -22,6 +22,7 @@ from kubette.stdx.mappings import get_in
 
 LEAST, MOST, RATIO = STRATEGIES = ("LeastAllocated", "MostAllocated", "RequestedToCapacityRatio")
 SHAPE_SCORE_MAX = 10
+DEFAULT_WEIGHTS = {"cpu": 1, "memory": 1}
 _NATIVE = ("cpu", "memory", "ephemeral-storage")
 
 
@@ -32,7 +33,7 @@ class _Weight(TypedDict, total=False):
 
 def _weights(configured: list[_Weight] | None, wanted: Amounts) -> dict[str, int]:
     """Return the resources that are scored. One that only some nodes have counts only for pods that ask for it."""
-    weights = {one["name"]: one.get("weight") or 1 for one in configured} if configured else {"cpu": 1, "memory": 1}
+    weights = {one["name"]: one.get("weight") or 1 for one in configured} if configured else DEFAULT_WEIGHTS
     return {name: weight for name, weight in weights.items() if name in _NATIVE or wanted.get(name)}
 
 

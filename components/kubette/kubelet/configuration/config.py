@@ -35,6 +35,12 @@ DEFAULT_RUNTIME_ENDPOINT = "unix:///run/containerd/containerd.sock"
 # The sandbox image is the runtime's business; the flag went away in this release.
 POD_INFRA_IMAGE_UNTIL = (1, 35)
 RESERVABLE = ("cpu", "memory", "ephemeral-storage", "pid")
+# The flags are older than the file, and have kept their open defaults (upstream's applyLegacyDefaults).
+_WITHOUT_A_FILE: Object = {
+    "authentication": {"anonymous": {"enabled": True}, "webhook": {"enabled": False}},
+    "authorization": {"mode": "AlwaysAllow"},
+    "readOnlyPort": 10255,
+}
 
 
 @dataclass(slots=True)
@@ -82,7 +88,7 @@ class Config:
     unauthorized_ttl_s: float = 30.0
     healthz_port: int = 10248
     healthz_address: str = "127.0.0.1"
-    cluster_domain: str = "cluster.local"
+    cluster_domain: str = ""
     cluster_dns: tuple[str, ...] = ()
     streaming_idle_timeout_s: float = 4 * 3600.0
     status_update_s: float = 10.0
@@ -206,7 +212,7 @@ def flag_set(release: tuple[int, int]) -> flags.FlagSet:
             "Specified image will not be pruned by the image garbage collector. CRI implementations have their own "
             "configuration to set this image."
         )
-        known.string("pod-infra-container-image", "registry.k8s.io/pause:3.10", text)
+        known.string("pod-infra-container-image", "", text)
         known.deprecate(
             "pod-infra-container-image",
             "will be removed in 1.35. Image garbage collector will get sandbox image information from CRI.",
@@ -339,7 +345,9 @@ def load(options: Options) -> Config:
 
 def _documents(options: Options) -> Object:
     """Decode and merge the configuration file and its drop-ins."""
-    document = _read(options.config, "kubelet config file") if options.config else {}
+    document = (
+        _with_report_frequency(_read(options.config, "kubelet config file")) if options.config else _WITHOUT_A_FILE
+    )
     if options.config_dir:
         if not os.path.lexists(options.config_dir):
             raise StartupError(
@@ -348,6 +356,15 @@ def _documents(options: Options) -> Object:
             )
         for path in sorted(Path(options.config_dir).rglob("*.conf")):
             document = mappings.merged(document, _read(str(path), "kubelet drop-in config file"))
+    return document
+
+
+def _with_report_frequency(document: Object) -> Object:
+    """A file from before there were two frequencies means both by the one that it sets. A flag does not."""
+    update = document.get("nodeStatusUpdateFrequency")
+    report = document.get("nodeStatusReportFrequency")
+    if flags.parse_duration(update or "0") and not flags.parse_duration(report or "0"):
+        return {**document, "nodeStatusReportFrequency": update}
     return document
 
 
@@ -415,8 +432,6 @@ def _apply(config: Config, document: Object) -> None:
     config.unauthorized_ttl_s = duration(
         get_in(authorization, "webhook", "cacheUnauthorizedTTL"), config.unauthorized_ttl_s
     )
-    # Who sets how often the status is computed has meant how often it is reported, before there were two fields.
-    config.status_report_s = duration(document.get("nodeStatusUpdateFrequency"), config.status_report_s)
     for attribute, name in _DURATIONS.items():
         setattr(config, attribute, duration(document.get(name), getattr(config, attribute)))
     for attribute, name in _PLAIN.items():
@@ -604,7 +619,7 @@ def _apply_own_flags(config: Config, options: Options) -> None:
         config.verbosity = options.v
     config.node_labels = dict(options.node_labels)
     config.node_ips = tuple(map(ip_family.canonical, ip_family.listed(options.node_ip)))
-    if "pod-infra-container-image" in options.changed:
+    if "pod-infra-container-image" in options.changed:  # Newer releases have no such option.
         config.sandbox_image = options.pod_infra_container_image
 
 

@@ -93,12 +93,8 @@ def pod_dns(pod: k8s.Pod, node: Dns, cluster_dns: tuple[str, ...], cluster_domai
         policy = "Default"
     if policy in ("ClusterFirst", "ClusterFirstWithHostNet"):
         if cluster_dns:
-            searches = [
-                f"{pod_spec.namespace(pod)}.svc.{cluster_domain}",
-                f"svc.{cluster_domain}",
-                cluster_domain,
-                *node.searches,
-            ]
+            of_cluster = [f"{pod_spec.namespace(pod)}.svc.{cluster_domain}", f"svc.{cluster_domain}", cluster_domain]
+            searches = [*of_cluster, *node.searches] if cluster_domain else node.searches
             dns = Dns(cluster_dns, tuple(dict.fromkeys(searches)), ("ndots:5",))
         else:
             warning = (

@@ -207,7 +207,7 @@ _API_SERVER = (
         told(
             API_SERVER,
             switch("service-account-extend-token-expiration", False, default=True),
-            kubeadm="upstream's program then extends them to a year; kubette's does not",
+            kubeadm="the API server then extends them to a year",
         ),
     ),
 )
