@@ -20,7 +20,7 @@ from kubette.oci import errors, index, layers, store, store_protocol
 from kubette.stdx import files
 
 # the rest is made at each start, or is the original's own past: its logs, backups and faults
-COPIED = ("machines", "clock")
+COPIED = ("machines", "clock", "shared-volumes")
 
 
 @dataclasses.dataclass

@@ -86,6 +86,15 @@ class Layout:
         return self.root / "checkpoints"
 
     @property
+    def shared_volumes(self) -> Path:
+        """Return the directory of the volumes that several machines may use."""
+        return self.root / "shared-volumes"
+
+    @property
+    def shared_mount(self) -> spec.Mount:
+        return spec.Mount(str(self.shared_volumes), spec.SHARED_VOLUMES)
+
+    @property
     def foreign_programs(self) -> Path:
         """Return the cluster's copies of programs that replace ours, named by their checksums."""
         return self.root / "foreign-programs"

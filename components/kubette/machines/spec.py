@@ -25,6 +25,7 @@ DEFAULT_NAME = "kubette"  # of a cluster
 SWITCH_ADDRESS = "192.168.56.1"  # gateway and default route of every machine
 HOST_NAME = "host.kubette.internal"  # of the same address, where the ports of `host_ports` are
 LOAD_BALANCER_ADDRESS = "192.168.56.10"
+SHARED_VOLUMES = "/var/shared-volumes"  # All machines see one directory here, for ReadWriteMany claims.
 METRICS_PORT = 4443  # of the resource metrics, at the load balancer's address
 MACHINE_NETWORK = "192.168.56.0/24"
 NODE_PREFIX = {4: 24, 6: 64}  # of a node's pod range, by IP version

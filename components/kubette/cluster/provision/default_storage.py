@@ -4,6 +4,7 @@ This happens only once, and adds no class where one exists, so that the user's c
 """
 
 import asyncio
+import functools
 from pathlib import Path
 
 from kubette.client import client_certificates, resources, rest
@@ -29,6 +30,9 @@ def offer(kubeconfig: Path, metrics_address: str = spec.LOAD_BALANCER_ADDRESS) -
 async def _offer(kubeconfig: Path, metrics_address: str) -> None:
     async with cluster_api.connect(kubeconfig) as api:
         found, _ = await cluster_api.retried(lambda: api.list_all(resources.STORAGECLASSES))
+        # The class comes last, because a repeated run takes it to mean that these exist.
+        for body in () if found else addons.objects("local-path-config", {}):
+            await cluster_api.retried(functools.partial(cluster_api.ensure_all, api, [body]))
         # An earlier release's kube-proxy did not enforce network policies, and may not read them.
         objects = [*addons.network_policies(), *([] if found else addons.storage_class())]
         if await cluster_api.retried(lambda: _wants_metrics(api)):

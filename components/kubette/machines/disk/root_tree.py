@@ -82,8 +82,10 @@ def assemble(
     namespaces.bind(own_clock, root / clock.FOLDER.lstrip("/"), read_only=True)
     namespaces.bind(cluster_dir.image_store, root / IMAGE_STORE, read_only=True)
     _bind_replacements(root, cluster_dir.replacements(root.name))
+    cluster_dir.shared_volumes.mkdir(exist_ok=True)
+    cluster_dir.shared_volumes.chmod(0o755)
     # An outer mount comes first, or it would hide the inner one.
-    for mount in sorted(mounts, key=lambda mount: mount.machine_path):
+    for mount in sorted((cluster_dir.shared_mount, *mounts), key=lambda mount: mount.machine_path):
         _mount_from_host(root, mount)
     namespaces.pivot_root(root)
     _protect_host()

@@ -19,6 +19,7 @@ DIRECTORIES = (
     "programs",
     "python",
     "replacements",
+    "shared-volumes",
 )
 # They are removed in this order. The last ones tell the next command what it has found.
 FILES = (

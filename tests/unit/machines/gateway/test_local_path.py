@@ -2,6 +2,8 @@
 own directories.
 """
 
+import dataclasses
+import json
 import subprocess
 from pathlib import Path
 from typing import Any
@@ -9,8 +11,8 @@ from typing import Any
 import pytest
 
 from kubette.apimachinery.objects import Object
-from kubette.machines import spec
-from kubette.machines.gateway.local_path import folders, plan
+from kubette.machines import layout, spec
+from kubette.machines.gateway.local_path import folders, plan, settings
 
 CLASS: Object = {
     "metadata": {"name": "standard"},
@@ -71,6 +73,71 @@ def test_the_volume_is_a_folder_on_the_node_and_says_so() -> None:
     assert local["spec"]["local"] == {"path": "/var/local-path-provisioner/pvc-1234_shop_data"}
 
 
+def configured(**document: Any) -> settings.Settings:
+    return settings.of_class({"data": {"config.json": json.dumps(document)}}, "standard")
+
+
+@pytest.mark.parametrize("mode", ["ReadWriteMany", "ReadOnlyMany"])
+@pytest.mark.parametrize("node", [NODE, None])
+def test_a_claim_for_many_nodes_gets_a_folder_that_all_machines_share(mode: str, node: Object | None) -> None:
+    volume = plan.volume_for(claim(accessModes=[mode]), CLASS, node)
+    assert volume["spec"]["hostPath"]["path"] == "/var/shared-volumes/pvc-1234_shop_data"
+    assert "nodeAffinity" not in volume["spec"]
+    assert plan.folder_of(volume, plan.base_of(volume, settings.DEFAULT)) == ("", ("pvc-1234_shop_data",))
+
+
+def test_the_config_map_says_where_folders_are_made() -> None:
+    shared = configured(nodePathMap=[], sharedFileSystemPath="/srv/shared/")
+    for mode in ("ReadWriteOnce", "ReadWriteMany"):
+        volume = plan.volume_for(claim(accessModes=[mode]), CLASS, NODE, shared)
+        assert volume["spec"]["hostPath"]["path"] == "/srv/shared/pvc-1234_shop_data"
+        assert "nodeAffinity" not in volume["spec"]
+    assert plan.base_of(volume, shared) == "/srv/shared"
+    with pytest.raises(plan.Refused, match="is not below"):  # Nothing names that directory any more.
+        plan.folder_of(volume, plan.base_of(volume, settings.DEFAULT))
+
+    paths = [{"node": "node01", "paths": ["/fast", "/slow"]}]
+    by_node = configured(storageClassConfigs={"standard": {"nodePathMap": paths}})
+    assert plan.path_of(claim(), CLASS, by_node) == "/fast/pvc-1234_shop_data"
+    assert plan.path_of(claim(), with_parameters(nodePath="/slow"), by_node) == "/slow/pvc-1234_shop_data"
+    with pytest.raises(plan.Refused, match="config doesn't contain node node02"):
+        by_node.base("node02", "")
+
+
+@pytest.mark.parametrize(
+    ("text", "why"),
+    [
+        ("{", "cannot read config.json"),
+        ("{}", "are unconfigured"),
+        ('{"sharedFileSystemPath": "/a", "nodePathMap": [{"node": "n"}]}', "only one is in use"),
+        ('{"sharedFileSystemPath": "relative"}', "must start with /"),
+        ('{"sharedFileSystemPath": "/srv/.."}', "cannot use root"),
+        ('{"sharedFileSystemPath": 5}', "wrong or unsupported sharedFileSystemPath"),
+        ('{"setupCommand": "/manager"}', "wrong or unsupported setupCommand"),
+        ('{"storageClassConfigs": {"other": {}}}', "no entry for the storage class standard"),
+    ],
+)
+def test_a_wrong_config_map_is_named(text: str, why: str) -> None:
+    with pytest.raises(plan.Refused, match=why):
+        settings.of_class({"data": {"config.json": text}}, "standard")
+
+
+def test_a_folder_is_made_in_the_mount_that_the_machine_sees(tmp_path: Path) -> None:
+    mounts = (spec.Mount("/home/a", "/srv"), spec.Mount("/home/b", "/srv/b"), spec.Mount("/home/c", "/c", True))
+    cluster = dataclasses.replace(spec.plan("kubette", 1, 1, "v1.37.0"), mounts=mounts)
+    cluster_dir = layout.Layout(tmp_path)
+
+    def on_host(base: str) -> tuple[Path, str]:
+        return folders.on_host(cluster_dir, cluster, cluster.machines[-1], base)
+
+    assert on_host(plan.BASE) == (cluster_dir.machine_root("node01"), plan.BASE)
+    assert on_host(spec.SHARED_VOLUMES) == (cluster_dir.shared_volumes, "")
+    assert on_host("/srv/big") == (Path("/home/a"), "/big")
+    assert on_host("/srv/b/volumes") == (Path("/home/b"), "/volumes")
+    with pytest.raises(OSError, match="Read-only file system"):
+        on_host("/c/volumes")
+
+
 def test_a_class_can_name_the_folder() -> None:
     pattern = "{{ .PVC.Namespace }}/{{ .PVC.Name }}/{{.PVName}}"
     assert plan.path_of(claim(), with_parameters(pathPattern=pattern)) == f"{plan.BASE}/shop/data/pvc-1234"
@@ -79,12 +146,6 @@ def test_a_class_can_name_the_folder() -> None:
 @pytest.mark.parametrize(
     ("wanted", "storage_class", "node", "why"),
     [
-        (
-            claim(accessModes=["ReadWriteMany"]),
-            CLASS,
-            NODE,
-            "NodePath only supports ReadWriteOnce and ReadWriteOncePod",
-        ),
         (claim(volumeMode="Block"), CLASS, NODE, "does not support block volume provisioning"),
         (
             claim(dataSource={"kind": "VolumeSnapshot", "name": "monday"}),

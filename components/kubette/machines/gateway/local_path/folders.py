@@ -4,18 +4,35 @@ The machine's root may put links anywhere, also to what is the host's: no part o
 """
 
 import contextlib
+import errno
 import os
 from collections.abc import Sequence
 from pathlib import Path
 
+from kubette.machines import layout, spec
 from kubette.stdx import tree_removal
 
 MODE = 0o777  # whatever user a pod runs as
 
 
+def on_host(cluster_dir: layout.Layout, cluster: spec.Cluster, machine: spec.Machine, base: str) -> tuple[Path, str]:
+    """Return the host's directory that holds a machine's directory `base`, and the path of `base` in it.
+
+    Raises OSError if the machine may not write there.
+    """
+    mounts = (cluster_dir.shared_mount, *cluster.mounts, *machine.mounts)
+    around = [one for one in mounts if Path(base).is_relative_to(one.machine_path)]
+    if not around:
+        return cluster_dir.machine_root(machine.name), base
+    mount = max(reversed(around), key=lambda one: len(one.machine_path))  # The one that is mounted last hides others.
+    if mount.read_only:
+        raise OSError(errno.EROFS, os.strerror(errno.EROFS), base)
+    return Path(mount.host_path), base.removeprefix(mount.machine_path.rstrip("/"))
+
+
 def make(root: Path, base: str, parts: Sequence[str]) -> None:
     """Create a directory below the machine's root that every user may write to. Raises OSError."""
-    *above, last = (*base.strip("/").split("/"), *parts)
+    *above, last = (*filter(None, base.split("/")), *parts)
     fd = _descend(root, above, is_made=True)
     try:
         with contextlib.suppress(FileExistsError):
@@ -31,7 +48,7 @@ def make(root: Path, base: str, parts: Sequence[str]) -> None:
 
 def remove(root: Path, base: str, parts: Sequence[str]) -> None:
     """Remove a directory with its contents, if it exists. Raises OSError."""
-    *above, last = (*base.strip("/").split("/"), *parts)
+    *above, last = (*filter(None, base.split("/")), *parts)
     try:
         fd = _descend(root, above, is_made=False)
     except FileNotFoundError:

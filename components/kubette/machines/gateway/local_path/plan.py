@@ -5,22 +5,20 @@ from collections.abc import Iterable
 from kubette.api import volumes
 from kubette.apimachinery import go_template, k8s, meta, quantity
 from kubette.machines import spec
+from kubette.machines.gateway.local_path.settings import BASE as BASE
+from kubette.machines.gateway.local_path.settings import DEFAULT, Settings
+from kubette.machines.gateway.local_path.settings import Refused as Refused
 from kubette.stdx.mappings import get_in
 
 PROVISIONER = "rancher.io/local-path"
-BASE = "/var/local-path-provisioner"  # kind's
 SELECTED_NODE = "local.path.provisioner/selected-node"
 HOSTNAME = "kubernetes.io/hostname"
 # Upstream's word for "its files are still there" (KEP-2644): a volume that somebody deletes before its claim would else
 # leave them behind.
 FINALIZER = "external-provisioner.volume.kubernetes.io/finalizer"
 
-_ACCESS_MODES = ("ReadWriteOnce", "ReadWriteOncePod")
+_OF_ONE_NODE = ("ReadWriteOnce", "ReadWriteOncePod")
 _RESIZING = ("Resizing", "FileSystemResizePending", "ControllerResizeError", "NodeResizeError")
-
-
-class Refused(Exception):
-    """No volume can be made for the claim as it is; the text goes into its event `ProvisioningFailed`."""
 
 
 def is_ours(claim: k8s.PersistentVolumeClaim) -> bool:
@@ -42,17 +40,20 @@ def volume_name(claim: k8s.PersistentVolumeClaim) -> str:
     return f"pvc-{meta.uid(claim)}"
 
 
-def path_of(claim: k8s.PersistentVolumeClaim, storage_class: k8s.StorageClass) -> str:
+def _settings_for(claim: k8s.PersistentVolumeClaim, settings: Settings) -> Settings:
+    """Upstream refuses a claim for several nodes unless it has a shared path. We have one in any case."""
+    is_for_one_node = all(mode in _OF_ONE_NODE for mode in claim["spec"].get("accessModes") or ())
+    return settings if is_for_one_node or settings.shared_path else Settings(shared_path=spec.SHARED_VOLUMES)
+
+
+def path_of(claim: k8s.PersistentVolumeClaim, storage_class: k8s.StorageClass, settings: Settings = DEFAULT) -> str:
     """Return the path of the claim's directory on the machine. Raises Refused."""
     parameters = storage_class.get("parameters") or {}
-    wanted = parameters.get("nodePath")
-    if wanted and wanted.rstrip("/") != BASE:
-        raise Refused(
-            f"config doesn't contain path {wanted} on node {meta.annotations(claim).get(volumes.SELECTED_NODE)}"
-        )
+    node = meta.annotations(claim).get(volumes.SELECTED_NODE) or ""
+    base = _settings_for(claim, settings).base(node, parameters.get("nodePath") or "")
     pattern = parameters.get("pathPattern")
     if not pattern:
-        return f"{BASE}/{volume_name(claim)}_{meta.namespace(claim)}_{meta.name(claim)}"
+        return f"{base}/{volume_name(claim)}_{meta.namespace(claim)}_{meta.name(claim)}"
     path = _filled(pattern, claim)
     own = f"{meta.namespace(claim)}/{meta.name(claim)}/"
     if not path.startswith(own) and str(parameters.get("allowUnsafePathPattern")).lower() != "true":
@@ -63,7 +64,7 @@ def path_of(claim: k8s.PersistentVolumeClaim, storage_class: k8s.StorageClass) -
     parts = [part for part in path.split("/") if part not in ("", ".")]
     if not parts or ".." in parts:
         raise Refused(f"folder path contains invalid references: {path}")
-    return "/".join((BASE, *parts))
+    return "/".join((base, *parts))
 
 
 def _filled(pattern: str, claim: k8s.PersistentVolumeClaim) -> str:
@@ -83,13 +84,14 @@ def _filled(pattern: str, claim: k8s.PersistentVolumeClaim) -> str:
 
 
 def volume_for(
-    claim: k8s.PersistentVolumeClaim, storage_class: k8s.StorageClass, node: k8s.Node | None
+    claim: k8s.PersistentVolumeClaim,
+    storage_class: k8s.StorageClass,
+    node: k8s.Node | None,
+    settings: Settings = DEFAULT,
 ) -> k8s.PersistentVolume:
     """Return the PersistentVolume for a claim on the chosen node. Raises Refused."""
     if (claim["spec"].get("volumeMode") or "Filesystem") == "Block":
         raise Refused(f"{PROVISIONER} does not support block volume provisioning")
-    if any(mode not in _ACCESS_MODES for mode in claim["spec"].get("accessModes") or ()):
-        raise Refused("NodePath only supports ReadWriteOnce and ReadWriteOncePod (1.22+) access modes")
     # An empty volume is not what was asked for.
     if wanted := claim["spec"].get("dataSourceRef") or claim["spec"].get("dataSource"):
         raise Refused(f'{PROVISIONER} cannot fill a volume from {wanted.get("kind")} "{wanted.get("name")}"')
@@ -99,9 +101,10 @@ def volume_for(
             f'Mount options are not supported by the provisioner but StorageClass "{name}" has mount options '
             f"[{' '.join(options)}]"
         )
-    if node is None:
+    is_shared = bool(_settings_for(claim, settings).shared_path)
+    if node is None and not is_shared:
         raise Refused("configuration error, no node was specified")
-    path = path_of(claim, storage_class)
+    path = path_of(claim, storage_class, settings)
     kind = (
         meta.annotations(claim).get("volumeType")
         or meta.annotations(storage_class).get("defaultVolumeType")
@@ -114,8 +117,6 @@ def volume_for(
         if kind.lower() == "local"
         else {"hostPath": {"path": path, "type": "DirectoryOrCreate"}}
     )
-    hostname = meta.labels(node).get(HOSTNAME) or meta.name(node)
-    expression: k8s.NodeSelectorRequirement = {"key": HOSTNAME, "operator": "In", "values": [hostname]}
     body: k8s.PersistentVolumeSpec = {
         "capacity": {"storage": requested(claim)},
         "accessModes": claim["spec"].get("accessModes") or [],
@@ -123,10 +124,13 @@ def volume_for(
         "persistentVolumeReclaimPolicy": storage_class.get("reclaimPolicy") or "Delete",
         "storageClassName": meta.name(storage_class),
         "volumeMode": "Filesystem",
-        "nodeAffinity": {"required": {"nodeSelectorTerms": [{"matchExpressions": [expression]}]}},
         **source,
     }
-    marks = {SELECTED_NODE: meta.name(node), volumes.PROVISIONED_BY: PROVISIONER}
+    if node is not None and not is_shared:
+        hostname = meta.labels(node).get(HOSTNAME) or meta.name(node)
+        expression: k8s.NodeSelectorRequirement = {"key": HOSTNAME, "operator": "In", "values": [hostname]}
+        body["nodeAffinity"] = {"required": {"nodeSelectorTerms": [{"matchExpressions": [expression]}]}}
+    marks = {SELECTED_NODE: meta.name(node) if node else "", volumes.PROVISIONED_BY: PROVISIONER}
     metadata: k8s.ObjectMeta = {"name": volume_name(claim), "annotations": marks}
     if body["persistentVolumeReclaimPolicy"] == "Delete":
         metadata["finalizers"] = [FINALIZER]
@@ -165,18 +169,32 @@ def finalizers(volume: k8s.PersistentVolume) -> list[str]:
     return [*has, FINALIZER] if is_new else has
 
 
-def folder_of(volume: k8s.PersistentVolume) -> tuple[str, tuple[str, ...]]:
-    """Return a volume's node and its path below BASE. Any other path may be a user's, and raises Refused."""
-    path = get_in(volume["spec"], "hostPath", "path") or get_in(volume["spec"], "local", "path") or ""
-    node = _node_of(volume)
-    if not path or not node:
-        raise Refused(
-            f"failed to delete volume {meta.name(volume)}: "
-            f"{'no path set' if not path else 'cannot find affinited node'}"
-        )
-    parts = tuple(part for part in path.removeprefix(BASE + "/").split("/") if part not in ("", "."))
-    if not path.startswith(BASE + "/") or not parts or ".." in parts:
-        raise Refused(f"failed to delete volume {meta.name(volume)}: path {path} is not below {BASE}")
+def _path(volume: k8s.PersistentVolume) -> str:
+    return str(get_in(volume["spec"], "hostPath", "path") or get_in(volume["spec"], "local", "path") or "")
+
+
+def base_of(volume: k8s.PersistentVolume, settings: Settings) -> str:
+    """Return the directory of volumes that this one is in, or BASE if it is in none."""
+    bases = {spec.SHARED_VOLUMES, BASE, *settings.bases()}
+    path = _path(volume).rstrip("/") + "/"
+    return max((base for base in bases if path.startswith(base + "/")), key=len, default=BASE)
+
+
+def folder_of(volume: k8s.PersistentVolume, base: str = BASE) -> tuple[str, tuple[str, ...]]:
+    """Return a volume's node, which is empty if all nodes share it, and its path below `base`.
+
+    Any other path may be a user's, and raises Refused.
+    """
+    path = _path(volume)
+    if not path:
+        raise Refused(f"failed to delete volume {meta.name(volume)}: no path set")
+    parts = tuple(part for part in path.removeprefix(base + "/").split("/") if part not in ("", "."))
+    if not path.startswith(base + "/") or not parts or ".." in parts:
+        raise Refused(f"failed to delete volume {meta.name(volume)}: path {path} is not below {base}")
+    if not volume["spec"].get("nodeAffinity"):
+        return "", parts
+    if not (node := _node_of(volume)):
+        raise Refused(f"failed to delete volume {meta.name(volume)}: cannot find affinited node")
     return node, parts
 
 

@@ -2,6 +2,8 @@
 
 import asyncio
 import uuid
+from collections.abc import Callable, Sequence
+from pathlib import Path
 from typing import cast
 
 from kubette.api import volumes
@@ -13,7 +15,7 @@ from kubette.client.informer import InformerFactory
 from kubette.client.rest import Client
 from kubette.component_base import logs
 from kubette.machines import layout, spec
-from kubette.machines.gateway.local_path import folders, plan
+from kubette.machines.gateway.local_path import folders, plan, settings
 from kubette.stdx.clock import SYSTEM_CLOCK
 from kubette.stdx.tasks import Scope
 
@@ -92,11 +94,9 @@ class Provisioner:
         message = f'External provisioner is provisioning volume for claim "{meta.key(claim)}"'
         self._recorder.event(claim, events.NORMAL, "Provisioning", message)
         try:
-            volume = plan.volume_for(claim, storage_class, node)
-            assert machine is not None
-            await asyncio.to_thread(
-                folders.make, self._layout.machine_root(machine.name), plan.BASE, plan.folder_of(volume)[1]
-            )
+            wanted = settings.of_class(await self._config_map(), meta.name(storage_class))
+            volume = plan.volume_for(claim, storage_class, node, wanted)
+            await self._on_disks(folders.make, volume, wanted)
         except (plan.Refused, OSError) as error:
             message = f'failed to provision volume with StorageClass "{meta.name(storage_class)}": {error}'
             self._recorder.event(claim, events.WARNING, "ProvisioningFailed", message)
@@ -106,7 +106,7 @@ class Provisioner:
         except status.ApiError as error:
             if not status.is_already_exists(error):
                 raise
-        log.info("Provisioned volume", volume=meta.name(volume), claim=meta.key(claim), machine=machine.name)
+        log.info("Provisioned volume", volume=meta.name(volume), claim=meta.key(claim), node=name)
         self._recorder.event(
             claim, events.NORMAL, "ProvisioningSucceeded", f"Successfully provisioned volume {meta.name(volume)}"
         )
@@ -119,11 +119,28 @@ class Provisioner:
             resources.PERSISTENTVOLUMECLAIMS, {**claim, "metadata": {**claim["metadata"], "annotations": marks}}
         )
 
-    async def _find(self, resource: resources.Resource[Kind], name: str) -> Kind | None:
+    async def _on_disks(
+        self, act: Callable[[Path, str, Sequence[str]], None], volume: k8s.PersistentVolume, wanted: settings.Settings
+    ) -> None:
+        """Make or remove a volume's directory wherever its pods may run. Raises Refused or OSError."""
+        base = plan.base_of(volume, wanted)
+        name, parts = plan.folder_of(volume, base)
+        machines = list(self._cluster.nodes)
+        if name:
+            own = plan.machine_of(await self._find(resources.NODES, name), name, machines)
+            machines = [own] if own else []
+        for root, below in {folders.on_host(self._layout, self._cluster, machine, base) for machine in machines}:
+            await asyncio.to_thread(act, root, below, parts)
+
+    async def _config_map(self) -> k8s.ConfigMap | None:
+        """Read the settings for each volume. That is cheaper than a watch, and an edit needs no restart."""
+        return await self._find(resources.CONFIGMAPS, settings.CONFIG_MAP, settings.NAMESPACE)
+
+    async def _find(self, resource: resources.Resource[Kind], name: str, namespace: str = "") -> Kind | None:
         if not name:
             return None
         try:
-            return await self._client.get(resource, "", name)
+            return await self._client.get(resource, namespace, name)
         except status.ApiError as error:
             if status.is_not_found(error):
                 return None
@@ -136,10 +153,8 @@ class Provisioner:
         if now is None or meta.uid(now) != meta.uid(volume) or not plan.is_to_go(now):
             return  # Data hangs on it: the cache was behind.
         try:
-            name, parts = plan.folder_of(now)
-            machine = plan.machine_of(await self._find(resources.NODES, name), name, self._cluster.nodes)
-            if machine is not None:
-                await asyncio.to_thread(folders.remove, self._layout.machine_root(machine.name), plan.BASE, parts)
+            wanted = settings.of_class(await self._config_map(), now["spec"].get("storageClassName") or "")
+            await self._on_disks(folders.remove, now, wanted)
         except (plan.Refused, OSError) as error:
             self._recorder.event(
                 {"apiVersion": "v1", "kind": "PersistentVolume", **now},
