@@ -29,6 +29,9 @@ def run(options: Options) -> int:
         with session.locked(cluster_dir, progress):
             _stop(cluster_dir, options, progress)
     except session.NoClusterError:
+        if options.purge and lifecycle.maybe_remove_contexts(cluster_dir, kubeconfig_file.all_paths(dict(os.environ))):
+            print(f'Cluster "{options.name}" was already removed, and now its context is too.')
+            return 0
         stranger = f"; kubette did not make {cluster_dir.root}" if os.path.lexists(cluster_dir.root) else ""
         raise session.NoClusterError(f'no cluster "{options.name}" found{stranger}') from None
     for line in report.lines(cluster_dir):

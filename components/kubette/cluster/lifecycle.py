@@ -274,11 +274,26 @@ def stop(cluster_dir: layout.Layout, timeout_s: float | None = None, progress: P
 
 
 def delete(cluster_dir: layout.Layout, progress: Progress | None = None, kubeconfigs: Sequence[Path] = ()) -> None:
-    """Cut a cluster's power, and remove its data and its entries in `kubeconfigs`. Do nothing if it does not exist."""
+    """Cut a cluster's power, and remove its data and its entries in `kubeconfigs`. It need not exist."""
     progress = progress or Progress()
     with contextlib.suppress(session.NoClusterError), session.locked(cluster_dir, progress):
         stop(cluster_dir, 0.0, progress)
         purge(cluster_dir, progress, kubeconfigs)
+        return
+    maybe_remove_contexts(cluster_dir, kubeconfigs)
+
+
+def maybe_remove_contexts(cluster_dir: layout.Layout, kubeconfigs: Sequence[Path]) -> bool:
+    """Remove what a purge has left in kubeconfigs that it could not write. Return whether there was anything.
+
+    The cluster must be gone. Its entries are still known, because their mark names its directory. Raises CommandError.
+    """
+    from kubette.cluster.access import kubeconfig_file
+
+    left = [path for path in kubeconfigs if kubeconfig_file.has_cluster(path, cluster_dir)]
+    for path in left:
+        kubeconfig_file.remove_cluster(path, cluster_dir)
+    return bool(left)
 
 
 def purge(cluster_dir: layout.Layout, progress: Progress | None = None, kubeconfigs: Sequence[Path] = ()) -> None:

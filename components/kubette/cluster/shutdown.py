@@ -93,8 +93,9 @@ class Purge(Operation):
         try:
             kubeconfig_file.remove_cluster(path, self.cluster_dir)
         except (ClusterError, OSError) as error:
+            cause = causes.explain(error, path.parent)
             self.progress.say(
-                f"warning: cannot remove the cluster's context from {path}: {causes.explain(error, path.parent)}"
+                f"warning: cannot remove the cluster's context from {path}: {cause}; then repeat this command"
             )
 
 

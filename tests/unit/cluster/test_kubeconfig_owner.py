@@ -10,9 +10,11 @@ from cryptography import x509
 from cryptography.hazmat.primitives import serialization
 from cryptography.hazmat.primitives.asymmetric import ec
 
+from kubette.cli import down
 from kubette.cluster import config
 from kubette.cluster.access import kubeconfig_file
 from kubette.cluster.errors import CommandError
+from kubette.cluster.operations.session import NoClusterError
 from kubette.kubeadm.certificates import pki
 from kubette.machines import layout
 from kubette.machines.host import ownership
@@ -122,3 +124,22 @@ def test_only_the_lock_of_a_dead_kubette_is_taken_over(path):
     lock.chmod(0o600)
     create(path)
     assert not lock.exists()
+
+
+def test_a_repeated_purge_removes_the_entries_that_the_first_could_not(path, monkeypatch, capsys):
+    monkeypatch.setattr(kubeconfig_file, "LOCK_ATTEMPTS", 1)
+    monkeypatch.setenv("KUBECONFIG", str(path))
+    cluster_dir = create(path)
+    purge = down.flags().parse(["--purge", f"--name={cluster_dir.root.name}"])
+    lock = path.with_name(path.name + ".lock")
+    lock.touch(mode=0)
+    assert down.run(purge) == 0
+    assert "then repeat this command" in capsys.readouterr().err
+    assert not cluster_dir.root.exists()
+    assert remaining(path)
+
+    lock.unlink()
+    assert down.run(purge) == 0
+    assert not remaining(path)
+    with pytest.raises(NoClusterError):
+        down.run(purge)

@@ -237,6 +237,15 @@ def add(path: Path, addition: dict[str, Any], cluster_dir: layout.Layout | None 
         write(path, kubeconfig_owner.marked(merged(read(path), addition), name, cluster_dir))
 
 
+def has_cluster(path: Path, cluster_dir: layout.Layout) -> bool:
+    """Return whether the file can be read, and has entries that provably belong to this cluster."""
+    try:
+        current = read(path)
+    except CommandError:
+        return False
+    return _without_cluster(current, cluster_dir) != current
+
+
 def remove_cluster(path: Path, cluster_dir: layout.Layout) -> None:
     """Remove the entries that provably belong to this cluster. If there are none, nothing is locked or written."""
     current = read(path)
