@@ -1,7 +1,7 @@
 """Volumes that outlive pods: claims, local volumes, and pods that go where their data is."""
 
 import json
-from collections.abc import Iterator
+from collections.abc import Callable, Iterator
 from pathlib import Path
 from typing import Any
 
@@ -255,3 +255,48 @@ def test_a_disk_is_formatted_once_or_passed_on_as_a_device(
             "Operation not permitted" in kubectl.run("exec", "reader", "--", "sh", "-c", "echo more > /mnt/raw").stderr
         )
     kubectl("delete", "pod", "reader")
+
+
+def test_pods_on_two_nodes_share_a_claim_and_a_fork_gets_its_own_copy(
+    scratch_cluster: Callable[[str], Cluster],
+) -> None:
+    cluster = scratch_cluster("sharing")
+    copy = scratch_cluster("shared-copy")
+    cluster.boot_prepared(workers=1)
+    kubectl = cluster.kubectl
+    common = claim("common", "standard")
+    common["spec"]["accessModes"] = ["ReadWriteMany"]
+    kubectl.apply(common)
+    for node in ("controlplane", "node01"):
+        kubectl.apply(user_of("common", node))
+    kubectl.wait("condition=Ready", "pod/common-controlplane", "pod/common-node01")
+    kubectl.exec("common-node01", "echo hello > /data/note")
+    assert kubectl.exec("common-controlplane", "cat /data/note") == "hello\n"
+    volume = kubectl.jsonpath("{.spec.volumeName}", "pvc", "common")
+    note = kubectl.jsonpath("{.spec.hostPath.path}", "pv", volume) + "/note"
+
+    cluster("fork", copy.name)
+    kubectl("config", "use-context", f"kubette-{cluster.name}")
+    kubectl("delete", "pods", "--all")
+    kubectl("delete", "pvc", "common")
+    kubectl.wait("delete", f"pv/{volume}")
+    assert cluster.on("node01", "ls", "/var/shared-volumes") == ""
+    assert copy.on("controlplane", "cat", note) == "hello\n"
+
+    # This is how scripts for kind ask for shared volumes.
+    settings = json.dumps({"data": {"config.json": json.dumps({"sharedFileSystemPath": "/srv/kind"})}})
+    kubectl("-n", "local-path-storage", "patch", "cm", "local-path-config", "-p", settings)
+    kubectl.apply(common)
+    kubectl.apply(user_of("common", "node01"))
+    kubectl.wait("condition=Ready", "pod/common-node01")
+    kubectl.exec("common-node01", "echo again > /data/note")
+    assert cluster.typed("node01", "cat /srv/kind/*/note") == "again\n"
+
+
+def user_of(claim_name: str, node: str) -> Object:
+    """A pod that the scheduler places, because the default class waits for that."""
+    volume = {"name": "data", "persistentVolumeClaim": {"claimName": claim_name}}
+    pod = pod_on_node01(f"{claim_name}-{node}", [volume], volumeMounts=[{"name": "data", "mountPath": "/data"}])
+    del pod["spec"]["nodeName"]
+    pod["spec"] |= {"nodeSelector": {"kubernetes.io/hostname": node}, "tolerations": [{"operator": "Exists"}]}
+    return pod

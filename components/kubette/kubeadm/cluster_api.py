@@ -26,6 +26,7 @@ _KINDS: dict[str, Resource] = {
         r.DAEMONSETS,
         r.DEPLOYMENTS,
         r.ENDPOINTSLICES,
+        r.NAMESPACES,
         r.ROLEBINDINGS,
         r.ROLES,
         r.SECRETS,

@@ -97,7 +97,7 @@ OTHER_DEFAULTS = (
         ("--kube-api-qps", "clientConnection.qps"),
         "50",
         "no limit",
-        "No other component limits its client, and a large cluster would wait for its bindings. Set it to get the limit.",
+        "No other component limits its client, and a large cluster would wait for its bindings.",
     ),
     OtherDefault(
         ("kube-scheduler",),
