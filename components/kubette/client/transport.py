@@ -11,7 +11,6 @@ import socket
 import ssl
 import urllib.parse
 from collections.abc import Mapping, Sequence
-from pathlib import Path
 
 import aiohttp
 from multidict import CIMultiDict
@@ -24,7 +23,7 @@ from kubette.component_base.crypto import tls, tls_resumption
 from kubette.component_base.http import http_client
 from kubette.component_base.run import StartupError
 from kubette.kernel import descriptors
-from kubette.stdx import saved_text
+from kubette.stdx import input_files, saved_text
 from kubette.stdx.clock import SYSTEM_CLOCK
 
 # A dead peer (machine without power) is noticed after 15 + 3 * 5 s, as by upstream's HTTP/2 pings.
@@ -99,7 +98,7 @@ class _FileCredentials:
             return self._token
         stamp = _stamp(config.token_file)
         if stamp != self._token_stamp and 0 not in stamp:
-            self._token = saved_text.decode(Path(config.token_file).read_bytes()).strip()
+            self._token = saved_text.decode(input_files.read(config.token_file)).strip()
             self._token_stamp = stamp
         return self._token
 

@@ -14,6 +14,7 @@ from kubette.cluster.errors import ConfigError
 from kubette.cluster.upstream import source as upstream_source
 from kubette.kernel import descriptors
 from kubette.machines import spec
+from kubette.stdx import input_files
 
 API_VERSION = "kubette.io/v1alpha1"
 KIND = "Cluster"
@@ -58,7 +59,7 @@ def _read_and_keep(descriptor: int, source: str) -> bytes:
     """Read a pipe, and put a file with its content in its place: `own_python` may begin the command again."""
     try:
         with open(descriptor, "rb", closefd=False) as file:
-            content = file.read()
+            content = input_files.read_from(file, source)
     except OSError as error:
         raise ConfigError(f"cannot read {source}: {(error.strerror or str(error)).lower()}") from None
     with open(descriptors.memory_file("config"), "w+b") as copy:

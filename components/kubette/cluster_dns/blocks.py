@@ -14,6 +14,7 @@ from kubette.cluster_dns.corefile import Block, Directive
 from kubette.cluster_dns.hosts import Hosts
 from kubette.cluster_dns.plugins import autopath, basic, forward, kubernetes, loop
 from kubette.cluster_dns.query_metrics import QueryMetrics
+from kubette.stdx import input_files
 from kubette.stdx.clock import SYSTEM_CLOCK
 
 Job = Callable[[], Coroutine[Any, Any, None]]
@@ -120,7 +121,7 @@ def _hosts(directive: Directive, block: Block, root: Path) -> Hosts:
 def _hosts_file(path: Path) -> list[list[str]]:
     """Return the words of each line that begins with an address. As in CoreDNS, the file may be missing."""
     try:
-        text = path.read_text(errors="replace")
+        text = input_files.read(path).decode(errors="replace")
     except OSError as error:
         output.warning(f"plugin/hosts: Cannot read {path}: {error.strerror}")
         return []

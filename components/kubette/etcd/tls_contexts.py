@@ -14,7 +14,7 @@ from kubette.component_base.crypto import tls, tls_words
 from kubette.component_base.run import StartupError
 from kubette.etcd.options.config import Tls
 from kubette.etcd.peers import peer_identity
-from kubette.stdx import system_trust
+from kubette.stdx import input_files, system_trust
 
 log = logs.logger(__name__)
 _VERSIONS = {"TLS1.2": ssl.TLSVersion.TLSv1_2, "TLS1.3": ssl.TLSVersion.TLSv1_3, "": ssl.TLSVersion.MAXIMUM_SUPPORTED}
@@ -142,7 +142,7 @@ class ClientVerifier:
             stamp = path.stat().st_mtime_ns
             if stamp == self._stamp:
                 return
-            content = path.read_bytes()
+            content = input_files.read(path)
         except OSError as error:
             raise StartupError(f"open {path}: {(error.strerror or str(error)).lower()}") from error
         from cryptography import x509

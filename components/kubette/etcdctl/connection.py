@@ -10,7 +10,6 @@ import ssl
 import time
 from collections.abc import Iterator, Sequence
 from dataclasses import dataclass, replace
-from pathlib import Path
 from typing import TYPE_CHECKING, TypeVar
 from urllib.parse import urlsplit
 
@@ -18,6 +17,7 @@ from google.protobuf.message import Message
 
 from kubette.etcd_api import rpc_pb2 as pb
 from kubette.etcdctl.errors import CommandError, Exit, bad_args
+from kubette.stdx import input_files
 
 if TYPE_CHECKING:
     from grpc import Channel, RpcError
@@ -339,7 +339,7 @@ def _file(path: str) -> bytes | None:
     if not path:
         return None
     try:
-        return Path(path).read_bytes()
+        return input_files.read(path)
     except OSError as error:
         raise CommandError(f"open {path}: {(error.strerror or str(error)).lower()}", Exit.BAD_ARGS) from error
 

@@ -8,6 +8,7 @@ from pathlib import Path
 from kubette.oci import credentials, errors, manifests
 from kubette.oci.credentials import Credentials
 from kubette.oci.errors import ImageError
+from kubette.stdx import input_files
 
 HELPER_TIMEOUT_S = 30.0
 _DOCKER_HUB = "https://index.docker.io/v1/"  # the name under which Docker files it
@@ -17,7 +18,7 @@ def lookup(repository: str) -> Credentials:
     """Read anew each time: a login counts at once. Raises ImageError."""
     path = Path(os.environ.get("DOCKER_CONFIG") or Path.home() / ".docker") / "config.json"
     try:
-        config = json.loads(path.read_bytes())
+        config = json.loads(input_files.read(path))
         own = [
             name
             for address, name in manifests.member(config, "credHelpers", dict).items()

@@ -11,7 +11,7 @@ from typing import Any
 
 from kubette.oci import errors, manifests, reference
 from kubette.oci.errors import ImageError
-from kubette.stdx import ip_family
+from kubette.stdx import input_files, ip_family
 
 FOLDERS = (Path("/etc/containerd/certs.d"), Path("/etc/docker/certs.d"))
 DOCKER_HUB = "registry-1.docker.io"
@@ -76,7 +76,7 @@ def configured(registry: str, folders: Iterable[Path]) -> list[Host]:
 def _of_file(place: Path, registry: str) -> list[Host]:
     import tomllib
 
-    settings = tomllib.loads((place / "hosts.toml").read_text())
+    settings = tomllib.loads(input_files.read(place / "hosts.toml").decode())
     mirrors = [_host(place, address, own) for address, own in manifests.member(settings, "host", dict).items()]
     if settings.keys() <= {"host"}:
         return [*mirrors, default(registry)]

@@ -27,7 +27,7 @@ _INFINITE = {".nan": "NaN", ".inf": "+Inf", "+.inf": "+Inf", "-.inf": "-Inf"}
 _INTEGER = re.compile(r"([-+]?)(?:0[xX]([0-9a-fA-F]+)|0[bB]([01]+)|0[oO]?([0-7]+)|(0|[1-9][0-9]*))")
 _FLOAT = re.compile(r"[-+]?(\.[0-9]+|[0-9]+(\.[0-9]*)?)([eE][-+]?[0-9]+)?")
 _DIGITS_MAX = 255  # beyond that not even a float holds it, and it is text
-_EXPANSION_MAX = 400_000  # how much a document may grow by its aliases
+_EXPANSION_MAX = 400_000  # how many values the aliases of a file may add
 
 
 class YamlError(ValueError):
@@ -69,6 +69,8 @@ def documents(content: str | bytes) -> Iterator[Document]:
     """Yield the documents one by one, so that the first can be read whatever follows it. Raises YamlError."""
     import yaml
 
+    if len(content) > saved_text.BYTES_MAX:
+        raise YamlError(f"yaml: the input is {saved_text.too_large(saved_text.BYTES_MAX)}")
     try:
         text = saved_text.decode(content) if isinstance(content, bytes) else content.removeprefix("\ufeff")
     except saved_text.TextError as error:
@@ -81,10 +83,11 @@ def documents(content: str | bytes) -> Iterator[Document]:
             pass  # a flow mapping, several objects, or a mistake: YAML's reader says where
     try:
         loader = _loader()(text)
+        budget = _Budget(values=len(text) + _EXPANSION_MAX)
         try:
             while loader.check_node():
                 node = loader.get_node()
-                made = _Construction(len(text) + _EXPANSION_MAX)
+                made = _Construction(budget)
                 value = made.value(node)
                 if value is not None:
                     yield Document(value, node.start_mark.line + 1, tuple(made.repeated))
@@ -133,17 +136,30 @@ def _loader() -> Any:
     return Loader
 
 
+@dataclass(slots=True)
+class _Budget:
+    """What is left for all documents of a file, once their aliases are expanded."""
+
+    values: int
+    characters: int = saved_text.BYTES_MAX
+
+    def spend(self, node: Any) -> None:
+        self.values -= 1
+        if node.id == "scalar":
+            self.characters -= len(node.value)
+        if self.values < 0 or self.characters < 0:
+            raise YamlError("yaml: document contains excessive aliasing")
+
+
 class _Construction:
     """A document's value from its nodes."""
 
-    def __init__(self, budget: int) -> None:
+    def __init__(self, budget: _Budget) -> None:
         self._budget = budget
         self.repeated: list[str] = []
 
     def value(self, node: Any) -> Any:
-        self._budget -= 1
-        if self._budget < 0:
-            raise YamlError("yaml: document contains excessive aliasing")
+        self._budget.spend(node)
         if node.id == "scalar":
             return _scalar(node.value) if node.tag == _PLAIN else _tagged(node.tag, node.value)
         if node.id == "sequence":

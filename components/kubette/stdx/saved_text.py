@@ -4,6 +4,8 @@ line ends of other systems.
 Whoever opens a file that a person may have written reads it through here, or through `go_yaml`, which does.
 """
 
+BYTES_MAX = 16 << 20  # of any file that is parsed
+
 _LITTLE = b"\xff\xfe"
 _BIG = b"\xfe\xff"
 _MARK = "\ufeff"
@@ -11,6 +13,11 @@ _MARK = "\ufeff"
 
 class TextError(ValueError):
     """`line 3: invalid UTF-8: byte 0xe9`."""
+
+
+def too_large(bytes_max: int) -> str:
+    """Return the end of an error about an input beyond its limit."""
+    return f"larger than the limit of {bytes_max:,} bytes"
 
 
 def decode(content: bytes) -> str:

@@ -15,7 +15,7 @@ import yaml
 from kubette.cluster.access import kubeconfig_owner
 from kubette.cluster.errors import CommandError
 from kubette.machines import layout
-from kubette.stdx import files, go_yaml, moved, polling
+from kubette.stdx import files, go_yaml, input_files, moved, polling
 
 SECTIONS = ("clusters", "users", "contexts")
 # The keys of a cluster entry that say how to reach and verify the server. Other keys are the user's.
@@ -118,7 +118,7 @@ def ca_certificate(config: dict[str, Any]) -> bytes:
 def read(path: Path) -> dict[str, Any]:
     """A missing or empty file is an empty configuration. Raises CommandError for one we would destroy by writing it."""
     try:
-        config = go_yaml.load(path.read_bytes())
+        config = go_yaml.load(input_files.read(path))
     except FileNotFoundError:
         return {}
     except (OSError, go_yaml.YamlError) as error:

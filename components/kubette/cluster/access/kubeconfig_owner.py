@@ -16,7 +16,7 @@ from pathlib import Path
 from typing import Any
 
 from kubette.machines import layout, spec
-from kubette.stdx import go_yaml
+from kubette.stdx import go_yaml, input_files
 
 KINDS = ("context", "cluster", "user")
 _EXTENSION = "kubette.io/owner"
@@ -65,7 +65,7 @@ def marked(config: dict[str, object], name: str, cluster_dir: layout.Layout | No
 def own_config(cluster_dir: layout.Layout) -> dict[str, object]:
     """Return the cluster's own kubeconfig. It is empty if the file is missing or damaged."""
     try:
-        config = go_yaml.load(cluster_dir.kubeconfig.read_bytes())
+        config = go_yaml.load(input_files.read(cluster_dir.kubeconfig))
     except (OSError, go_yaml.YamlError):
         return {}
     return config if isinstance(config, dict) else {}

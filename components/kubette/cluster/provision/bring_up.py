@@ -34,7 +34,7 @@ from kubette.machines import client, layout, spec
 from kubette.machines.disk import clocks
 from kubette.machines.isolation import processes
 from kubette.machines.supervision import launch
-from kubette.stdx import go_yaml, patience
+from kubette.stdx import go_yaml, input_files, patience
 from kubette.stdx.clock import SYSTEM_CLOCK
 
 READY_TIMEOUT_S = 240.0
@@ -335,7 +335,7 @@ class BringUp:
         This uses no thread, because a child that is forked during a thread's TLS handshake inherits held locks.
         """
         with self._progress.phase(f"Joining: {', '.join(m.name for m in machines)}"), Batch() as batch:
-            pin = ca_hash(kubeconfig_file.ca_certificate(go_yaml.load(self._cluster_dir.kubeconfig.read_bytes())))
+            pin = ca_hash(kubeconfig_file.ca_certificate(go_yaml.load(input_files.read(self._cluster_dir.kubeconfig))))
             self._make_secrets_known(batch, machines)
             *earlier, last = join_order(self.cluster, machines)
             for group in earlier:

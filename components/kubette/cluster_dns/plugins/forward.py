@@ -12,6 +12,7 @@ from kubette.cluster_dns.chain import Handler, Outcome, Plugin, Query
 from kubette.cluster_dns.corefile import Directive
 from kubette.cluster_dns.forwarder import Forwarder, Route, TooManyQueries
 from kubette.cluster_dns.query_metrics import QueryMetrics
+from kubette.stdx import input_files
 from kubette.stdx.clock import SYSTEM_CLOCK
 
 T = TypeVar("T")
@@ -115,7 +116,7 @@ def _servers(target: str) -> list[tuple[str, int]]:
 def resolv_conf(path: str, keyword: str) -> list[list[str]]:
     """Return the lines of a resolver's configuration that give values for a keyword. Raises ValueError."""
     try:
-        lines = Path(path).read_text(errors="replace").splitlines()
+        lines = input_files.read(path).decode(errors="replace").splitlines()
     except OSError as error:
         raise ValueError(f'failed to parse "{path}": {error.strerror}') from error
     return [words for words in map(str.split, lines) if len(words) > 1 and words[0] == keyword]

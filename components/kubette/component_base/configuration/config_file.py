@@ -9,7 +9,7 @@ from pathlib import Path
 from typing import Any
 
 from kubette.component_base import logs
-from kubette.stdx import go_yaml, nesting, saved_text
+from kubette.stdx import go_yaml, input_files, nesting, saved_text
 
 log = logs.logger(__name__)
 
@@ -28,7 +28,7 @@ class ConfigFileError(Exception):
 def read_bytes(path: str | Path) -> bytes:
     """Raises ConfigFileError."""
     try:
-        return Path(path).read_bytes()
+        return input_files.read(path)
     except OSError as error:
         call = "read" if isinstance(error, IsADirectoryError) else "open"
         raise ConfigFileError(

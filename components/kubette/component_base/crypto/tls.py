@@ -5,13 +5,12 @@ import os
 import re
 import ssl
 from collections.abc import Callable, Iterable
-from pathlib import Path
 from typing import TYPE_CHECKING, Any
 
 from kubette.component_base import logs
 from kubette.component_base.crypto import tls_groups, tls_names, tls_words
 from kubette.component_base.run import StartupError
-from kubette.stdx import system_trust
+from kubette.stdx import input_files, system_trust
 from kubette.stdx.clock import SYSTEM_CLOCK
 from kubette.stdx.clock_setting import UNSET
 
@@ -260,7 +259,7 @@ def _load_ca(context: ssl.SSLContext, ca_file: str) -> None:
     except ssl.SSLError as error:
         why = (
             error
-            if b"-----BEGIN" in Path(ca_file).read_bytes()
+            if b"-----BEGIN" in input_files.read(ca_file)
             else "data does not contain any valid RSA or ECDSA certificates"
         )
         raise StartupError(f"failed to load CA bundle {ca_file}: {why}") from error

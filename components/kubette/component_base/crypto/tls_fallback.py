@@ -15,13 +15,13 @@ import socket
 import ssl
 from collections.abc import Callable, Iterable, Iterator
 from dataclasses import dataclass
-from pathlib import Path
 from typing import Any, TypeVar
 
 from cryptography.hazmat.bindings.openssl.binding import Binding
 from OpenSSL import SSL, crypto
 
 from kubette.kernel import descriptors
+from kubette.stdx import input_files
 
 _T = TypeVar("_T")
 _RECORD_BYTES_MAX = 1 << 14  # RFC 8446 §5.1
@@ -45,14 +45,14 @@ class Settings:
         self._built: tuple[object, SSL.Context] | None = None
 
     def load_pair(self, cert_file: str, key_file: str) -> None:
-        pair = Path(cert_file).read_bytes(), Path(key_file).read_bytes()
+        pair = input_files.read(cert_file), input_files.read(key_file)
         with _as_ssl_errors():  # The files may have changed since the context checked them.
             _use_pair(SSL.Context(SSL.TLS_METHOD), *pair)
         self._pair = pair
 
     def trust(self, file: str | None, directory: str | None, data: str | bytes | None = None) -> None:
         if file:
-            self._authorities.append(Path(file).read_bytes())
+            self._authorities.append(input_files.read(file))
         if directory:
             self._directories.append(directory)
         if data:
@@ -68,7 +68,7 @@ class Settings:
                 self.trust(paths.cafile, None)
 
     def name_client_authorities(self, ca_files: Iterable[str]) -> None:
-        self._client_authorities = b"\n".join(Path(path).read_bytes() for path in ca_files)
+        self._client_authorities = b"\n".join(input_files.read(path) for path in ca_files)
 
     def set_ciphers(self, ciphers: str) -> None:
         self._ciphers = ciphers

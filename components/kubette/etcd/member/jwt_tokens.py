@@ -5,11 +5,10 @@ Options, as upstream's: `sign-method` (needed), `pub-key` (a file; the secret fo
 `ttl`.
 """
 
-from pathlib import Path
-
 from kubette.component_base.cli.flags import FlagError, parse_duration
 from kubette.etcd.state.auth import Caller
 from kubette.etcd_api import errors
+from kubette.stdx import input_files
 from kubette.stdx.clock import Clock
 
 _METHODS = (
@@ -78,8 +77,8 @@ def parse(text: str, clock: Clock) -> JwtTokens | None:
     if set(given) - _OPTIONS or method not in _METHODS:
         raise FlagError(f'invalid auth-token options "{text}"')
     try:
-        private_key = Path(given["priv-key"]).read_bytes() if given.get("priv-key") else b""
-        public_key = Path(given["pub-key"]).read_bytes() if given.get("pub-key") else b""
+        private_key = input_files.read(given["priv-key"]) if given.get("priv-key") else b""
+        public_key = input_files.read(given["pub-key"]) if given.get("pub-key") else b""
         ttl_s = parse_duration(given["ttl"]) if given.get("ttl") else _TTL_S
     except (OSError, ValueError) as error:
         raise FlagError(f'invalid auth-token options "{text}": {error}') from None

@@ -16,7 +16,7 @@ from pathlib import Path
 from kubette.component_base.node import hostname
 from kubette.init.commands.systemctl_options import UsageError
 from kubette.init.unit_files import unit_file
-from kubette.stdx import boot_id, files, saved_text
+from kubette.stdx import boot_id, files, input_files, saved_text
 
 _STATIC = Path("/etc/hostname")
 _INFO = Path("/etc/machine-info")
@@ -109,7 +109,7 @@ def _run(words: list[str]) -> int:
 
 def _read(path: Path) -> str:
     try:
-        return saved_text.decode(path.read_bytes())
+        return saved_text.decode(input_files.read(path))
     except (OSError, saved_text.TextError):
         return ""
 

@@ -13,7 +13,7 @@ from pathlib import Path
 
 from kubette.init.unit_files.loader import CONFIG_DIRECTORY, CONTROL_DIRECTORIES, RUNTIME_DIRECTORY, VENDOR_DIRECTORY
 from kubette.init.unit_files.resource_settings import SETTINGS
-from kubette.stdx import files, saved_text
+from kubette.stdx import files, input_files, saved_text
 
 DROP_IN = "override.conf"
 _BEGIN = "### Anything between here and the comment below will become the new contents of the file"
@@ -55,7 +55,7 @@ def edit(command: Sequence[str], target: Path, text: str) -> str:
         if subprocess.run([*command, str(path)], check=False).returncode:
             raise EditError(f"Editing {target} failed: the editor {command[0]} ended with an error.")
         try:
-            return saved_text.decode(path.read_bytes())
+            return saved_text.decode(input_files.read(path))
         except (OSError, saved_text.TextError) as error:
             raise EditError(f"Editing {target} failed: {error}") from None
 
@@ -68,7 +68,7 @@ def change(name: str, paths: Sequence[str], full: bool, runtime: bool = False, d
         if full
         else directory / f"{name}.d" / (drop_in if drop_in.endswith(".conf") else f"{drop_in}.conf")
     )
-    texts = [(path, saved_text.decode(Path(path).read_bytes())) for path in paths if Path(path).exists()]
+    texts = [(path, saved_text.decode(input_files.read(path))) for path in paths if Path(path).exists()]
     present = dict(texts).get(str(target), "")
     if full:
         made = edit(editor(), target, present or (texts[0][1] if texts else "")).rstrip() + "\n"

@@ -13,7 +13,7 @@ from pathlib import Path
 from kubette.init.unit_files import builtin_units, service_spec, socket_spec, timer_spec, unit_file
 from kubette.init.unit_files.service_spec import ServiceSpec, UnitSpec
 from kubette.init.unit_files.timer_spec import TimerSpec
-from kubette.stdx import boot_id, saved_text
+from kubette.stdx import boot_id, input_files, saved_text
 
 # of `systemctl set-property`, and with --runtime
 CONTROL_DIRECTORIES = ("/etc/systemd/system.control", "/run/systemd/system.control")
@@ -206,8 +206,7 @@ class Loader:
 
 def _read(path: Path) -> str:
     """Raises OSError, TextError."""
-    with open(path, "rb") as file:
-        content = file.read(UNIT_FILE_BYTES_MAX)
+    content = input_files.read(path, UNIT_FILE_BYTES_MAX)
     try:
         return saved_text.decode(content)
     except saved_text.TextError as error:

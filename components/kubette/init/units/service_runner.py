@@ -25,7 +25,7 @@ from kubette.init.unit_files.service_spec import ServiceSpec
 from kubette.init.units import exit_status, unit_events, unit_state
 from kubette.init.units.unit_events import ALL, CONTROL, MAIN
 from kubette.init.units.unit_state import SubState
-from kubette.stdx import control_groups, saved_text, tree_removal
+from kubette.stdx import control_groups, input_files, saved_text, tree_removal
 from kubette.stdx.clock import Clock
 
 NOTIFY_SOCKET = "/run/systemd/notify"
@@ -682,7 +682,7 @@ def _home_of(user: str) -> dict[str, str]:
 def _read_environment_file(path: str) -> dict[str, str]:
     """Raises OSError for a file that is missing without being optional (`-`), ValueError for one that is no text."""
     try:
-        content = saved_text.decode(Path(path.removeprefix("-")).read_bytes())
+        content = saved_text.decode(input_files.read(path.removeprefix("-")))
     except OSError:
         if path.startswith("-"):
             return {}

@@ -12,6 +12,7 @@ from kubette.apimachinery.objects import Object
 from kubette.apimachinery.schema import Schema
 from kubette.component_base.configuration.config_shape import ShapeError
 from kubette.component_base.run import StartupError
+from kubette.stdx import input_files
 
 TEXT = Schema("string")
 TEXTS = Schema("array", items=TEXT)
@@ -79,7 +80,7 @@ def read(path: str) -> dict[str, object]:
 
 
 def _load(path: Path) -> object:
-    return codec.decode_yaml(path.read_bytes())
+    return codec.decode_yaml(input_files.read(path))
 
 
 def _read_beside(path: Path) -> object:

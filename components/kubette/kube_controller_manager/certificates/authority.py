@@ -10,6 +10,7 @@ from cryptography.x509.oid import ExtendedKeyUsageOID
 
 from kubette.component_base.crypto import private_keys
 from kubette.kube_controller_manager.certificates.requests import RequestError
+from kubette.stdx import input_files
 
 BACKDATE_S = 300  # clocks of other machines may be behind
 SHORT_S = 8 * 3600  # backdating must not eat a short certificate's life
@@ -47,8 +48,8 @@ class Authority:
 
     def sign(self, pem: bytes, usages: list[str], duration_s: float, now: float) -> bytes:
         """Return the certificate in PEM. Raises RequestError for a usage that does not exist."""
-        ca = x509.load_pem_x509_certificates(self._cert_file.read_bytes())[0]
-        key: Any = private_keys.load(self._key_file.read_bytes())
+        ca = x509.load_pem_x509_certificates(input_files.read(self._cert_file))[0]
+        key: Any = private_keys.load(input_files.read(self._key_file))
         request = x509.load_pem_x509_csr(pem)
         moment = datetime.datetime.fromtimestamp(int(now), datetime.UTC)
         not_before = moment - datetime.timedelta(seconds=BACKDATE_S)

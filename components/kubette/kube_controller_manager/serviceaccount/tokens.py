@@ -6,7 +6,6 @@ token is signed with --service-account-private-key-file. A Secret whose account 
 """
 
 import base64
-from pathlib import Path
 from typing import Any
 
 from kubette.apimachinery import k8s, meta
@@ -18,6 +17,7 @@ from kubette.component_base.run import StartupError
 from kubette.kube_controller_manager import objects
 from kubette.kube_controller_manager.absence import delete_if_present, get_if_present
 from kubette.kube_controller_manager.context import Context, QueueController
+from kubette.stdx import input_files
 
 TYPE = "kubernetes.io/service-account-token"
 ACCOUNT_NAME = "kubernetes.io/service-account.name"
@@ -48,7 +48,7 @@ class Signer:
         from cryptography.hazmat.primitives.asymmetric import ec
 
         try:
-            self._key: Any = private_keys.load(Path(key_file).read_bytes())
+            self._key: Any = private_keys.load(input_files.read(key_file))
         except ValueError as error:
             raise StartupError(
                 f"error reading key for service account token controller: {key_file}: {error}"
@@ -76,7 +76,7 @@ class TokensController(QueueController):
         # Secrets of every namespace: this controller alone acts with the rights of the process itself, as upstream's.
         self._client = context.root
         self._signer = Signer(options.service_account_private_key_file)
-        self._ca = Path(options.root_ca_file).read_bytes() if options.root_ca_file else b""
+        self._ca = input_files.read(options.root_ca_file) if options.root_ca_file else b""
         self._accounts = context.informer(resources.SERVICEACCOUNTS)
         self._secrets = context.informer(resources.SECRETS, field_selector=f"type={TYPE}")
         self._controller = context.controller(

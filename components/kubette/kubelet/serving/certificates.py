@@ -28,7 +28,7 @@ from kubette.component_base import logs
 from kubette.component_base.crypto import private_keys, tls, tls_port
 from kubette.component_base.run import StartupError
 from kubette.kubelet.configuration.config import Config
-from kubette.stdx import cluster_time, files, polling
+from kubette.stdx import cluster_time, files, input_files, polling
 from kubette.stdx.clock import Clock
 
 if TYPE_CHECKING:
@@ -70,7 +70,7 @@ class _Certificates:
         key: Any = None
         if pending.exists():
             try:
-                key = private_keys.load(pending.read_bytes())
+                key = private_keys.load(input_files.read(pending))
             except ValueError:
                 key = None
         if key is None:
@@ -130,7 +130,7 @@ class _Certificates:
         """Keep renewing the certificate. A client rereads the file itself, and `renewed` tells a server."""
         rng = random.Random()
         while self.current.exists():
-            begin, end = _validity(self.current.read_bytes())
+            begin, end = _validity(input_files.read(self.current))
             deadline = begin + (end - begin) * (0.7 + 0.2 * rng.random())
             log.info("Certificate rotation is planned", expiration=int(end), rotation=int(deadline))
             await cluster_time.sleep(max(0.0, deadline - self._clock.wall()))
@@ -286,9 +286,9 @@ class ServingCertificates(_Certificates):
                 context.load_cert_chain(self.current)
             else:
                 self._context = context(str(self.current), str(self.current))
-            self._valid_until = _not_after(self.current.read_bytes())
+            self._valid_until = _not_after(input_files.read(self.current))
 
-        while not self.current.exists() or _not_after(self.current.read_bytes()) <= self._clock.wall():
+        while not self.current.exists() or _not_after(input_files.read(self.current)) <= self._clock.wall():
             await self._maybe_renew(client)
         load()
         log.info("The server has a certificate of the cluster", certificate=str(self.current))
@@ -350,7 +350,7 @@ def _not_after(pem: bytes) -> float:
 def seconds_left(path: str | Path, now: float) -> float:
     """Return how long a certificate is still valid, or infinity if it cannot be read."""
     try:
-        return _validity(Path(path).read_bytes())[1] - now
+        return _validity(input_files.read(path))[1] - now
     except (OSError, ValueError):
         return float("inf")
 
@@ -362,7 +362,7 @@ def serving_pair(config: Config, names: tuple[str, ...], now: float) -> tuple[st
     directory = Path(config.cert_dir)
     cert_file = directory / "kubelet.crt"
     key_file = directory / "kubelet.key"
-    if cert_file.exists() and key_file.exists() and _not_after(cert_file.read_bytes()) > now:
+    if cert_file.exists() and key_file.exists() and _not_after(input_files.read(cert_file)) > now:
         return str(cert_file), str(key_file)
     _make_serving_pair(cert_file, key_file, config.hostname, names, now)
     return str(cert_file), str(key_file)

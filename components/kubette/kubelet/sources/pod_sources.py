@@ -23,7 +23,7 @@ from kubette.component_base.configuration import config_file
 from kubette.component_base.configuration.config_file import ConfigFileError
 from kubette.kubelet.pods import pod_spec
 from kubette.kubelet.sources import static_pods
-from kubette.stdx import inotify
+from kubette.stdx import inotify, input_files
 from kubette.stdx.clock import Clock
 from kubette.stdx.tasks import Scope
 
@@ -128,8 +128,7 @@ class FileSource:
         for file in files:
             try:
                 if file.is_file():
-                    with file.open("rb") as stream:
-                        present[str(file)] = stream.read(MANIFEST_BYTES_MAX)
+                    present[str(file)] = input_files.read(file, MANIFEST_BYTES_MAX)
             except FileNotFoundError:
                 continue
             except OSError as error:

@@ -12,6 +12,8 @@ import sys
 from collections.abc import Sequence
 from pathlib import Path
 
+from kubette.stdx import input_files
+
 REQUESTED = Path("/run/kubette-modules")
 _DIRECTORIES = ("/usr/lib", "/usr/local/lib", "/run", "/etc")  # A later one's file hides an earlier one's.
 # The kernel's option for a module is its name in capitals, after these beginnings are replaced.
@@ -51,7 +53,7 @@ def has_feature(name: str, root: Path = Path("/")) -> bool:
 
 def _lines(path: Path) -> list[str]:
     try:
-        content = path.read_bytes()
+        content = input_files.read(path)
     except OSError:
         return []
     return (gzip.decompress(content) if path.suffix == ".gz" else content).decode(errors="replace").splitlines()

@@ -18,7 +18,7 @@ from pathlib import Path
 from kubette.machines.disk import etc_files
 from kubette.machines.errors import ClusterError
 from kubette.machines.isolation import namespaces, terminals
-from kubette.stdx import files, forking, interpreter_signals, saved_text
+from kubette.stdx import files, forking, input_files, interpreter_signals, saved_text
 
 NOT_ENTERED = 126  # exit code of a program whose machine can no longer be entered
 
@@ -102,7 +102,7 @@ def environment(term: str) -> dict[str, str]:
         "TERM": term,
     }
     try:
-        return pairs | etc_files.environment(saved_text.decode_leniently(Path("/etc/environment").read_bytes()))
+        return pairs | etc_files.environment(saved_text.decode_leniently(input_files.read("/etc/environment")))
     except OSError:
         return pairs
 

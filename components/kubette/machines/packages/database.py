@@ -13,7 +13,7 @@ from kubette.machines.packages import control_file, dpkg_status, new_machine, re
 from kubette.machines.packages.catalog import Catalog
 from kubette.machines.packages.control_file import Stanza
 from kubette.machines.packages.sources import Source, SourcesError
-from kubette.stdx import files, host_paths, saved_text
+from kubette.stdx import files, host_paths, input_files, saved_text
 
 _BACKUP = re.compile(r"(~|\.(disabled|bak|dpkg-[a-z]+|save|orig|distUpgrade))$")
 FRONTEND_LOCK = "/var/lib/dpkg/lock-frontend"
@@ -56,7 +56,7 @@ class Database:
         for path in [self._root / "etc/apt/sources.list", *parts]:
             shown = "/" + str(path.relative_to(self._root))
             try:
-                found += sources.read(saved_text.decode(path.read_bytes()), shown)
+                found += sources.read(saved_text.decode(input_files.read(path)), shown)
             except FileNotFoundError:
                 continue
             except OSError as error:

@@ -25,7 +25,7 @@ from kubette.machines.commands import ssh
 from kubette.machines.disk import clocks, etc_files, outside_view, real_node, root_tree, seeding
 from kubette.machines.isolation import cgroup_controllers, cgroups, namespaces, network
 from kubette.oci import store_protocol
-from kubette.stdx import files, forking, moved, netlink, saved_text
+from kubette.stdx import files, forking, input_files, moved, netlink, saved_text
 
 __getattr__ = moved.names(__name__)
 
@@ -147,7 +147,7 @@ def _pid_1(boot: Boot, channel: socket.socket, mount_groups: Callable[[], None])
 def _text(path: str) -> str:
     """Read a file that the user may have deleted."""
     try:
-        return saved_text.decode_leniently(Path(path).read_bytes())
+        return saved_text.decode_leniently(input_files.read(path))
     except OSError:
         return ""
 

@@ -17,6 +17,7 @@ from kubette.component_base.configuration import config_file
 from kubette.cri import api_pb2
 from kubette.runtime.errors import CriError
 from kubette.runtime.launch import hooks, specs
+from kubette.stdx import input_files
 
 log = logs.logger(__name__)
 
@@ -71,7 +72,7 @@ def inject(
 def start_poststop_hooks(spec_file: Path) -> None:
     """Start the hooks of a container that has ended. Nothing waits for them, and a failure is logged."""
     try:
-        spec = json.loads(spec_file.read_bytes())
+        spec = json.loads(input_files.read(spec_file))
     except (OSError, ValueError):
         return  # The machine has restarted, and what the hooks would undo is gone.
     if "hooks" in spec:
@@ -107,7 +108,7 @@ def _read_directory(directory: Path) -> dict[str, _Definition]:
 
 
 def _read_file(file: Path) -> dict[str, _Definition]:
-    document = json.loads(file.read_bytes()) if file.suffix == ".json" else config_file.read_document(str(file))
+    document = json.loads(input_files.read(file)) if file.suffix == ".json" else config_file.read_document(str(file))
     common = document.get("containerEdits") or {}
     return {
         f"{document['kind']}={device['name']}": _Definition(file, common, device.get("containerEdits") or {})

@@ -17,6 +17,7 @@ from kubette.runtime.errors import CriError
 from kubette.runtime.network import host_ports, pod_network
 from kubette.runtime.network.pod_network import PodNetwork
 from kubette.runtime.pods import records
+from kubette.stdx import input_files
 
 if TYPE_CHECKING:
     from kubette.runtime.cni.attachment import Attachment
@@ -103,7 +104,8 @@ class Networks:
 
 def _has_appended_plugins(path: Path) -> bool:
     try:
-        return any(plugin["type"] not in _BUILT_IN_PLUGINS for plugin in json.loads(path.read_text())["plugins"])
+        plugins = json.loads(input_files.read(path))["plugins"]
+        return any(plugin["type"] not in _BUILT_IN_PLUGINS for plugin in plugins)
     except (OSError, ValueError, LookupError, TypeError):
         return True  # The full parser says what is wrong.
 
@@ -112,7 +114,7 @@ def _read(path: Path) -> "Network":
     from kubette.runtime.cni import protocol
 
     try:
-        return protocol.parse_network(path.read_text(), is_list=path.suffix == ".conflist")
+        return protocol.parse_network(input_files.read(path).decode(), is_list=path.suffix == ".conflist")
     except (OSError, ValueError, protocol.CniError) as error:
         raise CriError("UNKNOWN", f"cni plugin not initialized: failed to load {path}: {error}") from error
 

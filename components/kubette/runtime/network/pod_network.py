@@ -16,7 +16,7 @@ from kubette.component_base.node import load_balancer_network
 from kubette.kernel import syscalls
 from kubette.runtime.errors import CriError
 from kubette.runtime.network import host_ports, ipam
-from kubette.stdx import files, ip_family, netlink
+from kubette.stdx import files, input_files, ip_family, netlink
 from kubette.stdx.ip_family import IPV4, IPV6, Family
 
 log = logs.logger(__name__)
@@ -117,7 +117,7 @@ class PodNetwork:
     def pod_cidr(self) -> str:
         """Return the configured CIDR, or an empty string if it cannot be read."""
         try:
-            plugins = json.loads(self._configuration.read_text())["plugins"]
+            plugins = json.loads(input_files.read(self._configuration))["plugins"]
             return ",".join(each[0]["subnet"] for each in plugins[0]["ipam"]["ranges"])
         except (OSError, ValueError, LookupError, TypeError):
             return ""

@@ -1,21 +1,20 @@
 """Turns a profile into a filter with the host's libseccomp, which knows the system calls of every architecture."""
 
 import os
-from pathlib import Path
 
 from kubette.kernel import libseccomp
 from kubette.runtime.errors import CriError
 from kubette.runtime.launch import seccomp
 from kubette.runtime.seccomp_profiles import profile as profiles
 from kubette.runtime.seccomp_profiles.profile import Profile
-from kubette.stdx import saved_text
+from kubette.stdx import input_files, saved_text
 
 
 def load(path: str) -> tuple[bytes, bool]:
     """Return the filter of a profile's file, and whether the kernel should log what it refuses. Raises CriError."""
     failure = "failed to generate seccomp spec opts"
     try:
-        content = Path(path).read_bytes()
+        content = input_files.read(path)
     except OSError as error:
         cause = f"open {path}: {os.strerror(error.errno or 0).lower()}"
         raise CriError("UNKNOWN", f'{failure}: cannot load seccomp profile "{path}": {cause}') from error

@@ -10,7 +10,7 @@ from kubette.client.rest import Client
 from kubette.cluster.errors import CommandError
 from kubette.oci import downloads
 from kubette.oci.transport import Transport
-from kubette.stdx import files, go_yaml
+from kubette.stdx import files, go_yaml, input_files
 from kubette.stdx.mappings import get_in
 from kubette.tools.addons import objects, site
 
@@ -75,7 +75,7 @@ async def ensure(where: site.Site, file: Path | None, timeout_s: float) -> None:
 def download(release: Release, cache: Path, offline: bool) -> Path:
     """Return the release's file in the cache. Raises UnavailableError."""
     path = cache / f"gateway-api-{release.version}.yaml"
-    if path.is_file() and hashlib.sha256(path.read_bytes()).hexdigest() == release.sha256:
+    if path.is_file() and hashlib.sha256(input_files.read(path)).hexdigest() == release.sha256:
         return path
     if offline:
         raise UnavailableError("the cluster is offline")
@@ -97,7 +97,7 @@ def read(file: Path) -> list[k8s.CustomResourceDefinition]:
     """Return the CRDs in a file. Its admission policy is left out, because that would restrict the user's own CRDs."""
     failure = f"cannot read the Gateway API's CRDs from {file}"
     try:
-        documents = go_yaml.load_all(file.read_bytes())
+        documents = go_yaml.load_all(input_files.read(file))
     except OSError as error:
         raise CommandError(f"{failure}: {error.strerror}") from error
     except ValueError as error:

@@ -40,7 +40,8 @@ def read(root: Path) -> dict[str, File]:
             try:
                 status = real.stat()
                 if stat.S_ISREG(status.st_mode):
-                    text = saved_text.decode_leniently(real.read_bytes()[:FILE_BYTES_MAX])
+                    with real.open("rb") as file:
+                        text = saved_text.decode_leniently(file.read(FILE_BYTES_MAX))
                     found[inside] = File(text, stat.S_IMODE(status.st_mode), status.st_uid)
             except OSError:
                 continue

@@ -15,7 +15,7 @@ from kubette.client.resources import Resource
 from kubette.cluster.access import admin_kubeconfig
 from kubette.cluster.errors import CommandError
 from kubette.machines import layout, spec
-from kubette.stdx import go_yaml
+from kubette.stdx import go_yaml, input_files
 from kubette.tools import host_view
 from kubette.tools.trace import audit_records, etcd_log, story
 
@@ -213,7 +213,7 @@ def _wal(cluster_dir: layout.Layout, cluster: spec.Cluster, machine: spec.Machin
 def _mounted_from(manifest: Path, directory: str) -> str:
     """Return the machine's directory that a static pod sees as `directory`."""
     try:
-        spec_of_pod = go_yaml.load(manifest.read_bytes())["spec"]
+        spec_of_pod = go_yaml.load(input_files.read(manifest))["spec"]
         volumes = {volume["name"]: volume["hostPath"]["path"] for volume in spec_of_pod["volumes"]}
         mounts = {mount["mountPath"]: mount["name"] for mount in spec_of_pod["containers"][0]["volumeMounts"]}
         return str(volumes[mounts[directory]])

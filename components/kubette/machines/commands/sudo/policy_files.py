@@ -6,6 +6,7 @@ from collections.abc import Iterator
 from pathlib import Path
 
 from kubette.machines.commands.sudo import sudoers
+from kubette.stdx import input_files, saved_text
 
 SUDOERS = Path("/etc/sudoers")
 _DEPTH_MAX = 8
@@ -49,4 +50,4 @@ def _read(path: Path, depth: int) -> str:
         raise ValueError(f"{path} is owned by uid {status.st_uid}, should be 0")
     if status.st_mode & stat.S_IWOTH:
         raise ValueError(f"{path} is world writable")
-    return path.read_text(errors="replace")
+    return saved_text.decode_leniently(input_files.read(path))
