@@ -17,12 +17,15 @@ from kubette.client.store import key_of
 from kubette.client.transport import TransportError
 from kubette.client.workqueue import DEFAULT_BACKOFF, WorkQueue
 from kubette.component_base import logs
-from kubette.stdx import cluster_time
+from kubette.stdx import cluster_time, derived
 from kubette.stdx.backoff import Backoff
 from kubette.stdx.clock import SYSTEM_CLOCK, Clock
 from kubette.stdx.tasks import Scope
 
 log = logs.logger(__name__)
+
+# A key whose back-off is forgotten is retried after this long at most. At once, it would write during the rollback.
+FORGOTTEN_RETRY_S = 1.0
 
 
 @dataclass(frozen=True, slots=True)
@@ -75,6 +78,11 @@ class Controller:
         if metrics is not None:
             self.queue.on_add = self._count_add
             metrics.follow(name, lambda: len(self.queue), self._begun)
+        derived.register(self._forget_derived)
+
+    def _forget_derived(self) -> None:
+        for key in self.queue.forget_failures():
+            self.enqueue_after(key, FORGOTTEN_RETRY_S)
 
     def _now(self) -> float:
         """Return the queue's time."""

@@ -6,11 +6,11 @@ different messages of one reason within ten minutes become one "(combined from s
 becomes a higher count.
 """
 
-from collections import OrderedDict
 from dataclasses import dataclass, field
 from typing import Generic, TypeVar
 
 from kubette.apimachinery import k8s, timestamps
+from kubette.stdx import derived
 from kubette.stdx.token_bucket import TokenBucket
 
 V = TypeVar("V")
@@ -27,7 +27,7 @@ class _Recent(Generic[V]):
 
     def __init__(self, limit: int) -> None:
         self._limit = limit
-        self._entries: OrderedDict[tuple[str, ...], V] = OrderedDict()
+        self._entries = derived.Dict[tuple[str, ...], V]()
 
     def get(self, key: tuple[str, ...]) -> V | None:
         found = self._entries.get(key)

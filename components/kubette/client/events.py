@@ -5,7 +5,6 @@ scheduler does. `event` never waits and never fails: it puts the event into a bo
 """
 
 import asyncio
-from collections import OrderedDict
 from collections.abc import Mapping
 from typing import Generic, cast
 
@@ -16,7 +15,7 @@ from kubette.client.event_correlator import Correlator
 from kubette.client.rest import FAILURES, Client, PatchType
 from kubette.client.transport import TransportError
 from kubette.component_base import logs
-from kubette.stdx import polling
+from kubette.stdx import derived, polling
 from kubette.stdx.backoff import Backoff
 from kubette.stdx.clock import SYSTEM_CLOCK, Clock
 
@@ -190,7 +189,7 @@ class NewRecorder(_Sender[k8s.EventsEvent]):
         self._controller = reporting_controller
         self._instance = reporting_instance
         self._clock = clock
-        self._sent: OrderedDict[tuple[str, ...], tuple[str, int, float]] = OrderedDict()  # name, count, last time
+        self._sent = derived.Dict[tuple[str, ...], tuple[str, int, float]]()  # name, count, last time
 
     def event(
         self,

@@ -73,6 +73,12 @@ class WorkQueue:
         """Reset the key's back-off after a success."""
         self._failures.pop(key, None)
 
+    def forget_failures(self) -> list[str]:
+        """Reset every key's back-off, and return the keys that had one."""
+        keys = list(self._failures)
+        self._failures.clear()
+        return keys
+
     def advance(self, now: float) -> None:
         """Add the keys whose time has come."""
         while self._heap and self._heap[0][0] <= now:

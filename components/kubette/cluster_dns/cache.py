@@ -1,6 +1,5 @@
 """CoreDNS's cache plugin. It keeps responses, and gives every record of a response the same bounded TTL."""
 
-from collections import OrderedDict
 from dataclasses import dataclass, replace
 
 import dnslib
@@ -9,6 +8,7 @@ from dnslib import RCODE
 from kubette.cluster_dns import messages, names
 from kubette.cluster_dns.messages import Response
 from kubette.cluster_dns.query_metrics import QueryMetrics
+from kubette.stdx import derived
 from kubette.stdx.clock import Clock
 
 CAPACITY = 9984
@@ -54,7 +54,7 @@ class Cache:
         self._settings = settings
         self._clock = clock
         self._metrics = metrics
-        self._entries: OrderedDict[_Key, _Entry] = OrderedDict()
+        self._entries = derived.Dict[_Key, _Entry]()
 
     def find(self, query: dnslib.DNSRecord) -> Response | None:
         """Return the cached response with its remaining time as the TTL, or None on a miss."""

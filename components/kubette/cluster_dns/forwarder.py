@@ -8,7 +8,7 @@ import dnslib
 
 from kubette.cluster_dns import cache, messages, names
 from kubette.cluster_dns.query_metrics import QueryMetrics
-from kubette.stdx import transports
+from kubette.stdx import derived, transports
 from kubette.stdx.clock import Clock
 
 _FORWARD_TIMEOUT_S = 2.0
@@ -42,7 +42,7 @@ class Forwarder:
         self._concurrent_max = concurrent_max or _FORWARDS_MAX
         self._slots = asyncio.Semaphore(self._concurrent_max)
         self._clock = clock
-        self._asked_last_until: dict[tuple[str, int], float] = {}
+        self._asked_last_until = derived.Dict[tuple[str, int], float]()
         rule = cache.Rule(int(cache_s))
         self.cache = cache.Cache(cache.Settings(rule, rule), clock, metrics) if cache_s else None
 

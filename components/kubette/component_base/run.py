@@ -17,7 +17,8 @@ from typing import Any
 
 from kubette.component_base import logs, version
 from kubette.component_base.cli import flags
-from kubette.stdx import cluster_time, files
+from kubette.stdx import bell, cluster_time, derived, files
+from kubette.stdx.clock import FORGET_BELL, SYSTEM_CLOCK
 
 log = logs.logger(__name__)
 
@@ -157,10 +158,14 @@ def log_notices(notices: Iterable[flags.Notice]) -> None:
 
 
 def run_loop(work: Any) -> Any:
-    """asyncio.run on uvloop, with an ear for the cluster's clock."""
+    """asyncio.run on uvloop, with an ear for the cluster's clock and for rollbacks."""
     import uvloop
 
-    with asyncio.Runner(loop_factory=uvloop.new_event_loop) as runner, cluster_time.followed(runner.get_loop()):
+    with (
+        asyncio.Runner(loop_factory=uvloop.new_event_loop) as runner,
+        cluster_time.followed(runner.get_loop()),
+        bell.heard(runner.get_loop(), f"{SYSTEM_CLOCK.folder}/{FORGET_BELL}", derived.forget),
+    ):
         runner.get_loop().set_exception_handler(_report_loop_error)
         return runner.run(work)
 

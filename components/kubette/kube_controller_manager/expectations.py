@@ -6,6 +6,8 @@ not count its children again, or it would create too many. Expectations expire, 
 
 from dataclasses import dataclass, field
 
+from kubette.stdx import derived
+
 TIMEOUT_S = 300.0  # upstream's ExpectationsTimeout
 
 
@@ -20,7 +22,7 @@ class Expectations:
     """Per controller key: creations by number, deletions by the child's key."""
 
     def __init__(self) -> None:
-        self._expected: dict[str, _Expected] = {}
+        self._expected = derived.Dict[str, _Expected]()
 
     def satisfied(self, key: str, now: float) -> bool:
         """Return whether the cache can be trusted for this controller."""

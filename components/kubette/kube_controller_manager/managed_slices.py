@@ -9,6 +9,7 @@ from kubette.client.rest import Client
 from kubette.kube_controller_manager.absence import delete_if_present
 from kubette.kube_controller_manager.context import Context
 from kubette.kube_controller_manager.endpoint_slices import MANAGED_BY, SERVICE_NAME, Changes
+from kubette.stdx import derived
 
 UNSEEN_RETRY_S = 1.0
 
@@ -25,7 +26,7 @@ class ManagedSlices:
         self._services = services
         self.cache = context.informer(resources.ENDPOINTSLICES, {manager: services})
         # Slices we made that the cache does not show yet: counting without them would make them twice.
-        self._unseen: dict[str, set[str]] = {}
+        self._unseen = derived.Dict[str, set[str]]()
 
     def on_change(self, enqueue_key: Callable[[str], None]) -> None:
         """Have the service of each slice that changes looked at."""

@@ -18,7 +18,7 @@ from kubette.component_base import logs
 from kubette.kube_proxy import in_name_of
 from kubette.kube_proxy.change_tracker import Endpoint, ServicePort
 from kubette.kube_proxy.node_port_addresses import EVERY
-from kubette.stdx import ip_family, own_addresses, transports
+from kubette.stdx import derived, ip_family, own_addresses, transports
 from kubette.stdx.clock import SYSTEM_CLOCK
 from kubette.stdx.ip_family import IPV4, Family
 from kubette.stdx.tasks import Scope
@@ -51,7 +51,7 @@ class _Target:
         self._network = network
         self.wanted = _Wanted()
         self._turn = itertools.count()
-        self._sticky: dict[str, tuple[Endpoint, float]] = {}
+        self._sticky = derived.Dict[str, tuple[Endpoint, float]]()
 
     def candidates(self, client: str) -> list[Endpoint]:
         """Return the endpoints for a client, in the order in which to try them."""

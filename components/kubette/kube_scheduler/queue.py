@@ -73,6 +73,11 @@ class SchedulingQueue:
         for keys in (self._active_keys, self._gated, self._in_flight, self._watching_pods):
             keys.discard(key)
 
+    def forget_attempts(self) -> None:
+        """Let the back-off of every waiting pod begin anew."""
+        for waiting in self._known.values():
+            waiting.attempts = min(waiting.attempts, 1)
+
     def gate(self, key: str) -> None:
         """Keep a pod out of the queue until its scheduling gates are removed."""
         self.delete(key)

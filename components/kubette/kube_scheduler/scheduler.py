@@ -31,7 +31,7 @@ from kubette.kube_scheduler.plugins.volume_binding import Choice
 from kubette.kube_scheduler.profiles import DEFAULT_SCHEDULER, Policy
 from kubette.kube_scheduler.queue import SchedulingQueue, Waiting
 from kubette.kube_scheduler.volume_binder import BIND_TIMEOUT_S, VolumeBinder
-from kubette.stdx import polling
+from kubette.stdx import derived, polling
 from kubette.stdx.clock import Clock
 from kubette.stdx.tasks import Scope
 from kubette.stdx.token_bucket import TokenBucket
@@ -88,6 +88,10 @@ class Scheduler:
         factory.informer(resources.PODS).add_handler(
             Handler(lambda pod: self._pod(None, pod), self._pod, self._pod_deleted)
         )
+        derived.register(self._forget_derived)
+
+    def _forget_derived(self) -> None:
+        self._queue.forget_attempts()
 
     # Events
 

@@ -36,6 +36,7 @@ from kubette.kubelet.volumes import failure_line
 from kubette.kubelet.volumes.csi_volumes import AttachLimitError
 from kubette.kubelet.volumes.manager import VolumeManager
 from kubette.kubelet.volumes.stats import VolumeStats
+from kubette.stdx import derived
 from kubette.stdx.backoff import Backoff
 from kubette.stdx.clock import Clock
 from kubette.stdx.cluster_time import ClusterClock
@@ -98,7 +99,7 @@ class Agent:
         self._cluster_clock = ClusterClock(clock)
         self._rejected: set[str] = set()
         self._orphans: set[str] = set()  # Pods that no source has, and that the runtime had at the last look.
-        self._mount_failures: dict[str, int] = {}
+        self._mount_failures = derived.Dict[str, int]()
         self._allocations = Allocations(recorder, release, runner.node.pinned_resources)
         self._resizer = PodResizer(cri, runner, groups, self._allocations)
         self.housekeeping_wake = asyncio.Event()

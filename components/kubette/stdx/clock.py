@@ -16,6 +16,7 @@ from kubette.stdx.clock_setting import UNSET, Setting
 FOLDER = "/run/kubette-clock"  # on machines, and in containers from the catalogue
 SETTING = "setting"
 BELL = "bell"
+FORGET_BELL = "forget"  # A rollback rings it. It is here because all of our programs see this directory.
 
 
 class Clock(Protocol):

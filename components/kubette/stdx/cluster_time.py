@@ -2,9 +2,7 @@
 never for an answer.
 
 Cluster time is real time plus a lead that only grows. An `Alarm` is a timer of the event loop that is set anew when the
-clock is. A process hears of that by the bell, a named pipe that it keeps open for reading: when a writer comes and
-goes, the kernel tells every reader that the pipe was hung up. So there is no daemon and no polling, and no inotify
-instance, of which a user has fewer than his clusters have processes.
+clock is. A process hears of that by the clock's bell (`bell.py`).
 
 Heartbeats stay in real time, since their senders may know nothing of this clock. So whoever judges silence by cluster
 time also waits for SILENCE_S_MIN of real silence: no step, however long, kills the living.
@@ -12,9 +10,9 @@ time also waits for SILENCE_S_MIN of real silence: no step, however long, kills 
 
 import asyncio
 import contextlib
-import os
 from collections.abc import AsyncIterator, Callable, Iterator
 
+from kubette.stdx import bell
 from kubette.stdx.clock import BELL, SYSTEM_CLOCK, Clock
 from kubette.stdx.clock_setting import UNSET
 
@@ -104,30 +102,12 @@ def followed(loop: asyncio.AbstractEventLoop) -> Iterator[None]:
 
     Outside a cluster there is no bell, and nothing to hear.
     """
-    bell = -1
-
-    def listen() -> None:
-        nonlocal bell
-        # A hang-up lasts until the pipe is opened anew. That comes before the reading, so that no setting is missed.
-        hang_up()
-        with contextlib.suppress(OSError):
-            bell = os.open(f"{SYSTEM_CLOCK.folder}/{BELL}", os.O_RDONLY | os.O_NONBLOCK)
-            loop.add_reader(bell, listen)
-            os.read(bell, 1 << 16)  # what somebody wrote into it would ring for ever
-        SYSTEM_CLOCK.forget_setting()
-        for alarm in _alarms:
-            alarm.set_anew()
-
-    def hang_up() -> None:
-        nonlocal bell
-        if bell >= 0:
-            loop.remove_reader(bell)
-            os.close(bell)
-            bell = -1
-
     _alarms.clear()  # those of the parent, in a program that was started warm
-    listen()
-    try:
+    with bell.heard(loop, f"{SYSTEM_CLOCK.folder}/{BELL}", _follow_setting):
         yield
-    finally:
-        hang_up()
+
+
+def _follow_setting() -> None:
+    SYSTEM_CLOCK.forget_setting()
+    for alarm in _alarms:
+        alarm.set_anew()

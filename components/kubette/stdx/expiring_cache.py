@@ -3,6 +3,8 @@
 from collections.abc import Hashable
 from typing import Generic, TypeVar
 
+from kubette.stdx import derived
+
 V = TypeVar("V")
 
 
@@ -11,7 +13,7 @@ class ExpiringCache(Generic[V]):
 
     def __init__(self, size_max: int) -> None:
         self._size_max = size_max
-        self._entries: dict[Hashable, tuple[V, float]] = {}
+        self._entries = derived.Dict[Hashable, tuple[V, float]]()
 
     def get(self, key: Hashable, now: float) -> V | None:
         entry = self._entries.get(key)

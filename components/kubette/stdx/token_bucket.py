@@ -2,8 +2,10 @@
 
 from dataclasses import dataclass
 
+from kubette.stdx import derived
 
-@dataclass(slots=True)
+
+@dataclass(slots=True, weakref_slot=True)
 class TokenBucket:
     """`per_s` in the long run, up to `burst` at once; 0 a second is no limit. `at` is when it began, full."""
 
@@ -11,6 +13,12 @@ class TokenBucket:
     burst: int
     at: float
     _used: float = 0.0
+
+    def __post_init__(self) -> None:
+        derived.register(self._refill)
+
+    def _refill(self) -> None:
+        self._used = 0.0
 
     def accepts(self, now: float) -> bool:
         """Take a token and return whether there was one. A clock that goes back neither adds nor removes tokens."""

@@ -2,7 +2,6 @@
 plugin/pkg/admission/eventratelimit).
 """
 
-from collections import OrderedDict
 from collections.abc import Callable
 from typing import Any
 
@@ -12,6 +11,7 @@ from kubette.apimachinery.schema import Schema
 from kubette.component_base.configuration.config_shape import ShapeError
 from kubette.kube_apiserver.admission import configuration
 from kubette.kube_apiserver.admission.interfaces import AdmissionAttributes, Operation, Plugin
+from kubette.stdx import derived
 from kubette.stdx.clock import Clock
 from kubette.stdx.mappings import get_in
 from kubette.stdx.token_bucket import TokenBucket
@@ -50,7 +50,7 @@ class Buckets:
         self._qps = qps
         self._burst = burst
         self._entries = entries
-        self._recent: OrderedDict[str, TokenBucket] = OrderedDict()
+        self._recent = derived.Dict[str, TokenBucket]()
 
     def accepts(self, key: str, now: float) -> bool:
         bucket = self._recent.pop(key, None) or TokenBucket(self._qps, self._burst, now)

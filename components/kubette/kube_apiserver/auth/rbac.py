@@ -15,6 +15,7 @@ from kubette.kube_apiserver.auth.interfaces import (
     Verdict,
 )
 from kubette.kube_apiserver.lister import Lister
+from kubette.stdx import derived
 
 _GROUP = "rbac.authorization.k8s.io"
 USERS_MAX = 10_000  # whose cluster-wide bindings are remembered
@@ -43,7 +44,7 @@ class Rbac:
     def __init__(self, lister: Lister) -> None:
         self._lister = lister
         # by name and groups, as of a version
-        self._bound: dict[tuple[str, ...], tuple[int, list[tuple[k8s.RoleBinding, k8s.Subject]]]] = {}
+        self._bound = derived.Dict[tuple[str, ...], tuple[int, list[tuple[k8s.RoleBinding, k8s.Subject]]]]()
 
     async def authorize(self, attrs: AuthzAttributes) -> Decision:
         # Most requests are allowed by one of the first bindings, and then the other roles are not looked up.

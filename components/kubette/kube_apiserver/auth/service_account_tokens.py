@@ -16,6 +16,7 @@ from kubette.kube_apiserver.auth.authenticators import bearer_token
 from kubette.kube_apiserver.auth.interfaces import Credentials, Unauthorized, UserInfo
 from kubette.kube_apiserver.auth.legacy_tokens import LegacyTokens, is_legacy
 from kubette.kube_apiserver.lister import Lister
+from kubette.stdx import derived
 from kubette.stdx.clock import SYSTEM_CLOCK
 
 _LEEWAY_S = 60  # go-jose's: the clocks of two API servers differ
@@ -131,7 +132,7 @@ class ServiceAccountToken:
         self._audiences = tuple(audiences)
         self._lister = lister
         self._keys = {key_id(key): key for key in _load_keys(key_files)}
-        self._verified: dict[str, dict[str, Any]] = {}
+        self._verified = derived.Dict[str, dict[str, Any]]()
         self.legacy = LegacyTokens(lister, looks_up)
 
     def jwks(self) -> dict[str, Any]:

@@ -4,6 +4,8 @@ The time doubles while refusals go on, and shrinks by a second once they are rar
 less to a server that stays overloaded.
 """
 
+from kubette.stdx import derived
+
 RETRY_AFTER_S_MAX = 32
 _DOUBLES_FROM_REFUSALS_A_SECOND = 3
 
@@ -13,6 +15,11 @@ class RetryAfter:
         self._seconds = 1
         self._doubled_at = 0
         self._refusals: dict[int, int] = {}  # by second
+        derived.register(self._forget_derived)
+
+    def _forget_derived(self) -> None:
+        self._seconds = 1
+        self._refusals.clear()
 
     def refused(self, now: float) -> int:
         """Count a refusal, and return its Retry-After in seconds."""

@@ -100,8 +100,8 @@ class Record:
         self._labels: dict[str, str] | None = None
         self._fields: dict[str, str] | None = None
         self._views: dict[Any, bytes] | None = None
-        # Of a custom resource: by apiVersion, the generation of a definition and the record that it made of this one.
-        self.versions: dict[str, tuple[int, Record]] | None = None
+        # Of a custom resource: by apiVersion, the mark of a converter and the record that it made of this one.
+        self.versions: dict[str, tuple[object, Record]] | None = None
 
     @property
     def namespace(self) -> str:

@@ -10,6 +10,7 @@ from kubette.kube_controller_manager.absence import get_if_present
 from kubette.kube_controller_manager.attach_detach import plan
 from kubette.kube_controller_manager.context import Context
 from kubette.kube_controller_manager.persistent_volumes.controller import by_claim
+from kubette.stdx import derived
 from kubette.stdx.cluster_time import ClusterClock
 from kubette.stdx.mappings import get_in
 
@@ -37,7 +38,7 @@ class AttachDetachController:
         self._clock = ClusterClock(context.clock)
         self._forces_on_timeout = not context.options.disable_force_detach_on_timeout
         self._unwanted_since: dict[str, float] = {}
-        self._silent_since: dict[str, float] = {}  # Since when an attachment has waited, or since its last event.
+        self._silent_since = derived.Dict[str, float]()  # Since when an attachment has waited, or since its last event.
         self._attachments.add_handler(Handler(on_update=self._attachment_updated, on_delete=self._attachment_deleted))
         self._nodes.on_change(self._node_changed)
         self._volumes.on_change(self._volume_changed)

@@ -21,6 +21,7 @@ from kubette.kube_controller_manager.context import Context, QueueController
 from kubette.kube_controller_manager.daemonset import nodes, plan
 from kubette.kube_controller_manager.owners import NAMESPACE, OWNER
 from kubette.kube_controller_manager.pod_batches import PodBatches
+from kubette.stdx import derived
 from kubette.stdx.backoff import Backoff
 
 FAILED_POD_BACKOFF = Backoff(base_s=1.0, cap_s=900.0)
@@ -57,6 +58,10 @@ class DaemonSetController(QueueController):
         self._pods.add_handler(owners.expecting_handler(self._sets, self._expectations, self._child_changed))
         self._revisions.on_change(self._child_changed)
         self._nodes.add_handler(Handler(self._node_added, self._node_updated, lambda _: self._enqueue_all()))
+        derived.register(self._forget_derived)
+
+    def _forget_derived(self) -> None:
+        self._failures.clear()
 
     def _child_changed(self, child: k8s.KubeObject) -> None:
         for daemon_set in owners.concerned(self._sets, child):

@@ -6,7 +6,6 @@ the uid and version that were judged.
 """
 
 import asyncio
-from collections import OrderedDict
 from collections.abc import Mapping
 
 from kubette.apimachinery import k8s, meta, status
@@ -20,6 +19,7 @@ from kubette.kube_controller_manager import objects
 from kubette.kube_controller_manager.absence import get_if_present, ignoring_not_found
 from kubette.kube_controller_manager.context import Context
 from kubette.kube_controller_manager.garbage_collector import graph
+from kubette.stdx import derived
 from kubette.stdx.tasks import Scope
 
 log = logs.logger(__name__)
@@ -44,7 +44,7 @@ class GarbageCollector:
         self._kinds = context.served_kinds()
         self._monitors: dict[Resource, Informer[k8s.KubeObject]] = {}
         self._monitor_tasks: dict[Resource, asyncio.Task[None]] = {}
-        self._absent: OrderedDict[tuple[str, ...], None] = OrderedDict()
+        self._absent = derived.Dict[tuple[str, ...], None]()
         self._controller = context.controller(
             "garbage_collector_attempt_to_delete", self.reconcile, (), context.options.concurrent_gc_syncs
         )

@@ -18,6 +18,7 @@ from kubette.kube_controller_manager.context import Context, QueueController
 from kubette.kube_controller_manager.horizontal import behavior, replicas
 from kubette.kube_controller_manager.horizontal.metrics import Metrics, ready_count
 from kubette.kube_controller_manager.horizontal.replicas import NoMetrics, Proposal
+from kubette.stdx import derived
 
 log = logs.logger(__name__)
 
@@ -59,7 +60,7 @@ class HorizontalController(QueueController):
         self.metrics = Metrics(self.client)
         self._autoscalers = context.informer(resources.HORIZONTALPODAUTOSCALERS)
         self.pods = context.informer(resources.PODS)
-        self.histories: dict[str, behavior.History] = {}
+        self.histories = derived.Dict[str, behavior.History]()
         self.selectors: dict[str, selectors.Selector] = {}
         self._kinds = context.served_kinds()
         caches = (self._autoscalers, self.pods)

@@ -15,7 +15,7 @@ from kubette.kube_controller_manager.job import backoff, finalizers, indexes, me
 from kubette.kube_controller_manager.own_writes import OwnWrites
 from kubette.kube_controller_manager.owners import NAMESPACE, OWNER
 from kubette.kube_controller_manager.pod_batches import PodBatches
-from kubette.stdx import tasks
+from kubette.stdx import derived, tasks
 
 # Several pods of a Job often end at once, so their events are collected for a moment (upstream's SyncJobBatchPeriod).
 BATCH_S = 0.2
@@ -34,7 +34,7 @@ class JobController:
         )
         self._own_writes = OwnWrites()
         self._metrics = metrics.JobMetrics(context.registry)
-        self._records: dict[str, backoff.Record] = {}
+        self._records = derived.Dict[str, backoff.Record]()
         self._jobs = context.informer(resources.JOBS, {NAMESPACE: by_namespace})
         self._pods = context.informer(resources.PODS, {OWNER: owners.by_owner})
         self._controller = context.controller(

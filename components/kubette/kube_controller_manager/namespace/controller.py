@@ -14,6 +14,7 @@ from kubette.kube_controller_manager import objects
 from kubette.kube_controller_manager.absence import ignoring_not_found
 from kubette.kube_controller_manager.context import Context, QueueController
 from kubette.kube_controller_manager.namespace import plan
+from kubette.stdx import derived
 from kubette.stdx.backoff import Backoff
 
 log = logs.logger(__name__)
@@ -33,7 +34,7 @@ class NamespaceController(QueueController):
             "namespace", self.reconcile, (self._namespaces,), context.options.concurrent_namespace_syncs
         )
         self._namespaces.add_handler(Handler(self._changed, lambda _, new: self._changed(new)))
-        self._attempts: dict[str, int] = {}
+        self._attempts = derived.Dict[str, int]()
 
     def _changed(self, namespace: k8s.Namespace) -> None:
         if meta.is_being_deleted(namespace):

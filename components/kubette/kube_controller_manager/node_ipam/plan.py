@@ -4,6 +4,7 @@ import ipaddress
 from collections.abc import Sequence
 
 from kubette.apimachinery import k8s
+from kubette.stdx import derived
 
 Network = ipaddress.IPv4Network | ipaddress.IPv6Network
 
@@ -27,6 +28,11 @@ class CIDRSet:
         self.mask_size = mask_size
         self._count = 1 << (mask_size - cluster.prefixlen)
         self._used: set[int] = set()
+        self._next = 0
+        derived.register(self._forget_derived)
+
+    def _forget_derived(self) -> None:
+        """Search from the first subnet again, as after a restart."""
         self._next = 0
 
     def _network(self, index: int) -> Network:

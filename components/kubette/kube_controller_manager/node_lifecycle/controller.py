@@ -18,7 +18,7 @@ from kubette.kube_controller_manager import objects
 from kubette.kube_controller_manager.absence import ignoring_not_found
 from kubette.kube_controller_manager.context import Context
 from kubette.kube_controller_manager.node_lifecycle import plan
-from kubette.stdx import cluster_time
+from kubette.stdx import cluster_time, derived
 from kubette.stdx.tasks import Scope
 
 LEASE_NAMESPACE = "kube-node-lease"
@@ -72,6 +72,11 @@ class NodeLifecycleController:
         )
         self._nodes.add_handler(Handler(self._added, lambda _, new: self._controller.enqueue(new), self._deleted))
         self._leases.add_handler(Handler(on_update=lambda _, new: self._renewed(new)))
+        derived.register(self._forget_derived)
+
+    def _forget_derived(self) -> None:
+        for limiter in self._limiters.values():
+            limiter.ready_at = float("-inf")
 
     def _renewed(self, lease: k8s.Lease) -> None:
         """Note the heartbeat at once. In the next round, one from before a clock step would pass for a later one."""

@@ -13,6 +13,7 @@ from kubette.component_base.monitoring.metrics import Table
 from kubette.kube_controller_manager.absence import get_if_present
 from kubette.kube_controller_manager.context import Context
 from kubette.kube_controller_manager.resource_claim import plan
+from kubette.stdx import derived
 from kubette.stdx.tasks import together
 
 _CLAIMS = resources.RESOURCECLAIMS
@@ -42,7 +43,7 @@ class ResourceClaimController:
         self._pod_queue = context.controller("resource_claim", self._reconcile_pod, caches)
         self._claim_queue = context.controller("resource_claim_release", self._reconcile_claim, caches)
         # Claims that were created and that the cache does not show yet, by key.
-        self._unseen: dict[str, k8s.ResourceClaim] = {}
+        self._unseen = derived.Dict[str, k8s.ResourceClaim]()
         self._pods.on_change(self._pod_changed)
         self._claims.on_change(self._claim_changed)
         self._templates.on_change(self._template_changed)

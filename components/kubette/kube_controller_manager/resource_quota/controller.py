@@ -20,7 +20,7 @@ from kubette.client.store import by_namespace
 from kubette.kube_controller_manager import objects
 from kubette.kube_controller_manager.context import Context
 from kubette.kube_controller_manager.resource_quota import usage
-from kubette.stdx import cluster_time
+from kubette.stdx import cluster_time, derived
 from kubette.stdx.tasks import Scope
 
 NAMESPACE = "namespace"
@@ -42,7 +42,7 @@ class ResourceQuotaController:
         )
         self._quotas.add_handler(Handler(self._controller.enqueue, self._quota_updated))
         self._caches: dict[str, Informer[Any]] = {}  # of the kinds that some quota counts, by group-resource
-        self._removed: set[str] = set()  # kinds that were counted and then ceased to be served
+        self._removed = derived.Set[str]()  # kinds that were counted and then ceased to be served
         self._monitors: dict[str, asyncio.Task[None]] = {}
         self._kinds = context.served_kinds()
         self._kinds.on_change(self._kinds_changed)

@@ -4,6 +4,7 @@ from collections.abc import Sequence
 from dataclasses import dataclass
 
 from kubette.kubelet.cri.runtime_state import Container, ContainerState
+from kubette.stdx import derived
 
 INITIAL_S = 10.0
 MAX_S = 300.0
@@ -22,7 +23,7 @@ class KeyedBackoff:
     def __init__(self, initial_s: float = INITIAL_S, max_s: float = MAX_S) -> None:
         self._initial_s = initial_s
         self._max_s = max_s
-        self._entries: dict[str, _Entry] = {}
+        self._entries = derived.Dict[str, _Entry]()
 
     def delay_s(self, key: str) -> float:
         """Return the current delay of the key, or 0 if it has none."""

@@ -16,7 +16,7 @@ from kubette.kubelet.pods import pod_spec
 from kubette.kubelet.pods.recorder import NORMAL, WARNING, EventRecorder
 from kubette.kubelet.pods.start_error import StartError
 from kubette.oci import credentials, errors, reference, store_client
-from kubette.stdx import cluster_time
+from kubette.stdx import cluster_time, derived
 from kubette.stdx.clock import Clock
 from kubette.stdx.token_bucket import TokenBucket
 
@@ -57,7 +57,7 @@ class ImageManager:
         self._release = release
         self._secret = secret
         self._backoff = KeyedBackoff()
-        self._errors: dict[str, str] = {}
+        self._errors = derived.Dict[str, str]()
         self._limit = limit
         self._turn = asyncio.Semaphore(pulls_max or PULLS_UNLIMITED)
 

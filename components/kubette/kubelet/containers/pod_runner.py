@@ -38,7 +38,7 @@ from kubette.kubelet.measures import Measures
 from kubette.kubelet.pods import pod_spec
 from kubette.kubelet.pods.recorder import NORMAL, WARNING, EventRecorder
 from kubette.kubelet.pods.start_error import StartError
-from kubette.stdx import cluster_time, tasks
+from kubette.stdx import cluster_time, derived, tasks
 from kubette.stdx.clock import Clock
 from kubette.stdx.mappings import get_in
 
@@ -108,8 +108,8 @@ class PodRunner:
         self._stopper = ContainerStopper(cri, recorder, clock)
         # uid -> container name -> why it waits
         self.waiting: dict[str, dict[str, tuple[str, str]]] = {}
-        self._told: dict[str, set[shortfalls.Shortfall]] = {}  # by uid
-        self._sandbox_failures: dict[str, int] = {}  # by uid
+        self._told = derived.Dict[str, set[shortfalls.Shortfall]]()  # by uid
+        self._sandbox_failures = derived.Dict[str, int]()  # by uid
 
     def forget(self, uid: str) -> None:
         """Drop the state that was kept for a removed pod."""

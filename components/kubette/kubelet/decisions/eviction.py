@@ -12,6 +12,7 @@ from kubette.api import pod_resources
 from kubette.apimachinery import k8s, quantity
 from kubette.component_base.cli.flags import parse_duration
 from kubette.kubelet.pods import pod_spec
+from kubette.stdx import derived
 from kubette.stdx.mappings import get_in
 
 HARD_DEFAULTS = {
@@ -169,7 +170,7 @@ class PressureState:
     """Remembers when each condition was last seen."""
 
     transition_s: float
-    last_seen: dict[str, float] = field(default_factory=dict)
+    last_seen: dict[str, float] = field(default_factory=derived.Dict)
 
     def observe(self, met: Iterable[Threshold], now: float) -> None:
         for threshold in met:

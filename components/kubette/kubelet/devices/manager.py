@@ -19,7 +19,7 @@ from kubette.kubelet.plugins.handler import Handler, PluginError
 from kubette.kubelet.pods import pod_spec
 from kubette.kubelet.pods.recorder import WARNING
 from kubette.kubelet.pods.start_error import StartError
-from kubette.stdx import polling
+from kubette.stdx import derived, polling
 from kubette.stdx.backoff import Backoff
 
 if TYPE_CHECKING:
@@ -40,7 +40,7 @@ class DeviceManager:
         self._placer = placer
         self._claims: Claims | None = None
         self._assignments: Assignments | None = None
-        self._prepare_failures: dict[str, int] = {}
+        self._prepare_failures = derived.Dict[str, int]()
         if services.claims_checkpoint.exists():
             self.claims()
         if services.assignments_checkpoint.exists():

@@ -20,6 +20,7 @@ from kubette.kubelet.pods import pod_spec
 from kubette.kubelet.pods.pod_manager import PodManager
 from kubette.kubelet.status import status_patch
 from kubette.kubelet.status.container_statuses import Group
+from kubette.stdx import derived
 from kubette.stdx.clock import Clock
 from kubette.stdx.mappings import get_in
 
@@ -52,7 +53,7 @@ class StatusManager:
         self._statuses: dict[str, k8s.PodStatus] = {}
         self._dirty: dict[str, None] = {}
         self._busy: set[str] = set()
-        self._reconciled_at: dict[str, float] = {}
+        self._reconciled_at = derived.Dict[str, float]()
         self._wake = asyncio.Event()
         self._written = asyncio.Event()
         self._written.set()

@@ -13,6 +13,7 @@ from kubette.kubelet.volumes.claims import ClaimReader
 from kubette.kubelet.volumes.file_systems import ToolError
 from kubette.kubelet.volumes.payloads import VolumeError
 from kubette.kubelet.volumes.persistent import Claimed
+from kubette.stdx import derived
 from kubette.stdx.clock import SYSTEM_CLOCK
 from kubette.stdx.mappings import get_in
 
@@ -81,7 +82,7 @@ class Expander:
         self._claims = claims
         self._recorder = recorder
         self._grow = grow
-        self._failed: set[str] = set()  # The UIDs of the volumes whose last expansion ended in a final error.
+        self._failed = derived.Set[str]()  # The UIDs of the volumes whose last expansion ended in a final error.
 
     async def expand(
         self, pod: k8s.Pod, held: Claimed, *, is_read_only: bool, grow: Callable[[int], Awaitable[None]] | None = None

@@ -44,7 +44,7 @@ from kubette.kubelet.volumes.payloads import VolumeError
 from kubette.kubelet.volumes.persistent import Claimed
 from kubette.kubelet.volumes.stats import Usage, VolumeStats
 from kubette.kubelet.volumes.tokens import TokenManager
-from kubette.stdx import id_maps, tasks
+from kubette.stdx import derived, id_maps, tasks
 from kubette.stdx.clock import SYSTEM_CLOCK
 from kubette.stdx.mappings import get_in
 
@@ -83,7 +83,7 @@ class VolumeManager:
         # it.
         self._in_use: dict[str, dict[str, tuple[Claimed, Path]]] = {}
         self._paths: dict[str, dict[str, Path]] = {}  # The volumes that were set up, by pod and then by name.
-        self._stats: dict[str, tuple[float, list[VolumeStats]]] = {}
+        self._stats = derived.Dict[str, tuple[float, list[VolumeStats]]]()
         self._measures = VolumeMeasures(registry, SYSTEM_CLOCK.monotonic, self.claim_in_use)
 
     async def set_up(self, pod: k8s.Pod) -> tuple[dict[str, Path], list[str]]:

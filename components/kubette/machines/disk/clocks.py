@@ -2,19 +2,18 @@
 
 The kernel has one time of day, which even a time namespace cannot move. So each process adds the offset in `setting`,
 which for a machine includes its skew. Closing the named pipe `bell` wakes all readers, so that none has to poll.
-`faketime` holds the same offset for programs under libfaketime.
+`faketime` holds the same offset for programs under libfaketime. The pipe `forget` is for rollbacks.
 """
 
 import contextlib
-import errno
 import fcntl
 import os
 from collections.abc import Iterator
 from pathlib import Path
 
 from kubette.machines import layout, spec
-from kubette.stdx import clock_setting, files
-from kubette.stdx.clock import BELL, SETTING, SYSTEM_CLOCK
+from kubette.stdx import bell, clock_setting, files
+from kubette.stdx.clock import BELL, FORGET_BELL, SETTING, SYSTEM_CLOCK
 from kubette.stdx.clock_setting import UNSET, Setting
 
 FAKETIME = "faketime"
@@ -77,7 +76,7 @@ def set_cluster(cluster_dir: layout.Layout, setting: Setting) -> None:
     for machine, own in settings.items():
         _write(folder(cluster_dir, machine), own, durable=not machine)
     for machine in settings:
-        _ring(folder(cluster_dir, machine))
+        bell.maybe_ring(folder(cluster_dir, machine) / BELL)
 
 
 def set_speed(cluster_dir: layout.Layout, speed: float) -> None:
@@ -101,7 +100,7 @@ def set_skew(cluster_dir: layout.Layout, machine: str, skew_s: float, drift: flo
         folder(cluster_dir, machine),
         read(cluster_dir).at(SYSTEM_CLOCK.host_wall())._replace(skew_s=skew_s, drift=drift),
     )
-    _ring(folder(cluster_dir, machine))
+    bell.maybe_ring(folder(cluster_dir, machine) / BELL)
 
 
 def _of_machine(cluster: Setting, before: Setting) -> Setting:
@@ -113,23 +112,14 @@ def _of_machine(cluster: Setting, before: Setting) -> Setting:
 
 def _make(path: Path) -> None:
     """Create a clock directory that everybody can read, because containers run as any user."""
-    if not (path / BELL).is_fifo():
-        path.mkdir(parents=True, exist_ok=True)
-        path.chmod(0o755)
-        with contextlib.suppress(FileExistsError):
-            os.mkfifo(path / BELL)
-        (path / BELL).chmod(0o644)
+    for name in (BELL, FORGET_BELL):
+        if not (path / name).is_fifo():
+            path.mkdir(parents=True, exist_ok=True)
+            path.chmod(0o755)
+            bell.make(path / name)
 
 
 def _write(path: Path, setting: Setting, durable: bool = False) -> None:
     if setting is not UNSET:
         files.write_atomic(path / SETTING, setting.text(), durable=durable)
     files.write_atomic(path / FAKETIME, f"{setting.lead_s + setting.skew_s:+.0f}\n")
-
-
-def _ring(path: Path) -> None:
-    try:
-        os.close(os.open(path / BELL, os.O_WRONLY | os.O_NONBLOCK))
-    except OSError as error:
-        if error.errno not in (errno.ENXIO, errno.ENOENT):  # nobody listens
-            raise

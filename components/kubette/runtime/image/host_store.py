@@ -10,7 +10,7 @@ from kubette.oci import errors, index, layers, store_client, store_protocol
 from kubette.oci.credentials import Credentials
 from kubette.oci.reference import Reference
 from kubette.runtime.image.registries import Registries
-from kubette.stdx import clock, id_maps
+from kubette.stdx import clock, derived, id_maps
 
 log = logs.logger(__name__)
 
@@ -37,6 +37,10 @@ class HostStore:
         self._version: object = None
         self._images: list[tuple[index.Image, list[str]]] = []
         self._silent_until: dict[str, float] = {}
+        derived.register(self._forget_derived)
+
+    def _forget_derived(self) -> None:
+        self._silent_until.clear()
 
     def images(self) -> list[tuple[index.Image, list[str]]]:
         """This machine's, with their names; the same list as long as nothing has changed."""

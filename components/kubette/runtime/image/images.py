@@ -20,7 +20,7 @@ from kubette.oci import errors, index, network, reference
 from kubette.oci.credentials import Credentials
 from kubette.runtime.errors import CriError
 from kubette.runtime.image import host_store, image_catalogue
-from kubette.stdx import files
+from kubette.stdx import derived, files
 
 IMAGES_MAX = 1000  # more than the kubelet's garbage collection ever leaves
 
@@ -108,6 +108,10 @@ class Images:
         self._missed: deque[str] = deque(maxlen=IMAGES_MAX)  # names whose pull timed out
         self._saved = ""
         self._load()
+        derived.register(self._forget_derived)
+
+    def _forget_derived(self) -> None:
+        self._missed.clear()
 
     def _load(self) -> None:
         """The host replaces the file when it rolls the cluster back, as it does with the store's index."""

@@ -112,6 +112,9 @@ class _Rollback:
     async def run(self, checks_first: bool) -> None:
         if checks_first:
             await self._leftovers()
+        # The controllers must not react to the writes with what they remember, such as that an owner is gone.
+        if not self._live.maybe_make_forget():
+            raise _ObstacleError("an earlier release of kubette has started the cluster")
         await self._maybe_undo_writes()
         self._maybe_kill_containers()
         await self._wait_retransmissions()
@@ -129,6 +132,7 @@ class _Rollback:
             if await self._maybe_undo_writes() or not self._timer.is_quiet():
                 continue
             if not leftovers:
+                self._live.maybe_make_forget()  # The rollback's own writes have left their traces too.
                 return
             if leftovers != earlier:
                 stuck_at = SYSTEM_CLOCK.monotonic() + STUCK_S

@@ -6,7 +6,9 @@ from collections.abc import Callable, Collection, Coroutine
 
 from kubette.cluster import child_process
 from kubette.machines import layout
-from kubette.stdx.clock import SYSTEM_CLOCK
+from kubette.machines.disk import clocks
+from kubette.stdx import bell
+from kubette.stdx.clock import FORGET_BELL, SYSTEM_CLOCK
 from kubette.tools import host_view
 from kubette.tools.chaos.targets import with_descendants as with_descendants
 from kubette.tools.check import site
@@ -37,6 +39,15 @@ class LiveCluster:
         if processes.is_any_working(self._on_host):
             return True
         return any(processes.is_any_working(machine.directories()) for machine in self.processes.values())
+
+    def maybe_make_forget(self) -> bool:
+        """Make our programs forget what they have derived. Those that an earlier release has started do not listen.
+
+        No response is awaited. A program is woken before this returns, so it forgets before it is next idle.
+        """
+        for machine in self.init_pids:
+            bell.maybe_ring(clocks.folder(self.cluster_dir, machine) / FORGET_BELL)
+        return bell.maybe_ring(clocks.folder(self.cluster_dir) / FORGET_BELL)  # The gateway listens here.
 
     async def facts(self, mirror: Mirror) -> dict[str, dict[str, str]]:
         """Return the facts of each machine, and under the empty name those of etcd and the gateway."""

@@ -9,7 +9,7 @@ import asyncio
 import uuid
 from collections.abc import Mapping, Sequence
 
-from kubette.apimachinery import k8s, meta
+from kubette.apimachinery import k8s
 from kubette.apimachinery.objects import Object
 from kubette.apimachinery.status import ApiError
 from kubette.apimachinery.validation import copy
@@ -18,6 +18,7 @@ from kubette.kube_apiserver.custom_schemas.decoding import Decoder
 from kubette.kube_apiserver.extensions.custom_resources import reviews
 from kubette.kube_apiserver.extensions.webhooks.client import WebhookClient, WebhookError
 from kubette.kube_apiserver.storage.record import Record
+from kubette.stdx import derived
 
 BATCH_BYTES = 512 * 1024  # of the objects of one review: many servers take no body above a megabyte
 
@@ -28,10 +29,16 @@ class Converter:
     def __init__(
         self, crd: k8s.CustomResourceDefinition, decoders: Mapping[str, Decoder], webhooks: WebhookClient
     ) -> None:
-        self.generation = meta.generation(crd)
+        # It marks the records that this converter has made. A generation would not do, because a rollback reuses it.
+        self.mark = object()
         self.decoders = decoders
         self._client = webhooks
         self.webhook: k8s.WebhookConversion | None = crd["spec"].get("conversion", {}).get("webhook")
+        derived.register(self._forget_derived)
+
+    def _forget_derived(self) -> None:
+        """Convert every object again, because the webhook may respond differently now."""
+        self.mark = object()
 
     async def loaded(self, objects: list[Object], api_version: str) -> list[Object]:
         """Objects of etcd, which are changed. Their defaults are those of the version that they lay in."""
@@ -108,7 +115,7 @@ class VersionCodec:
 
     def _kept(self, stored: Record) -> Record | None:
         kept = stored.versions.get(self._api_version) if stored.versions else None
-        return kept[1] if kept is not None and kept[0] == self._converter.generation else None
+        return kept[1] if kept is not None and kept[0] is self._converter.mark else None
 
     def _batch(self, records: Sequence[Record]) -> list[Record]:
         batch: list[Record] = []
@@ -128,7 +135,7 @@ class VersionCodec:
             objects = await self._converter.loaded([stored.object() for stored in batch], self._api_version)
             for stored, obj in zip(batch, objects, strict=True):
                 served = Record(stored.key, stored.revision, keywords.canonical(obj))
-                stored.versions = {**(stored.versions or {}), self._api_version: (self._converter.generation, served)}
+                stored.versions = {**(stored.versions or {}), self._api_version: (self._converter.mark, served)}
         finally:
             for stored in batch:
                 self._under_way.pop(stored, None)

@@ -20,7 +20,7 @@ from kubette.kube_apiserver.admission.interfaces import AdmissionAttributes, Ope
 from kubette.kube_apiserver.connections import BadCredentials, Connections, Unreachable
 from kubette.kube_apiserver.extensions.webhooks import client
 from kubette.kube_apiserver.extensions.webhooks.client import WebhookError
-from kubette.stdx import polling
+from kubette.stdx import derived, polling
 from kubette.stdx.backoff import Backoff
 from kubette.stdx.clock import Clock
 from kubette.stdx.mappings import get_in
@@ -60,7 +60,7 @@ class ImagePolicyWebhook(Plugin):
         """Raises StartupError when the configuration cannot be used, or is missing."""
         self._connections = connections
         self._clock = clock
-        self._answers: dict[bytes, tuple[float, Object]] = {}  # by question: until when, and the status
+        self._answers = derived.Dict[bytes, tuple[float, Object]]()  # by question: until when, and the status
         try:
             if not isinstance(document, dict):
                 raise ShapeError("no config specified")

@@ -14,7 +14,7 @@ from pathlib import Path
 from kubette.machines import spec
 from kubette.machines.gateway.egress import sockets
 from kubette.machines.gateway.egress.packets import Address
-from kubette.stdx import ip_family, tasks
+from kubette.stdx import derived, ip_family, tasks
 from kubette.stdx.ip_family import IPV4
 
 PORT = 53
@@ -68,7 +68,7 @@ class NameServer:
         self._host = host
         self._is_offline = is_offline
         self._slots = asyncio.Semaphore(QUERIES_MAX)
-        self._failed: set[str] = set()  # servers that are asked last
+        self._failed = derived.Set[str]()  # servers that are asked last
 
     async def serve(self) -> None:
         async with tasks.Scope() as scope:
