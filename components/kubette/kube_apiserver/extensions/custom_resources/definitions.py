@@ -1,9 +1,12 @@
 """Builds a catalogue definition for each version of a CustomResourceDefinition. All versions share one store."""
 
+import hashlib
 from collections.abc import Callable
 from dataclasses import replace
 from functools import partial
 from typing import NamedTuple
+
+import orjson
 
 from kubette.api.kinds import Kind, Subresource
 from kubette.apimachinery import gvk, k8s, meta
@@ -60,6 +63,8 @@ def build(
     """Build the versions of a valid definition whose names are accepted."""
     spec = crd["spec"]
     stamp = stamp_of(crd)
+    # Clients cache a document under its hash for ever, and a rollback gives a generation out again.
+    published_stamp = f"{stamp} {hashlib.sha256(orjson.dumps(crd['spec'])).hexdigest()}"
     storage = next(version for version in spec["versions"] if version.get("storage"))
     stored = _kind(crd, storage, storage["name"])
     store = store_of(stored)
@@ -78,7 +83,7 @@ def build(
         merged = merging.resource_schema(structure, object_meta)
         merged.conform = decoders[kind.api_version].conform
         codec = VersionCodec(converter, kind.api_version, stored.api_version)
-        shown = Published(stamp, partial(published.schemas, kind, structure, strategy.selectable))
+        shown = Published(published_stamp, partial(published.schemas, kind, structure, strategy.selectable))
         return Definition(
             kind, kind, merged, strategy, store, minor, _deprecation(kind, version, spec["versions"]), codec, shown
         )
