@@ -2,6 +2,7 @@
 
 All clusters share one image store, so a loaded image outlives its cluster. A temporary cluster, such as a test's, has
 an owner. The store lists the images that owners have added, and `release` removes them when their last owner is done.
+Their names are known only to the cluster that they were loaded into.
 The calling process must have a single thread, and stays in the store's user namespace.
 """
 
@@ -38,7 +39,7 @@ class Loaded:
 
 @dataclass(slots=True)
 class _Temporary:
-    """Who still wants an image, and the ids that its names meant before it was loaded."""
+    """Who still wants an image. Only earlier releases fill `replaced`, with the ids that its names meant before."""
 
     owners: list[str] = field(default_factory=list)
     replaced: dict[str, str] = field(default_factory=dict)
@@ -178,14 +179,16 @@ def _add(
     keys += [f"{name.repository}@{packed.digest}" for name in names if packed.digest]
     machine_ids = [image_users.id_of(cluster_dir, name) for name in machines]
     with kept.editing() as contents:
-        _record_owner(kept, contents, cluster_dir, image.id, keys)
-        contents.add(image, list(dict.fromkeys(keys)), machine_ids)
+        _record_owner(kept, contents, cluster_dir, image.id)
+        # A name in the store would change what every other cluster runs, such as that of the next test.
+        is_temporary = (cluster_dir.root / _OWNER_FILE).exists()
+        contents.add(image, [] if is_temporary else keys, [])
+        for machine in machine_ids:
+            contents.hold(image.id, list(dict.fromkeys(keys)), machine)
     return image.notes
 
 
-def _record_owner(
-    kept: store.Store, contents: index.Index, cluster_dir: layout.Layout, image_id: str, keys: list[str]
-) -> None:
+def _record_owner(kept: store.Store, contents: index.Index, cluster_dir: layout.Layout, image_id: str) -> None:
     temporary = _read_temporary(kept)
     owner_file = cluster_dir.root / _OWNER_FILE
     if not owner_file.exists():
@@ -193,9 +196,6 @@ def _record_owner(
     elif image_id in temporary or image_id not in contents.images:
         entry = temporary.setdefault(image_id, _Temporary())
         entry.owners = sorted({*entry.owners, owner_file.read_text()})
-        for key in keys:
-            if contents.names.get(key, image_id) != image_id:
-                entry.replaced.setdefault(key, contents.names[key])
     _write_temporary(kept, temporary)
 
 

@@ -2,6 +2,7 @@
 
 import json
 import os
+from collections.abc import Collection
 from dataclasses import asdict, dataclass, field
 from pathlib import Path
 
@@ -61,6 +62,17 @@ class Index:
         for held in self.machines.values():
             held.pop(image_id, None)
         self.names = {name: meant for name, meant in self.names.items() if meant != image_id}
+
+    def meant_by(self, name: str, machines: Collection[str] = ()) -> str | None:
+        """Return the image that a name means to a cluster's machines. What was loaded into them comes first."""
+        loaded = []
+        for machine in machines:
+            for image_id, known in self.machines.get(machine, {}).items():
+                if name in known and image_id in self.images and self.images[image_id].loaded:
+                    loaded.append(image_id)
+        latest = self.names.get(name)
+        # If the machines disagree, the name means what was loaded last.
+        return loaded[0] if loaded and latest not in loaded else latest
 
     def names_of(self, image_id: str) -> list[str]:
         return [name for name, meant in self.names.items() if meant == image_id]

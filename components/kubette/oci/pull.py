@@ -96,7 +96,7 @@ def stored_copy(kept: store.Store, image: Reference, machine: str, failure: Imag
         if found.id not in contents.images:
             raise failure
         digests = [name for name in contents.names_of(found.id) if name.startswith(f"{image.repository}@")]
-        contents.add(found, list(dict.fromkeys([image.key, *digests])), [machine])
+        contents.hold(found.id, list(dict.fromkeys([image.key, *digests])), machine)
     why = network.OFFLINE if isinstance(failure, Offline) else f"{image.registry} cannot be reached"
     source = "kubette load" if found.loaded else f"the image store, because {why}"
     return Outcome(found.id, source, isinstance(failure, Silent))

@@ -129,7 +129,7 @@ def _remove(run: runs.Run) -> None:
             failures.append(error)
     if failures:
         raise ExceptionGroup(f"cannot remove the clusters of run {run.folder.name}", failures)
-    # Not earlier, because a later test of the run may use an image that an earlier one has loaded.
+    # Not earlier, because a later test that loads the same image then finds its layers unpacked.
     images.release(run.folder.name)
     run.remove()
 

@@ -39,7 +39,7 @@ def answer(connection: socket.socket, cluster_dir: layout.Layout, cluster: spec.
         return
     answered = threading.Event()
     threading.Thread(target=_end_with_client, args=(connection, answered), daemon=True).start()
-    kept = store.Store(cluster_dir.image_store)
+    kept = _store_of(cluster_dir)
     is_adding = request["method"] != "remove"
     try:
         result = _serve(kept, request, connection, cluster)
@@ -51,6 +51,10 @@ def answer(connection: socket.socket, cluster_dir: layout.Layout, cluster: spec.
     with futures.ThreadPoolExecutor(1) as afterwards:
         futures.wait([afterwards.submit(kept.sync if is_adding else kept.sweep)], 0 if is_adding else SWEEP_WAIT_S)
         connection.sendall(json.dumps(result).encode() + b"\n")
+
+
+def _store_of(cluster_dir: layout.Layout) -> store.Store:
+    return store.Store(cluster_dir.image_store, [user.id for user in image_users.of(cluster_dir)])
 
 
 def _serve(kept: store.Store, request: dict[str, Any], connection: socket.socket, cluster: spec.Cluster) -> object:
@@ -96,9 +100,7 @@ def _why_stand_in(cluster_dir: layout.Layout, cluster: spec.Cluster, request: di
     reason = network.why_stand_ins(cluster.offline)
     if reason and request["image"]:
         with contextlib.suppress(errors.ImageError, OSError):
-            if pull.may_be_at_hand(
-                store.Store(cluster_dir.image_store), reference.parse(request["image"]), request["urls"]
-            ):
+            if pull.may_be_at_hand(_store_of(cluster_dir), reference.parse(request["image"]), request["urls"]):
                 return ""
     return reason
 
