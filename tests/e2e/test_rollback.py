@@ -1,5 +1,7 @@
 """Checkpoints and rollbacks. Whatever has happened, the cluster is afterwards like one that has just booted."""
 
+import asyncio
+import json
 import random
 import subprocess
 import sys
@@ -13,7 +15,7 @@ from harness.checks import log_check
 from harness.faults import mischief
 from harness.processes.eventually import eventually
 from harness.session import rotation
-from kubette.tools.checkpoints import facts, survey
+from kubette.tools.checkpoints import facts, storage, survey
 
 pytestmark = pytest.mark.needs("nft", "iptables-restore")
 SEED = rotation.seed()
@@ -46,6 +48,7 @@ spec:
 """
 LEDGER = ("exec", "database", "--", "sh", "-c")
 SCHEDULER = "/etc/kubernetes/manifests/kube-scheduler.yaml"
+IN_POD = "nsenter --net=$(ls -d /run/netns/* | head -1) ip"
 
 
 @pytest.fixture(scope="module")
@@ -148,20 +151,60 @@ def test_the_data_of_a_volume_comes_back_from_the_disks_with_the_flags_and_the_f
         ("sysctl net.ipv4.ip_default_ttl=9", "sysctl net.ipv4.ip_default_ttl=64", "sysctl net.ipv4.ip_default_ttl"),
         ("iptables -A INPUT -s 10.9.9.9 -j DROP", "iptables -D INPUT -s 10.9.9.9 -j DROP", "firewall"),
         ("hostname other", "hostname node01", "the host name has changed"),
+        ("ip rule add to 10.9.0.0/16 prohibit pref 7", "ip rule del pref 7", "routing rule 7 is new"),
+        ("ip -6 rule add to fd09::/64 prohibit pref 7", "ip -6 rule del pref 7", "routing rule 7 is new"),
+        ("ip route add blackhole 10.9.0.0/16 table 9", "ip route flush table 9", "route 10.9.0.0/16 table 9"),
+        ("ip address add 10.9.0.1/32 dev lo", "ip address del 10.9.0.1/32 dev lo", "address 10.9.0.1/32"),
+        ("ip neigh add 10.9.0.1 lladdr 2:0:0:0:0:1 dev eth0", "ip neigh del 10.9.0.1 dev eth0", "neighbour 10.9.0.1"),
+        ("ip link set eth0 txqueuelen 7", "ip link set eth0 txqueuelen 1000", "interface eth0 has changed"),
+        ("tc qdisc add dev lo root pfifo", "tc qdisc del dev lo root", "qdisc pfifo dev lo"),
+        ("sysctl net.unix.max_dgram_qlen=7", "sysctl net.unix.max_dgram_qlen=10", "sysctl net.unix.max_dgram_qlen"),
+        ("ip6tables -A INPUT -s fd09::9 -j DROP", "ip6tables -D INPUT -s fd09::9 -j DROP", "firewall"),
+        (
+            "nft add table t; nft add set t s '{type ipv4_addr; elements={10.9.9.9}}'",
+            "nft delete table t",
+            "a firewall set of table t",
+        ),
+        (f"{IN_POD} route add 10.9.0.0/16 dev eth0", f"{IN_POD} route del 10.9.0.0/16", "route 10.9.0.0/16"),
+        ("ipcmk -M 4096", "ipcrm --all=shm", "shared memory"),
+        ("ipcmk -Q", "ipcrm --all=msg", "message queue"),
+        ("touch /dev/mqueue/jobs", "rm /dev/mqueue/jobs", "file /dev/mqueue/jobs is new"),
+        ("touch /var/log/mine.log", "rm /var/log/mine.log", "file /var/log/mine.log is new"),
+        ("mount -o remount,bind,noexec /tmp", "mount -o remount,bind,exec /tmp", "mount /tmp has changed"),
+        ("systemctl set-environment A=b", "systemctl unset-environment A", "systemd's variable A is new"),
+        ("renice 5 $(pgrep -x kubelet)", "true", "process kubelet"),
     ],
 )
 def test_a_change_on_a_machine_is_noticed(own, change, undoing, difference):
     (pid,) = (machine["pid"] for machine in own.status()["machines"] if machine["name"] == "node01")
     disk = own.cluster_dir.machine_root("node01")
-    before = survey.take(disk, pid, ())
+
+    def take():
+        return asyncio.run(survey.of_init(pid)) | survey.take(disk, pid, ())
+
+    before = take()
     own.machines["node01"].run(change)
     try:
         eventually(
-            lambda: [each.text for each in facts.differences(before, survey.take(disk, pid, ()))],
+            lambda: [each.text for each in facts.differences(before, take())],
             lambda found: any(text.startswith(difference) for text in found),
         )
     finally:
         own.machines["node01"].run(undoing)
+
+
+def test_a_checkpoint_of_an_earlier_release_boots_once_and_then_works_in_place(own):
+    own.rollback("installed")
+    stored = storage.find(own.cluster_dir, "installed")
+    for path in (stored.baseline, stored.directory / "checkpoint.json"):
+        document = json.loads(path.read_text())
+        del document["image_names"]
+        document.pop("survey_version", None)
+        path.write_text(json.dumps(document))
+    for reason in ("another release of kubette has recorded the checkpoint", ""):
+        own.kubectl("delete", "configmap", "settings")
+        assert own.rollback("installed") == reason
+        assert own.get("configmap", "settings")["data"] == {"mode": "safe"}
 
 
 def test_checkpoints_are_named_listed_deleted_and_outlast_a_stop(own):

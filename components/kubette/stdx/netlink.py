@@ -10,6 +10,7 @@ import errno
 import os
 import socket
 import struct
+from collections.abc import Iterator
 from types import TracebackType
 
 from kubette.stdx import ip_family
@@ -26,6 +27,7 @@ _RTM_NEWRULE = 32
 _RTM_DELRULE = 33
 _REQUEST = 1
 _ACK = 4
+_DUMP = 0x300
 _CREATE = 0x400
 _EXCL = 0x200
 _REPLACE = 0x100
@@ -52,6 +54,7 @@ _RTA_DST = 1
 _RTA_OIF = 4
 _RTA_GATEWAY = 5
 _NLMSG_ERROR = 2
+_NLMSG_DONE = 3
 _AF_BRIDGE = 7
 _TABLE_MAIN = 254
 TABLE_LOCAL = 255
@@ -131,23 +134,32 @@ class Netlink:
     def close(self) -> None:
         self._socket.close()
 
-    def _call(self, kind: int, flags: int, body: bytes, what: str) -> bytes:
+    def _exchange(self, kind: int, flags: int, body: bytes, what: str) -> Iterator[bytes]:
+        """Send a request, and yield the messages of its response."""
         self._sequence += 1
-        header = struct.pack("=IHHII", 16 + len(body), kind, _REQUEST | _ACK | flags, self._sequence, 0)
+        header = struct.pack("=IHHII", 16 + len(body), kind, _REQUEST | flags, self._sequence, 0)
         self._socket.send(header + body)
-        answer = b""
         while True:
             data = self._socket.recv(1 << 16)
             while len(data) >= 16:
                 length, message, _, sequence, _ = struct.unpack_from("=IHHII", data)
                 if sequence == self._sequence:
-                    if message == _NLMSG_ERROR:
+                    if message in (_NLMSG_ERROR, _NLMSG_DONE):
                         code = -struct.unpack_from("=i", data, 16)[0]
                         if code:
                             raise OSError(code, f"cannot {what}: {os.strerror(code).lower()}")
-                        return answer
-                    answer = data[16:length]
+                        return
+                    yield data[16:length]
                 data = data[(length + 3) & ~3 :]
+
+    def _call(self, kind: int, flags: int, body: bytes, what: str) -> bytes:
+        messages = list(self._exchange(kind, _ACK | flags, body, what))
+        return messages[-1] if messages else b""
+
+    def dump(self, kind: int, header: struct.Struct) -> list[tuple[tuple[int, ...], dict[int, bytes]]]:
+        """Return the header and the attributes of each entry in one of the kernel's tables, for all families."""
+        messages = self._exchange(kind, _DUMP, bytes(header.size), "read the network's configuration")
+        return [(header.unpack_from(message), attributes(message[header.size :])) for message in messages]
 
     def index(self, name: str) -> int | None:
         """Return the index of a link, or None if it does not exist."""

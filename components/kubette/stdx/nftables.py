@@ -13,7 +13,7 @@ import hashlib
 import os
 import socket
 import struct
-from collections.abc import Iterable, Iterator, Sequence
+from collections.abc import Callable, Iterable, Iterator, Sequence
 from typing import NamedTuple
 
 from kubette.stdx import ip_family
@@ -38,6 +38,7 @@ _DELSETELEM = 14
 _GETTABLE = 1
 _GETCHAIN = 4
 _GETRULE = 7
+_GETSET = 10
 _GETSETELEM = 13
 _REQUEST = 1
 _ACK = 4
@@ -71,6 +72,9 @@ _TIMEOUT_S = 10.0
 _SOURCE_OFFSET = {IPV4: 12, IPV6: 8}  # The destination follows the source in both headers.
 _PORT_UNREACHABLE = {IPV4: b"\3", IPV6: b"\4"}
 _RENEWED = ("counter", "lookup")
+_FAMILY = 0  # No attribute has this type, so a dump gives it to the family in a message's header.
+_FILLED_BY_PACKETS = 0x10 | 0x20  # A set with one of these flags has timeouts, or is updated by rules.
+_OF_ELEMENT = (1, 2, 3, 10)  # The key, value, flags and end of an element. The rest are counters and times.
 
 BRIDGE = 7  # NFPROTO_BRIDGE: a table of this family sees frames as they pass a bridge
 ACCEPT = 1
@@ -597,19 +601,38 @@ def read_jumps(table: str, name: str, family: Family = IPV4) -> dict[bytes, str]
     return {dict(_parts(element[1]))[1]: chain for element in elements for chain in _jumps(element.get(2, b""))}
 
 
-def read_digests() -> dict[tuple[str, str], str]:
+def read_digests(is_ordered: Callable[[str, str], bool] = lambda table, chain: False) -> dict[tuple[str, str], str]:
     """Return a text for every chain of every table, which changes when its policy or its rules do. Raises OSError.
 
-    The order of rules does not count. Neither do handles, counters and the names of sets, which a rewrite renews.
+    The order of rules counts only where `is_ordered`. Handles, counters and the names of sets never do, because a
+    rewrite renews them. Chains of several families that have the same name share one text.
     """
     contents: dict[tuple[str, str], list[bytes]] = {}
     for chain in map(dict, _dump(_GETCHAIN, b"", socket.AF_UNSPEC)):
-        contents.setdefault((_name(chain[1]), _name(chain[3])), []).append(chain.get(5, b""))
+        contents.setdefault((_name(chain[1]), _name(chain[3])), []).append(chain[_FAMILY] + chain.get(5, b""))
     for rule in map(dict, _dump(_GETRULE, b"", socket.AF_UNSPEC)):
         expressions = (dict(_parts(each)) for _, each in _parts(rule.get(4, b"")))
         stable = [each[1] + (b"" if _name(each[1]) in _RENEWED else each.get(2, b"")) for each in expressions]
-        contents.setdefault((_name(rule[1]), _name(rule[2])), []).append(b"".join(stable))
-    return {chain: hashlib.sha256(b"".join(sorted(parts))).hexdigest() for chain, parts in contents.items()}
+        contents.setdefault((_name(rule[1]), _name(rule[2])), []).append(rule[_FAMILY] + b"".join(stable))
+    return {chain: _digest(parts if is_ordered(*chain) else sorted(parts)) for chain, parts in contents.items()}
+
+
+def read_set_digests(is_wanted: Callable[[str], bool]) -> Iterator[tuple[str, str]]:
+    """Yield the table of each set or map in the wanted tables, and a text that follows its elements. Raises OSError."""
+    for found in map(dict, _dump(_GETSET, b"", socket.AF_UNSPEC)):
+        table = _name(found[1])
+        flags = int.from_bytes(found.get(3, b""))
+        if flags & _FILLED_BY_PACKETS or not is_wanted(table):
+            continue
+        elements = []
+        for message in map(dict, _dump(_GETSETELEM, _text(1, table) + _text(2, _name(found[2])), found[_FAMILY][0])):
+            for _, element in _parts(message.get(3, b"")):
+                elements.append(b"".join(value for kind, value in _parts(element) if kind in _OF_ELEMENT))
+        yield table, _digest(sorted(elements))
+
+
+def _digest(parts: Iterable[bytes]) -> str:
+    return hashlib.sha256(b"".join(parts)).hexdigest()
 
 
 def _jumps(data: bytes) -> list[str]:
@@ -642,7 +665,7 @@ def _dump(kind: int, body: bytes, family: int = socket.AF_INET) -> Iterator[list
                     if code not in (0, -errno.ENOENT):
                         raise OSError(-code, os.strerror(-code))
                     return
-                yield _parts(answer[20:length])
+                yield [(_FAMILY, answer[16:17]), *_parts(answer[20:length])]
                 answer = answer[(length + 3) & ~3 :]
 
 

@@ -16,6 +16,7 @@ from kubette.cluster.access import kubeconfig_file
 from kubette.library import worker
 from kubette.machines import layout
 from kubette.oci import index
+from kubette.tools.checkpoints import machine_images
 
 pytestmark = pytest.mark.slow
 
@@ -146,6 +147,35 @@ def test_delete_removes_the_context_only_if_it_leads_to_this_cluster(tmp_path):
 
 
 @pytest.mark.more
+def meant(cluster: kubette.Cluster, name: str) -> str | None:
+    return stored().meant_by(f"docker.io/library/{name}", [cluster.name])
+
+
+def test_a_name_that_is_loaded_into_a_temporary_cluster_means_nothing_to_another(tmp_path):
+    first = stopped("first", is_temporary=True)
+    second = stopped("second", is_temporary=True)
+    first.load(image(tmp_path, "mine"), tag="nginx:1.26")
+    assert meant(first, "nginx:1.26") in stored().images
+    assert meant(second, "nginx:1.26") is None
+
+
+def test_a_rollback_takes_back_a_loaded_name_unless_another_cluster_has_it_too(tmp_path):
+    own = stopped("own")
+    other = stopped("other")
+    other.load(image(tmp_path, "old"), tag="app:1")
+    old = meant(own, "app:1")
+    held = machine_images.stored(own.cluster_dir)
+    names = machine_images.names(own.cluster_dir)
+    own.load(image(tmp_path, "new"), tag="app:1")
+    own.load(tmp_path / "new", tag="mine:1")
+    for cluster in (own, other):
+        cluster.load(tmp_path / "new", tag="shared:1")
+    machine_images.restore_stored(own.cluster_dir, held, names)
+    assert meant(own, "app:1") == old
+    assert meant(own, "mine:1") is None
+    assert meant(own, "shared:1") == meant(other, "shared:1") is not None
+
+
 def test_images_of_temporary_clusters_go_with_the_last_of_them_and_the_users_stay(tmp_path):
     own = stopped("own")
     own.load(image(tmp_path, "old"), tag="app:1")

@@ -21,6 +21,7 @@ class Baseline:
 
     `outline` has facts that no rollback in place can change, and `facts` has those of each machine. Those under the
     empty name are about etcd and the gateway. `last_fault` is the number of the newest fault so far.
+    The fields with a default are missing from the files of earlier releases.
     """
 
     outline: dict[str, str]
@@ -32,6 +33,8 @@ class Baseline:
     catalogue_images: dict[str, str]
     kubeconfig: str
     last_fault: int
+    image_names: dict[str, str] | None = None
+    survey_version: int = 1
 
 
 def outline(cluster_dir: layout.Layout) -> dict[str, str]:

@@ -13,6 +13,8 @@ Facts = Mapping[str, str]
 
 FILE = "file "
 PROCESS = "process "
+SYSCTL = "sysctl "
+POD_BRIDGE = "cni0"
 PODS = "/var/lib/kubelet/pods"
 VOLUMES = local_path.BASE
 # The kubelet and the runtime make files here for each pod, and remove them with it.
@@ -23,6 +25,9 @@ _OF_PODS = re.compile(
 _KEPT = re.compile(
     rf"{FILE}(/var/lib/cni(/networks(/[^/]+)?)?|/run/netns|/var/log/pods|{PODS})$"
     rf"|{FILE}(/var/lib|/run)/containerd/(?!.*[0-9a-f]{{64}})"
+    rf"|(interface|address \S+ dev|route \S+ table \d+ proto kernel dev) {POD_BRIDGE}$"
+    # A sysctl appears with an interface, which has a fact of its own, or when the host loads a kernel module.
+    rf"|{SYSCTL}"
 )
 _CONTAINER_DIRECTORY = re.compile(r".*?/[0-9a-f]{64}")
 _TERMINATION_LOG = re.compile(rf"{FILE}{PODS}/[^/]+/containers/")

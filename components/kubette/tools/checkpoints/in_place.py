@@ -20,7 +20,7 @@ from kubette.machines.host import ownership
 from kubette.stdx import files
 from kubette.stdx.clock import SYSTEM_CLOCK
 from kubette.tools.chaos.api import Chaos
-from kubette.tools.checkpoints import baseline, facts, faults, live_cluster, machine_images, mirror, recording
+from kubette.tools.checkpoints import baseline, facts, faults, live_cluster, machine_images, mirror, recording, survey
 from kubette.tools.checkpoints.keys import KeySpace, differs_only_in_status
 
 TIMEOUT_S = 60.0
@@ -49,6 +49,8 @@ def attempt(
     wanted = baseline.read(path)
     if wanted is None:
         return recording.refusal(cluster_dir.load()) or "the checkpoint holds only the disks"
+    if wanted.survey_version != survey.VERSION:
+        return "another release of kubette has recorded the checkpoint"
     try:
         if obstacle := _outline_obstacle(cluster_dir, wanted):
             return obstacle
@@ -121,7 +123,7 @@ class _Rollback:
         leftovers: list[str] = []
         stuck_at = math.inf
         while True:
-            await self._wait_quiet()
+            await self._wait_quiet(is_hopeful=not leftovers)
             is_stuck = self._timer.is_idle() and SYSTEM_CLOCK.monotonic() >= stuck_at
             self._restore_images()
             self._remove_volumes()
@@ -129,6 +131,8 @@ class _Rollback:
             leftovers = await self._leftovers()
             await self._etcd.catch_up()
             self._timer.sample()
+            while self._timer.has_paused() and not self._timer.is_quiet():
+                await self._timer.tick()
             if await self._maybe_undo_writes() or not self._timer.is_quiet():
                 continue
             if not leftovers:
@@ -144,13 +148,16 @@ class _Rollback:
         now = SYSTEM_CLOCK.host_wall()
         await asyncio.sleep(faults.recovered_at(records, now) - now)
 
-    async def _wait_quiet(self) -> None:
+    async def _wait_quiet(self, is_hopeful: bool) -> None:
+        """With `is_hopeful`, a pause is enough once the new pods are gone. The survey then fills the quiet time."""
         self._timer.reset()
         while not self._timer.is_quiet():
             await self._timer.tick()
             has_written = await self._maybe_undo_writes()
             if self._maybe_kill_containers() or has_written:
                 self._timer.reset()
+            elif is_hopeful and self._timer.has_paused() and not any(map(self._has_new_pods, self._kept_pods)):
+                return
 
     async def _maybe_undo_writes(self) -> bool:
         if self._planned_at == self._etcd.changes:
@@ -181,9 +188,12 @@ class _Rollback:
     def _maybe_kill_containers(self) -> bool:
         has_killed = False
         for name, processes in self._live.processes.items():
-            if not self._kept_pods[name].issuperset(self._entries_of(name, facts.PODS)):
+            if self._has_new_pods(name):
                 has_killed |= processes.maybe_kill_pods(self._kept_pods[name], self._wanted.facts[name])
         return has_killed
+
+    def _has_new_pods(self, machine: str) -> bool:
+        return not self._kept_pods[machine].issuperset(self._entries_of(machine, facts.PODS))
 
     def _entries_of(self, machine: str, directory: str) -> list[str]:
         try:
@@ -192,7 +202,7 @@ class _Rollback:
             return []
 
     def _restore_images(self) -> None:
-        machine_images.restore_stored(self._live.cluster_dir, self._wanted.stored_images)
+        machine_images.restore_stored(self._live.cluster_dir, self._wanted.stored_images, self._wanted.image_names)
         for name, wanted in self._wanted.catalogue_images.items():
             machine_images.restore_catalogue(self._live.cluster_dir, name, wanted)
 

@@ -2,7 +2,7 @@
 
 import asyncio
 import os
-from collections.abc import Callable, Collection, Coroutine
+from collections.abc import Callable, Collection, Coroutine, Iterator
 
 from kubette.cluster import child_process
 from kubette.machines import layout
@@ -21,6 +21,8 @@ TICK_S = 0.01
 QUIET_S = 0.03
 # A pod that computes all the time must not keep a cluster from counting as quiet.
 SILENCE_S_MAX = 2.0
+# When pods are removed, the runtime, the kubelet and init do nearly all of the work.
+SUSPECTS_MAX = 3
 
 
 class LiveCluster:
@@ -34,11 +36,21 @@ class LiveCluster:
         self.processes = {name: processes.Processes(pid) for name, pid in self.init_pids.items()}
         self.gateway_pid: int = status["gateway"]["pid"]
         self._on_host = [f"/proc/{pid}" for pid in (self.gateway_pid, *with_descendants(programs))]
+        self._suspects: list[str] = []
 
     def is_working(self) -> bool:
-        if processes.is_any_working(self._on_host):
-            return True
-        return any(processes.is_any_working(machine.directories()) for machine in self.processes.values())
+        working = processes.find_working(self._directories())
+        if working is not None:
+            others = [other for other in self._suspects if other != working]
+            self._suspects = [working, *others][:SUSPECTS_MAX]
+        return working is not None
+
+    def _directories(self) -> Iterator[str]:
+        """Yield the processes. Those that were working come first, because looking takes CPU time away from them."""
+        yield from self._suspects
+        yield from self._on_host
+        for machine in self.processes.values():
+            yield from machine.directories()
 
     def maybe_make_forget(self) -> bool:
         """Make our programs forget what they have derived. Those that an earlier release has started do not listen.
@@ -55,7 +67,9 @@ class LiveCluster:
         for machine in self._cluster.machines:
             host_mounts = [mount.machine_path for mount in (*self._cluster.mounts, *machine.mounts)]
             disk = self.cluster_dir.machine_root(machine.name)
-            found[machine.name] = survey.take(disk, self.init_pids[machine.name], host_mounts)
+            init_pid = self.init_pids[machine.name]
+            # init is asked first, so that it is idle again when the survey ends.
+            found[machine.name] = await survey.of_init(init_pid) | survey.take(disk, init_pid, host_mounts)
         return found
 
     def _host_ports(self) -> dict[str, str]:
@@ -71,6 +85,7 @@ class IdleTimer:
         self._live = live
         self._mirror = mirror
         self._changes = mirror.changes
+        self._idle_samples = 0
         self._written_at = self._worked_at = self._begun_at = SYSTEM_CLOCK.monotonic()
 
     async def tick(self) -> None:
@@ -84,13 +99,19 @@ class IdleTimer:
             self._written_at = self._worked_at = now
         elif self._live.is_working():
             self._worked_at = now
+        self._idle_samples = 0 if self._worked_at == now else self._idle_samples + 1
 
     def reset(self) -> None:
         """Restart the timers, because the caller has given the cluster work or has not been watching."""
         self._worked_at = self._begun_at = SYSTEM_CLOCK.monotonic()
+        self._idle_samples = 0
 
     def silent_s(self) -> float:
         return SYSTEM_CLOCK.monotonic() - self._written_at
+
+    def has_paused(self) -> bool:
+        """Return whether the last two samples, at least, have found no work."""
+        return self._idle_samples >= 2
 
     def is_idle(self) -> bool:
         return SYSTEM_CLOCK.monotonic() - self._worked_at >= QUIET_S

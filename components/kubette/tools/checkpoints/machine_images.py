@@ -3,6 +3,7 @@
 A runtime reads the two files that say so again whenever they have changed.
 """
 
+from collections.abc import Iterable, Mapping
 from pathlib import Path
 
 from kubette.machines import layout
@@ -19,13 +20,45 @@ def stored(cluster_dir: layout.Layout) -> Held:
     return {user.id: machines.get(user.id, {}) for user in image_users.of(cluster_dir)}
 
 
-def restore_stored(cluster_dir: layout.Layout, wanted: Held) -> None:
-    """Restore which images each machine has. The store keeps all images, because other clusters may use them."""
-    if stored(cluster_dir) == wanted:
+def names(cluster_dir: layout.Layout) -> dict[str, str]:
+    """Return the image that each name means in the host's store, where a pull finds it without a registry."""
+    return index.read(cluster_dir.image_store).names
+
+
+def restore_stored(cluster_dir: layout.Layout, wanted: Held, earlier_names: Mapping[str, str] | None = None) -> None:
+    """Restore which images each machine has. The store keeps all images, because other clusters may use them.
+
+    A name that was loaded into this cluster alone gets back the meaning that it has in `earlier_names`.
+    """
+    present = stored(cluster_dir)
+    if present == wanted:
         return
     with store.Store(cluster_dir.image_store).editing() as contents:
         for machine, held in wanted.items():
             contents.machines[machine] = {image: names for image, names in held.items() if image in contents.images}
+        if earlier_names is None:
+            return
+        users = {user.id for user in image_users.everywhere(cluster_dir.root.parent)}
+        others = [contents.machines.get(user, {}) for user in users - present.keys()]
+        for name, image in _named(present.values()) - _named([*wanted.values(), *others]):
+            if contents.names.get(name) == image and contents.images[image].loaded:
+                _rename(contents, name, earlier_names.get(name))
+
+
+def _named(machines: Iterable[Mapping[str, list[str]]]) -> set[tuple[str, str]]:
+    """Return each name on these machines, with the image that it means there."""
+    found: set[tuple[str, str]] = set()
+    for held in machines:
+        for image, known in held.items():
+            found.update((name, image) for name in known)
+    return found
+
+
+def _rename(contents: index.Index, name: str, image: str | None) -> None:
+    if image in contents.images:
+        contents.names[name] = image
+    else:
+        del contents.names[name]
 
 
 def of_catalogue(cluster_dir: layout.Layout, machine: str) -> str:

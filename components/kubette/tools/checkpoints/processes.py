@@ -20,11 +20,13 @@ class _Status(NamedTuple):
     parent: int
     session: int
     started: int
+    scheduling: str
 
 
 class Processes:
     def __init__(self, init_pid: int) -> None:
         self._proc = f"/proc/{init_pid}/root/proc"
+        self._spared: set[int] = set()  # `maybe_kill_pods` has found that these are the checkpoint's.
 
     def directories(self) -> list[str]:
         return [f"{self._proc}/{pid}" for pid in self._pids()]
@@ -33,10 +35,10 @@ class Processes:
         """Describe the processes, without the children that a container or a service forks, which come and go."""
         found = {pid: status for pid in self._pids() if (status := self._status(pid))}
         return {
-            _thing(pid, status): f"{status.started} {status.state in 'Tt'}"
+            _thing(pid, status): f"{status.started} {status.state in 'Tt'} {status.scheduling}"
             for pid, status in found.items()
             # A daemon that `kubectl exec` has left behind is a child of the container, in a session without a leader.
-            if status.state != "Z" and (status.parent in (0, 1) or status.session not in found)
+            if status.state != "Z" and (status.parent in (0, 1) or status.session not in found or status.state == "T")
         }
 
     def maybe_kill_pods(self, kept_uids: Collection[str], before: Mapping[str, str]) -> bool:
@@ -46,8 +48,11 @@ class Processes:
         """
         has_killed = False
         for pid in self._pids():
-            status = self._status(pid)
-            if status is None or status.state == "Z" or _thing(pid, status) in before:
+            status = None if pid in self._spared else self._status(pid)
+            if status is None or status.state == "Z":
+                continue
+            if _thing(pid, status) in before:
+                self._spared.add(pid)
                 continue
             # The descriptor ties the signal to the process that was examined, whoever has its number by then.
             with contextlib.suppress(FileNotFoundError, ProcessLookupError), contextlib.ExitStack() as stack:
@@ -67,21 +72,23 @@ class Processes:
         fields = tail.split()
         if not fields:
             return None
-        return _Status(head.partition("(")[2], fields[0], int(fields[1]), int(fields[3]), int(fields[19]))
+        name = head.partition("(")[2]
+        scheduling = f"{fields[16]} {fields[38]}"  # the nice value and the policy
+        return _Status(name, fields[0], int(fields[1]), int(fields[3]), int(fields[19]), scheduling)
 
 
 def _thing(pid: int, status: _Status) -> str:
     return f"{facts.PROCESS}{status.name} (pid {pid})"
 
 
-def is_any_working(directories: Iterable[str]) -> bool:
-    """Return whether one of these processes has work in hand. Unlike a time limit, that holds on a busy host too."""
+def find_working(directories: Iterable[str]) -> str | None:
+    """Return one of these processes that has work in hand. Unlike a time limit, that holds on a busy host too."""
     for directory in directories:
         with contextlib.suppress(FileNotFoundError, ProcessLookupError):
             for thread in os.listdir(f"{directory}/task"):
                 if read_proc(f"{directory}/task/{thread}/stat").rpartition(b") ")[2][:1] in _WORKING:
-                    return True
-    return False
+                    return directory
+    return None
 
 
 def read_proc(path: str) -> bytes:

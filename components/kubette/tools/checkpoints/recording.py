@@ -9,7 +9,7 @@ from kubette.etcd_client import EtcdError
 from kubette.machines import layout, spec
 from kubette.stdx.clock import SYSTEM_CLOCK
 from kubette.tools.check import site
-from kubette.tools.checkpoints import baseline, live_cluster, machine_images, mirror
+from kubette.tools.checkpoints import baseline, live_cluster, machine_images, mirror, survey
 from kubette.tools.checkpoints.keys import KeySpace
 
 # A pod may never become ready. Its state is then part of the checkpoint.
@@ -90,4 +90,6 @@ async def _observe(
             catalogue_images={name: machine_images.of_catalogue(cluster_dir, name) for name in live.init_pids},
             kubeconfig=cluster_dir.kubeconfig.read_text(),
             last_fault=max((record["id"] for record in fault_journal.read(cluster_dir)), default=0),
+            image_names=machine_images.names(cluster_dir),
+            survey_version=survey.VERSION,
         )

@@ -27,6 +27,7 @@ class Description:
     ready_pods: list[str]
     has_leaders: bool
     stored_images: dict[str, dict[str, list[str]]]
+    image_names: dict[str, str] | None = None  # Earlier releases did not record them.
 
 
 @dataclasses.dataclass(frozen=True, slots=True)

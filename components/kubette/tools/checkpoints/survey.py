@@ -1,66 +1,114 @@
-"""Gathers the facts about a running machine: its files, mounts, processes and network.
+"""Gathers the facts about a running machine: its files, mounts, processes, units, IPC objects, sysctls and networks.
 
-The caller is on the host, and in the cluster's user namespace.
+Each source is read whole, and what may differ is listed as an exception. So a change that nobody has thought of makes
+a rollback boot, and does not reach the next test. The caller is on the host, and in the cluster's user namespace.
 """
 
 import contextlib
 import os
 import re
-import shutil
-import socket
 import stat
-import subprocess
-from collections.abc import Collection, Iterator
+from collections.abc import Collection, Iterable, Iterator
 from pathlib import Path
+from typing import NamedTuple
 
-import psutil
-
-from kubette.component_base.node import iptables
+from kubette.component_base.node import init_client
 from kubette.machines.isolation import namespaces
 from kubette.oci import store_protocol
-from kubette.stdx import ip_family, nftables
-from kubette.stdx.ip_family import IPV4, IPV6, Family
 from kubette.tools.chaos import targets
-from kubette.tools.checkpoints import facts
+from kubette.tools.checkpoints import facts, network_facts
+from kubette.tools.checkpoints.network_facts import Fact
 from kubette.tools.checkpoints.processes import Processes, read_proc
+
+# Raise this when a fact is added or changes its form. The facts of another version cannot be compared with ours.
+VERSION = 2
+INIT_TIMEOUT_S = 10.0
 
 # The cluster writes these all the time. What matters of them is compared in other ways.
 _VOLATILE = re.compile(
-    r"/var/log/(?!pods$|pods/[^/]+$).*"
+    r"/var/log/(journal/system[^/]*|containers(/[^/]+\.log)?|kubernetes/audit/audit[^/]*"
+    r"|pods/[^/]+/[^/]+(/\d+\.log[^/]*)?)"
     rf"|{store_protocol.RUNTIME_ROOT}/({store_protocol.IN_USE}|{re.escape(store_protocol.CATALOGUE_IMAGES)})"
     r"|/var/lib/cni/networks/[^/]+/(last_reserved_ip\.\d+|lock)"
     r"|/run/xtables\.lock",
     re.DOTALL,
 )
 _OF_ETCD = ("/member/wal", "/member/snap")
-_POD_BRIDGE = "cni0"  # The runtime makes it for a machine's first pod, and keeps it.
-_SETTINGS = ("core", "bridge", "ipv4", "ipv4/conf/all", "ipv4/conf/eth0", "ipv6/conf/all", "ipv6/conf/eth0")
-# The kernel fills in the first when it is needed, and the runtime sets the second together with the bridge.
-_SELF_SETTING = ("tcp_fastopen_key", "send_redirects")
-_LEGACY_TABLES = {IPV4: "ip_tables_names", IPV6: "ip6_tables_names"}
-_COUNTERS = re.compile(r" \[\d+:\d+\]$")
+_IN_MEMORY = ("tmpfs", "ramfs", "mqueue", "hugetlbfs")
+# A machine has its own values of these sysctls. All others are the host's.
+_SYSCTL_DIRECTORIES = ("net", "fs/mqueue")
+_IPC_SYSCTLS = ("msgmax", "msgmnb", "msgmni", "sem", "shmall", "shmmax", "shmmni", "shm_rmid_forced")
+_VOLATILE_SYSCTLS = re.compile(
+    r"net/ipv4/tcp_fastopen_key|net/netfilter/nf_conntrack_count"  # The kernel sets these.
+    rf"|net/ipv4/conf/(all/send_redirects|{facts.POD_BRIDGE}/route_localnet)"  # The runtime sets these for good.
+    r"|net/ipv./(conf|neigh)/veth[0-9a-f]{8}"  # Each pod would add 140 files.
+    r"|net/ipv./neigh/[^/]+/(base_reachable|retrans)_time"  # These repeat `_ms`, and the kernel warns of their use.
+)
+_SYSCTL_BYTES_MAX = 4096
 _ESCAPE = re.compile(r"\\([0-7]{3})")
+
+
+class _Mount(NamedTuple):
+    """`is_whole` says that it shows the top of its file system, unlike most bind mounts."""
+
+    path: str
+    file_system: str
+    is_whole: bool
+    state: str
 
 
 def take(disk: Path, init_pid: int, host_mounts: Collection[str]) -> dict[str, str]:
     """Survey a machine. `host_mounts` are its paths of the user's own directories, which are left alone."""
+    root = f"/proc/{init_pid}/root"
+    mounts = list(_mounts(init_pid))
     found = Processes(init_pid).facts()
     found.update(_files(str(disk), ""))
-    for path, is_own_memory in _mounts(init_pid):
-        found[f"mount {path}"] = ""
-        if is_own_memory and not any(Path(path).is_relative_to(mount) for mount in host_mounts):
-            found.update(_files(f"/proc/{init_pid}/root", path))
-    found.update(targets.in_network(targets.network_of(init_pid), lambda: dict(_network(init_pid))))
+    found.update(_merged((f"mount {mount.path}", mount.state) for mount in mounts))
+    for mount in mounts:
+        if _has_own_files(mount, host_mounts):
+            found.update(_files(root, mount.path))
+    networks = [mount.path for mount in mounts if mount.file_system == "nsfs"]
+    found.update(targets.in_network(targets.network_of(init_pid), lambda: _merged(_namespaces(init_pid, networks))))
     return found
 
 
-def _mounts(init_pid: int) -> Iterator[tuple[str, bool]]:
-    """Yield each mount point, and whether it is a whole tmpfs, whose files the disk does not show."""
+async def of_init(init_pid: int) -> dict[str, str]:
+    """Return what only init's memory holds. Containers are left out, because their processes have facts."""
+    try:
+        async with init_client.connect(f"/proc/{init_pid}/root{init_client.SOCKET_PATH}") as init:
+            variables = await init.call("GetEnvironment", INIT_TIMEOUT_S)
+            units = await init.call("ListUnits", INIT_TIMEOUT_S)
+    except (OSError, init_client.InitError):
+        return {"a failure of init": ""}
+    found = {f"systemd's variable {name}": value for name, value in variables.items()}
+    for unit in units:
+        # Merely asking about a unit loads it as an inactive one.
+        if unit["ActiveState"] != "inactive" and not unit["Id"].startswith("cri-"):
+            found[f"unit {unit['Id']}"] = unit["ActiveState"]
+    return found
+
+
+def _merged(found: Iterable[Fact]) -> dict[str, str]:
+    """Join the states of things that have one name, such as stacked mounts or routes that differ in their metric."""
+    states: dict[str, list[str]] = {}
+    for thing, state in found:
+        states.setdefault(thing, []).append(state)
+    return {thing: "\n".join(each) for thing, each in states.items()}
+
+
+def _mounts(init_pid: int) -> Iterator[_Mount]:
     for line in Path(f"/proc/{init_pid}/mountinfo").read_text(errors="backslashreplace").splitlines():
-        fields = line.split()
-        path = _ESCAPE.sub(lambda escape: chr(int(escape[1], 8)), fields[4])
-        is_tmpfs = line.partition(" - ")[2].startswith("tmpfs ")
-        yield path, is_tmpfs and fields[3] == "/" and not path.startswith("/sys/")
+        own, _, of_file_system = line.partition(" - ")
+        number, _, _, top, escaped, options, *_ = own.split(" ")
+        path = _ESCAPE.sub(lambda escape: chr(int(escape[1], 8)), escaped)
+        yield _Mount(path, of_file_system.partition(" ")[0], top == "/", f"{number} {options} {of_file_system}")
+
+
+def _has_own_files(mount: _Mount, host_mounts: Collection[str]) -> bool:
+    """Return whether the mount has files of the machine that its disk does not show."""
+    if mount.file_system not in _IN_MEMORY or not mount.is_whole or mount.path.startswith("/sys/"):
+        return False
+    return not any(Path(mount.path).is_relative_to(path) for path in host_mounts)
 
 
 def _files(root: str, top: str) -> Iterator[tuple[str, str]]:
@@ -72,7 +120,7 @@ def _files(root: str, top: str) -> Iterator[tuple[str, str]]:
             path = f"{directory}/{name}"
             if _VOLATILE.fullmatch(path) or path.endswith(_OF_ETCD):
                 continue
-            yield facts.FILE + path, _stamp(status)
+            yield facts.FILE + path, _stamp(path, status)
             if stat.S_ISDIR(status.st_mode):
                 waiting.append(path)
 
@@ -90,91 +138,83 @@ def _entries(directory: str, is_one_device: bool) -> list[tuple[str, os.stat_res
                 found.append((name, os.lstat(name, dir_fd=fd)))
             except FileNotFoundError:
                 continue
-        device = os.fstat(fd).st_dev
+        if is_one_device:
+            device = os.fstat(fd).st_dev
+            return [entry for entry in found if entry[1].st_dev == device]
+        return found
     finally:
         os.close(fd)
-    return [entry for entry in found if entry[1].st_dev == device] if is_one_device else found
 
 
-def _stamp(status: os.stat_result) -> str:
-    """Summarize a file's status. A directory's times are left out, as they follow entries that have their own facts."""
+def _stamp(path: str, status: os.stat_result) -> str:
+    """Summarize a file's status. A directory's times follow entries that have their own facts, and a log may grow."""
     stamp = f"{status.st_mode:o} {status.st_uid} {status.st_gid}"
+    if stat.S_ISDIR(status.st_mode) or (path.startswith("/var/log/") and path.endswith(".log")):
+        return stamp
     if stat.S_ISREG(status.st_mode) or stat.S_ISLNK(status.st_mode):
         return f"{stamp} {status.st_ino} {status.st_size} {status.st_ctime_ns}"
-    return stamp
+    return f"{stamp} {status.st_rdev}"
 
 
-def _network(init_pid: int) -> Iterator[tuple[str, str]]:
-    """This runs in a thread of its own, which is in the machine's network namespace."""
-    with open(f"/proc/{init_pid}/ns/uts", "rb") as uts:
-        namespaces.setns(uts.fileno(), namespaces.CLONE_NEWUTS)
-    yield "the host name", socket.gethostname()
-    yield from _interfaces(init_pid)
-    yield from _settings()
-    yield from _firewall(init_pid)
+def _namespaces(init_pid: int, networks: Iterable[str]) -> Iterator[Fact]:
+    """This runs in a thread of its own, which is in the machine's network namespace. `networks` are those of pods."""
+    _enter(f"/proc/{init_pid}/ns/uts", namespaces.CLONE_NEWUTS)
+    _enter(f"/proc/{init_pid}/ns/ipc", namespaces.CLONE_NEWIPC)
+    yield "the host name", os.uname().nodename
+    yield from _ipc_objects()
+    for name in (*_IPC_SYSCTLS, "domainname"):
+        yield f"{facts.SYSCTL}kernel.{name}", read_proc(f"/proc/sys/kernel/{name}").decode(errors="replace")
+    for directory in _SYSCTL_DIRECTORIES:
+        yield from _sysctls(directory)
+    yield from network_facts.gather()
+    for path in networks:
+        with contextlib.suppress(OSError):  # Its pod may be going away, or it is a namespace of another kind.
+            _enter(f"/proc/{init_pid}/root{path}", namespaces.CLONE_NEWNET)
+            yield from ((f"{thing} in {path}", state) for thing, state in network_facts.gather())
 
 
-def _interfaces(init_pid: int) -> Iterator[tuple[str, str]]:
-    addresses = psutil.net_if_addrs()
-    for _, name in socket.if_nameindex():
-        if name != _POD_BRIDGE:
-            own = sorted(each.address for each in addresses.get(name, ()) if _is_configured(each.family, each.address))
-            link = [_text(f"/proc/{init_pid}/root/sys/class/net/{name}/{file}") for file in ("flags", "mtu")]
-            yield f"interface {name}", " ".join([*link, *own])
-    for line in _text(f"/proc/{init_pid}/net/route").splitlines()[1:]:
-        interface, destination, gateway, flags, _, _, metric, mask, *_ = line.split()
-        if interface != _POD_BRIDGE:
-            network = f"{_address(destination)}/{int(mask, 16).bit_count()}"
-            yield f"route {network} via {_address(gateway)} dev {interface}", f"{flags} {metric}"
-    for line in _text(f"/proc/{init_pid}/net/ipv6_route").splitlines():
-        destination, prefix, _, _, gateway, metric, _, _, flags, interface = line.split()
-        network = f"{ip_family.unpacked(bytes.fromhex(destination))}/{int(prefix, 16)}"
-        if interface != _POD_BRIDGE and not destination.startswith(("fe80", "ff")):  # The kernel makes those itself.
-            yield (
-                f"route {network} via {ip_family.unpacked(bytes.fromhex(gateway))} dev {interface}",
-                f"{flags} {metric}",
-            )
+def _enter(path: str, kind: int) -> None:
+    with open(path, "rb") as namespace:
+        namespaces.setns(namespace.fileno(), kind)
 
 
-def _is_configured(family: int, address: str) -> bool:
-    return family in (socket.AF_INET, socket.AF_INET6) and not address.startswith("fe80")
+def _ipc_objects() -> Iterator[Fact]:
+    """Yield System V's objects. The fourth column is the size, or how many bytes wait in a queue."""
+    for file, kind in (("shm", "shared memory"), ("msg", "message queue"), ("sem", "semaphore set")):
+        for line in read_proc(f"/proc/sysvipc/{file}").decode().splitlines()[1:]:
+            key, number, mode, size, *_ = line.split()
+            yield f"{kind} {number}", f"{key} {mode} {size}"
 
 
-def _address(hexadecimal: str) -> str:
-    return socket.inet_ntoa(socket.ntohl(int(hexadecimal, 16)).to_bytes(4))
-
-
-def _settings() -> Iterator[tuple[str, str]]:
-    for directory in _SETTINGS:
-        with contextlib.suppress(FileNotFoundError), os.scandir(f"/proc/sys/net/{directory}") as entries:
-            for entry in entries:
-                if entry.is_file() and entry.name not in _SELF_SETTING:
-                    yield f"sysctl net.{directory.replace('/', '.')}.{entry.name}", _text(entry.path)
-
-
-def _firewall(init_pid: int) -> Iterator[tuple[str, str]]:
-    with contextlib.suppress(OSError):  # A kernel without nf_tables has no such rules.
-        for (table, chain), digest in nftables.read_digests().items():
-            yield f"firewall chain {chain} of table {table}", digest
-    for family, tables in _LEGACY_TABLES.items():
-        if _text(f"/proc/{init_pid}/net/{tables}"):
-            yield from _legacy_rules(family)
-
-
-def _legacy_rules(family: Family) -> Iterator[tuple[str, str]]:
-    search_path = os.pathsep.join([*os.get_exec_path(), "/usr/sbin", "/sbin"])
-    found = (shutil.which(iptables.program_name(family, verb), path=search_path) for verb in ("legacy-save", "save"))
-    program = next(filter(None, found), None)
-    if program is None:
+def _sysctls(directory: str) -> Iterator[Fact]:
+    """Yield all sysctls below a directory. There are many hundreds, so each costs as few system calls as it can."""
+    try:
+        fd = os.open(f"/proc/sys/{directory}", os.O_RDONLY | os.O_DIRECTORY | os.O_CLOEXEC)
+    except FileNotFoundError:  # Its interface has just gone.
         return
-    saved = subprocess.run([program], capture_output=True, text=True, errors="replace", check=False).stdout
-    # Both families can have the same rule. Stored checkpoints have those of IPv4 without a suffix.
-    suffix = "" if family == IPV4 else f" for {family.name}"
-    for line in saved.splitlines():
-        if line.startswith(("-A", ":")):
-            yield f"firewall rule {_COUNTERS.sub('', line)}{suffix}", ""
+    prefix = f"{facts.SYSCTL}{directory.replace('/', '.')}."
+    try:
+        for entry in list(os.scandir(fd)):
+            path = f"{directory}/{entry.name}"
+            if _VOLATILE_SYSCTLS.fullmatch(path):
+                continue
+            if entry.is_dir():
+                yield from _sysctls(path)
+            else:
+                yield prefix + entry.name, _sysctl(fd, entry.name)
+    except FileNotFoundError:
+        return
+    finally:
+        os.close(fd)
 
 
-def _text(path: str) -> str:
-    """Some settings can only be written, and a pod's interface may go meanwhile. Both give an empty text."""
-    return read_proc(path).decode(errors="replace").strip()
+def _sysctl(directory_fd: int, name: str) -> str:
+    """Return an empty text for a sysctl that can only be written, or has no value yet."""
+    try:
+        fd = os.open(name, os.O_RDONLY | os.O_CLOEXEC, dir_fd=directory_fd)
+        try:
+            return os.read(fd, _SYSCTL_BYTES_MAX).decode(errors="replace")
+        finally:
+            os.close(fd)
+    except OSError:
+        return ""

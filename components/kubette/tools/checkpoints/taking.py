@@ -53,7 +53,8 @@ class Take(Operation):
             draft.disks.save(self.cluster_dir.load())
             storage.copy_exercise(self.cluster_dir, draft.disks)
             images = machine_images.stored(self.cluster_dir)
-            draft.describe(storage.Description(SYSTEM_CLOCK.host_wall(), ready_pods, has_leaders, images))
+            names = machine_images.names(self.cluster_dir)
+            draft.describe(storage.Description(SYSTEM_CLOCK.host_wall(), ready_pods, has_leaders, images, names))
             files.sync_file_system(draft.directory)
 
     def _publish(self) -> None:
