@@ -13,10 +13,11 @@ import itertools
 import json
 import os
 import secrets
+import weakref
 from collections import ChainMap
-from collections.abc import Iterator, Mapping, MutableMapping
+from collections.abc import Collection, Iterator, Mapping, MutableMapping, Sequence
 from pathlib import Path
-from typing import TYPE_CHECKING, Any, Literal, Self, TextIO, Unpack, overload
+from typing import TYPE_CHECKING, Any, Literal, NamedTuple, Self, TextIO, Unpack, overload
 
 from kubette.cluster import causes, status
 from kubette.cluster import config as cluster_config
@@ -46,6 +47,14 @@ Manifest = StrPath | Mapping[str, Any]
 _HELM_OVERRIDES = ("HELM_KUBECONTEXT", "HELM_KUBEAPISERVER", "HELM_KUBETOKEN", "HELM_KUBECAFILE")
 
 
+class _HostState(NamedTuple):
+    """What a checkpoint includes of the calling process. `paused` are the pids of its programs that were stopped."""
+
+    variables: dict[str, str]
+    programs: Sequence[Started] = ()
+    paused: Collection[int] = ()
+
+
 class Cluster:
     """A cluster on this computer. Get one from `Cluster.create` or `Cluster.open`.
 
@@ -56,17 +65,14 @@ class Cluster:
     def __init__(self, place: layout.Layout, output: TextIO | None = None) -> None:
         self.cluster_dir = place
         self.started: builtins.list[Started] = []
-        self._spawned_before: dict[Checkpoint, builtins.list[Started]] = {}
+        self._at_checkpoints: dict[Checkpoint, _HostState] = {}
+        self._watches: weakref.WeakSet[Events] = weakref.WeakSet()
         self._output = output
         self._is_owned = False
         self._api_clients: builtins.list[Any] = []
         self._scenario_kubeconfig: Path | None = None
         self._closing = contextlib.ExitStack()
-        self._variables = {
-            "KUBECONFIG": str(place.kubeconfig),
-            "KUBETTE_HOME": str(place.root.parent),
-            "KUBECACHEDIR": str(place.root / "kubectl-cache"),
-        }
+        self._variables = _own_variables(place)
 
     def __repr__(self) -> str:
         return (
@@ -182,8 +188,13 @@ class Cluster:
 
     def _reconnect(self) -> None:
         self._forget_clients()
+        self._resume_watches()
         for started in self.started:
             started._reconnect()
+
+    def _resume_watches(self) -> None:
+        for events in [*self._watches]:
+            events._follow_boot(self._connection)
 
     def _forget_clients(self) -> None:
         """After a boot, the port and the certificates may be new."""
@@ -264,7 +275,11 @@ class Cluster:
         running = [started for started in self.started if started.process.poll() is None]
         job = functools.partial(jobs.checkpoint, self.cluster_dir, name, _pids(running))
         made = self._checkpoint(worker.call(job, self._home, self._output))
-        self._spawned_before[made] = running
+        variables = dict(self._variables)
+        if self._scenario_kubeconfig:  # The explorer's proxy lasts only for one run.
+            variables["KUBECONFIG"] = str(self.cluster_dir.kubeconfig)
+        paused = set[int]().union(*(started._paused() for started in running))
+        self._at_checkpoints[made] = _HostState(variables, running, paused)
         return made
 
     def checkpoints(self) -> builtins.list[Checkpoint]:
@@ -281,17 +296,14 @@ class Cluster:
         If that cluster does not become ready, it stays on, and this raises `NotReadyError`.
 
         Programs that `spawn` has started since the checkpoint are stopped. Those that ran at the checkpoint run
-        afterwards, and are restarted if the cluster is.
+        afterwards, and are restarted if the cluster is. `env` gets back its variables, and open watches go on.
         """
         __tracebackhide__ = True
         from kubette.library import jobs, worker
 
         target = self._checkpoint(checkpoint)
-        kept = self._spawned_before.get(target, [])
-        for started in self.started:
-            if started not in kept:
-                started.stop()
-        self.started[:] = kept
+        self._restore_host_state(self._at_checkpoints.get(target) or _HostState(_own_variables(self.cluster_dir)))
+        kept = [*self.started]
         try:
             reason = self._roll_back(target.name, _pids(kept), reboot)
         except NotReadyError:
@@ -301,6 +313,7 @@ class Cluster:
             raise
         if reason:
             self._forget_clients()
+            self._resume_watches()
         ended = [started for started in kept if reason or started.process.poll() is not None]
         for started in ended:
             started.restart()
@@ -308,6 +321,19 @@ class Cluster:
             job = functools.partial(jobs.renew_baseline, self.cluster_dir, target.name, _pids(kept))
             worker.call(job, self._home, self._output)
         return reason
+
+    def _restore_host_state(self, wanted: _HostState) -> None:
+        """This comes before the rollback, because the programs must see its writes and may react to them."""
+        for started in self.started:
+            if started in wanted.programs:
+                started._resume(but=wanted.paused)
+            else:
+                started.stop()
+        self.started[:] = wanted.programs
+        self._variables.clear()  # `env`, `kubectl` and `helm` all refer to this dict.
+        self._variables.update(wanted.variables)
+        if self._scenario_kubeconfig:
+            self._variables["KUBECONFIG"] = str(self._scenario_kubeconfig)
 
     def _roll_back(self, name: str, programs: builtins.list[int], reboot: bool) -> str:
         __tracebackhide__ = True
@@ -526,7 +552,19 @@ class Cluster:
         from kubette.library.events import Events
 
         selectors = {"labelSelector": selector, "fieldSelector": name and f"metadata.name={name}"}
-        return Events(self._api, self._api.resource(resource).path(namespace), selectors)
+        events = Events(self._api, self._api.resource(resource).path(namespace), selectors, boot=self._boot)
+        self._watches.add(events)
+        return events
+
+    def _boot(self) -> str:
+        """Return a text that is different after each boot of the cluster, and empty while it is stopped."""
+        from kubette.cluster import fault_journal
+        from kubette.tools import host_view
+
+        try:
+            return fault_journal.boot_of(host_view.status(self.cluster_dir)["pid"])
+        except (ClusterError, OSError):
+            return ""
 
     def revision(self) -> int:
         """Return the cluster's current etcd revision. Pass it to `kubette at` to see the API as it was then."""
@@ -673,6 +711,14 @@ class Cluster:
     def place(self) -> layout.Layout:
         """The former name of `cluster_dir`."""
         return self.cluster_dir
+
+
+def _own_variables(cluster_dir: layout.Layout) -> dict[str, str]:
+    return {
+        "KUBECONFIG": str(cluster_dir.kubeconfig),
+        "KUBETTE_HOME": str(cluster_dir.root.parent),
+        "KUBECACHEDIR": str(cluster_dir.root / "kubectl-cache"),
+    }
 
 
 def _is_established(definition: Object) -> bool:

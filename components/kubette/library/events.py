@@ -1,6 +1,7 @@
 """A blocking watch. It resumes where it was when its API server dies, and is read only while the caller waits."""
 
 import collections
+import contextlib
 import json
 import time
 from collections.abc import Callable, Iterator, Mapping
@@ -39,13 +40,18 @@ class Event(NamedTuple):
         return f"<{self.type} {self.name} at {self.object['metadata']['resourceVersion']}>"
 
 
+class _Listing(NamedTuple):
+    boot: str
+    response: Object
+
+
 def differences(before: Mapping[str, Object], after: Mapping[str, Object]) -> list[Event]:
     """Return the events between two sets of objects, which are keyed by uid."""
     events = [Event("DELETED", one) for uid, one in before.items() if uid not in after]
     for uid, one in after.items():
         if uid not in before:
             events.append(Event("ADDED", one))
-        elif before[uid]["metadata"]["resourceVersion"] != one["metadata"]["resourceVersion"]:
+        elif before[uid] != one:  # After a rollback that has booted, a resourceVersion may be given out again.
             events.append(Event("MODIFIED", one))
     return events
 
@@ -54,13 +60,25 @@ class Events:
     """A watch from `Cluster.watch`, to be used as a context manager.
 
     The objects that exist when the block is entered come first, as `ADDED`. Every change follows, even across the
-    death of an API server. If the server no longer has the changes, they are derived from a new list.
+    death of an API server. If the server no longer has the changes, or the cluster has booted, they are derived from
+    a new list.
 
     `seen` holds the events read so far, `objects` the latest state of each object by uid, and `relists` counts the
     new lists.
     """
 
-    def __init__(self, api: Api, path: str, selectors: Mapping[str, str], enter_timeout_s: float = TIMEOUT_S) -> None:
+    def __init__(
+        self,
+        api: Api,
+        path: str,
+        selectors: Mapping[str, str],
+        enter_timeout_s: float = TIMEOUT_S,
+        boot: Callable[[], str] = str,
+    ) -> None:
+        self._current_boot = boot
+        self._boot = ""  # `_revision` means nothing in any other boot, because a rollback may have taken it back.
+        self._after_boot: _Listing | None = None
+        self._is_open = False
         self._api = api
         self._enter_timeout_s = enter_timeout_s
         self._path = path
@@ -73,10 +91,12 @@ class Events:
         self.relists = 0
 
     def __enter__(self) -> Self:
-        self._list(self._enter_timeout_s)
+        self._adopt(self._list(self._enter_timeout_s))
+        self._is_open = True
         return self
 
     def __exit__(self, *_: object) -> None:
+        self._is_open = False
         self._hang_up()
 
     def __iter__(self) -> Iterator[Event]:
@@ -101,10 +121,15 @@ class Events:
 
     def _read(self, left_s: float) -> None:
         try:
-            if self._revision:
+            if (listing := self._after_boot) is not None:
+                self._after_boot = None
+                if listing.boot != self._boot:  # A reader in another thread may have been quicker.
+                    self._adopt(listing)
+                    self.relists += 1
+            elif self._revision:
                 self._read_line(left_s)
             else:
-                self._list(left_s)
+                self._adopt(self._list(left_s))
                 self.relists += 1
         except (status.ApiError, *LOST) as error:
             self._hang_up()
@@ -123,6 +148,11 @@ class Events:
                 "resourceVersion": self._revision,
             }
             self._stream = self._api.open(self._path, params, min(left_s, SILENCE_S))
+            # This comes after the request, so that a boot in between is not missed.
+            if self._current_boot() != self._boot:
+                self._hang_up()
+                self._revision = ""
+                return
         line = self._stream.line(min(left_s, SILENCE_S))
         if not line.endswith(b"\n"):
             raise ConnectionAbortedError
@@ -137,11 +167,25 @@ class Events:
         if event.type != "BOOKMARK":
             self._waiting.append(event)
 
-    def _list(self, timeout_s: float) -> None:
-        listed = self._api.get(self._path, self._selectors, timeout_s)
-        objects = {item["metadata"]["uid"]: item for item in items_of(listed)}
+    def _follow_boot(self, api: Api) -> None:
+        """List at once, so that no change after the boot is missed. Another thread may be waiting in `until`."""
+        self._api = api
+        if self._is_open:
+            # If this fails, the reader notices the boot by itself.
+            with contextlib.suppress(status.ApiError, TimeoutError):
+                self._after_boot = self._list(SILENCE_S)
+
+    def _list(self, timeout_s: float) -> _Listing:
+        boot = self._current_boot()
+        return _Listing(boot, self._api.get(self._path, self._selectors, timeout_s))
+
+    def _adopt(self, listing: _Listing) -> None:
+        self._hang_up()
+        objects = {item["metadata"]["uid"]: item for item in items_of(listing.response)}
         self._waiting.extend(differences(self.objects, objects))
-        self.objects, self._revision = objects, listed["metadata"]["resourceVersion"]
+        self.objects = objects
+        self._revision = listing.response["metadata"]["resourceVersion"]
+        self._boot = listing.boot
 
     def _hang_up(self) -> None:
         if self._stream is not None:

@@ -8,7 +8,7 @@ import shlex
 import signal
 import subprocess
 import threading
-from collections.abc import Mapping, Sequence
+from collections.abc import Collection, Mapping, Sequence
 from pathlib import Path
 from typing import TYPE_CHECKING, Any
 
@@ -105,6 +105,10 @@ class Group:
     def __exit__(self, *_: object) -> None:
         self.end()
 
+    def resume(self) -> None:
+        """Undo a SIGSTOP of the watchdog, which could otherwise not end the group."""
+        self._watchdog.send_signal(signal.SIGCONT)
+
     def end(self) -> None:
         if self._watchdog.returncode is None:
             os.killpg(self.id, signal.SIGKILL)
@@ -192,6 +196,29 @@ class Started:
         if self._own_variables and self.process.poll() is None:
             self.restart()
 
+    def _paused(self) -> set[int]:
+        """Return the pids of the program and of its descendants that a signal has stopped."""
+        import psutil
+
+        family = []
+        if self.process.poll() is None:
+            with contextlib.suppress(psutil.Error):
+                program = psutil.Process(self.process.pid)
+                family = [program, *program.children(recursive=True)]
+        found = set()
+        for process in family:
+            with contextlib.suppress(psutil.Error):
+                if process.status() == psutil.STATUS_STOPPED:
+                    found.add(process.pid)
+        return found
+
+    def _resume(self, but: Collection[int] = ()) -> None:
+        """Undo a SIGSTOP of the program, of its descendants or of its whole group."""
+        self._group.resume()
+        for pid in self._paused().difference(but):
+            with contextlib.suppress(ProcessLookupError, PermissionError):
+                os.kill(pid, signal.SIGCONT)
+
     def __enter__(self) -> "Started":
         return self
 
@@ -210,6 +237,7 @@ class Started:
         with self._lock:
             self._stopped.set()
             self.process.terminate()
+            self.process.send_signal(signal.SIGCONT)  # A stopped process would not act on the SIGTERM.
             with contextlib.suppress(subprocess.TimeoutExpired):
                 self.process.wait(grace_s)
             self._group.end()

@@ -290,6 +290,17 @@ def test_a_watch_goes_on_where_it_was_cut_and_makes_up_for_what_is_gone(monkeypa
             events.until(lambda _: True, timeout=0)
 
 
+def test_a_watch_lists_again_after_a_boot_that_has_taken_the_revisions_back(monkeypatch: pytest.MonkeyPatch) -> None:
+    monkeypatch.setattr("kubette.library.events.PAUSE_S", 0)
+    boots = ["first"]
+    changed = {**thing("a", 500), "data": "other"}
+    server: Any = Scripted([(500, [thing("a", 500)]), (501, [changed, thing("b", 7)])], [])
+    with Events(server, "/things", {}, boot=lambda: boots[-1]) as events:
+        boots.append("second")
+        events.until(lambda event: event.name == "b", timeout=5)
+    assert [(event.type, event.name) for event in events.seen] == [("ADDED", "a"), ("MODIFIED", "a"), ("ADDED", "b")]
+
+
 def test_a_run_is_abandoned_when_nobody_holds_its_lock(tmp_path: Path) -> None:
     (dead, dead_lock), (_, living_lock) = runs.begin(tmp_path), runs.begin(tmp_path)
     os.close(dead_lock)
