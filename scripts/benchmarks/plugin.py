@@ -13,6 +13,7 @@ from benchmarks.table import Row
 
 TEST_S = 10.0
 CLEAN = Row("a rollback after a test with a CRD, 20 objects and 3 pods", "s")
+NAMESPACE = Row("a rollback after a test with a Deployment of 3 pods in a new namespace", "s")
 FIRST = Row("the first cluster with given settings", "s")
 PREPARED = Row("a prepared state to boot", "s")
 AHEAD = Row(f"one that booted ahead, during a test of {TEST_S:.0f} s", "s")
@@ -39,7 +40,7 @@ def test_work(kubette_cluster, number):
     if ended:
         with open("waits", "a") as waits:
             print(time.monotonic() - ended[-1], file=waits)
-    cluster.apply("objects.yaml")
+    cluster.apply("{manifest}")
     with cluster.watch("deployments", "web") as events:
         events.until(lambda event: event.status.get("readyReplicas") == 3)
     ended.append(time.monotonic())
@@ -66,6 +67,9 @@ spec:
     metadata: {labels: {app: web}}
     spec: {containers: [{name: web, image: busybox, command: [sleep, "3600"]}]}
 """
+IN_NAMESPACE = "{apiVersion: v1, kind: Namespace, metadata: {name: shop}}\n---" + DEPLOYMENT.replace(
+    "metadata: {name: web}", "metadata: {name: web, namespace: shop}"
+)
 OBJECTS = [
     f"{{apiVersion: {version}, kind: {kind}, metadata: {{name: object-{number}}}}}"
     for version, kind in (("shop.example/v1", "Widget"), ("v1", "ConfigMap"))
@@ -77,6 +81,7 @@ def waits(programs: Path, folder: Path, tests: str, **settings: bool) -> list[fl
     lines = [f"kubette_{name} = {value}" for name, value in settings.items()]
     (folder / "pytest.ini").write_text("\n".join(["[pytest]", *lines]))
     (folder / "objects.yaml").write_text("\n---\n".join([DEFINITION, DEPLOYMENT, *OBJECTS]))
+    (folder / "namespace.yaml").write_text(IN_NAMESPACE)
     (folder / "test_wait.py").write_text(tests)
     (folder / "waits").write_text("")
     environment = {**os.environ, "KUBETTE_HOME": str(folder / "home"), "KUBETTE_OFFLINE": "true"}
@@ -95,9 +100,9 @@ def waits(programs: Path, folder: Path, tests: str, **settings: bool) -> list[fl
 
 def measure(quick: bool, other: Path | None) -> None:
     count = 1 if quick else 5
-    in_a_row = 2 if quick else 50
+    in_a_row = 5 if quick else 50
     print(f"1 control plane, no worker, {os.cpu_count()} cores", flush=True)
-    print(f"The first row is the median of {in_a_row}, and the last two are medians of {count}.\n", flush=True)
+    print(f"The first two rows are medians of {in_a_row}, and the last two are medians of {count}.\n", flush=True)
     sides = []
     for programs in checkouts.programs(other, "--dev"):
         with tempfile.TemporaryDirectory(prefix="kubette-bench-") as name:
@@ -106,6 +111,9 @@ def measure(quick: bool, other: Path | None) -> None:
             first, *booted = waits(programs, folder, empty, boot_ahead=False, rollback=False)
             slow = TESTS.format(count=1 + count, test_s=TEST_S)
             _, *ahead = waits(programs, folder, slow, boot_ahead=True, rollback=False)
-            clean = waits(programs, folder, WORKING_TESTS.format(count=1 + in_a_row), boot_ahead=False)
-        sides.append({CLEAN: clean, FIRST: [first], PREPARED: booted, AHEAD: ahead})
+            rollbacks = {}
+            for row, manifest in ((CLEAN, "objects.yaml"), (NAMESPACE, "namespace.yaml")):
+                tests = WORKING_TESTS.format(count=1 + in_a_row, manifest=manifest)
+                rollbacks[row] = waits(programs, folder, tests, boot_ahead=False)
+        sides.append({**rollbacks, FIRST: [first], PREPARED: booted, AHEAD: ahead})
     checkouts.show(sides)
