@@ -257,6 +257,7 @@ def test_a_disk_is_formatted_once_or_passed_on_as_a_device(
     kubectl("delete", "pod", "reader")
 
 
+@pytest.mark.batch
 def test_pods_on_two_nodes_share_a_claim_and_a_fork_gets_its_own_copy(
     scratch_cluster: Callable[[str], Cluster],
 ) -> None:
@@ -282,6 +283,20 @@ def test_pods_on_two_nodes_share_a_claim_and_a_fork_gets_its_own_copy(
     kubectl.wait("delete", f"pv/{volume}")
     assert cluster.on("node01", "ls", "/var/shared-volumes") == ""
     assert copy.on("controlplane", "cat", note) == "hello\n"
+    copy("down")
+
+    # A rollback notices a change of a shared volume, and removes a newer one.
+    cluster("checkpoint", "empty")
+    kubectl.apply(common)
+    kubectl.apply(user_of("common", "node01"))
+    kubectl.wait("condition=Ready", "pod/common-node01")
+    kubectl.exec("common-node01", "echo first > /data/note")
+    cluster("checkpoint", "filled")
+    kubectl.exec("common-node01", "echo second > /data/note")
+    assert "/var/shared-volumes/" in cluster.run("rollback", "filled").stderr
+    assert cluster.typed("controlplane", "cat /var/shared-volumes/*/note") == "first\n"
+    cluster("rollback", "empty")
+    assert cluster.on("node01", "ls", "/var/shared-volumes") == ""
 
     # This is how scripts for kind ask for shared volumes.
     settings = json.dumps({"data": {"config.json": json.dumps({"sharedFileSystemPath": "/srv/kind"})}})

@@ -7,6 +7,7 @@ import re
 from collections.abc import Iterator, Mapping
 from typing import NamedTuple
 
+from kubette.machines import spec
 from kubette.machines.gateway.local_path import plan as local_path
 
 Facts = Mapping[str, str]
@@ -17,9 +18,11 @@ SYSCTL = "sysctl "
 POD_BRIDGE = "cni0"
 PODS = "/var/lib/kubelet/pods"
 VOLUMES = local_path.BASE
+SHARED_VOLUMES = spec.SHARED_VOLUMES
+_OWNERS = f"{PODS}|{VOLUMES}|{SHARED_VOLUMES}"  # Each entry of these directories is a pod or a volume.
 # The kubelet and the runtime make files here for each pod, and remove them with it.
 _OF_PODS = re.compile(
-    rf"{FILE}({PODS}|{VOLUMES}|/var/lib/containerd|/var/lib/cni|/run/containerd|/run/netns|/var/log/pods)(/|$)"
+    rf"{FILE}({_OWNERS}|/var/lib/containerd|/var/lib/cni|/run/containerd|/run/netns|/var/log/pods)(/|$)"
 )
 # They make these for a machine's first pod, and keep them. What belongs to one container has its ID in the path.
 _KEPT = re.compile(
@@ -67,7 +70,7 @@ def _may_be_removed(thing: str, before: Facts) -> bool:
         return True
     if not _OF_PODS.match(thing):
         return False
-    owner = _CONTAINER_DIRECTORY.match(thing) or re.match(rf"{FILE}({PODS}|{VOLUMES})/[^/]+", thing)
+    owner = _CONTAINER_DIRECTORY.match(thing) or re.match(rf"{FILE}({_OWNERS})/[^/]+", thing)
     return owner is None or owner[0] not in before
 
 

@@ -216,6 +216,10 @@ class _Rollback:
                 folders.remove(disk, base, [last])
             for volume in set(self._entries_of(name, facts.VOLUMES)) - facts.names_in(facts.VOLUMES, before):
                 folders.remove(disk, facts.VOLUMES, [volume])
+        shared = self._live.cluster_dir.shared_volumes
+        present = os.listdir(shared) if shared.exists() else ()
+        for volume in set(present) - facts.names_in(facts.SHARED_VOLUMES, self._wanted.facts[""]):
+            folders.remove(shared, "", [volume])
 
     async def _leftovers(self) -> list[str]:
         """Return the differences that may still pass."""

@@ -62,8 +62,9 @@ class LiveCluster:
         return bell.maybe_ring(clocks.folder(self.cluster_dir) / FORGET_BELL)  # The gateway listens here.
 
     async def facts(self, mirror: Mirror) -> dict[str, dict[str, str]]:
-        """Return the facts of each machine, and under the empty name those of etcd and the gateway."""
+        """Return the facts of each machine, and under the empty name those of etcd, the gateway and shared volumes."""
         found = {"": await mirror.health() | self._host_ports()}
+        found[""] |= survey.of_shared_volumes(self.cluster_dir.shared_volumes)
         for machine in self._cluster.machines:
             host_mounts = [mount.machine_path for mount in (*self._cluster.mounts, *machine.mounts)]
             disk = self.cluster_dir.machine_root(machine.name)

@@ -86,6 +86,8 @@ class Rollback(Operation):
             if (self._draft.root / name).exists():
                 ownership.remove(self.cluster_dir.root / name)
                 ownership.publish(self._draft.root / name, self.cluster_dir.root / name)
+        if not self._stored.disks.shared_volumes.exists():  # The checkpoint is of a release without them.
+            ownership.remove(self.cluster_dir.shared_volumes)
         self._restore_host_files()
         ownership.remove(self._draft.root)
 

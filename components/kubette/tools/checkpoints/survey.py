@@ -72,6 +72,12 @@ def take(disk: Path, init_pid: int, host_mounts: Collection[str]) -> dict[str, s
     return found
 
 
+def of_shared_volumes(directory: Path) -> dict[str, str]:
+    """Survey the directory that all machines share. Its files have the paths that they have on a machine."""
+    prefix = facts.FILE + facts.SHARED_VOLUMES
+    return {prefix + thing.removeprefix(facts.FILE): state for thing, state in _files(str(directory), "")}
+
+
 async def of_init(init_pid: int) -> dict[str, str]:
     """Return what only init's memory holds. Containers are left out, because their processes have facts."""
     try:
