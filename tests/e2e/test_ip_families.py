@@ -178,7 +178,7 @@ def test_a_check_and_a_rollback_see_what_a_machine_holds_for_ipv6(mine):
         assert f"/{pod_ips(mine, 'web')[0]} of sandbox" in str(held.things)
     if mine.run("ssh", "node01", "--", "ip6tables-legacy -A INPUT -s fd99::9 -j DROP").returncode:
         pytest.skip("this host has no legacy ip6tables")
-    assert "firewall rule -A INPUT -s fd99::9/128 -j DROP for IPv6" in survey.take(disk, pid, ())
+    assert "firewall rule -A INPUT -s fd99::9/128 -j DROP of table filter for IPv6" in survey.take(disk, pid, ())
 
 
 @pytest.mark.long
