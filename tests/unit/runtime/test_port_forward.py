@@ -40,14 +40,21 @@ class Messages:
         for message in ():
             yield message
 
-    async def send(self, data: bytes) -> None:
+    async def send(self, data: bytes, text: bool = False) -> None:
         self.sent.append(data)
 
     async def close(self) -> None:
         self._is_closed.set()
 
 
-async def test_a_client_of_channels_is_told_when_the_last_connection_is_over() -> None:
+@pytest.mark.parametrize(
+    ("protocol", "sent"),
+    [
+        ("v4.channel.k8s.io", [b"\0P\0", b"\1P\0", b"\0bye"]),
+        ("v4.base64.channel.k8s.io", [b"0UAA=", b"1UAA=", b"0Ynll"]),
+    ],
+)
+async def test_a_client_of_channels_is_told_when_the_last_connection_is_over(protocol: str, sent: list[bytes]) -> None:
     async def answer(reader: asyncio.StreamReader, writer: asyncio.StreamWriter) -> None:
         writer.write(b"bye")
         writer.close()
@@ -56,8 +63,9 @@ async def test_a_client_of_channels_is_told_when_the_last_connection_is_over() -
     port = server.sockets[0].getsockname()[1]
     messages: Any = Messages()
     async with server:
-        await port_forward._forward_channels(messages, lambda _: asyncio.open_connection("127.0.0.1", port), (80,))
-    assert messages.sent == [b"\0P\0", b"\1P\0", b"\0bye"]
+        channels = wire.Channels(messages, protocol)
+        await port_forward._forward_channels(channels, lambda _: asyncio.open_connection("127.0.0.1", port), (80,))
+    assert messages.sent == sent
 
 
 class Wire:

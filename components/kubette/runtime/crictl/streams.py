@@ -94,7 +94,9 @@ async def _show_output(socket: Socket) -> str:
             status = json.loads(message[1:])
             if status.get("reason") == "NonZeroExitCode":
                 return f"command terminated with exit code {status['details']['causes'][0]['message']}"
-            return str(status.get("message", ""))
+            text = str(status.get("message", ""))
+            # v5 wraps the runtime's error once more. The real crictl speaks SPDY, and shows it unwrapped.
+            return text.removeprefix("Internal error occurred: ") if socket.protocol == _V5 else text
     return ""
 
 

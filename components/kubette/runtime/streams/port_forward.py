@@ -11,7 +11,6 @@ import struct
 from collections.abc import Awaitable, Callable, Sequence
 
 from kubette.component_base import logs
-from kubette.runtime.errors import CriError
 from kubette.runtime.streams import wire
 from kubette.stdx import tasks, transports
 
@@ -19,11 +18,12 @@ log = logs.logger(__name__)
 
 SPDY_PROTOCOL = "portforward.k8s.io"
 TUNNEL_PROTOCOL = "SPDY/3.1+portforward.k8s.io"
-WEBSOCKET_PROTOCOLS = (TUNNEL_PROTOCOL, "v4.channel.k8s.io", "portforward.k8s.io", "")
+WEBSOCKET_PROTOCOLS = ("v4.channel.k8s.io", "v4.base64.channel.k8s.io", "")
 CHUNK_BYTES = 32 << 10
 # How long the second stream of a pair may take after the first (upstream's streamCreationTimeout).
 PAIR_TIMEOUT_S = 30.0
 
+# Connects to a port of the pod. It raises an OSError whose text is for the client.
 Dial = Callable[[int], Awaitable[tuple[asyncio.StreamReader, asyncio.StreamWriter]]]
 
 
@@ -33,13 +33,13 @@ async def serve(request: wire.Request, dial: Dial, ports: tuple[int, ...]) -> No
         if await request.spdy_protocol((SPDY_PROTOCOL, "")) is not None:
             await _forward_spdy(wire.SpdyServer(await request.accept_spdy(SPDY_PROTOCOL)), dial)
     elif request.is_websocket:
-        if (protocol := await request.websocket_protocol(WEBSOCKET_PROTOCOLS)) is None:
+        if (protocol := await request.websocket_protocol(TUNNEL_PROTOCOL, WEBSOCKET_PROTOCOLS)) is None:
             return
         messages = await request.accept_websocket(protocol)
         if protocol == TUNNEL_PROTOCOL:
             await _forward_spdy(wire.SpdyServer(messages), dial)
         else:
-            await _forward_channels(messages, dial, ports)
+            await _forward_channels(wire.Channels(messages, protocol), dial, ports)
     else:
         await request.refuse(400, "Upgrade request required")
 
@@ -80,7 +80,7 @@ async def _forward_pair(
 ) -> None:
     try:
         reader, writer = await dial(port)
-    except (OSError, CriError, TimeoutError) as problem:
+    except OSError as problem:
         # kubectl prints this text behind "an error occurred forwarding".
         with contextlib.suppress(ConnectionError):
             await error.send(str(problem).encode())
@@ -120,7 +120,7 @@ async def _from_pod(reader: asyncio.StreamReader, sink: wire.SpdyStream) -> None
     await sink.close()
 
 
-async def _forward_channels(messages: wire.Messages, dial: Dial, ports: tuple[int, ...]) -> None:
+async def _forward_channels(channels: wire.Channels, dial: Dial, ports: tuple[int, ...]) -> None:
     """Channel 2n is the data and 2n+1 the error of the n-th port; the first message of each names the port.
 
     A channel has no end of its own: when the last of the pod's connections is over, so is the client's.
@@ -130,32 +130,32 @@ async def _forward_channels(messages: wire.Messages, dial: Dial, ports: tuple[in
         readers: list[asyncio.Task[None]] = []
         for index, port in enumerate(ports):
             for channel in (2 * index, 2 * index + 1):
-                await messages.send(bytes([channel]) + struct.pack("<H", port))
+                await channels.send(channel, struct.pack("<H", port))
             try:
                 reader, writers[2 * index] = await dial(port)
-            except (OSError, CriError, TimeoutError) as problem:
-                await messages.send(bytes([2 * index + 1]) + str(problem).encode())
+            except OSError as problem:
+                await channels.send(2 * index + 1, str(problem).encode())
                 continue
             connections.callback(writers[2 * index].close)
-            readers.append(group.start(_channel_from_pod(messages, 2 * index, reader)))
-        farewell = group.start(_close_after(messages, readers))
-        async for message in messages:
-            writer = writers.get(message[0]) if message else None
+            readers.append(group.start(_channel_from_pod(channels, 2 * index, reader)))
+        farewell = group.start(_close_after(channels, readers))
+        async for channel, data in channels:
+            writer = writers.get(channel)
             if writer is not None:
                 with contextlib.suppress(ConnectionError):
-                    transports.write(writer, message[1:])
+                    transports.write(writer, data)
                     await writer.drain()
         for task in (farewell, *readers):
             task.cancel()
 
 
-async def _close_after(messages: wire.Messages, readers: Sequence[asyncio.Task[None]]) -> None:
+async def _close_after(channels: wire.Channels, readers: Sequence[asyncio.Task[None]]) -> None:
     if readers:
         await asyncio.wait(readers)
-    await messages.close()
+    await channels.close()
 
 
-async def _channel_from_pod(messages: wire.Messages, channel: int, reader: asyncio.StreamReader) -> None:
+async def _channel_from_pod(channels: wire.Channels, channel: int, reader: asyncio.StreamReader) -> None:
     with contextlib.suppress(ConnectionError):
         while chunk := await reader.read(CHUNK_BYTES):
-            await messages.send(bytes([channel]) + chunk)
+            await channels.send(channel, chunk)

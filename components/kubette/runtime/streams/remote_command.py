@@ -6,7 +6,6 @@ in JSON that carries the exit code; before, with a text or nothing.
 """
 
 import asyncio
-import base64
 import contextlib
 import json
 from collections.abc import AsyncIterator, Callable, Sequence
@@ -23,8 +22,8 @@ STDERR = 2
 ERROR = 3
 RESIZE = 4
 CLOSE = 255
+V5_PROTOCOL = "v5.channel.k8s.io"
 WEBSOCKET_PROTOCOLS = (
-    "v5.channel.k8s.io",
     "v4.channel.k8s.io",
     "v4.base64.channel.k8s.io",
     "channel.k8s.io",
@@ -32,7 +31,7 @@ WEBSOCKET_PROTOCOLS = (
     "",
 )
 SPDY_PROTOCOLS = (
-    "v5.channel.k8s.io",
+    V5_PROTOCOL,
     "v4.channel.k8s.io",
     "v3.channel.k8s.io",
     "v2.channel.k8s.io",
@@ -46,6 +45,7 @@ STREAM_CREATION_S = 30.0
 FAREWELL_S = 600.0
 # A command whose client has gone may write this much more. Then it blocks, as on containerd's full pipes.
 DROPPED_BYTES_MAX = 64 << 10
+TERMINAL_SIZE_MAX = 0xFFFF  # The kernel has 16 bits for rows and for columns.
 
 SessionOpener = Callable[[], contextlib.AbstractAsyncContextManager[sessions.Session]]
 
@@ -54,7 +54,10 @@ def status(code: int, argv: Sequence[str] = ()) -> k8s.Status:
     """Return the Status of an exit code, as remotecommand's v4 writes it."""
     if code == 0:
         return {"metadata": {}, "status": "Success"}
-    cause = f"error executing command [{' '.join(argv)}], exit code {code}"
+    return _exit_status(code, f"error executing command [{' '.join(argv)}], exit code {code}")
+
+
+def _exit_status(code: int, cause: str) -> k8s.Status:
     return {
         "metadata": {},
         "status": "Failure",
@@ -69,11 +72,45 @@ def failure(message: str) -> k8s.Status:
     return {
         "metadata": {},
         "status": "Failure",
-        "message": message,
+        "message": f"Internal error occurred: {message}",
         "reason": "InternalError",
         "details": {"causes": [{"message": message}]},
         "code": 500,
     }
+
+
+def translated(result: k8s.Status, code: int | None) -> k8s.Status:
+    """Return the Status as a WebSocket of v5 carries it.
+
+    Upstream translates that protocol to SPDY, and reports its own SPDY client's error (proxy/streamtranslator.go).
+    """
+    if code is None:
+        return failure(result["message"])
+    return _exit_status(code, f"command terminated with exit code {code}") if code else result
+
+
+def error_channel_content(result: k8s.Status, protocol: str) -> bytes:
+    """Return what the error channel carries at the end, which is nothing after a success before v4."""
+    if protocol.startswith(("v4", "v5")):
+        return json.dumps(result, separators=(",", ":"), ensure_ascii=False).encode()
+    return result.get("message", "").encode()
+
+
+def terminal_sizes(data: bytes) -> list[tuple[int, int]]:
+    """Return the widths and heights in a series of JSON objects.
+
+    Go's decoder needs no separator between the objects, and ignores the case of their keys. kubectl sends `Width`, and
+    the JavaScript client sends `width`.
+    """
+    sizes = []
+    rest = data.decode(errors="replace").strip()
+    with contextlib.suppress(ValueError, TypeError, AttributeError, OverflowError):
+        while rest:
+            given, end = json.JSONDecoder().raw_decode(rest)
+            size = {name.lower(): value for name, value in given.items()}
+            sizes.append((int(size.get("width", 0)), int(size.get("height", 0))))
+            rest = rest[end:].lstrip()
+    return [size for size in sizes if min(size) >= 0 and max(size) <= TERMINAL_SIZE_MAX]
 
 
 class Client(Protocol):
@@ -97,10 +134,10 @@ async def serve(
     """Upgrade the connection and carry one session over it."""
     client: Client
     if request.is_websocket:
-        if (protocol := await request.websocket_protocol(WEBSOCKET_PROTOCOLS)) is None:
+        if (protocol := await request.websocket_protocol(V5_PROTOCOL, WEBSOCKET_PROTOCOLS)) is None:
             return
-        client = _WebSocketClient(await request.accept_websocket(protocol), protocol)
-        await client.greet(command)
+        client = _WebSocketClient(wire.Channels(await request.accept_websocket(protocol), protocol), protocol, command)
+        await client.greet()
     elif request.is_spdy:
         if (protocol := await request.spdy_protocol(SPDY_PROTOCOLS)) is None:
             return
@@ -140,7 +177,8 @@ async def _carry(client: Client, open_session: SessionOpener, command: sessions.
             # The client hangs up first: closing with unread input would reset the connection.
             await asyncio.wait({incoming}, timeout=FAREWELL_S)
     except CriError as error:
-        await client.finish(failure(error.message), None)
+        action = "executing command in" if is_exec else "attaching to"
+        await client.finish(failure(f"error {action} container: {error.message}"), None)
 
 
 async def _pump_input(client: Client, session: sessions.Session, detached: asyncio.Event) -> None:
@@ -148,7 +186,8 @@ async def _pump_input(client: Client, session: sessions.Session, detached: async
     with contextlib.suppress(ConnectionError):
         async for kind, data in client.input():
             if kind == "resize":
-                await _resize(session, data)
+                for width, height in terminal_sizes(data):
+                    await session.resize(width, height)
             elif data:
                 await session.write(data)
             elif session.ends_with_input:
@@ -175,58 +214,48 @@ async def _pump_output(client: Client, session: sessions.Session) -> None:
             return
 
 
-async def _resize(session: sessions.Session, sizes: bytes) -> None:
-    with contextlib.suppress(ValueError, TypeError, KeyError):
-        for line in sizes.splitlines():
-            size = json.loads(line)
-            await session.resize(int(size["Width"]), int(size["Height"]))
-
-
 class _WebSocketClient:
-    """Carries each chunk in one message, whose first byte or digit names the channel."""
+    """Carries each chunk in one message of its channel."""
 
-    def __init__(self, messages: wire.Messages, protocol: str) -> None:
-        self._messages = messages
-        self._base64 = "base64" in protocol
-        self._v4 = protocol.startswith(("v4", "v5"))
-        self._v5 = protocol.startswith("v5")
+    def __init__(self, channels: wire.Channels, protocol: str, command: sessions.Command) -> None:
+        self._channels = channels
+        self._protocol = protocol
+        self._command = command
 
-    async def greet(self, command: sessions.Command) -> None:
-        """Upstream writes an empty message to each output channel first, so that a client sees the connection work."""
-        for channel, wanted in ((STDOUT, command.stdout), (STDERR, command.stderr), (ERROR, True)):
-            if wanted:
-                await self._send(channel, b"")
+    async def greet(self) -> None:
+        """Send one empty message on the lowest output channel, so that the client sees the connection work.
 
-    async def _send(self, channel: int, data: bytes) -> None:
-        if self._base64:
-            await self._messages.send(str(channel).encode() + base64.b64encode(data), text=True)
+        There must be no other: lightkube takes the first message of the error channel for the Status.
+        """
+        if self._command.stdout:
+            await self._channels.send(STDOUT, b"")
+        elif self._command.stderr:
+            await self._channels.send(STDERR, b"")
         else:
-            await self._messages.send(bytes([channel]) + data)
+            await self._channels.send(ERROR, b"")
 
     async def output(self, stream: str, data: bytes) -> None:
-        await self._send(STDOUT if stream == "stdout" else STDERR, data)
+        if stream == "stdout" and self._command.stdout:
+            await self._channels.send(STDOUT, data)
+        elif stream == "stderr" and self._command.stderr:
+            await self._channels.send(STDERR, data)
 
     async def finish(self, result: k8s.Status, code: int | None) -> None:
-        if self._v4:
-            await self._send(ERROR, json.dumps(result).encode())
-        elif result["status"] != "Success":
-            await self._send(ERROR, result["message"].encode())
-        await self._messages.close()
+        if self._protocol == V5_PROTOCOL:
+            result = translated(result, code)
+        if content := error_channel_content(result, self._protocol):
+            await self._channels.send(ERROR, content)
+        await self._channels.close()
 
     async def input(self) -> AsyncIterator[tuple[str, bytes]]:
-        async for message in self._messages:
-            if not message:
-                continue
-            channel = message[0]
-            data = message[1:]
-            if self._base64:
-                channel = channel - ord("0")
-                data = base64.b64decode(data)
-            if channel == STDIN and data:
-                yield "stdin", data
-            elif channel == RESIZE:
+        async for channel, data in self._channels:
+            if channel == RESIZE:
                 yield "resize", data
-            elif channel == CLOSE and self._v5 and data[:1] == bytes([STDIN]):
+            elif not self._command.stdin:
+                continue
+            elif channel == STDIN and data:
+                yield "stdin", data
+            elif channel == CLOSE and self._protocol == V5_PROTOCOL and data == bytes([STDIN]):
                 yield "stdin", b""
 
 
@@ -236,8 +265,8 @@ class _SpdyClient:
     def __init__(self, server: wire.SpdyServer, protocol: str) -> None:
         self._streams: dict[str, wire.SpdyStream] = {}
         self._opened = aiter(server)
-        self._v4 = protocol.startswith(("v4", "v5"))
-        self._resizes = self._v4 or protocol.startswith("v3")
+        self._protocol = protocol
+        self._resizes = protocol.startswith(("v3", "v4", "v5"))
 
     async def collect(self, command: sessions.Command) -> None:
         """Wait until the client has opened the streams that the command calls for."""
@@ -256,10 +285,7 @@ class _SpdyClient:
             await self._streams[stream].send(data)
 
     async def finish(self, result: k8s.Status, code: int | None) -> None:
-        if self._v4:
-            await self._streams["error"].send(json.dumps(result).encode())
-        elif result["status"] != "Success":
-            await self._streams["error"].send(result["message"].encode())
+        await self._streams["error"].send(error_channel_content(result, self._protocol))
         for stream in self._streams.values():
             await stream.close()
 

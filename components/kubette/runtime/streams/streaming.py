@@ -8,10 +8,10 @@ After the head of one request the connection is no HTTP any more.
 
 import asyncio
 import contextlib
+import functools
 import secrets
-from collections.abc import AsyncIterator, Awaitable, Callable
+from collections.abc import AsyncIterator
 from dataclasses import dataclass
-from typing import Any
 from urllib.parse import urlsplit
 
 from kubette.component_base import logs
@@ -114,14 +114,20 @@ class Server:
             with contextlib.suppress(ConnectionError):
                 writer.close()
 
+    async def _dial(self, sandbox_id: str, port: int) -> tuple[asyncio.StreamReader, asyncio.StreamWriter]:
+        try:
+            return await self._backend.dial(sandbox_id, port)
+        except (OSError, CriError) as error:
+            # Upstream's streaming server does not know the pod's UID either.
+            raise OSError(f"error forwarding port {port} to pod {sandbox_id}, uid : {error}") from error
+
     async def _serve(self, request: wire.Request) -> None:
         ticket = self._redeem(urlsplit(request.target).path)
         if ticket is None:
             await request.refuse(404, "page not found")
             return
         if isinstance(ticket, PortForwardTicket):
-            dial: Callable[[int], Awaitable[Any]] = lambda port: self._backend.dial(ticket.sandbox_id, port)  # noqa: E731
-            await port_forward.serve(request, dial, ticket.ports)
+            await port_forward.serve(request, functools.partial(self._dial, ticket.sandbox_id), ticket.ports)
         else:
             await remote_command.serve(
                 request, lambda: self._backend.session(ticket), ticket.command, isinstance(ticket, ExecTicket)

@@ -5,6 +5,8 @@ have back-pressure by `drain`.
 """
 
 import asyncio
+import base64
+import binascii
 import contextlib
 from collections.abc import AsyncIterator, Sequence
 
@@ -45,11 +47,15 @@ class Request:
         headers = {"Content-Type": "text/plain; charset=utf-8", "Content-Length": str(len(body)), "Connection": "close"}
         await self._client.answer(status, headers.items(), body)
 
-    async def websocket_protocol(self, supported: Sequence[str]) -> str | None:
-        """Return the protocol to use, or refuse the request and return None."""
-        protocol = choose(self.listed("sec-websocket-protocol"), supported)
+    async def websocket_protocol(self, preferred: str, supported: Sequence[str]) -> str | None:
+        """Return the protocol to use, or refuse the request and return None.
+
+        `preferred` wins wherever the client lists it, because upstream serves it in front of the runtime.
+        """
+        offered = self.listed("sec-websocket-protocol")
+        protocol = preferred if preferred in offered else choose(offered, supported)
         if protocol is None:
-            await self.refuse(400, "unable to upgrade: unsupported protocol")
+            await self.refuse(403, "unable to upgrade: unsupported protocol")
         return protocol
 
     async def spdy_protocol(self, supported: Sequence[str]) -> str | None:
@@ -127,6 +133,39 @@ class Messages:
             with contextlib.suppress(ConnectionError):
                 transports.write(self._writer, self._frames.send(events.CloseConnection(code, reason or None)))
                 await self._writer.drain()
+
+
+class Channels:
+    """Numbered channels in a WebSocket's messages (upstream's wsstream.Conn).
+
+    A message's first byte names its channel. The base64 protocols send text instead, which begins with a digit.
+    """
+
+    def __init__(self, messages: Messages, protocol: str) -> None:
+        self._messages = messages
+        self._is_base64 = "base64" in protocol
+
+    async def __aiter__(self) -> AsyncIterator[tuple[int, bytes]]:
+        async for message in self._messages:
+            if not message:
+                continue
+            if not self._is_base64:
+                yield message[0], message[1:]
+                continue
+            try:
+                data = base64.b64decode(message[1:])
+            except binascii.Error:
+                continue  # Upstream drops such a message too, and keeps the connection.
+            yield message[0] - ord("0"), data
+
+    async def send(self, channel: int, data: bytes) -> None:
+        if self._is_base64:
+            await self._messages.send(chr(ord("0") + channel).encode() + base64.b64encode(data), text=True)
+        else:
+            await self._messages.send(bytes([channel]) + data)
+
+    async def close(self) -> None:
+        await self._messages.close()
 
 
 class Bytes:
