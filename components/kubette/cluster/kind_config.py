@@ -108,9 +108,10 @@ def settings(document: Mapping[str, Any], name: str, warn: Warn = warnings.warn)
     cluster = setting_types.checked_fields(_Cluster, _without_empty(document), spell=_spell)
     nodes = cluster.get("nodes") or [{}]
     networking = cluster.get("networking", {})
+    loopback = _loopback(networking)
     result: dict[str, Any] = {
         "name": name,
-        "machines": list(_machines(nodes, name)),
+        "machines": list(_machines(nodes, name, loopback)),
         "feature_gates": cluster.get("feature_gates", {}),
         "runtime_config": cluster.get("runtime_config", {}),
         "kubeadm_patches": _patches(cluster, ""),
@@ -139,8 +140,10 @@ def settings(document: Mapping[str, Any], name: str, warn: Warn = warnings.warn)
         )
     if result.get("disable_default_cni") and len(nodes) > 1 and isinstance(result.get("pod_network"), str):
         result["pod_network"] = ",".join(_widened(network, warn) for network in result["pod_network"].split(","))
-    if networking.get("api_server_address") and "api_address" not in result:
-        _publish_api(first, networking["api_server_address"], result.get("api_port", spec.API_PORT), warn)
+    # Nobody looks for the API at kind's default address unless the file also names the port.
+    api_address = networking.get("api_server_address") or ("api_port" in result and loopback)
+    if api_address and "api_address" not in result:
+        _publish_api(first, api_address, result.get("api_port", spec.API_PORT), warn)
     return result
 
 
@@ -242,7 +245,7 @@ def _propagating_paths(nodes: Sequence[Mapping[str, Any]]) -> list[str]:
     return sorted(paths)
 
 
-def _machines(nodes: Sequence[Mapping[str, Any]], cluster_name: str) -> Iterator[dict[str, Any]]:
+def _machines(nodes: Sequence[Mapping[str, Any]], cluster_name: str, loopback: str) -> Iterator[dict[str, Any]]:
     seen: Counter[str] = Counter()
     for index, node in enumerate(nodes):
         path = f"nodes[{index}]."
@@ -255,7 +258,7 @@ def _machines(nodes: Sequence[Mapping[str, Any]], cluster_name: str) -> Iterator
             "name": f"{cluster_name}-{role}{seen[role] if seen[role] > 1 else ''}",
             "labels": node.get("labels", {}),
             "mounts": [_mount(mount, f"{path}extraMounts[{number}]") for number, mount in mounts],
-            "ports": [_port(port, f"{path}extraPortMappings[{number}]") for number, port in ports],
+            "ports": [_port(port, f"{path}extraPortMappings[{number}]", loopback) for number, port in ports],
             "kubeadm_patches": _patches(node, path),
         }
 
@@ -268,13 +271,18 @@ def _mount(given: Mapping[str, Any], path: str) -> str:
     return str(Mount(given["host_path"], given["container_path"], given.get("read_only", False), create=True))
 
 
-def _port(given: Mapping[str, Any], path: str) -> str:
+def _loopback(networking: Mapping[str, Any]) -> str:
+    """kind's default addresses are of IPv6 only if the cluster has no IPv4 (generatePortMappings)."""
+    return "::1" if networking.get("ip_family") == "ipv6" else LOOPBACK
+
+
+def _port(given: Mapping[str, Any], path: str, loopback: str) -> str:
     """Unlike kind's, a port without a `listenAddress` is not open to other computers."""
     protocol = given.get("protocol", "").upper() or "TCP"
     if protocol not in ("TCP", "UDP"):
         _refuse(f"{path}.protocol", protocol, "only TCP and UDP are forwarded")
     host_port = given["host_port"] if given.get("host_port", 0) > 0 else _free_port()
-    address = given.get("listen_address") or LOOPBACK
+    address = given.get("listen_address") or loopback
     return str(PortMapping(host_port, given.get("container_port", 0), address, protocol))
 
 

@@ -92,6 +92,15 @@ def test_a_kind_configuration_reaches_the_machines_and_kubeadm(saved, tmp_path):
     assert join["nodeRegistration"] == {"name": "dev-worker", "kubeletExtraArgs": [{"name": "max-pods", "value": "9"}]}
 
 
+@pytest.mark.parametrize(("family", "address"), [("ipv4", "127.0.0.1"), ("dual", "127.0.0.1"), ("ipv6", "::1")])
+def test_a_port_of_kind_listens_on_the_loopback_of_the_clusters_family(saved, family, address):
+    text = (
+        f"{{kind: Cluster, apiVersion: kind.x-k8s.io/v1alpha4, networking: {{ipFamily: {family}}}, "
+        "nodes: [{extraPortMappings: [{containerPort: 80, hostPort: 8080}]}]}"
+    )
+    assert config.plan(from_file(saved(text))).machines[0].ports == (spec.PortMapping(8080, 80, address),)
+
+
 def test_what_check_prints_is_a_file_of_the_schema_for_the_same_cluster(saved, capsys):
     original = from_file(saved(EVERYTHING_OF_KIND))
     assert main(["config", "check", saved(EVERYTHING_OF_KIND)]) == 0
