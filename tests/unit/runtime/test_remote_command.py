@@ -34,7 +34,7 @@ class Connection:
         for message in ():
             yield message
 
-    async def send(self, data: bytes, text: bool = False) -> None:
+    async def send(self, data: bytes, **_: bool) -> None:
         self.sent.append(data)
 
     async def close(self) -> None:

@@ -244,7 +244,9 @@ class _WebSocketClient:
         if self._protocol == V5_PROTOCOL:
             result = translated(result, code)
         if content := error_channel_content(result, self._protocol):
-            await self._channels.send(ERROR, content)
+            # lightkube closes its socket at the Status. If its reader still waits for the close frame then, it takes
+            # bytes from the next connection that gets the same descriptor.
+            await self._channels.send(ERROR, content, is_last=True)
         await self._channels.close()
 
     async def input(self) -> AsyncIterator[tuple[str, bytes]]:

@@ -119,12 +119,13 @@ class Messages:
                         yield bytes(message)
                         message.clear()
 
-    async def send(self, data: bytes, text: bool = False) -> None:
+    async def send(self, data: bytes, text: bool = False, is_last: bool = False) -> None:
+        """Send one message. The close frame follows the last one in the same write."""
         if self._frames.state is ConnectionState.OPEN:
-            transports.write(
-                self._writer,
-                self._frames.send(events.TextMessage(data.decode()) if text else events.BytesMessage(data)),
-            )
+            frames = self._frames.send(events.TextMessage(data.decode()) if text else events.BytesMessage(data))
+            if is_last:
+                frames += self._frames.send(events.CloseConnection(CloseReason.NORMAL_CLOSURE))
+            transports.write(self._writer, frames)
             await self._writer.drain()
 
     async def close(self, code: int = CloseReason.NORMAL_CLOSURE, reason: str = "") -> None:
@@ -158,11 +159,12 @@ class Channels:
                 continue  # Upstream drops such a message too, and keeps the connection.
             yield message[0] - ord("0"), data
 
-    async def send(self, channel: int, data: bytes) -> None:
+    async def send(self, channel: int, data: bytes, is_last: bool = False) -> None:
         if self._is_base64:
-            await self._messages.send(chr(ord("0") + channel).encode() + base64.b64encode(data), text=True)
+            message = chr(ord("0") + channel).encode() + base64.b64encode(data)
         else:
-            await self._messages.send(bytes([channel]) + data)
+            message = bytes([channel]) + data
+        await self._messages.send(message, text=self._is_base64, is_last=is_last)
 
     async def close(self) -> None:
         await self._messages.close()
