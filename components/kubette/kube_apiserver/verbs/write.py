@@ -214,7 +214,8 @@ async def _prepare_create(call: Call, obj: Object, options: WriteOptions) -> Obj
         call.warn(text)
     await core.chain.validate(attributes(call, Operation.create, obj, None, options.dry_run))
     # Upstream finds this in its storage layer, so validation and admission refuse first.
-    if expected_version(obj):
+    # It overlooks what is not a number, and the Python clients' own tests rely on that.
+    if expected_version(obj).isdecimal():
         raise status.bad_request("resourceVersion should not be set on objects to be created")
     metadata.pop("resourceVersion", None)  # kubeadm sends a zero.
     return obj
