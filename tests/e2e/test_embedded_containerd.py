@@ -1,5 +1,6 @@
 """What guides type for containerd works with the embedded runtime: its config.toml and ctr."""
 
+import json
 import re
 
 import pytest
@@ -30,6 +31,22 @@ def test_ctr_imports_names_and_removes_an_image_on_one_machine(mine, tmp_path):
     assert mine.typed("node01", "ctr images ls").split()[-1] == "LABELS"
     assert "example.test" not in mine.typed("controlplane", "crictl images")
     assert "example.test" not in mine.typed("node01", f"{CTR} images rm example.test/app:2 >/dev/null; crictl images")
+
+
+@pytest.mark.needs("skopeo")
+def test_ctr_imports_with_the_flags_that_kind_passes(mine, tmp_path):
+    image = Layout(tmp_path / "layout").add("one", [layer(file("hello", b"kind"))])
+    skopeo("copy", image, f"docker-archive:{mine.home / mine.name}/machines/node01/root/kind.tar:kind.test/app:1")
+    load = "ctr --namespace=k8s.io images import --all-platforms --digests {} - </root/kind.tar 2>&1"
+    assert "has only overlayfs" in mine.refused("node01", load.format("--snapshotter=zfs"))
+    assert "keeps only those for linux/" in mine.refused("node01", load.format("--platform=windows/amd64"))
+    assert "no effect" not in mine.typed("node01", load.format("--snapshotter=overlayfs"))
+    said = mine.typed("node01", load.format("--label=io.cri-containerd.pinned=pinned --no-unpack"))
+    assert said.count("has no effect") == 2
+    status = json.loads(mine.typed("node01", "crictl inspecti kind.test/app:1"))["status"]
+    assert status["repoTags"] == ["kind.test/app:1"]
+    assert re.fullmatch(r"docker.io/library/import-[\d-]{10}@sha256:\w{64}", status["repoDigests"][0])
+    mine.typed("node01", f"{CTR} images tag --force {status['id']} kind.test/app:2 && crictl inspecti kind.test/app:2")
 
 
 @pytest.mark.logs("command failed|unknown service|sandbox image")

@@ -6,7 +6,7 @@ At `SOCKET` one JSON object on a line is answered by one; who hangs up has calle
         -> {"image_id", "source", "silent"}
     {"method": "remove", "machine", "image_id"}
         -> {}
-    {"method": "load", "machine", "descriptor"}
+    {"method": "load", "machine", "descriptor", "digest_repository"}
         -> {"names"}
     {"method": "rename", "machine", "image_id", "added", "removed"}
         -> {}

@@ -63,18 +63,22 @@ def _serve(kept: store.Store, request: dict[str, Any], connection: socket.socket
         case "pull":
             return asdict(_pull(kept, request, pid, cluster))
         case "load":
-            return {"names": _load(kept, f"/proc/{pid}/fd/{int(request['descriptor'])}", request["machine"])}
+            path = f"/proc/{pid}/fd/{int(request['descriptor'])}"
+            return {"names": _load(kept, path, request["machine"], request.get("digest_repository", ""))}
         case "rename":
             return _rename(kept, request)
     return _remove(kept, request)
 
 
-def _load(kept: store.Store, path: str, machine: str) -> list[str]:
+def _load(kept: store.Store, path: str, machine: str, digest_repository: str) -> list[str]:
     loaded = []
     with open(path, "rb") as file, kept.adding(), archive.opened(file, kept.root) as images:
         for packed in images:
             image = kept.unpack(packed.configuration, packed.sources)
             names = [name.key for name in packed.names]
+            if digest_repository:
+                # An archive of `docker save` has no manifest to take a digest of.
+                names.append(f"{digest_repository}@{packed.digest or image.id}")
             with kept.editing() as contents:
                 contents.add(image, [], [])
                 contents.hold(image.id, names, machine)

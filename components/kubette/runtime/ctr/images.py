@@ -7,6 +7,7 @@ import os
 import shutil
 import sys
 import tempfile
+import time
 from collections.abc import Iterator, Sequence
 from typing import IO
 
@@ -21,6 +22,7 @@ from kubette.stdx.clock import SYSTEM_CLOCK
 
 _CALL_S_MAX = 86400.0
 _MEDIA_TYPE = "application/vnd.oci.image.manifest.v1+json"
+_SNAPSHOTTER = "overlayfs"
 
 
 def _by_name(client: Client, options: Options) -> dict[str, api_pb2.Image]:
@@ -88,14 +90,32 @@ def pull(client: Client, options: Options) -> str:
     return output.transfer(f"Pulling from OCI Registry ({name})", [name], _descriptors(images), total, took_s)
 
 
+def _check_import_flags(options: Options) -> None:
+    """Refuse what the image store cannot do, and warn of what makes no difference to a pod."""
+    if options.snapshotter not in ("", _SNAPSHOTTER):
+        raise Failure(
+            f'cannot use the snapshotter "{options.snapshotter}": kubette\'s embedded runtime has only {_SNAPSHOTTER}'
+        )
+    platform = manifests.platform_of(os.uname().machine)
+    if options.platform and options.platform.split("/")[:2] != platform.split("/")[:2]:
+        raise Failure(f'cannot import images for "{options.platform}": this machine keeps only those for {platform}')
+    if options.no_unpack:
+        log("WARN", "--no-unpack has no effect: kubette's embedded runtime stores images unpacked")
+    if options.label:
+        log("WARN", "--label has no effect: kubette's embedded runtime neither labels nor pins imported images")
+
+
 def import_archive(client: Client, options: Options) -> str:
     if not options.args:
         raise Failure("please provide an archive to import")
     _check_namespace(options)
+    _check_import_flags(options)
+    today = time.strftime("%Y-%m-%d", time.localtime(SYSTEM_CLOCK.wall()))
+    digest_repository = reference.parse(f"import-{today}").repository if options.digests else ""
     started = SYSTEM_CLOCK.monotonic()
     try:
         with _opened(options.args[0]) as file:
-            names = asyncio.run(HostStore(SYSTEM_CLOCK).load(file.fileno()))
+            names = asyncio.run(HostStore(SYSTEM_CLOCK).load(file.fileno(), digest_repository))
     except OSError as error:
         raise Failure(f"open {options.args[0]}: {errors.cause(error)}") from error
     took_s = SYSTEM_CLOCK.monotonic() - started

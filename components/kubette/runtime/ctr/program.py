@@ -16,6 +16,7 @@ from kubette.runtime.ctr.options import NAMESPACE, Options
 
 _TIMEOUT_S = 30.0
 _GLOBAL_FLAGS = "address,a namespace,n"
+_IMPORT_FLAGS = "all-platforms platform digests snapshotter no-unpack label"
 
 
 class _Command(NamedTuple):
@@ -38,7 +39,7 @@ _COMMANDS = {
     "namespaces list": _Command(_list_namespaces, "quiet,q", "List the namespaces"),
     "images list": _Command(images.list_images, "quiet,q", "List the images"),
     "images pull": _Command(images.pull, "user,u", "Pull an image"),
-    "images import": _Command(images.import_archive, "", "Import the images of an archive"),
+    "images import": _Command(images.import_archive, _IMPORT_FLAGS, "Import the images of an archive"),
     "images tag": _Command(images.tag, "force", "Give an image more names"),
     "images delete": _Command(images.remove, "", "Remove images by name"),
     "containers list": _Command(containers.list_containers, "quiet,q", "List the containers"),

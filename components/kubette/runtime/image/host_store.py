@@ -102,9 +102,13 @@ class HostStore:
     async def remove(self, image_id: str) -> None:
         await self._ask(method="remove", image_id=image_id)
 
-    async def load(self, descriptor: int) -> list[str]:
-        """Give this machine the images of an open archive, and return their names."""
-        return list((await self._ask(method="load", descriptor=descriptor))["names"])
+    async def load(self, descriptor: int, digest_repository: str = "") -> list[str]:
+        """Give this machine the images of an open archive, and return their names.
+
+        With `digest_repository`, each image is also named by its digest in that repository.
+        """
+        response = await self._ask(method="load", descriptor=descriptor, digest_repository=digest_repository)
+        return list(response["names"])
 
     async def rename(self, image_id: str, added: Sequence[str] = (), removed: Sequence[str] = ()) -> None:
         await self._ask(method="rename", image_id=image_id, added=added, removed=removed)
