@@ -26,7 +26,6 @@ pytestmark = [pytest.mark.slow, pytest.mark.needs("etcd", "openssl")]
 
 
 OPERATORS = Path(__file__).with_name("operators")
-NODE_PACKAGES = judges.UPSTREAM.parents[1] / "node-judges"  # by scripts/test
 DEFINITIONS = "/apis/apiextensions.k8s.io/v1/customresourcedefinitions"
 API_SERVICES = "/apis/apiregistration.k8s.io/v1/apiservices"
 RBAC = "/apis/rbac.authorization.k8s.io/v1"
@@ -233,14 +232,14 @@ def test_python_libraries_follow_a_custom_object(api: Api, library: str) -> None
 
 @pytest.mark.long
 @pytest.mark.skipif(
-    not (NODE_PACKAGES / "node_modules").exists(),
+    not (judges.NODE_PACKAGES / "node_modules").exists(),
     reason="not on this machine: @kubernetes/client-node (that takes npm)",
 )
 def test_an_informer_in_javascript_follows_a_custom_object(api: Api) -> None:
     api.define("node.example")
     script = (OPERATORS / "by_informer.mjs").read_bytes()
     printed = subprocess.check_output(
-        ["node", "--input-type=module"], input=script, cwd=NODE_PACKAGES, env=api.environment, timeout=120
+        ["node", "--input-type=module"], input=script, cwd=judges.NODE_PACKAGES, env=api.environment, timeout=120
     )
     assert json.loads(printed) == LIFE
 

@@ -10,29 +10,52 @@ import pytest
 
 from harness.clusters.cluster import Cluster
 from harness.processes.kubectl import Kubectl
+from harness.session import judges
 
+pytestmark = pytest.mark.style("kubeadm")
+
+OF_ALL = {"logs": "started", "event": ["ADDED", "web"]}
 WANTED: dict[str, dict[str, Any]] = {
-    "official": {
+    "kubernetes": {
         "both": "out\nerr\n",
         "errors alone": "err\n",
         "counted": "3000000",
         "exit code": 3,
         "page": "HTTP/1.1 200 OK",
     },
-    "asynchronous": {"both": "out\nerr\n"},
-    "kr8s": {"out": "out\n", "errors": "err\n", "logs": True},
+    "kubernetes_asyncio": {"both": "out\nerr\n"},
+    "kr8s": {"out": "out\n", "errors": "err\n"},
+    "lightkube": {"out": "in\n", "errors": "err\n", "exit code": 3},
 }
 
 
-@pytest.mark.style("kubeadm")
-def test_exec_and_port_forward_of_the_libraries(cluster: Cluster, kubectl: Kubectl) -> None:
-    kubectl("run", "web", "--image=nginx")
-    kubectl("wait", "--for=condition=Ready", "pod/web", "--timeout=60s", timeout_s=70)
+@pytest.fixture
+def pod(kubectl: Kubectl) -> list[str]:
+    """Start a pod, and return its namespace and name."""
+    kubectl("run", "web", "--image=nginx", "--", "sh", "-c", "echo started; exec nginx -g 'daemon off;'")
+    kubectl.wait("condition=Ready", "pod/web")
+    return [kubectl.namespace, "web"]
+
+
+def _report(cluster: Cluster, command: list[str], **how: Any) -> Any:
+    done = subprocess.run(
+        command, env=cluster.environment, capture_output=True, text=True, timeout=120, check=False, **how
+    )
+    assert done.returncode == 0, done.stdout + done.stderr
+    return json.loads(done.stdout)
+
+
+@pytest.mark.parametrize("library", WANTED)
+def test_a_python_library_executes_reads_logs_and_watches(cluster: Cluster, pod: list[str], library: str) -> None:
     script = str(Path(__file__).with_name("clients.py"))
-    for name, wanted in WANTED.items():
-        command = [sys.executable, "-W", "ignore", script, name, kubectl.namespace, "web"]
-        done = subprocess.run(
-            command, env=cluster.environment, capture_output=True, text=True, timeout=120, check=False
-        )
-        assert done.returncode == 0, f"{name}\n{done.stdout}{done.stderr}"
-        assert json.loads(done.stdout) == wanted, name
+    assert _report(cluster, [sys.executable, "-W", "ignore", script, library, *pod]) == OF_ALL | WANTED[library]
+
+
+@pytest.mark.skipif(
+    not (judges.NODE_PACKAGES / "node_modules").exists(),
+    reason="not on this machine: @kubernetes/client-node (that takes npm)",
+)
+def test_the_javascript_library_executes_reads_logs_and_watches(cluster: Cluster, pod: list[str]) -> None:
+    script = Path(__file__).with_name("clients.mjs").read_text()
+    report = _report(cluster, ["node", "--input-type=module", "-", *pod], input=script, cwd=judges.NODE_PACKAGES)
+    assert report == OF_ALL | {"out": "resized\r\n", "status": "Success"}

@@ -17,6 +17,7 @@ import pytest
 _OURS = Path(sys.executable).parent
 # Kubernetes 1.34 and Helm, by scripts/test --judges
 UPSTREAM = Path(os.environ.get("XDG_CACHE_HOME") or Path.home() / ".cache", "kubette/judges/bin")
+NODE_PACKAGES = UPSTREAM.parents[1] / "node-judges"  # @kubernetes/client-node, by the same command
 PACKAGES = {
     "etcd": "etcd-server",
     "etcdctl": "etcd-client",
