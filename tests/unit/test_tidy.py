@@ -61,7 +61,10 @@ BANS = {
     r"\btime\.time\(|\bdatetime\.(utc)?now\(": ("stdx.clock: take a Clock, or SYSTEM_CLOCK.wall()", r"stdx/clock\.py"),
     # TaskGroup.create_task is a scope of its own (`group.create_task`): it cannot leak a task.
     r"(?<!group\.)\bcreate_task\(|\bensure_future\(": ("stdx.tasks.Scope.start", r"stdx/tasks\.py"),
-    r"\b(ClientSession|HTTPS?Connection|urlopen)\(": ("component_base.http.http_client", r".*/(http_client|wget)\.py"),
+    r"\b(ClientSession|HTTPS?Connection|urlopen)\(": (
+        "component_base.http.http_client",
+        r".*/(http_client|wget|curl)\.py",
+    ),
     r"\{(error|failure) or ": ("str(error), because an exception is true even without a text", r"^$"),
     r"\basyncio\.shield\(": ("stdx.tasks.shielded", r"^$"),
     r"\bget_event_loop\(": ("asyncio.get_running_loop", r"^$"),

@@ -5,6 +5,7 @@ import contextlib
 import os
 import shutil
 import socket
+import sys
 from collections.abc import AsyncIterator, Callable
 from pathlib import Path
 from types import ModuleType
@@ -21,7 +22,7 @@ from kubette.oci import store_protocol
 from kubette.runtime import config as settings_module
 from kubette.runtime import image_service, runtime_service
 from kubette.runtime.errors import CriError
-from kubette.runtime.image import host_store, image_catalogue, images
+from kubette.runtime.image import host_store, image_catalogue, image_commands, images
 from kubette.runtime.network import pod_network, port_dialer
 from kubette.runtime.pods import containers, events, executions, sandboxes
 from kubette.runtime.pods import units as init_units
@@ -187,7 +188,7 @@ async def serve(settings: settings_module.Settings) -> None:
     network = pod_network.PodNetwork(
         settings.cni_configuration, settings.cni_state, settings.network_namespaces, settings.has_default_cni
     )
-    catalogue = image_catalogue.entries(image_catalogue.Host(has=lambda program: shutil.which(program) is not None))
+    catalogue = image_catalogue.entries(image_commands.Host(shutil.which, sys.executable))
     host = host_store.HostStore(now, registries=settings.registries)
     store = images.Images(settings.root / store_protocol.CATALOGUE_IMAGES, catalogue, host)
     broadcast = events.Broadcast()

@@ -9,14 +9,14 @@ from aiohttp.test_utils import make_mocked_request
 from kubette.cri import services
 from kubette.runtime.errors import CriError
 from kubette.runtime.for_containerd import registry
-from kubette.runtime.image import host_store, image_catalogue, images
+from kubette.runtime.image import host_store, image_catalogue, image_commands, images
 from kubette.stdx.clock import SYSTEM_CLOCK
 
 
 def _store(path: Path, *programs: str) -> images.Images:
     return images.Images(
         path / "images.json",
-        image_catalogue.entries(image_catalogue.Host(has=lambda name: name in programs)),
+        image_catalogue.entries(image_commands.Host(lambda name: f"/usr/bin/{name}" if name in programs else None)),
         host_store.HostStore(SYSTEM_CLOCK, path, str(path / "no-socket")),
     )
 
@@ -66,7 +66,7 @@ async def test_a_stand_in_is_named_as_one_and_gives_way_to_the_real_program(tmp_
     assert "stand-in" in (await _pull(_store(tmp_path), "nginx")).message().spec.annotations[services.PROVIDED_BY]
     real = await _pull(_store(tmp_path, "nginx"), "nginx")
     assert "the machine's nginx" in real.message().spec.annotations[services.PROVIDED_BY]
-    assert real.entry.programs == ()
+    assert "/usr/sbin/nginx" not in dict(real.entry.programs)
 
 
 DIGEST = "@sha256:" + "1" * 64
@@ -80,7 +80,7 @@ async def test_the_clusters_own_images_are_pulled_offline_however_they_are_pinne
 
 
 async def test_the_real_containerd_gets_etcd_by_a_tag_with_a_v() -> None:
-    mirror = registry.Mirror(image_catalogue.entries(image_catalogue.Host(has=lambda _: False)))
+    mirror = registry.Mirror(image_catalogue.entries(image_commands.Host()))
 
     async def get(kind: str, name: str) -> dict:
         asked = {"mirror": "own", "path": "etcd", "kind": kind, "name": name}

@@ -3,9 +3,9 @@
 import pytest
 
 from kubette.oci import reference
-from kubette.runtime.image import image_catalogue
+from kubette.runtime.image import image_catalogue, image_commands
 
-CATALOGUE = image_catalogue.entries(image_catalogue.Host(has=lambda _: True))
+CATALOGUE = image_catalogue.entries(image_commands.Host(lambda name: f"/usr/bin/{name}"))
 
 PUBLISHED = [
     "nginx",

@@ -13,10 +13,10 @@ from pathlib import Path
 import pytest
 
 from kubette.oci import reference
-from kubette.runtime.image import image_catalogue
+from kubette.runtime.image import image_catalogue, image_commands
 from kubette.runtime.launch import launch_spec
 
-CATALOGUE = image_catalogue.entries(image_catalogue.Host())
+CATALOGUE = image_catalogue.entries(image_commands.Host())
 pytestmark = pytest.mark.slow
 
 

@@ -7,6 +7,7 @@ It has stand-ins only while the cluster is offline or the host has no route. `?n
 import asyncio
 import os
 import shutil
+import sys
 from collections.abc import Sequence
 
 from aiohttp import web
@@ -16,7 +17,7 @@ from kubette.component_base.cli import flags, option
 from kubette.component_base.node import notify
 from kubette.oci import manifests, reference, store_client
 from kubette.runtime.for_containerd import packing, parts
-from kubette.runtime.image import image_catalogue
+from kubette.runtime.image import image_catalogue, image_commands
 
 
 class Options(flags.Options):
@@ -65,7 +66,7 @@ class Mirror:
 
 
 async def serve(options: Options) -> None:
-    catalogue = image_catalogue.entries(image_catalogue.Host(has=lambda program: shutil.which(program) is not None))
+    catalogue = image_catalogue.entries(image_commands.Host(shutil.which, sys.executable))
     application = web.Application()
     application.router.add_get("/{mirror:own|all}/v2/{path:.+}/{kind:manifests|blobs}/{name}", Mirror(catalogue).get)
     runner = web.AppRunner(application, access_log=None)

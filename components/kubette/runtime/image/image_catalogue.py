@@ -13,11 +13,11 @@ registries.
 
 import hashlib
 import json
-from collections.abc import Callable
-from dataclasses import asdict, dataclass, field, replace
+from dataclasses import asdict, dataclass, replace
 
 from kubette.oci.reference import Reference
-from kubette.runtime.image import image_tags
+from kubette.runtime.image import image_commands, image_tags
+from kubette.runtime.image.image_commands import Commands, Host
 from kubette.runtime.image.image_tags import Tags
 
 PATH = "/usr/local/sbin:/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bin"
@@ -39,6 +39,8 @@ class Image:
     programs: tuple[tuple[str, str], ...] = ()
     # Text files of the image, path -> content; a directory ends in a slash.
     files: tuple[tuple[str, str], ...] = ()
+    # Symbolic links of the image, path -> target.
+    links: tuple[tuple[str, str], ...] = ()
     size: int = 0
     kubernetes: bool = False  # the tag is the Kubernetes release the program runs as
     version_variable: str = ""  # where the program reads its tag
@@ -52,6 +54,15 @@ class Image:
         content = json.dumps({**asdict(self), "tags": [], "tag": tag}, sort_keys=True).encode()
         return "sha256:" + hashlib.sha256(content).hexdigest()
 
+    def having(self, commands: Commands) -> "Image":
+        """Return this image with more commands."""
+        return replace(
+            self,
+            programs=self.programs + commands.programs,
+            files=self.files + commands.files,
+            links=self.links + commands.links,
+        )
+
     def id(self, tag: str) -> str:
         """Return the image's ID. As upstream, it differs from the digest of the manifest."""
         return "sha256:" + hashlib.sha256(b"config " + self.digest(tag).encode()).hexdigest()
@@ -62,13 +73,6 @@ class Image:
             **dict(self.env),
             **({self.version_variable: tag} if self.version_variable and tag[:1] in "v0123456789" else {}),
         }
-
-
-@dataclass(frozen=True, slots=True)
-class Host:
-    """Says which programs the machine has, which decides between a real program and its stand-in."""
-
-    has: Callable[[str], bool] = field(default=lambda _: False)
 
 
 _WELCOME = """<!DOCTYPE html>
@@ -109,10 +113,6 @@ def _shell(repository: str, tags: Tags, command: str, size: int) -> Image:
     return Image(
         repository,
         command=(command,),
-        # The machine's wget is GNU's, which does not give up for minutes.
-        programs=(("/usr/local/bin/wget", "kubette.runtime.stand_ins.wget:main"),)
-        if name in ("busybox", "alpine")
-        else (),
         size=size,
         tags=tags,
         described=f"the catalogue (the machine's own shell and tools in place of {name}'s)",
@@ -136,7 +136,7 @@ def _web(repository: str, tags: Tags, host: Host) -> Image:
             tags=tags,
             described="the catalogue (a stand-in web server in place of httpd)",
         )
-    real = host.has("nginx")
+    real = host.which("nginx")
     return Image(
         repository,
         entrypoint=("/docker-entrypoint.sh",),
@@ -194,21 +194,48 @@ _NGINX_DEFAULT = """server {
 
 def _of_the_machine() -> list[Image]:
     """Images of one program that a machine may have itself; the first word of the command is the program."""
-    curl = (("/entrypoint.sh", '#!/bin/sh\ncommand -v "$1" >/dev/null 2>&1 || set -- curl "$@"\nexec "$@"\n'),)
     images = [
         Image("docker.io/library/redis", command=("redis-server",), size=45_900_000, tags=image_tags.REDIS),
         Image("docker.io/library/perl", command=("perl", "-de0"), size=340_000_000, tags=image_tags.PERL),
         Image("docker.io/library/node", command=("node",), size=385_000_000, tags=image_tags.NODE),
-        Image(
-            "docker.io/curlimages/curl",
-            entrypoint=("/entrypoint.sh",),
-            command=("curl",),
-            files=curl,
-            size=9_900_000,
-            tags=image_tags.CURL,
-        ),
     ]
     return [replace(image, described=f"the catalogue (the machine's {image.command[0]})") for image in images]
+
+
+def _curl(host: Host) -> Image:
+    program = "the machine's curl" if host.which("curl") else "a stand-in for curl"
+    return Image(
+        "docker.io/curlimages/curl",
+        entrypoint=("/entrypoint.sh",),
+        command=("curl",),
+        files=(("/entrypoint.sh", '#!/bin/sh\ncommand -v "$1" >/dev/null 2>&1 || set -- curl "$@"\nexec "$@"\n'),),
+        size=9_900_000,
+        tags=image_tags.CURL,
+        described=f"the catalogue ({program})",
+    )
+
+
+def _commands(repository: str, host: Host) -> Commands:
+    """Return the commands that the real image has, as far as the machine's own do not serve."""
+    match repository.rpartition("/")[2]:
+        case "busybox" | "alpine":
+            return image_commands.of_busybox(host)
+        # These two are built on Alpine.
+        case "curl":
+            return image_commands.of_busybox(host) + image_commands.missing(host, "curl")
+        case "agnhost":
+            return image_commands.of_busybox(host) + image_commands.missing(host, "curl", "dig")
+        case "jessie-dnsutils":
+            return image_commands.missing(host, "dig", "hostname", "ip", "ping", "ps")
+        case "nginx" | "httpd":  # Their Alpine variants have wget.
+            return image_commands.missing(host, "curl", "hostname", "wget")
+        case "python":
+            return image_commands.of_python(host) + image_commands.missing(host, "curl", "hostname", "ps", "wget")
+        case "fedora":
+            return image_commands.bash_as_sh(host) + image_commands.missing(host, "curl")
+        case "debian" | "ubuntu":
+            return image_commands.missing(host, "hostname", "which")
+    return Commands()
 
 
 def _of_the_task_pages() -> list[Image]:
@@ -217,6 +244,8 @@ def _of_the_task_pages() -> list[Image]:
         _shell("docker.io/library/fedora", image_tags.FEDORA, "/bin/bash", 59_000_000),
         _shell("gcr.io/google-containers/busybox", image_tags.BUSYBOX, "sh", 1_150_000),
         _shell("gcr.io/google_containers/busybox", image_tags.BUSYBOX, "sh", 1_150_000),
+        _pause("gcr.io/google-containers/pause"),
+        _pause("gcr.io/google_containers/pause"),
         Image(
             "registry.k8s.io/serve_hostname",
             entrypoint=("/agnhost", "serve-hostname"),
@@ -253,6 +282,16 @@ def _of_the_task_pages() -> list[Image]:
     ]
 
 
+def _pause(repository: str) -> Image:
+    return Image(
+        repository,
+        entrypoint=("/pause",),
+        programs=(("/pause", "kubette.runtime.stand_ins.pause:main"),),
+        size=320_000,
+        tags=image_tags.PAUSE,
+    )
+
+
 def _of_the_cluster() -> list[Image]:
     return [
         _kubernetes("kube-apiserver", 27_100_000),
@@ -280,14 +319,7 @@ def _of_the_cluster() -> list[Image]:
             tags=image_tags.COREDNS,
             described="the catalogue (kubette's cluster DNS in place of CoreDNS)",
         ),
-        Image(
-            "registry.k8s.io/pause",
-            entrypoint=("/pause",),
-            programs=(("/pause", "kubette.runtime.stand_ins.pause:main"),),
-            size=320_000,
-            tags=image_tags.PAUSE,
-            pinned=True,
-        ),
+        replace(_pause("registry.k8s.io/pause"), pinned=True),
     ]
 
 
@@ -314,6 +346,7 @@ def entries(host: Host) -> dict[str, Image]:
             tags=image_tags.PYTHON,
             described="the catalogue (the machine's own Python)",
         ),
+        _curl(host),
         _web("docker.io/library/nginx", image_tags.NGINX, host),
         _web("docker.io/library/httpd", image_tags.HTTPD, host),
         Image(
@@ -335,8 +368,8 @@ def entries(host: Host) -> dict[str, Image]:
         ),
     ]
     images += _of_the_task_pages()
-    images += [image for image in _of_the_machine() if host.has(image.command[0])]
-    found = {image.repository: image for image in images}
+    images += [image for image in _of_the_machine() if host.which(image.command[0])]
+    found = {image.repository: image.having(_commands(image.repository, host)) for image in images}
     # The names the same images go by elsewhere.
     for old, new in (("k8s.gcr.io", "registry.k8s.io"),):
         found.update({r.replace(new, old, 1): i for r, i in list(found.items()) if r.startswith(new)})
@@ -362,7 +395,7 @@ def is_the_clusters_own(image: Image) -> bool:
 
 def has_no_shell(image: Image) -> bool:
     """Return whether the machine's commands are hidden. Guides on debugging use pause as the image without a shell."""
-    return image.repository == "registry.k8s.io/pause"
+    return image.repository.endswith("/pause")
 
 
 def _is_release(tag: str) -> bool:

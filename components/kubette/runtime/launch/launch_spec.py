@@ -280,6 +280,8 @@ def image_files(image: image_catalogue.Image) -> dict[str, specs.File]:
             files[path.rstrip("/")] = {"directory": True}
         else:
             files[path] = {"content": content, "mode": 0o755 if content.startswith("#!") else 0o644}
+    for path, target in image.links:
+        files[path] = {"link": target}
     return files
 
 

@@ -4,6 +4,7 @@ the signals.
     nginx -g 'daemon off;'      SIGTERM, SIGINT stop at once; SIGQUIT finishes open requests; SIGHUP reloads the
                                 configuration in a new worker process; -v -V -t -s as nginx's
     httpd-foreground            SIGTERM stops, SIGWINCH finishes open requests
+    httpd -p PORT -h HOME       BusyBox's, which becomes a daemon unless it gets -f
 
 nginx's configuration is read for what a page needs: `listen`, `root`, `index`, `return`, `location` prefixes,
 `proxy_pass` is refused at start.
@@ -12,6 +13,7 @@ nginx's configuration is read for what a page needs: `listen`, `root`, `index`, 
 import asyncio
 import contextlib
 import email.utils
+import getopt
 import html
 import mimetypes
 import os
@@ -25,7 +27,8 @@ from collections.abc import Sequence
 from dataclasses import dataclass, field
 
 from kubette.kernel import process_title
-from kubette.runtime.stand_ins import nginx_master
+from kubette.runtime.stand_ins import applet, nginx_master
+from kubette.stdx import forking, ip_family
 
 HEAD_BYTES_MAX = 32 << 10
 IDLE_S = 75.0
@@ -60,6 +63,7 @@ class Site:
     locations: list[Location] = field(default_factory=list)
     answer: tuple[int, str] | None = None
     product: str = NGINX_VERSION
+    logs_requests: bool = True
 
 
 def _tokens(text: str) -> list[str]:
@@ -297,6 +301,8 @@ class _Server:
             ]
             writer.write("\r\n".join(lines).encode() + b"\r\n\r\n" + (b"" if method == "HEAD" else result.body))
             await writer.drain()
+            if not self._site.logs_requests:
+                return keep
             peer = (writer.get_extra_info("peername") or ("-",))[0].removeprefix("::ffff:")
             agent, referer, forwarded = (
                 headers.get("user-agent", "-"),
@@ -460,7 +466,43 @@ def httpd_foreground(argv: Sequence[str] | None = None) -> int:
     return httpd(["-DFOREGROUND", *(sys.argv[1:] if argv is None else argv)])
 
 
-def _listen(port: int) -> list[socket.socket]:
+def _busybox_httpd(words: Sequence[str]) -> int:
+    options, names = getopt.gnu_getopt(list(words), "fvp:h:")
+    given = dict(options)
+    if names:
+        raise getopt.GetoptError("")
+    root = os.path.abspath(given.get("-h", "."))
+    if not os.path.isdir(root):
+        raise applet.AppletError(f"can't change directory to '{given['-h']}': No such file or directory")
+    host, _, port = given.get("-p", "80").rpartition(":")
+    address = applet.address_of(host.strip("[]")) if host else ""
+    try:
+        listeners = _listen(int(port), address)
+    except OSError as error:
+        raise applet.AppletError(f"bind: {os.strerror(error.errno or 0)}") from None
+    if "-f" not in given:
+        if forking.fork():
+            return 0
+        _detach()
+    site = Site([int(port)], root, product="httpd", logs_requests="-v" in given)
+    asyncio.run(_Server(site).run(listeners, signal.SIGQUIT))
+    return 0
+
+
+def _detach() -> None:
+    """Let go of the standard streams, or the `kubectl exec` that has started a daemon would never end."""
+    os.setsid()
+    null = os.open(os.devnull, os.O_RDWR)
+    for stream in (0, 1, 2):
+        os.dup2(null, stream)
+
+
+busybox_httpd = applet.main("httpd", "Usage: httpd [-fv] [-p [IP:]PORT] [-h HOME]", _busybox_httpd)
+
+
+def _listen(port: int, address: str = "") -> list[socket.socket]:
+    if address:
+        return [socket.create_server((address, port), family=ip_family.of(address).number)]
     listeners = [socket.create_server(("", port))]
     with contextlib.suppress(OSError):  # The kernel may have no IPv6.
         listeners.append(socket.create_server(("", port), family=socket.AF_INET6))
