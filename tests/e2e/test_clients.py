@@ -46,7 +46,7 @@ def _report(cluster: Cluster, command: list[str], **how: Any) -> Any:
 
 
 @pytest.mark.parametrize("library", WANTED)
-def test_a_python_library_executes_reads_logs_and_watches(cluster: Cluster, pod: list[str], library: str) -> None:
+def test_exec_logs_and_watch_work(cluster: Cluster, pod: list[str], library: str) -> None:
     script = str(Path(__file__).with_name("clients.py"))
     assert _report(cluster, [sys.executable, "-W", "ignore", script, library, *pod]) == OF_ALL | WANTED[library]
 
@@ -55,7 +55,7 @@ def test_a_python_library_executes_reads_logs_and_watches(cluster: Cluster, pod:
     not (judges.NODE_PACKAGES / "node_modules").exists(),
     reason="not on this machine: @kubernetes/client-node (that takes npm)",
 )
-def test_the_javascript_library_executes_reads_logs_and_watches(cluster: Cluster, pod: list[str]) -> None:
+def test_exec_logs_and_watch_work_in_javascript(cluster: Cluster, pod: list[str]) -> None:
     script = Path(__file__).with_name("clients.mjs").read_text()
     report = _report(cluster, ["node", "--input-type=module", "-", *pod], input=script, cwd=judges.NODE_PACKAGES)
     assert report == OF_ALL | {"out": "resized\r\n", "status": "Success"}
