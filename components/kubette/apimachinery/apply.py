@@ -89,6 +89,8 @@ def decode(entries: list[dict[str, Any]] | None) -> Managed:
         operation = entry.get("operation")
         if operation not in (APPLY, UPDATE):
             raise ValueError(f"invalid operation: {operation}")
+        if not entry.get("apiVersion") or entry.get("fieldsType") != "FieldsV1":
+            raise ValueError("an entry needs an apiVersion and the fieldsType FieldsV1")
         manager = Manager(
             str(entry.get("manager") or ""),
             operation,
@@ -97,6 +99,25 @@ def decode(entries: list[dict[str, Any]] | None) -> Managed:
         )
         managed[manager] = Entry(field_set.from_wire(entry.get("fieldsV1") or {}), str(entry.get("time") or ""))
     return managed
+
+
+def managers_of(obj: Object | None) -> Managed:
+    """Decode an object's managedFields. Entries that cannot be decoded make the whole list count as empty."""
+    try:
+        return decode(get_in(obj, "metadata", "managedFields"))
+    except (ValueError, AttributeError, TypeError):
+        return {}
+
+
+def _reconciled(managed: Managed, api_version: str, schema: Schema) -> Managed:
+    """Adapt the managers of this version to its schema. Only a custom resource's schema can have changed."""
+    if schema.conform is None:
+        return managed
+    out = dict(managed)
+    for manager, entry in managed.items():
+        if manager.api_version == api_version:
+            out[manager] = replace(entry, fields=typed.reconciled(entry.fields, schema))
+    return out
 
 
 def encode(managed: Managed) -> list[dict[str, Any]]:
@@ -174,19 +195,15 @@ def track_update(
     To be called with what the client asked for, defaulted, but before strategies and allocators fill in what the server
     decides. `reset_fields` are paths this endpoint ignores (`("status",)`).
     """
-    given = get_in(new, "metadata", "managedFields")
-    recorded = get_in(old, "metadata", "managedFields")
+    given = None if subresource else get_in(new, "metadata", "managedFields")
     if old is not None and given is not None and given in ([], [{}]):
         _set_managed(new, {})  # the documented way to clear them
         return
-    try:
-        managed = decode(given if given is not None else recorded)
-    except (ValueError, AttributeError, TypeError):
-        managed = decode(recorded)
+    managed = (managers_of(new) if given else {}) or managers_of(old)
     if old is not None and not managed:
         _set_managed(new, {})  # an object that has none is not tracked before somebody applies
         return
-    managed = _of_group(managed, api_version)
+    managed = _reconciled(_of_group(managed, api_version), api_version, schema)
     new_seen = _without_managed_fields(new)
     old_seen = _without_managed_fields(old) if old is not None else _empty_object(new_seen, schema)
     comparison = typed.compare(old_seen, new_seen, schema)
@@ -233,7 +250,7 @@ def take_in_version(
 
     Without `force`, a conflict raises a 409 instead.
     """
-    managed = decode(obj["metadata"].get("managedFields"))
+    managed = managers_of(obj)
     ignored = field_set.of_paths(*reset_fields)
     changed = field_set.recursive_difference(field_set.union(change.added, change.modified), ignored)
     theirs = {manager: managed.pop(manager) for manager in list(managed) if manager.api_version == api_version}
@@ -275,8 +292,7 @@ def check(config: Object, schema: Schema) -> None:
     """
     errors = typed.errors(config, schema)
     if errors:
-        why = errors[0] if len(errors) == 1 else "errors:" + "".join(f"\n  {error}" for error in errors)
-        raise status.bad_request(f"failed to create typed patch object ({_describe(config)}): {why}")
+        raise status.bad_request(f"failed to create typed patch object ({describe(config)}): {typed.listed(errors)}")
     if get_in(config, "metadata", "managedFields") is not None:
         raise status.bad_request("metadata.managedFields must be nil")
 
@@ -285,7 +301,7 @@ def not_converted(config: Object, why: str) -> status.ApiError:
     """Return the error for a configuration that fits the schema but has an unparsable quantity or time."""
     kind = f"{_group_version(config)}, Kind={config.get('kind')}"
     text = (
-        f"failed to convert new object ({_describe(config)}) to proper version: unable to convert unstructured object "
+        f"failed to convert new object ({describe(config)}) to proper version: unable to convert unstructured object "
         f"to {kind}: {why}"
     )
     return status.bad_request(text)
@@ -311,10 +327,7 @@ def apply(
     """
     identity = Manager(manager, APPLY, api_version, subresource)
     live_seen = _without_managed_fields(live) if live is not None else {}
-    try:
-        managed = decode(get_in(live, "metadata", "managedFields"))
-    except (ValueError, AttributeError, TypeError):
-        managed = {}
+    managed = _reconciled(managers_of(live), api_version, schema)
     kept: Trie = {}
     for other in list(managed):
         here = (renamed or {}).get(other, {})
@@ -420,7 +433,8 @@ def _conflict_error(found: dict[Manager, Trie]) -> status.ApiError:
     return status.apply_conflict(f"Apply failed with {len(listed)} conflicts: " + "\n".join(lines), causes)
 
 
-def _describe(config: Object) -> str:
+def describe(config: Object) -> str:
+    """Name an object as the field manager's errors do."""
     found = config.get("metadata")
     metadata = found if isinstance(found, dict) else {}
     space = _text(metadata.get("namespace"))

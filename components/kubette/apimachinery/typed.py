@@ -13,6 +13,7 @@ from kubette.apimachinery.schema import ANY, Schema
 
 _ABSENT: Any = object()
 _CONTAINERS = (dict, list)
+_DUPLICATE = ": duplicate entries for key "
 
 
 class TypedError(ValueError):
@@ -150,13 +151,36 @@ def _list_errors(items: list[Any], schema: Schema, path: str) -> list[str]:
                 found.append(f"{path}: element {index}: {error}")
                 continue
             if element in seen:
-                found.append(f"{path}: duplicate entries for key {field_set.show_element(element)}")
+                found.append(f"{path}{_DUPLICATE}{field_set.show_element(element)}")
                 continue
             seen.add(element)
         found += errors(
             item, schema.items or ANY, path + (field_set.show_element(element) if is_associative else f"[{index}]")
         )
     return found
+
+
+def stored_errors(value: Any, schema: Schema) -> list[str]:
+    """Return the errors that prevent reading a stored object through its schema. It may have duplicate items."""
+    return [error for error in errors(value, schema) if _DUPLICATE not in error]
+
+
+def listed(found: list[str]) -> str:
+    """Join the errors of one object, as upstream prints them."""
+    return found[0] if len(found) == 1 else "errors:" + "".join(f"\n  {error}" for error in found)
+
+
+def reconciled(fields: Trie, schema: Schema) -> Trie:
+    """Adapt a manager's fields to a changed schema. Who owned a part of what is now atomic owns all of it."""
+    if fields.keys() <= {MEMBER} or schema.type not in ("object", "map", "array"):
+        return fields
+    if not (_is_map(schema) or _is_list(schema)):
+        return field_set.leaf()
+    out: Trie = {}
+    for element, child in fields.items():
+        below = _field(schema, element[2:]) if element.startswith("f:") else schema.items or ANY
+        out[element] = reconciled(child, below)
+    return out
 
 
 # --- compare ----------------------------------------------------------------------------------------------------------

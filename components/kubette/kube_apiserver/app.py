@@ -37,6 +37,7 @@ from kubette.kube_apiserver.allocators.ranges import ServiceRanges
 from kubette.kube_apiserver.allocators.services import ServiceAllocators
 from kubette.kube_apiserver.audit import auditor
 from kubette.kube_apiserver.bootstrap.hooks import PostStart
+from kubette.kube_apiserver.bootstrap.informer_sync import InformerSync
 from kubette.kube_apiserver.bootstrap.loopback import Loopback
 from kubette.kube_apiserver.bootstrap.service_repair import Repair
 from kubette.kube_apiserver.catalogue import built_in
@@ -136,6 +137,7 @@ class App:
         custom = self._custom_serving(catalogue)
         self.custom_resources = controller.Controller(self.core, custom) if custom else None
         self.post_start = PostStart(self.core, self.client, cfg)
+        self._informers = InformerSync(catalogue)
         self._stopping = False
         recent = recent_requests.RecentRequests()
         pages = {
@@ -247,7 +249,7 @@ class App:
         async def etcd() -> str | None:
             return await self._check_etcd(self.config.options.etcd_readycheck_timeout or ETCD_CHECK_TIMEOUT_S)
 
-        return {"etcd-readiness": etcd, "informer-sync": self.post_start.check_informers, "shutdown": shutdown}
+        return {"etcd-readiness": etcd, "informer-sync": self._informers.check, "shutdown": shutdown}
 
     async def _check_etcd(self, timeout_s: float = 0.0) -> str | None:
         timeout_s = timeout_s or self.config.options.etcd_healthcheck_timeout or ETCD_CHECK_TIMEOUT_S
@@ -302,6 +304,7 @@ class App:
                 ),
                 "service-repair",
             )
+            scope.start(self._informers.run(), "informer-sync")
             self.post_start.start(scope, options.secure_port)
             log.info("Serving securely", address=ip_family.host_port(options.bind_address, options.secure_port))
             try:

@@ -2,6 +2,7 @@
 
 from collections.abc import Awaitable, Callable, Collection, Mapping
 
+from kubette.apimachinery import go_values
 from kubette.component_base.monitoring.slis import Slis
 from kubette.kube_apiserver.filters import answer
 from kubette.kube_apiserver.filters.answer import Answer
@@ -45,9 +46,8 @@ class Health:
             lines.append(f"[+]{check} ok\n" if reason is None else f"[-]{check} failed: reason withheld\n")
         unknown = sorted(excluded - set(checks))
         if unknown:
-            lines.append(
-                f"warn: some health checks cannot be excluded: no matches for {', '.join(map(repr, unknown))}\n"
-            )
+            names = ",".join(map(go_values.quoted, unknown))
+            lines.append(f"warn: some health checks cannot be excluded: no matches for {names}\n")
         if failed:
             return answer.text("".join(lines) + f"{endpoint} check failed\n", 500)
         return answer.text("".join(lines) + f"{endpoint} check passed\n" if "verbose" in query else "ok")

@@ -101,10 +101,6 @@ class PostStart:
         checks["autoregister-completion"] = self._check("apiservice-registration-controller")
         return checks
 
-    async def check_informers(self) -> str | None:
-        """Admission and authorization read watch caches, and the first of those is filled when the namespaces exist."""
-        return await self._check(NAMESPACES_HOOK)()
-
     def _check(self, name: str) -> Check:
         async def check() -> str | None:
             return None if name in self._done else "not finished"

@@ -12,6 +12,7 @@ from kubette.apimachinery import validation, zero_values
 from kubette.apimachinery.objects import Object
 from kubette.apimachinery.schema import Schema
 from kubette.kube_apiserver.catalogue.openapi import Published
+from kubette.kube_apiserver.custom_schemas.managed_versions import ManagedVersions
 from kubette.kube_apiserver.kinds.strategy import Strategy
 from kubette.kube_apiserver.storage import record
 from kubette.kube_apiserver.storage.record import Record
@@ -24,7 +25,7 @@ class Codec(Protocol):
     A webhook may be asked: all raise ApiError.
     """
 
-    has_webhook: bool
+    versions: ManagedVersions
 
     def conform_applied(self, obj: Object) -> None:
         """Raises DecodeError."""

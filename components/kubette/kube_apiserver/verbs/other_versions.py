@@ -1,51 +1,66 @@
-"""Managed fields of a resource whose versions differ: autoscalers, and custom resources that a webhook converts.
+"""Managed fields of a resource whose versions differ: autoscalers and custom resources.
 
 A manager's fields are named as in the version that it wrote. Which of them a write in another version touches is seen
 only by converting the object, before and after, to that version.
 """
 
-import contextlib
 from collections.abc import Iterator
+from dataclasses import replace
 
+from kubette.api.kinds import Kind
 from kubette.apimachinery import apply, field_set, meta, typed
 from kubette.apimachinery.field_set import Trie
 from kubette.apimachinery.objects import Object
-from kubette.apimachinery.schema import ANY
+from kubette.apimachinery.schema import ANY, Schema
 from kubette.apimachinery.status import ApiError
-from kubette.kube_apiserver.catalogue.definition import Definition
 from kubette.kube_apiserver.core import Call
 
 
-def _managed_in(call: Call, obj: Object) -> Iterator[Definition]:
+def _managed_in(call: Call, obj: Object) -> Iterator[tuple[Kind, Schema]]:
     """Yield the other versions in which a manager owns fields of the object."""
     kind = call.resource.kind
     codec = call.resource.codec
-    if codec is not None and not codec.has_webhook:
-        return
     for api_version in sorted(
         {entry.get("apiVersion", "") for entry in meta.metadata(obj).get("managedFields") or ()} - {kind.api_version}
     ):
         group, _, version = api_version.rpartition("/")
-        found = call.core.resources.find(group, version, kind.resource)
-        if found is not None and group == kind.group:
-            yield found
+        if codec is not None:
+            # A version that is no longer served still has its managers.
+            if api_version in codec.versions.schemas:
+                yield replace(kind, version=version), codec.versions.schemas[api_version]
+        elif group == kind.group and (found := call.core.resources.find(group, version, kind.resource)):
+            yield found.kind, found.schema or ANY
+
+
+def check_live(call: Call, live: Object | None) -> None:
+    """Raise ApiError if a custom resource's definition has changed so that nothing can be applied to this object."""
+    codec = call.resource.codec
+    if codec is not None and live is not None and (fault := codec.versions.live_fault(live)):
+        raise ApiError(500, "", fault)
+
+
+def check_merged(call: Call, live: Object | None, merged: Object, applier: apply.Manager) -> None:
+    """Raise ApiError if an apply's result does not fit the version of one of the object's managers."""
+    codec = call.resource.codec
+    if codec is not None and live is not None and (fault := codec.versions.merged_fault(live, merged, applier)):
+        raise ApiError(500, "", fault)
 
 
 async def take_changed(call: Call, old: Object, new: Object, force: bool) -> None:
     """Managers of other versions lose what `new` changes. Without `force` that is a Conflict. Raises ApiError."""
     ignored = call.resource.strategy.reset_fields(call.info.subresource)
-    for other in _managed_in(call, new):
-        before = await call.resource.convert(old, other.kind)
-        after = await call.resource.convert(new, other.kind)
-        apply.take_in_version(
-            new, other.kind.api_version, typed.compare(before, after, other.schema or ANY), force, ignored
-        )
+    for other, schema in _managed_in(call, new):
+        before = await call.resource.convert(old, other)
+        after = await call.resource.convert(new, other)
+        apply.take_in_version(new, other.api_version, typed.compare(before, after, schema), force, ignored)
 
 
 async def track_update(call: Call, old: Object, new: Object) -> None:
-    """Take changed fields from the managers of other versions. An error in this bookkeeping never fails the update."""
-    with contextlib.suppress(ApiError):
+    """Take changed fields from the managers of other versions. An error never fails the update, but drops them all."""
+    try:
         await take_changed(call, old, new, force=True)
+    except ApiError:
+        meta.metadata(new).pop("managedFields", None)
 
 
 async def renamed_fields(call: Call, live: Object, applier: apply.Manager) -> dict[apply.Manager, Trie]:
@@ -55,17 +70,18 @@ async def renamed_fields(call: Call, live: Object, applier: apply.Manager) -> di
     applier omits a field, so it is not computed for a manager that never applied.
     """
     found: dict[apply.Manager, Trie] = {}
-    for other in _managed_in(call, live):
-        managed = apply.decode(meta.metadata(live)["managedFields"])
+    codec = call.resource.codec
+    if codec is not None and not codec.versions.has_webhook:
+        return found
+    for other, schema in _managed_in(call, live):
+        managed = apply.managers_of(live)
         if not any(applier.is_same_applier(manager) for manager in managed):
             break
-        there = await call.resource.convert(live, other.kind)
+        there = await call.resource.convert(live, other)
         for manager, entry in managed.items():
-            if manager.api_version == other.kind.api_version:
+            if manager.api_version == other.api_version:
                 # Who made a struct does not own all that is in it.
-                owned = field_set.intersection(entry.fields, typed.field_set_of(there, other.schema or ANY))
-                without = await call.resource.convert(
-                    typed.remove(there, owned, other.schema or ANY), call.resource.kind
-                )
+                owned = field_set.intersection(entry.fields, typed.field_set_of(there, schema))
+                without = await call.resource.convert(typed.remove(there, owned, schema), call.resource.kind)
                 found[manager] = typed.compare(live, without, call.resource.schema or ANY).removed
     return found

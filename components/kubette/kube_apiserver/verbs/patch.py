@@ -231,12 +231,13 @@ async def _apply(call: Call, opts: options.WriteOptions, subresource: str) -> An
         created = not old
         live = call.resource.to_served(old) if old else None
         manager = call.query["fieldManager"]
-        renamed = await other_versions.renamed_fields(
-            call, live or {}, apply.Manager(manager, apply.APPLY, kind.api_version, subresource)
-        )
+        applier = apply.Manager(manager, apply.APPLY, kind.api_version, subresource)
+        other_versions.check_live(call, live)
+        renamed = await other_versions.renamed_fields(call, live or {}, applier)
         merged = apply.apply(
             live, config, manager, opts.force, kind.api_version, call.core.now(), schema, subresource, ignored, renamed
         )
+        other_versions.check_merged(call, live, merged, applier)
         merged = validation.copy(merged)
         if live is not None and call.resource.strategy.verbatim:
             await verbatim.note_applied(call, merged, live)

@@ -11,10 +11,12 @@ from collections.abc import Mapping, Sequence
 
 from kubette.apimachinery import k8s
 from kubette.apimachinery.objects import Object
+from kubette.apimachinery.schema import Schema
 from kubette.apimachinery.status import ApiError
 from kubette.apimachinery.validation import copy
 from kubette.kube_apiserver.custom_schemas import keywords
 from kubette.kube_apiserver.custom_schemas.decoding import Decoder
+from kubette.kube_apiserver.custom_schemas.managed_versions import ManagedVersions
 from kubette.kube_apiserver.extensions.custom_resources import reviews
 from kubette.kube_apiserver.extensions.webhooks.client import WebhookClient, WebhookError
 from kubette.kube_apiserver.storage.record import Record
@@ -82,12 +84,14 @@ class Converter:
 class VersionCodec:
     """`catalogue.definition.Codec`."""
 
-    def __init__(self, converter: Converter, api_version: str, storage_version: str) -> None:
+    def __init__(
+        self, converter: Converter, api_version: str, storage_version: str, schemas: Mapping[str, Schema]
+    ) -> None:
         self._converter = converter
         self._api_version = api_version
         self._storage_version = storage_version
         self._under_way: dict[Record, asyncio.Event] = {}
-        self.has_webhook = converter.webhook is not None
+        self.versions = ManagedVersions(api_version, schemas, has_webhook=converter.webhook is not None)
 
     def conform_applied(self, obj: Object) -> None:
         self._converter.decoders[self._api_version].conform(obj, keeps_nulls=True)

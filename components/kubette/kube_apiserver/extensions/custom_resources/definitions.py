@@ -74,19 +74,21 @@ def build(
         for one in spec["versions"]
     }
     converter = Converter(crd, decoders, webhooks)
+    merged: dict[str, Schema] = {}
+    for one in spec["versions"]:
+        api_version = f"{spec['group']}/{one['name']}"
+        merged[api_version] = merging.resource_schema((prunes and keywords.of_version(one)) or _FREE, object_meta)
+        merged[api_version].conform = decoders[api_version].conform
 
     def define(version: k8s.CustomResourceDefinitionVersion) -> Definition:
         kind = _kind(crd, version, storage["name"])
         schema = keywords.of_version(version) or _FREE
         strategy = CustomStrategy(kind, version, schema, minor)
         structure = schema if prunes else _FREE
-        merged = merging.resource_schema(structure, object_meta)
-        merged.conform = decoders[kind.api_version].conform
-        codec = VersionCodec(converter, kind.api_version, stored.api_version)
+        codec = VersionCodec(converter, kind.api_version, stored.api_version, merged)
         shown = Published(published_stamp, partial(published.schemas, kind, structure, strategy.selectable))
-        return Definition(
-            kind, kind, merged, strategy, store, minor, _deprecation(kind, version, spec["versions"]), codec, shown
-        )
+        deprecation = _deprecation(kind, version, spec["versions"])
+        return Definition(kind, kind, merged[kind.api_version], strategy, store, minor, deprecation, codec, shown)
 
     served = {version["name"]: define(version) for version in spec["versions"] if version.get("served")}
     return Versions(stamp, tuple(served.values()), served.get(storage["name"]) or define(storage))
