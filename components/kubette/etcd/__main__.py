@@ -34,7 +34,7 @@ class _StartFailure(run.StartupError):
 
 
 async def _serve(options: Options) -> None:
-    from kubette.etcd import app, zap_log
+    from kubette.etcd import app, bootstrap, zap_log
 
     zap_log.install(config.Logging())
     log = logs.logger(__name__)
@@ -51,7 +51,7 @@ async def _serve(options: Options) -> None:
     run.log_notices(_notices(options))
     try:
         await app.serve(checked, version.server_version(dict(os.environ)))
-    except app.MemberFailure:
+    except (app.MemberFailure, bootstrap.InvalidDowngrade):
         raise
     except run.StartupError as error:
         raise _StartFailure(str(error)) from error

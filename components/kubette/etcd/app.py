@@ -83,7 +83,7 @@ async def serve(config: Config, version: str) -> None:
     peer_server = tls_contexts.server_context(config.peer_tls)
     peer_client = tls_contexts.client_context(config.peer_tls)
     announcements.starting(config, version)
-    booted = await bootstrap.open_member(config, peer_client)
+    booted = await bootstrap.open_member(config, peer_client, version)
     announcements.started(booted.member_id, booted.cluster_id, booted.node.committed, not booted.fresh)
     limits = Limits(
         max_request_bytes=config.max_request_bytes,

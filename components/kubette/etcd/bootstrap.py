@@ -16,6 +16,7 @@ from urllib.parse import urlsplit
 
 from kubette.component_base import error_text, logs
 from kubette.component_base.run import StartupError
+from kubette.etcd import version
 from kubette.etcd.options.config import Config
 from kubette.etcd.peers import peer_http
 from kubette.etcd.state import membership, v2_apply
@@ -32,6 +33,7 @@ from kubette.raft.node import Node
 
 log = logs.logger(__name__)
 BOOTSTRAP_TIMEOUT_S = 1.0  # for asking whether this member has run before
+PANIC_CODE = 2  # Go's
 
 
 @dataclass(slots=True)
@@ -48,7 +50,20 @@ class Booted:
     seeds: list[Member]  # members known before the log says so, when joining
 
 
-async def open_member(config: Config, peer_context: ssl.SSLContext | None) -> Booted:
+class InvalidDowngrade(StartupError):
+    """The cluster works as a newer release than this member runs. Upstream panics."""
+
+    def __init__(self, server: str, cluster: str) -> None:
+        super().__init__("invalid downgrade; server version is lower than determined cluster version")
+        self._server = version.cluster_version(server)
+        self._cluster = cluster.rpartition(".")[0]
+
+    def report(self) -> int:
+        log.error(str(self), current_server_version=self._server, determined_cluster_version=self._cluster)
+        return PANIC_CODE
+
+
+async def open_member(config: Config, peer_context: ssl.SSLContext | None, server_version: str) -> Booted:
     """Open the data directory, creating it for a member that starts for the first time. Raises StartupError."""
     base = Path(config.data_dir)
     wal_dir = Path(config.wal_dir)
@@ -58,10 +73,12 @@ async def open_member(config: Config, peer_context: ssl.SSLContext | None) -> Bo
         SYSTEM_DISK.make_directory(snap_directory)
         fresh = not wal_dir.exists() or not wal.segments(wal_dir)
         seeds: list[Member] = []
+        _check_flags(config, fresh)
         if fresh:
             _check_no_database(snap_directory / "db", wal_dir)
             seeds = await _create(config, wal_dir, peer_context)
         booted = open_files(config, fresh, seeds, SYSTEM_DISK, random.Random())
+        _check_not_downgraded(booted, server_version)
         if not SYSTEM_DISK.exists(snap_directory / "db"):
             # Empty until the first snapshot (the log has everything), but there from the first minute, where those who
             # make backups look for it.
@@ -71,6 +88,28 @@ async def open_member(config: Config, peer_context: ssl.SSLContext | None) -> Bo
         raise StartupError(data_dir.told(error, config.data_dir)) from error
     except (wal.WalError, snapshotter.SnapshotError) as error:
         raise StartupError(str(error)) from error
+
+
+def _check_flags(config: Config, fresh: bool) -> None:
+    """Refuse a new member's doubtful flags. Earlier releases took them, so a member with data still starts."""
+    for doubt in config.doubts:
+        if fresh:
+            raise StartupError(doubt)
+        log.warning("Accepted flags that upstream's etcd refuses", reason=doubt)
+
+
+def _check_not_downgraded(booted: Booted, server_version: str) -> None:
+    """Raise InvalidDowngrade if the cluster's version is above this member's (upstream: MustDetectDowngrade).
+
+    Only the last version counts. `etcdctl downgrade` lowers it, and so does an older member that joins.
+    """
+    cluster = booted.state.membership.version
+    for entry in booted.node.entries():
+        if entry.index > booted.state.applied_index and entry.type is EntryType.NORMAL and entry.data:
+            cluster = v2_apply.version_set(request_of(entry.data)) or cluster
+    if cluster and version.is_version(server_version) and version.is_before(server_version, cluster):
+        booted.wal.close()
+        raise InvalidDowngrade(server_version, cluster)
 
 
 def _check_no_database(path: Path, wal_dir: Path) -> None:

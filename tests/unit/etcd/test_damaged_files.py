@@ -20,6 +20,7 @@ from kubette.etcd.options import config, flag_table
 from kubette.etcd.state.apply import Applier, empty_state
 from kubette.etcd.storage import bbolt, raft_codec, snapshotter, wal
 from kubette.etcd.storage.disk import SYSTEM_DISK
+from kubette.etcd.version import DEFAULT_VERSION
 from kubette.etcd_api import rpc_pb2 as pb
 from kubette.etcd_api.metadata_pb2 import Metadata
 from kubette.etcd_api.raft_internal_pb2 import InternalRaftRequest, RequestHeader
@@ -49,7 +50,7 @@ def entry(index: int, term: int = 2) -> Entry:
 
 
 async def boot(directory: Path) -> bootstrap.Booted:
-    booted = await bootstrap.open_member(options(directory), None)
+    booted = await bootstrap.open_member(options(directory), None, DEFAULT_VERSION)
     booted.wal.close()
     return booted
 
@@ -77,7 +78,7 @@ def content(booted: bootstrap.Booted) -> tuple[Any, ...]:
 async def whole(tmp_path: Path) -> Path:
     """A directory with a log of several segments, a snapshot, its database, and entries behind it."""
     directory = tmp_path / "whole"
-    booted = await bootstrap.open_member(options(directory), None)
+    booted = await bootstrap.open_member(options(directory), None, DEFAULT_VERSION)
     log = booted.wal
     applier = Applier(booted.state, lambda revision: b"")
     booted.state.membership.members = {1: bootstrap.membership.Member(1, ("http://127.0.0.1:1",))}

@@ -8,6 +8,7 @@ from kubette.component_base.run import StartupError
 from kubette.etcd import bootstrap
 from kubette.etcd.options import config, flag_table
 from kubette.etcd.state.membership import Member
+from kubette.etcd.version import DEFAULT_VERSION
 
 OWN, OTHER = "http://127.0.0.1:2380", "http://127.0.0.1:12380"
 
@@ -21,7 +22,7 @@ async def boot(directory: Path, initial: str, *more: str) -> bootstrap.Booted:
         f"--initial-advertise-peer-urls={OWN}",
         *more,
     )
-    booted = await bootstrap.open_member(config.check(flag_table.flag_set().parse(words)), None)
+    booted = await bootstrap.open_member(config.check(flag_table.flag_set().parse(words)), None, DEFAULT_VERSION)
     booted.wal.close()
     return booted
 

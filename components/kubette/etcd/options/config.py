@@ -4,8 +4,10 @@ What passes needs no further validation; what does not is refused in upstream's 
 """
 
 import math
+from collections.abc import Iterator
 from dataclasses import dataclass
 from typing import Any
+from urllib.parse import urlsplit
 
 from kubette.component_base.cli.flags import FlagError, parse_bool, parse_duration
 from kubette.component_base.crypto import tls_names
@@ -138,6 +140,7 @@ class Config:
     bcrypt_cost: int
     enable_v2: bool
     enable_grpc_gateway: bool
+    doubts: tuple[str, ...] = ()  # upstream's refusals of flags with which a member can run all the same
 
     @property
     def election_s(self) -> float:
@@ -230,7 +233,22 @@ def check(options: Options) -> Config:
         bcrypt_cost=options.bcrypt_cost,
         enable_v2=options.enable_v2,
         enable_grpc_gateway=options.enable_grpc_gateway,
+        doubts=tuple(_doubts(options)),
     )
+
+
+def _doubts(options: Options) -> Iterator[str]:
+    for older, newer in flag_table.RENAMED.items():
+        if older in options.changed and newer in options.changed:
+            yield f"cannot set --{older} and --{newer} at the same time, please use --{newer} only"
+    advertised = {
+        "initial-advertise-peer-urls": options.initial_advertise_peer_urls,
+        "advertise-client-urls": options.advertise_client_urls,
+    }
+    for flag, urls in advertised.items():
+        for url in urls:
+            if urlsplit(url).netloc.startswith(":"):
+                yield f'--{flag} "{",".join(urls)}" must be "host:port" (unexpected empty host ({url}))'
 
 
 def _check_times(heartbeat: int, election: int) -> None:
