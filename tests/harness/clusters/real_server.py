@@ -34,12 +34,17 @@ def run(*command: str | Path) -> None:
     assert done.returncode == 0, f"{command}: {done.stdout}{done.stderr}"
 
 
-def prepare(export: Path, root: Path) -> None:
-    """Do what the export's steps do before the kubelet starts the static pods."""
+def add_network() -> None:
+    """Give a sealed network the address and the default route that kubeadm looks for. They lead nowhere."""
     run("ip", "link", "add", "eth0", "type", "bridge")
     run("ip", "address", "add", f"{ADDRESS}/24", "dev", "eth0")
     run("ip", "link", "set", "eth0", "up")
     run("ip", "route", "add", "default", "dev", "eth0")
+
+
+def prepare(export: Path, root: Path) -> None:
+    """Do what the export's steps do before the kubelet starts the static pods."""
+    add_network()
     shutil.copytree(export / "files", root)
     identity = {"apiVersion": "kubeadm.k8s.io/v1beta4", "kind": "InitConfiguration", "nodeRegistration": {"name": NAME}}
     configuration = (export / "kubeadm-config.yaml").read_text()

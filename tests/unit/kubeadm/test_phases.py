@@ -208,7 +208,7 @@ def test_published_cluster_info_is_a_discovery_file_when_a_token_comes_with_it(t
     found = from_file(str(file), TOKEN)
     assert found["clusters"][0]["cluster"] == {"server": "https://a:1", "certificate-authority-data": "Q0E="}
     assert found["users"][0]["user"] == {"token": TOKEN}
-    with pytest.raises(ConfigError, match="tlsBootstrapToken: Required value"):
+    with pytest.raises(ConfigError, match="could not find authentication credentials"):
         from_file(str(file), "")
 
 

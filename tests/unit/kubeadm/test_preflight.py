@@ -67,8 +67,10 @@ def test_ports_are_checked_on_a_kernel_without_ipv6(monkeypatch: pytest.MonkeyPa
 
 def test_a_further_control_plane_needs_the_shared_certificates(tmp_path: Path) -> None:
     cluster = Cluster("v1.37.0")
+    (key,) = pki.new_keys(1, "ECDSA-P256")
+    authority = pki.pem(pki.new_authority("ca", key, datetime.datetime.now(datetime.UTC)).certificate)
     for name in ("ca.crt", "front-proxy-ca.crt"):
-        (tmp_path / name).touch()
+        (tmp_path / name).write_bytes(authority)
     assert shared_certs.missing(cluster, tmp_path) == (
         f"[failure loading key for service account: couldn't load the private key file {tmp_path}/sa.key: "
         f"open {tmp_path}/sa.key: no such file or directory, "
@@ -76,7 +78,8 @@ def test_a_further_control_plane_needs_the_shared_certificates(tmp_path: Path) -
         f"open {tmp_path}/etcd/ca.crt: no such file or directory]"
     )
     (tmp_path / "etcd").mkdir()
-    for name in ("sa.key", "etcd/ca.crt"):
+    (tmp_path / "etcd/ca.crt").write_bytes(authority)
+    for name in ("sa.key", "sa.pub"):
         (tmp_path / name).touch()
     assert shared_certs.missing(cluster, tmp_path) == ""  # a CA's key may be elsewhere
 

@@ -8,12 +8,15 @@ import base64
 import hashlib
 import hmac
 from pathlib import Path
+from typing import Any
 
+from kubette.apimachinery.status import ApiError
 from kubette.client import kubeconfig, resources
 from kubette.client.kubeconfig import ClientConfig
 from kubette.client.rest import FAILURES, Client
 from kubette.kubeadm import cluster_api
 from kubette.kubeadm.certificates import kubeconfigs
+from kubette.kubeadm.configuration import timeouts
 from kubette.kubeadm.configuration.config import ConfigError, parse_token
 from kubette.stdx import go_yaml
 
@@ -33,6 +36,43 @@ def jws_signature(kubeconfig: str, token: str) -> str:
     return (header + b".." + encode(signature)).decode()
 
 
+def _untrusted(reason: object) -> ConfigError:
+    return ConfigError(f"couldn't validate the identity of the API Server: {reason}")
+
+
+def _current_cluster(document: Any) -> dict[str, Any]:
+    """Return a kubeconfig's cluster without a name, as in cluster-info, or else that of its current context.
+
+    Raises ValueError.
+    """
+    try:
+        clusters = {entry.get("name") or "": dict(entry["cluster"]) for entry in document.get("clusters") or ()}
+        contexts = {entry["name"]: entry["context"].get("cluster") for entry in document.get("contexts") or ()}
+        current = document.get("current-context") or ""
+    except (AttributeError, KeyError, TypeError):
+        raise ValueError("it is not a kubeconfig") from None
+    if "" in clusters:
+        return clusters[""]
+    if current not in contexts:
+        raise ValueError(f"the current context is invalid: {current}")
+    if contexts[current] not in clusters:
+        raise ValueError(f"no matching cluster for the current context: {current}")
+    return clusters[contexts[current]]
+
+
+def _published(text: str) -> tuple[str, bytes]:
+    """Return the server's URL and the CA bundle in the kubeconfig of cluster-info. Raises ConfigError."""
+    try:
+        document = go_yaml.load(text)
+    except ValueError as error:
+        raise _untrusted(f"couldn't parse the kubeconfig file in the cluster-info ConfigMap: {error}") from error
+    try:
+        cluster = _current_cluster(document)
+        return str(cluster.get("server", "")), base64.b64decode(str(cluster.get("certificate-authority-data", "")))
+    except ValueError as error:
+        raise _untrusted(f"malformed kubeconfig in the cluster-info ConfigMap: {error}") from error
+
+
 def check_pin(ca: bytes, pins: list[str]) -> None:
     """Raise ConfigError unless a certificate of the bundle matches a pin. Without pins, any CA is trusted."""
     if not pins:
@@ -41,10 +81,16 @@ def check_pin(ca: bytes, pins: list[str]) -> None:
 
     from kubette.kubeadm.certificates import pki
 
-    found = [pki.public_key_hash(certificate) for certificate in x509.load_pem_x509_certificates(ca)]
+    try:
+        found = [pki.public_key_hash(certificate) for certificate in x509.load_pem_x509_certificates(ca)]
+    except ValueError:
+        raise _untrusted(
+            "failed to parse cluster CA from the cluster-info ConfigMap: data does not contain any valid RSA or ECDSA "
+            "certificates"
+        ) from None
     if not any(hmac.compare_digest(pin.lower(), each) for pin in pins for each in found):
-        raise ConfigError(
-            "couldn't validate the identity of the API Server: cluster CA found in cluster-info ConfigMap is invalid: "
+        raise _untrusted(
+            "cluster CA found in cluster-info ConfigMap is invalid: "
             f'none of the public keys "{":".join(found)}" are pinned'
         )
 
@@ -69,28 +115,27 @@ async def discover(endpoint: str, token: str, pins: list[str], timeout_s: float)
             async with cluster_api.connect(settings) as client:
                 return await cluster_api.retried(lambda: signed(client), timeout_s)
         except TimeoutError as error:
-            raise ConfigError(f"couldn't validate the identity of the API Server: {error}") from error
+            raise _untrusted(error) from error
         except (*FAILURES, OSError) as error:
-            reason = f"failed to request the cluster-info ConfigMap: {error}"
-            raise ConfigError(f"couldn't validate the identity of the API Server: {reason}") from error
+            raise _untrusted(f"failed to request the cluster-info ConfigMap: {error}") from error
 
     data = await read(ClientConfig(server=f"https://{endpoint}", insecure_skip_tls_verify=True))
     text = data.get("kubeconfig", "")
-    if not hmac.compare_digest(jws_signature(text, token).encode(), data[signature_key].encode()):
-        raise ConfigError(
-            "couldn't validate the identity of the API Server: failed to verify JWS signature of received cluster info "
-            "object, can't trust this API Server"
+    if not text:
+        raise _untrusted(
+            "there is no kubeconfig key in the cluster-info ConfigMap. This API Server isn't set up for token "
+            "bootstrapping, can't connect"
         )
-    cluster = go_yaml.load(text)["clusters"][0]["cluster"]
-    ca = base64.b64decode(cluster["certificate-authority-data"])
+    if not hmac.compare_digest(jws_signature(text, token).encode(), data[signature_key].encode()):
+        raise _untrusted("failed to verify JWS signature of received cluster info object, can't trust this API Server")
+    server, ca = _published(text)
     check_pin(ca, pins)
     again = await read(ClientConfig(server=f"https://{endpoint}", ca_data=ca.decode()))
     if again.get("kubeconfig") != text:
-        raise ConfigError(
-            "couldn't validate the identity of the API Server: the second kubeconfig from the cluster-info ConfigMap "
-            "differs from the first"
+        raise _untrusted(
+            "the second kubeconfig from the cluster-info ConfigMap (using validated TLS) was different from the first"
         )
-    return str(cluster["server"]), ca
+    return server, ca
 
 
 def _downloaded(url: str) -> str:
@@ -100,51 +145,62 @@ def _downloaded(url: str) -> str:
     return downloads.read(transport.Transport(patience_s=_DOWNLOAD_TIMEOUT_S), url, _DOWNLOAD_BYTES_MAX).decode()
 
 
-def from_file(path: str, tls_bootstrap_token: str) -> kubeconfigs.Kubeconfig:
-    """Return the bootstrap kubeconfig for `--discovery-file`, which is a file or an HTTPS URL. Raises ConfigError."""
+def _load(path: str) -> ClientConfig:
+    """Read a discovery file. Raises ConfigError."""
     try:
         document = go_yaml.load(_downloaded(path)) if path.startswith("https://") else kubeconfig.read_document(path)
+        if not document.get("clusters"):
+            raise _untrusted("the provided kubeconfig file must have at least one Cluster defined")
+        try:
+            current = _current_cluster(document)
+        except ValueError as error:
+            raise _untrusted(f"the provided kubeconfig file is malformed: {error}") from error
         if not document.get("contexts"):
             # cluster-info as it is published: a cluster, and nobody who uses it.
-            cluster = {"name": "discovery", "cluster": document["clusters"][0]["cluster"]}
+            cluster = {"name": "discovery", "cluster": current}
             context = {"name": "discovery", "context": {"cluster": "discovery"}}
             document |= {"clusters": [cluster], "contexts": [context], "current-context": "discovery", "users": []}
-        settings = kubeconfig.from_document(document)
-        entry = next(c["cluster"] for c in document["clusters"] if c["cluster"].get("server"))
-    except (
-        kubeconfig.KubeconfigError,
-        OSError,
-        ValueError,
-        StopIteration,
-        IndexError,
-        KeyError,
-        TypeError,
-        AttributeError,
-    ) as error:
-        raise ConfigError(
-            f"couldn't validate the identity of the API Server: failed to load discovery file {path}: {error}"
+        return kubeconfig.from_document(document)
+    except (kubeconfig.KubeconfigError, OSError, ValueError, KeyError, TypeError, AttributeError) as error:
+        raise _untrusted(f"failed to load discovery file {path}: {error}") from error
+
+
+async def check_server(bootstrap: kubeconfigs.Kubeconfig, timeout_s: float) -> None:
+    """Raise ConfigError unless a discovery file's server responds with a certificate of the file's CA."""
+
+    async def ask(client: Client) -> None:
+        try:
+            await client.get(resources.CONFIGMAPS, "kube-public", "cluster-info")
+        except ApiError as error:
+            if error.code != 403:  # A refusal proves the server's identity just as well.
+                raise
+
+    try:
+        async with cluster_api.connect(bootstrap) as client:
+            await cluster_api.retried(lambda: ask(client), timeout_s)
+    except (*FAILURES, OSError) as error:
+        raise _untrusted(
+            f"Abort reading the cluster-info ConfigMap after timeout of {timeouts.text(timeout_s)}: {error}"
         ) from error
+
+
+def from_file(path: str, tls_bootstrap_token: str) -> kubeconfigs.Kubeconfig:
+    """Return the bootstrap kubeconfig for `--discovery-file`, which is a file or an HTTPS URL. Raises ConfigError."""
+    settings = _load(path)
     ca = settings.ca_data.encode() or (Path(settings.ca_file).read_bytes() if settings.ca_file else b"")
     if not ca:
-        raise ConfigError(
-            f"couldn't validate the identity of the API Server: the discovery file {path} has no certificate-authority"
-        )
+        raise _untrusted(f"the discovery file {path} has no certificate-authority")
+    server = settings.server
     if tls_bootstrap_token:
-        return kubeconfigs.with_token(
-            entry["server"], "kubernetes", "tls-bootstrap-token-user", ca, tls_bootstrap_token
-        )
+        return kubeconfigs.with_token(server, "kubernetes", "tls-bootstrap-token-user", ca, tls_bootstrap_token)
     if settings.token:
-        return kubeconfigs.with_token(entry["server"], "kubernetes", "kubelet-bootstrap", ca, settings.token)
+        return kubeconfigs.with_token(server, "kubernetes", "kubelet-bootstrap", ca, settings.token)
     if settings.cert_data and settings.key_data:
         return kubeconfigs.with_certificate(
-            entry["server"],
-            "kubernetes",
-            "kubelet-bootstrap",
-            ca,
-            settings.cert_data.encode(),
-            settings.key_data.encode(),
+            server, "kubernetes", "kubelet-bootstrap", ca, settings.cert_data.encode(), settings.key_data.encode()
         )
     raise ConfigError(
-        "discovery.tlsBootstrapToken: Required value: the discovery file has no credentials: a token for the TLS "
-        "bootstrap must be given"
+        "could not find authentication credentials for the TLS bootstrap process. Please use Token discovery, a "
+        "discovery file with embedded authentication credentials or a discovery file without authentication "
+        "credentials but with the TLSBootstrapToken flag"
     )

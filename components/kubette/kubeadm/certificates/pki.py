@@ -268,6 +268,13 @@ def public_key_pem(key: Key) -> bytes:
     return key.public_key().public_bytes(serialization.Encoding.PEM, serialization.PublicFormat.SubjectPublicKeyInfo)
 
 
+def is_authority(certificate: x509.Certificate) -> bool:
+    try:
+        return certificate.extensions.get_extension_for_class(x509.BasicConstraints).value.ca
+    except x509.ExtensionNotFound:
+        return False
+
+
 def public_key_hash(certificate: x509.Certificate) -> str:
     """Return the pin of `--discovery-token-ca-cert-hash`: SHA-256 of the public key's DER (RFC 7469)."""
     der = certificate.public_key().public_bytes(

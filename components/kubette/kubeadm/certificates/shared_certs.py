@@ -11,6 +11,7 @@ from pathlib import Path
 from cryptography.exceptions import InvalidTag
 from cryptography.hazmat.primitives.ciphers.aead import AESGCM
 
+from kubette.kubeadm.certificates import pki
 from kubette.kubeadm.configuration.config import Cluster, ConfigError
 from kubette.stdx import files
 
@@ -45,23 +46,37 @@ def files_of(cluster: Cluster, directory: Path) -> dict[str, Path]:
 
 
 def missing(cluster: Cluster, directory: Path) -> str:
-    """Return an error text if a file that a control plane needs is missing. A CA's key is not needed."""
-    wanted = {
-        "certificate for CA": "ca.crt",
-        "key for service account": "sa.key",
-        "certificate for front-proxy CA": "front-proxy-ca.crt",
-    }
+    """Return an error text if a file that a control plane needs is missing or unfit. A CA's key is not needed."""
+    faults = [
+        _fault_of_ca("CA", directory / "ca.crt"),
+        _fault_of_key_pair(directory),
+        _fault_of_ca("front-proxy CA", directory / "front-proxy-ca.crt"),
+    ]
     if not cluster.etcd_external:
-        wanted["certificate for etcd CA"] = "etcd/ca.crt"
-    reasons = []
-    for what, name in wanted.items():
-        path = directory / name
-        if not path.exists():
-            kind = "private key" if path.suffix == ".key" else "certificate"
-            reasons.append(
-                f"failure loading {what}: couldn't load the {kind} file {path}: open {path}: no such file or directory"
-            )
+        faults.append(_fault_of_ca("etcd CA", directory / "etcd/ca.crt"))
+    reasons = [fault for fault in faults if fault]
     return reasons[0] if len(reasons) == 1 else f"[{', '.join(reasons)}]" if reasons else ""
+
+
+def _absent(kind: str, path: Path) -> str:
+    return f"couldn't load the {kind} file {path}: open {path}: no such file or directory"
+
+
+def _fault_of_ca(name: str, path: Path) -> str | None:
+    if not path.exists():
+        return f"failure loading certificate for {name}: {_absent('certificate', path)}"
+    try:
+        certificate = pki.load_certificate(path)
+    except ConfigError as error:
+        return f"failure loading certificate for {name}: {error}"
+    return None if pki.is_authority(certificate) else f"certificate {name} is not a CA"
+
+
+def _fault_of_key_pair(directory: Path) -> str | None:
+    for kind, name in (("private key", "sa.key"), ("public key", "sa.pub")):
+        if not (directory / name).exists():
+            return f"failure loading key for service account: {_absent(kind, directory / name)}"
+    return None
 
 
 def encrypt(shared: Mapping[str, Path], key: str) -> dict[str, str]:

@@ -120,14 +120,9 @@ def _ignored(options: Options) -> frozenset[str]:
 
 
 def _version(text: str) -> Release:
-    from kubette.kubeadm.configuration import documents
+    from kubette.kubeadm.configuration import cluster_config
 
-    try:
-        return releases.parse(documents.resolve_version(text))
-    except ValueError:
-        raise ConfigError(
-            f'version "{text}" doesn\'t match patterns for neither semantic version nor labels (stable, latest, ...)'
-        ) from None
+    return cluster_config.release_named(text)
 
 
 def plan(flag_set: FlagSet, words: list[str]) -> int:
@@ -155,6 +150,7 @@ async def _plan(wanted: Release | None, options: Options) -> None:
         preflight.judge(preflight.root(), _ignored(options))
         await cluster_api.reachable(client)
         cluster = await _fetch(client, "upgrade/config", tell)
+        await upgrade.check_setup(client)
         await upgrade.check_cluster(client, cluster, _ignored(options), tell)
         _print_config(cluster, options)
         state = await cluster_state.read(client)
@@ -251,6 +247,7 @@ def _apply(options: Options, work: "Callable[[Upgrade], Awaitable[None]]") -> No
         async with cluster_api.connect(Path(options.kubeconfig), say if options.dry_run else None) as client:
             await cluster_api.reachable(client)
             cluster = await _fetch(client, words.config_prefix)
+            await upgrade.check_setup(client)
             _print_config(cluster, options)
             context = await upgrade.context_of(client, replace(cluster, kubernetes_version=wanted), say)
             _equip(context, options)
@@ -363,6 +360,7 @@ def _node(options: Options, work: "Callable[[Upgrade], Awaitable[None]]", kubele
         async with cluster_api.connect(kubeconfig, say if options.dry_run else None) as client:
             await cluster_api.reachable(client)
             cluster = await cluster_config.fetch(client, "upgrade", say)
+            await upgrade.check_setup(client)
             if kubelet_version:
                 cluster = replace(cluster, kubernetes_version=kubelet_version)
             context = await upgrade.context_of(client, cluster, say)

@@ -2,8 +2,11 @@
 
 from collections.abc import Callable, Mapping
 from pathlib import Path
+from typing import Any, NamedTuple
 
 from kubette.api import releases
+from kubette.api.releases import Release
+from kubette.apimachinery import k8s, meta
 from kubette.apimachinery.status import ApiError
 from kubette.client import resources
 from kubette.client.kubeconfig import KubeconfigError
@@ -11,13 +14,32 @@ from kubette.client.rest import Client
 from kubette.client.transport import TransportError
 from kubette.component_base import version
 from kubette.kubeadm import cluster_api, release_words
-from kubette.kubeadm.configuration import schemas, timeouts
+from kubette.kubeadm.configuration import documents, schemas, timeouts
 from kubette.kubeadm.configuration.config import Cluster, ConfigError
 from kubette.kubeadm.upgrade import upgrade_policy
 from kubette.stdx import go_yaml
 
 # What keeps the configuration from who asks for it: a cluster that is away, too old, or no longer kubeadm's.
 UNREADABLE = (ApiError, TransportError, KubeconfigError, ConfigError, OSError, TimeoutError, ValueError, KeyError)
+
+
+class Component(NamedTuple):
+    """Where a cluster keeps a component's configuration, and the only version of it that kubeadm reads."""
+
+    name: str
+    config_map: str
+    key: str
+    api_version: str
+
+    def refusal(self, cause: object) -> ConfigError:
+        return ConfigError(
+            f"failed to get component configs: could not download the {self.name} configuration from ConfigMap "
+            f'"{self.config_map}": {cause}'
+        )
+
+
+KUBELET = Component("kubelet", "kubelet-config", "kubelet", "kubelet.config.k8s.io/v1beta1")
+PROXY = Component("kube-proxy", "kube-proxy", "config.conf", "kubeproxy.config.k8s.io/v1alpha1")
 
 
 def stored(cluster: Cluster, waits: Mapping[str, float]) -> str:
@@ -30,17 +52,83 @@ async def fetch(client: Client, prefix: str, say: Callable[[str], None]) -> Clus
     """Read the cluster's configuration. Raises ConfigError if the cluster is too old for this kubeadm."""
     words = release_words.of(version.major_minor()[1])
     say(f"[{prefix}] {words.config_read}")
-    found = await client.get(resources.CONFIGMAPS, "kube-system", "kubeadm-config")
+    try:
+        found = await client.get(resources.CONFIGMAPS, "kube-system", "kubeadm-config")
+    except ApiError as error:
+        raise ConfigError(f"failed to get config map: {error}") from error
     say(f"[{prefix}] {words.config_hint}")
-    cluster = Cluster.from_dict(go_yaml.load(found["data"]["ClusterConfiguration"]))
+    return decode(found)
+
+
+def decode(config_map: k8s.ConfigMap) -> Cluster:
+    """Return the configuration in the ConfigMap `kubeadm-config`. Raises ConfigError, also if it is too old."""
+    text = _entry(config_map, "ClusterConfiguration")
+    try:
+        document = go_yaml.load(text)
+        if document["apiVersion"].removeprefix("kubeadm.k8s.io/") not in schemas.VERSIONS:
+            raise ValueError(f'no kind "ClusterConfiguration" is registered for version "{document["apiVersion"]}"')
+        cluster = Cluster.from_dict(document)
+    except (ValueError, KeyError, TypeError, AttributeError) as error:
+        why = error if isinstance(error, ValueError) else "it is not a complete ClusterConfiguration"
+        raise ConfigError(f"failed to decode cluster configuration data: {why}") from error
     check_age(cluster)
     return cluster
 
 
+def _entry(config_map: k8s.ConfigMap, key: str) -> str:
+    data = config_map.get("data") or {}
+    if key not in data:
+        raise ConfigError(
+            f"unexpected error when reading {meta.name(config_map)} ConfigMap: {key} key value pair missing"
+        )
+    return data[key]
+
+
+async def fetch_component(client: Client, component: Component) -> dict[str, Any]:
+    """Read the cluster's configuration of the kubelet or of kube-proxy. It is empty if kube-proxy's is out of reach.
+
+    Raises ConfigError.
+    """
+    try:
+        found = await client.get(resources.CONFIGMAPS, "kube-system", component.config_map)
+    except ApiError as error:
+        # kube-proxy may be left out, and a node may not read its configuration.
+        if component is PROXY and error.code in (403, 404):
+            return {}
+        raise component.refusal(error) from error
+    return decode_component(found, component)
+
+
+def decode_component(config_map: k8s.ConfigMap, component: Component) -> dict[str, Any]:
+    """Return the configuration in a component's ConfigMap. Raises ConfigError."""
+    try:
+        document = go_yaml.load(_entry(config_map, component.key))
+    except (ConfigError, ValueError) as error:
+        raise component.refusal(error) from error
+    if not isinstance(document, dict) or not document.get("apiVersion") or not document.get("kind"):
+        raise component.refusal("kind and apiVersion is mandatory information that must be specified")
+    if document["apiVersion"] != component.api_version:
+        raise component.refusal(
+            f'unsupported apiVersion "{document["apiVersion"]}", you may have to do manual conversion to '
+            f'"{component.api_version}" and run kubeadm again'
+        )
+    return document
+
+
+def release_named(text: str) -> Release:
+    """Return the release for a version or a label. Raises ConfigError."""
+    try:
+        return releases.parse(documents.resolve_version(text))
+    except ValueError:
+        raise ConfigError(
+            f'version "{text}" doesn\'t match patterns for neither semantic version nor labels (stable, latest, ...)'
+        ) from None
+
+
 def check_age(cluster: Cluster) -> None:
     """Raise ConfigError if the cluster is too old for this kubeadm."""
-    against = upgrade_policy.too_old(releases.parse(cluster.kubernetes_version), releases.parse(version.git_version()))
-    if against:
+    release = release_named(cluster.kubernetes_version)
+    if against := upgrade_policy.too_old(release, releases.parse(version.git_version())):
         raise ConfigError(against)
 
 

@@ -73,9 +73,12 @@ async def _sick(pki: Path, urls: list[str], joining: bool) -> list[str]:
             continue
         try:
             async with asyncio.timeout(_ANSWER_TIMEOUT_S), connect(pki, [member.clientURLs[0]]) as etcd:
-                await etcd.status()
+                errors = (await etcd.status()).errors
         except (EtcdError, OSError, TimeoutError) as error:
             sick.append(f"{member.name} at {member.clientURLs[0]} ({str(error) or 'no answer'})")
+            continue
+        if errors:  # These are its alarms, or that it has no leader.
+            sick.append(f"member {member.clientURLs[0]} is not healthy: {','.join(errors)}")
     return sick
 
 

@@ -1,5 +1,7 @@
 """Pure: which images a release of Kubernetes is made of (upstream: cmd/kubeadm/app/constants and images)."""
 
+import re
+
 from kubette.api import releases
 
 REPOSITORY = "registry.k8s.io"
@@ -18,6 +20,12 @@ def minor_of(version: str) -> int:
     if major != "1" or int(minor) not in supported_minors():
         raise ValueError(version)
     return int(minor)
+
+
+def tag_of(image: str) -> str:
+    """Return an image's tag, also if a digest follows it. Without a tag the result is empty."""
+    found = re.search(r":([\w.-]+)$", image.partition("@")[0])
+    return found[1] if found else ""
 
 
 def component(name: str, version: str, repository: str = REPOSITORY) -> str:

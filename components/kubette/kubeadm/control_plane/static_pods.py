@@ -16,10 +16,10 @@ from kubette.client.rest import FAILURES, Client
 from kubette.kubeadm import cluster_api
 from kubette.kubeadm.certificates import expiration, pki, renewal
 from kubette.kubeadm.configuration import config, timeouts
-from kubette.kubeadm.control_plane import manifests
+from kubette.kubeadm.control_plane import images, manifests
 from kubette.kubeadm.phases import control_plane
 from kubette.kubeadm.phases.context import Context, PhaseError, write_yaml
-from kubette.kubeadm.upgrade import cluster_state
+from kubette.kubeadm.upgrade import cluster_state, etcd_policy
 from kubette.stdx import go_yaml, polling
 from kubette.stdx.clock import utc_now
 
@@ -125,8 +125,38 @@ def _needs_upgrade(component: str, fresh: k8s.Pod) -> bool:
     current = read(component)
     if component != "etcd":
         return current != fresh
-    images = [body["spec"]["containers"][0]["image"] for body in (current, fresh)]
-    return images[0] != images[1]
+    return _image(current) != _image(fresh)
+
+
+def _image(pod: k8s.Pod) -> str:
+    return pod["spec"]["containers"][0]["image"]
+
+
+async def _check_mirror_pods(run: Run) -> None:
+    """Raise PhaseError unless the kubelet reports every component, because its replacement could not be observed."""
+    try:
+        for component in images.CONTROL_PLANE:
+            await _pod_hash(run, component)
+    except TimeoutError as error:
+        raise PhaseError("control-plane", str(error)) from error
+
+
+async def _may_upgrade_etcd(run: Run) -> bool:
+    """Return whether etcd takes part in the upgrade. Raises PhaseError if it is unhealthy or of an unknown version."""
+    if not run.with_etcd or not manifest_path("etcd").exists():
+        return False
+    # As upstream, the configuration decides and not a patch of the manifest.
+    cluster = run.context.cluster
+    desired = images.etcd(cluster.kubernetes_version, cluster.image_repository, *cluster.image_of("etcd"))
+    try:
+        if run.check_etcd:
+            await run.check_etcd()
+        reason = etcd_policy.reason_to_skip(images.tag_of(desired), images.tag_of(_image(read("etcd"))))
+    except (TimeoutError, ValueError) as error:
+        raise PhaseError("control-plane", str(error)) from error
+    if reason:
+        run.context.say(f"[upgrade/etcd] Non fatal issue encountered during upgrade: {reason}")
+    return reason is None
 
 
 def remove_leftovers() -> None:
@@ -139,13 +169,11 @@ async def upgrade(run: Run) -> None:
     """Upgrade the components one by one. After a failure, roll them back and raise PhaseError."""
     say = run.context.say
     remove_leftovers()
+    await _check_mirror_pods(run)
+    with_etcd = await _may_upgrade_etcd(run)
     run.fresh.mkdir(parents=True, exist_ok=True)
     say(f'[upgrade/staticpods] Writing new Static Pod manifests to "{run.fresh}"')
-    components = [
-        name
-        for name in cluster_state.STATIC_PODS
-        if name != "etcd" or (run.with_etcd and manifest_path("etcd").exists())
-    ]
+    components = cluster_state.STATIC_PODS if with_etcd else images.CONTROL_PLANE
     for component in components:
         control_plane.prepare(run.context, component)
         write_yaml(run.fresh / f"{component}.yaml", wanted(run.context, component))
@@ -181,8 +209,6 @@ async def _upgrade_one(run: Run, component: str) -> None:
         # An upgrade that was killed right after the replacement has not seen whether the component came up.
         await _wait(run, component, "")
         return
-    if component == "etcd" and run.check_etcd:
-        await run.check_etcd()
     before = await _pod_hash(run, component)
     if run.renew:
         _renew(run, _CERTIFICATES[component])
@@ -219,7 +245,8 @@ async def _pod_hash(run: Run, component: str) -> str:
     try:
         pod = await cluster_api.retry_on((*FAILURES, TimeoutError), get_pod, polling.Attempts(run.timeout_s, _PAUSE_S))
     except (*FAILURES, TimeoutError) as error:
-        raise TimeoutError(f"failed to get the hash of the static Pod {name}: {error}") from error
+        where = f"for component {component} on Node {run.context.local.node_name}"
+        raise TimeoutError(f"failed to obtain static Pod hash {where}: {error}") from error
     return meta.annotations(pod).get(_HASH, "")
 
 

@@ -4,7 +4,8 @@ import importlib
 import os
 import pkgutil
 
-from kubette import client, cri, etcd_client, kubeadm
+from kubette import client, cri, etcd_client, kernel, kubeadm
+from kubette.component_base import crypto
 from kubette.kubeadm.configuration.config import ConfigError
 from kubette.kubeadm.control_plane import addons
 
@@ -12,6 +13,7 @@ from kubette.kubeadm.control_plane import addons
 _LATER = (
     "kubette.oci.downloads",
     "concurrent.futures.thread",
+    "cryptography.hazmat.backends.openssl.backend",
     "encodings.idna",
     "grpc.aio",
     "yaml",
@@ -25,7 +27,7 @@ def enter(path: str) -> None:
     # What is imported or read from then on would be looked for in there.
     parts = (
         module.name
-        for package in (kubeadm, client, etcd_client, cri)
+        for package in (kubeadm, client, etcd_client, cri, crypto, kernel)
         for module in pkgutil.walk_packages(package.__path__, f"{package.__name__}.")
     )
     for name in (*_LATER, *parts):

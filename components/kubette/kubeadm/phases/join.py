@@ -5,7 +5,7 @@ import base64
 from collections.abc import Sequence
 from pathlib import Path
 
-from kubette.apimachinery import meta
+from kubette.apimachinery import k8s, meta
 from kubette.apimachinery.status import ApiError
 from kubette.client import resources
 from kubette.client.rest import Client
@@ -14,7 +14,7 @@ from kubette.kubeadm import cluster_api, dry_run, release_words
 from kubette.kubeadm.bootstrap import discovery
 from kubette.kubeadm.certificates import kubeconfigs, shared_certs
 from kubette.kubeadm.configuration import cluster_config, config
-from kubette.kubeadm.configuration.config import Cluster, ConfigError
+from kubette.kubeadm.configuration.config import ConfigError
 from kubette.kubeadm.control_plane import etcd_members
 from kubette.kubeadm.host import local_address
 from kubette.kubeadm.phases import (
@@ -28,7 +28,7 @@ from kubette.kubeadm.phases import (
 )
 from kubette.kubeadm.phases.context import Context, PhaseError, write_yaml
 from kubette.kubeadm.phases.workflow import Phase
-from kubette.stdx import files, go_yaml, ip_family, patience, polling
+from kubette.stdx import files, ip_family, patience, polling
 from kubette.stdx.clock import utc_now
 
 _PAUSE_S = 0.05
@@ -41,6 +41,7 @@ async def _discover(context: Context) -> kubeconfigs.Kubeconfig:
     if not context.bootstrap:
         if wanted.file:
             context.bootstrap = discovery.from_file(wanted.file, context.token)
+            await discovery.check_server(context.bootstrap, context.timeouts["discovery"])
         else:
             server, ca = await discovery.discover(
                 wanted.endpoint, wanted.token, list(wanted.pins), context.timeouts["discovery"]
@@ -220,17 +221,19 @@ async def _read_configuration(context: Context, client: Client) -> None:
     context.say(f"[preflight] {words.config_read}")
     context.say(f"[preflight] {words.config_hint}")
 
-    async def read() -> tuple[dict[str, str], dict[str, str]]:
+    async def read() -> tuple[k8s.ConfigMap, k8s.ConfigMap]:
         cluster = await client.get(resources.CONFIGMAPS, "kube-system", "kubeadm-config")
         kubelet = await client.get(resources.CONFIGMAPS, "kube-system", "kubelet-config")
-        return cluster["data"], kubelet["data"]
+        return cluster, kubelet
 
     # A machine may join while init is still uploading: the rights of the token and the two ConfigMaps arrive within
     # moments.
-    cluster, kubelet = await context.retried(read)
-    context.cluster = Cluster.from_dict(go_yaml.load(cluster["ClusterConfiguration"]))
-    cluster_config.check_age(context.cluster)
-    context.kubelet_configuration = go_yaml.load(kubelet["kubelet"])
+    try:
+        cluster, kubelet = await context.retried(read)
+        context.cluster = cluster_config.decode(cluster)
+        context.kubelet_configuration = cluster_config.decode_component(kubelet, cluster_config.KUBELET)
+    except (ApiError, ConfigError) as error:
+        raise ConfigError(f"unable to fetch the kubeadm-config ConfigMap: {error}") from error
 
 
 async def _check_name_is_free(context: Context, client: Client) -> None:

@@ -9,6 +9,7 @@ from cryptography.x509.oid import NameOID
 
 from kubette.api import releases
 from kubette.api.releases import Release
+from kubette.apimachinery.status import ApiError
 from kubette.client import resources
 from kubette.client.rest import Client
 from kubette.component_base import version
@@ -16,13 +17,13 @@ from kubette.component_base.installation import foreign_program, replacement
 from kubette.kubeadm import cluster_api, dry_run, release_words
 from kubette.kubeadm.bootstrap import rbac
 from kubette.kubeadm.certificates import pki
-from kubette.kubeadm.configuration import config, feature_gates, kubelet_config, timeouts
-from kubette.kubeadm.configuration.config import Cluster, Local
+from kubette.kubeadm.configuration import cluster_config, config, feature_gates, kubelet_config, timeouts
+from kubette.kubeadm.configuration.config import Cluster, ConfigError, Local
 from kubette.kubeadm.control_plane import etcd_members, images, static_pods
 from kubette.kubeadm.phases import control_plane, kubelet_start, preflight, upgrade_addons, upload
 from kubette.kubeadm.phases.context import Context, PhaseError, write_yaml
 from kubette.kubeadm.phases.workflow import Phase
-from kubette.kubeadm.upgrade import cluster_state, upgrade_health, upgrade_policy
+from kubette.kubeadm.upgrade import cluster_state, corefile_migration, upgrade_health, upgrade_policy
 from kubette.kubeadm.upgrade.upgrade_policy import Allowed
 from kubette.stdx import go_yaml
 from kubette.stdx.clock import utc_now
@@ -93,9 +94,18 @@ async def context_of(client: Client, cluster: Cluster, say: Callable[[str], None
         address = flags["advertise-address"]
         port = int(flags.get("secure-port", config.API_PORT))
     context = Context(cluster, Local(_node_name(), address, port, _cri_socket()), say, control_plane=is_control_plane())
-    found = await client.get(resources.CONFIGMAPS, "kube-system", "kubelet-config")
-    context.kubelet_configuration = go_yaml.load(found["data"]["kubelet"])
+    context.kubelet_configuration = await cluster_config.fetch_component(client, cluster_config.KUBELET)
     return context
+
+
+async def check_setup(client: Client) -> None:
+    """Raise ConfigError unless the components' configurations can be read and this machine's Node exists."""
+    for component in (cluster_config.PROXY, cluster_config.KUBELET):
+        await cluster_config.fetch_component(client, component)
+    try:
+        await client.get(resources.NODES, "", _node_name())
+    except ApiError as error:
+        raise ConfigError(f"failed to get node registration: failed to get corresponding node: {error}") from error
 
 
 # The phases
@@ -112,6 +122,8 @@ async def _apply_preflight(upgrade: Upgrade, _: Sequence[str]) -> None:
         raise PhaseError("preflight", "this machine runs no control plane; use 'kubeadm upgrade node' on it")
     _check_not_replaced()
     await check_cluster(upgrade.client, cluster, options.ignored, say, with_job=not upgrade.context.dry_run)
+    if against := upgrade_policy.too_old(releases.parse(upgrade.wanted), upgrade.kubeadm):
+        raise PhaseError("preflight", against, named=upgrade.words.phased)
     state = await cluster_state.read(upgrade.client)
     say(upgrade.words.chosen.format(upgrade.wanted))
     say(f"[upgrade/versions] Cluster version: {state.cluster}")
@@ -157,10 +169,21 @@ def _check_not_replaced() -> None:
             )
 
 
+async def _check_coredns(client: Client, ignored: frozenset[str]) -> None:
+    """Raise PhaseError if the Corefile cannot be taken to this kubeadm's CoreDNS."""
+    corefile, tags = await cluster_state.corefile_and_tags(client)
+    minor = version.major_minor()[1]
+    if minor < releases.NEWEST_MINOR and tags == [releases.companions(minor + 1).coredns]:
+        # The cluster is going back one release. Our DNS server is the same program under either tag.
+        ignored = frozenset({"all"})
+    preflight.judge(corefile_migration.findings(corefile, tags, releases.companions(minor).coredns), ignored)
+
+
 async def check_cluster(
     client: Client, cluster: Cluster, ignored: frozenset[str], say: Callable[[str], None], with_job: bool = True
 ) -> None:
     """Raises PhaseError when the cluster is in no state to be upgraded."""
+    await _check_coredns(client, ignored)
     say("[upgrade] Running cluster health checks")
     findings = await cluster_state.unhealthy(client)
     if with_job:

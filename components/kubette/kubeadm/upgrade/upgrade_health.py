@@ -7,9 +7,12 @@ from kubette.apimachinery import k8s
 from kubette.apimachinery.status import ApiError
 from kubette.client import resources
 from kubette.client.rest import FAILURES, Client
+from kubette.component_base import logs
 from kubette.kubeadm.control_plane import images
 from kubette.stdx import id_maps, polling
 from kubette.stdx.mappings import get_in
+
+log = logs.logger(__name__)
 
 TIMEOUT_S = 15.0
 _PAUSE_S = 0.1
@@ -38,6 +41,12 @@ async def create_job(
     client: Client, kubernetes_version: str, repository: str, timeout_s: float = TIMEOUT_S
 ) -> list[tuple[str, str]]:
     """Run a Job, and return the check's findings. If deleting the Job fails, its TTL removes it."""
+    schedulable, _ = await client.list_all(resources.NODES, "", field_selector="spec.unschedulable=false")
+    if not schedulable:
+        log.line(
+            "W", 'The preflight check "CreateJob" was skipped because there are no schedulable Nodes in the cluster.'
+        )
+        return []
     body = _job(images.pause(kubernetes_version, repository))
     try:
         made = await client.create(resources.JOBS, "kube-system", body)

@@ -74,12 +74,30 @@ def objections(
             f'Specified version to upgrade to "{wanted}" is an unstable version and such upgrades weren\'t allowed '
             "via setting the --allow-*-upgrades flags"
         )
-    too_old = sorted({version for version in kubelets if releases.parse(version) < releases.oldest_kubelet(wanted)})
-    if too_old:
-        skippable.append(
-            f"There are kubelets in this cluster that are too old that have these versions [{' '.join(too_old)}]"
-        )
+    if against := _against_kubelets(wanted, kubelets):
+        skippable.append(against)
     return Objections(tuple(mandatory), tuple(skippable))
+
+
+def _release_of(version: str) -> Release | None:
+    """Return the release that a node reports. A Node that was made by hand may have none."""
+    try:
+        return releases.parse(version)
+    except ValueError:
+        return None
+
+
+def _against_kubelets(wanted: Release, kubelets: Iterable[str]) -> str | None:
+    too_old = []
+    for version in sorted(set(kubelets)):
+        release = _release_of(version)
+        if release is None:
+            return f"couldn't parse kubelet version {version}"
+        if release < releases.oldest_kubelet(wanted):
+            too_old.append(version)
+    if not too_old:
+        return None
+    return f"There are kubelets in this cluster that are too old that have these versions [{' '.join(too_old)}]"
 
 
 def too_old(control_plane: Release, kubeadm: Release) -> str:
@@ -144,6 +162,8 @@ def skews(state: State) -> list[str]:
             if against:
                 found.append(f"{component} {version} on {' '.join(nodes)} {against}")
     for version, nodes in sorted(state.kubelets.items()):
+        if _release_of(version) is None:
+            continue
         if releases.parse(version) < releases.oldest_kubelet(max(servers)):
             found.append(f"kubelet {version} on {' '.join(nodes)} is too old for kube-apiserver {max(servers)}")
         elif releases.is_newer_line(releases.parse(version), min(servers)):
