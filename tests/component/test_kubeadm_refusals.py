@@ -50,6 +50,7 @@ PLAN = f"upgrade plan {RELEASE} {IGNORED}"
 APPLY = f"upgrade apply {RELEASE} {IGNORED}"
 CONTROL_PLANE = "upgrade node phase control-plane --config=/upgrade.yaml"
 JOIN = "join phase preflight --config=/join.yaml --ignore-preflight-errors=all"
+WITH_PROC = 'mkdir -p "$0/proc" && mount --rbind /proc "$0/proc" && exec "$@"'  # The mount ends with the process.
 ASKED = "won't proceed; the user didn't answer"
 
 
@@ -119,7 +120,8 @@ class Stage:
         if self.whose == "real":
             command = [*real_server.in_root(self.root, "kubeadm"), *words.split()]
         else:
-            command = [sys.executable, "-m", "kubette.kubeadm", *words.split(), f"--rootfs={self.root}"]
+            ours = [sys.executable, "-m", "kubette.kubeadm", *words.split(), f"--rootfs={self.root}"]
+            command = ["unshare", "--mount", "sh", "-ec", WITH_PROC, str(self.root), *ours]
         variables = {**os.environ, "KUBETTE_KUBERNETES_VERSION": RELEASE}
         return subprocess.run(
             command,

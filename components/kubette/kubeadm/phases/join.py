@@ -2,6 +2,7 @@
 
 import asyncio
 import base64
+import ipaddress
 from collections.abc import Sequence
 from pathlib import Path
 
@@ -279,7 +280,8 @@ async def stable_address(endpoint: str) -> str:
         return local_address.default()
     try:
         address: str = transport.get_extra_info("sockname")[0]
-        return address
+        # An endpoint on loopback is a local load balancer, which says nothing about the way to other machines.
+        return local_address.default() if ipaddress.ip_address(address).is_loopback else address
     finally:
         transport.close()
 
