@@ -13,7 +13,7 @@ AREAS = {
     """,
     "apiserver": """
         unit/api/* unit/apimachinery/* unit/kube_apiserver/* component/auth/* component/guards/*
-        component/test_apiserver* component/test_audit component/test_cel_upstream component/test_custom_*
+        component/test_api* component/test_audit component/test_cel_upstream component/test_custom_*
         component/test_encryption_at_rest component/test_extensions_beside_upstream component/test_feature_gates
         component/test_judge_api component/test_output_templates component/test_service_cidrs
         component/test_service_repair e2e/test_admission e2e/test_broken_connections e2e/test_clients
@@ -37,6 +37,7 @@ AREAS = {
         unit/oci/* unit/runtime/* component/test_host_ports component/test_image_pull component/test_runtime
         e2e/test_broken_connections e2e/test_cni e2e/test_*containerd e2e/test_images e2e/test_limits
         e2e/test_node_restarts e2e/test_pod_fields e2e/test_security e2e/test_streams e2e/test_survival
+        e2e/test_clients e2e/test_stand_in_commands
     """,
     "network": """
         unit/cluster_dns/* unit/kube_proxy/* unit/machines/gateway/* component/test_corefile
@@ -46,7 +47,7 @@ AREAS = {
     """,
     "kubeadm": """
         unit/kubeadm/* component/test_real_apiserver e2e/test_kubeadm_* e2e/course/test_kubeadm
-        e2e/course/test_releases e2e/course/test_upgrade*
+        e2e/course/test_releases e2e/course/test_upgrade* component/test_kubeadm_refusals
     """,
     "machines": """
         unit/init/* unit/machines/* unit/test_kernel component/test_init component/test_machines
@@ -61,7 +62,7 @@ AREAS = {
     """,
     "library": """
         unit/checkpoints/* unit/library/* unit/testing/* component/test_envtest e2e/test_fork e2e/test_library
-        e2e/test_pytest_plugin e2e/test_rollback
+        e2e/test_pytest_plugin e2e/test_rollback*
     """,
     "explorer": """
         unit/tools/explore/* unit/tools/chaos/* e2e/test_client_faults e2e/test_explore*

@@ -18,7 +18,7 @@ from kubette.kubeadm.certificates.expiration import Finding, Managed
 from kubette.kubeadm.certificates.kubeconfigs import Kubeconfig
 from kubette.kubeadm.configuration import config
 from kubette.kubeadm.configuration.config import ConfigError
-from kubette.stdx import files, go_yaml
+from kubette.stdx import files, go_yaml, input_files
 
 
 @dataclass(frozen=True, slots=True)
@@ -37,7 +37,7 @@ class Place:
         if not path.exists():
             return None
         try:
-            user = _current_user(go_yaml.load(path.read_bytes()))
+            user = _current_user(go_yaml.load(input_files.read(path)))
             return x509.load_pem_x509_certificate(base64.b64decode(user["client-certificate-data"]))
         except (KeyError, StopIteration, TypeError, ValueError) as error:
             raise ConfigError(
@@ -59,7 +59,7 @@ class Place:
 
     @staticmethod
     def _write_kubeconfig(path: Path, certificate: x509.Certificate, key: pki.Key, authority: x509.Certificate) -> None:
-        document = go_yaml.load(path.read_bytes())
+        document = go_yaml.load(input_files.read(path))
         user = _current_user(document)
         user["client-certificate-data"] = base64.b64encode(pki.pem(certificate)).decode()
         user["client-key-data"] = base64.b64encode(pki.key_pem(key)).decode()

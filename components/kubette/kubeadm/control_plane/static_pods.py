@@ -20,7 +20,7 @@ from kubette.kubeadm.control_plane import images, manifests
 from kubette.kubeadm.phases import control_plane
 from kubette.kubeadm.phases.context import Context, PhaseError, write_yaml
 from kubette.kubeadm.upgrade import cluster_state, etcd_policy
-from kubette.stdx import go_yaml, polling
+from kubette.stdx import go_yaml, input_files, polling
 from kubette.stdx.clock import utc_now
 
 _PAUSE_S = 0.2
@@ -105,7 +105,7 @@ def read(component: str) -> k8s.Pod:
     """Return the manifest that is in place. Raises PhaseError."""
     path = manifest_path(component)
     try:
-        body: k8s.Pod = go_yaml.load(path.read_bytes())
+        body: k8s.Pod = go_yaml.load(input_files.read(path))
         if not body["spec"]["containers"][0]["command"]:
             raise ValueError("its container has no command")
     except (OSError, KeyError, TypeError, ValueError, IndexError) as error:
@@ -204,7 +204,7 @@ async def _upgrade_one(run: Run, component: str) -> None:
     say = run.context.say
     current = manifest_path(component)
     fresh = run.fresh / f"{component}.yaml"
-    if not _needs_upgrade(component, go_yaml.load(fresh.read_bytes())):
+    if not _needs_upgrade(component, go_yaml.load(input_files.read(fresh))):
         say(f"[upgrade/staticpods] Current and new manifests of {component} are equal, skipping upgrade")
         # An upgrade that was killed right after the replacement has not seen whether the component came up.
         await _wait(run, component, "")

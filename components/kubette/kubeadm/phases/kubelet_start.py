@@ -9,7 +9,7 @@ from kubette.kubeadm.configuration import kubelet_config
 from kubette.kubeadm.host import helper_programs
 from kubette.kubeadm.phases import kubeconfig
 from kubette.kubeadm.phases.context import Context, PhaseError, write_yaml
-from kubette.stdx import files, go_yaml
+from kubette.stdx import files, go_yaml, input_files
 
 FLAGS = "kubeadm-flags.env"
 INSTANCE = "instance-config.yaml"
@@ -64,7 +64,7 @@ async def systemctl(verb: str, unit: str) -> None:
 async def move_to_its_server(context: Context) -> None:
     """Point a control plane's kubelet at its own API server, if it should use that and still uses the shared one."""
     path = context.kubernetes_dir / "kubelet.conf"
-    document = go_yaml.load(path.read_bytes())
+    document = go_yaml.load(input_files.read(path))
     found = document["clusters"][0]["cluster"]
     wanted = kubeconfig.server_of(context, path.name)
     if found["server"] != wanted and found["server"] == f"https://{context.local.endpoint(context.cluster)}":

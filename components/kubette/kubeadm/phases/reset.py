@@ -18,7 +18,7 @@ from kubette.kubeadm.host import unmounting
 from kubette.kubeadm.phases import kubelet_start, preflight
 from kubette.kubeadm.phases.context import PhaseError
 from kubette.kubeadm.phases.workflow import Phase
-from kubette.stdx import go_yaml
+from kubette.stdx import go_yaml, input_files
 
 _REMOVAL_ATTEMPTS = 5
 _CONFIGS = (
@@ -72,7 +72,7 @@ async def _remove_etcd_member(reset: Reset, _: Sequence[str]) -> None:
         return
     if manifest.exists():
         try:
-            command = go_yaml.load(manifest.read_bytes())["spec"]["containers"][0]["command"]
+            command = go_yaml.load(input_files.read(manifest))["spec"]["containers"][0]["command"]
             peer = next(word.split("=", 1)[1] for word in command if word.startswith("--initial-advertise-peer-urls="))
             certificates_dir = (reset.cluster or reset).certificates_dir
             await etcd_members.leave(Path(certificates_dir), peer, await _members(reset))
@@ -99,7 +99,7 @@ def _etcd_data_dir(reset: Reset, manifest: Path) -> Path | None:
     if not manifest.exists():
         return Path(config.ETCD_DATA_DIR)
     try:
-        volumes = go_yaml.load(manifest.read_bytes())["spec"]["volumes"]
+        volumes = go_yaml.load(input_files.read(manifest))["spec"]["volumes"]
         paths = [Path(volume["hostPath"]["path"]) for volume in volumes if volume["name"] == "etcd-data"]
     except (OSError, KeyError, TypeError, ValueError):
         return None

@@ -25,7 +25,7 @@ from kubette.kubeadm.phases.context import Context, PhaseError, write_yaml
 from kubette.kubeadm.phases.workflow import Phase
 from kubette.kubeadm.upgrade import cluster_state, corefile_migration, upgrade_health, upgrade_policy
 from kubette.kubeadm.upgrade.upgrade_policy import Allowed
-from kubette.stdx import go_yaml
+from kubette.stdx import go_yaml, input_files
 from kubette.stdx.clock import utc_now
 
 _KUBELET_CERTIFICATE = Path("/var/lib/kubelet/pki/kubelet-client-current.pem")
@@ -78,7 +78,7 @@ def _cri_socket() -> str:
     directory = Path(config.KUBELET_DIR)
     own = directory / kubelet_start.INSTANCE
     if own.exists():
-        return str(go_yaml.load(own.read_bytes())["containerRuntimeEndpoint"])
+        return str(go_yaml.load(input_files.read(own))["containerRuntimeEndpoint"])
     return (
         kubelet_config.without_flag(kubelet_start.read_flags(directory), kubelet_config.ENDPOINT)[1]
         or config.CRI_SOCKET

@@ -13,7 +13,7 @@ from kubette.kubeadm.configuration import cluster_config
 from kubette.kubeadm.configuration.parts import BootstrapToken
 from kubette.kubeadm.control_plane import addons
 from kubette.kubeadm.phases.context import Context, write_yaml
-from kubette.stdx import go_yaml
+from kubette.stdx import go_yaml, input_files
 from kubette.stdx.clock import utc_now
 
 _CERTS_TTL_S = 2 * 3600.0
@@ -126,7 +126,7 @@ async def bootstrap_token(context: Context, client: Client) -> None:
         context.say(f"[bootstrap-token] Configured RBAC rules {line}")
     context.say('[bootstrap-token] Creating the "cluster-info" ConfigMap in the "kube-public" namespace')
     whole = kubeconfigs.document(
-        f"https://{context.local.endpoint(context.cluster)}", "", "", (context.pki / "ca.crt").read_bytes(), {}
+        f"https://{context.local.endpoint(context.cluster)}", "", "", input_files.read(context.pki / "ca.crt"), {}
     )
     public = {**whole, "contexts": None, "current-context": "", "users": None}
     info = cluster_api.config_map("cluster-info", "kube-public", {"kubeconfig": go_yaml.dump(public)})
@@ -163,7 +163,7 @@ def finalize_kubelet(context: Context) -> None:
     if not Path(_KUBELET_CERTIFICATE).exists():
         return
     context.say(f'[kubelet-finalize] Updating "{path}" to point to a rotatable kubelet client certificate and key')
-    document = go_yaml.load(path.read_bytes())
+    document = go_yaml.load(input_files.read(path))
     for user in document["users"]:
         user["user"] = {"client-certificate": _KUBELET_CERTIFICATE, "client-key": _KUBELET_CERTIFICATE}
     write_yaml(path, document)

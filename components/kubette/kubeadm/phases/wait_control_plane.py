@@ -8,7 +8,7 @@ from kubette.client.kubeconfig import ClientConfig
 from kubette.client.transport import Transport, TransportError
 from kubette.kubeadm.configuration import timeouts
 from kubette.kubeadm.phases.context import Context, PhaseError
-from kubette.stdx import go_yaml, ip_family, patience
+from kubette.stdx import go_yaml, input_files, ip_family, patience
 
 _PAUSE_S = 0.1  # there is no event to wait for: a server that is not there yet cannot be subscribed to
 _REQUEST_TIMEOUT_S = 5.0
@@ -101,7 +101,7 @@ async def wait_components(context: Context) -> None:
     )
 
     def check(name: str) -> "asyncio.Task[str]":
-        pod = go_yaml.load((context.manifests_dir / f"{name}.yaml").read_bytes())
+        pod = go_yaml.load(input_files.read(context.manifests_dir / f"{name}.yaml"))
         url = health_url(name, pod["spec"]["containers"][0]["command"])
         context.say(f"[control-plane-check] Checking {name} at {url}")
 
