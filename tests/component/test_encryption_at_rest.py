@@ -23,6 +23,9 @@ RELOADS = "apiserver_encryption_config_controller_automatic_reloads_total"
 REWRITE = "kubectl get secrets --all-namespaces -o json | kubectl replace -f -"
 TEXT = base64.b64encode(b"mydata").decode()
 
+# A server that cannot decrypt what another test has stored in the same etcd fails this check, as upstream's does.
+LISTS = "informer-sync"
+
 
 def key(name: str, provider: str = "aescbc", filler: str = "") -> str:
     """A provider with one key, as YAML."""
@@ -160,7 +163,7 @@ def test_without_the_right_key_it_is_said_which_object_cannot_be_read(site: Site
         )
         assert kubectl_of(server)("get", "secret", "good")
     site.configure(key("key1", "aesgcm", filler="another"), "identity: {}")
-    with apiserver.running(site.directory / "reader", site.flags[:1], etcd=site.etcd) as server:
+    with apiserver.running(site.directory / "reader", site.flags[:1], etcd=site.etcd, excluded_check=LISTS) as server:
         kubectl = kubectl_of(server)
         why = "cipher: message authentication failed"
         assert f"Error from server (InternalError): Internal error occurred: {why}" in kubectl.refused(
@@ -169,7 +172,7 @@ def test_without_the_right_key_it_is_said_which_object_cannot_be_read(site: Site
         assert f'unable to transform key "/registry/secrets/default/locked": {why}' in kubectl.refused("get", "secrets")
         assert kubectl("get", "secret", "good")
         assert kubectl("get", "namespaces")
-    with apiserver.running(site.directory / "none", etcd=site.etcd) as server:
+    with apiserver.running(site.directory / "none", etcd=site.etcd, excluded_check=LISTS) as server:
         kubectl = kubectl_of(server)
         assert "identity transformer tried to read encrypted data" in kubectl.refused("get", "secret", "locked")
         # What is no object at all is told likewise, and is over when it is gone.
@@ -187,13 +190,13 @@ def test_a_plugin_keeps_the_key_of_everything(site: Site, tmp_path: Path) -> Non
         site.configure(
             f"kms: {{apiVersion: v2, name: vault, endpoint: '{endpoint}'}}", "identity: {}", resources="'*.*'"
         )
-        with apiserver.running(tmp_path / "server", site.flags[:1], etcd=site.etcd) as server:
+        with apiserver.running(tmp_path / "server", site.flags[:1], etcd=site.etcd, excluded_check=LISTS) as server:
             kubectl = kubectl_of(server)
             kubectl("create", "configmap", "sealed", "--from-literal=mykey=mydata")
             assert site.in_etcd("sealed", "configmaps").startswith(b"k8s:enc:kms:v2:vault:")
             assert b"mydata" not in site.in_etcd("sealed", "configmaps")
             assert "[+]kms-providers ok" in kubectl("get", "--raw", "/healthz?verbose")
-        with apiserver.running(tmp_path / "again", site.flags[:1], etcd=site.etcd) as server:
+        with apiserver.running(tmp_path / "again", site.flags[:1], etcd=site.etcd, excluded_check=LISTS) as server:
             assert kubectl_of(server).jsonpath("{.data.mykey}", "configmap", "sealed") == "mydata"
         assert plugin.asked["Decrypt"] < 5  # however many objects there are
 
@@ -202,7 +205,7 @@ def test_kms_v1_works_behind_its_feature_gate(site: Site, tmp_path: Path) -> Non
     flags = [site.flags[0], "--feature-gates=KMSv1=true"]
     with serving(KmsPlugin(), tmp_path / "kms.sock") as endpoint:
         site.configure(f"kms: {{name: old, endpoint: '{endpoint}', cachesize: -1}}", resources="secrets")
-        with apiserver.running(tmp_path / "server", flags, etcd=site.etcd) as server:
+        with apiserver.running(tmp_path / "server", flags, etcd=site.etcd, excluded_check=LISTS) as server:
             kubectl_of(server)("create", "secret", "generic", "sealed", "--from-literal=mykey=mydata")
             assert site.in_etcd("sealed", "secrets").startswith(b"k8s:enc:kms:v1:old:")
             assert kubectl_of(server).jsonpath("{.data.mykey}", "secret", "sealed") == "bXlkYXRh"

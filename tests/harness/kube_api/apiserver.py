@@ -117,6 +117,7 @@ def running(
     etcd: str = "",
     etcd_program: Sequence[str] = (),
     program: Sequence[str] = (),
+    excluded_check: str = "",
 ) -> Iterator[Server]:
     """An API server, with an etcd of its own unless `etcd` names one.
 
@@ -127,7 +128,7 @@ def running(
         url = etcd or stack.enter_context(running_etcd(directory, etcd_program))
         server = start(directory, url, flags, program)
         stack.callback(_stop, server.process)
-        wait_ready(server)
+        wait_ready(server, excluded_check=excluded_check)
         yield server
 
 
@@ -181,10 +182,11 @@ def start(directory: Path, etcd: str, flags: Sequence[str] = (), program: Sequen
     return Server(url, TOKEN, kubeconfig, etcd, directory, process)
 
 
-def wait_ready(server: Server, timeout_s: float = START_TIMEOUT_S) -> None:
+def wait_ready(server: Server, timeout_s: float = START_TIMEOUT_S, excluded_check: str = "") -> None:
     """Until /readyz says so. Fails with the log when the process ends first."""
     context = unverified_tls()
-    request = urllib.request.Request(server.url + "/readyz", headers={"Authorization": f"Bearer {server.token}"})
+    path = f"/readyz?exclude={excluded_check}" if excluded_check else "/readyz"
+    request = urllib.request.Request(server.url + path, headers={"Authorization": f"Bearer {server.token}"})
     deadline = time.monotonic() + timeout_s
     while True:
         try:
