@@ -94,9 +94,8 @@ class Purge(Operation):
             kubeconfig_file.remove_cluster(path, self.cluster_dir)
         except (ClusterError, OSError) as error:
             cause = causes.explain(error, path.parent)
-            self.progress.say(
-                f"warning: cannot remove the cluster's context from {path}: {cause}; then repeat this command"
-            )
+            self.progress.say(f"warning: cannot remove the cluster's context from {path}: {cause}")
+            self.progress.say("note: fix that, and then repeat this command to remove the context")
 
 
 def is_up(cluster_dir: layout.Layout) -> bool:

@@ -91,11 +91,11 @@ async def open_member(config: Config, peer_context: ssl.SSLContext | None, serve
 
 
 def _check_flags(config: Config, fresh: bool) -> None:
-    """Refuse a new member's doubtful flags. Earlier releases took them, so a member with data still starts."""
-    for doubt in config.doubts:
+    """Refuse the flags that upstream refuses. Earlier releases accepted them, so a member with data still starts."""
+    for error in config.tolerable_errors:
         if fresh:
-            raise StartupError(doubt)
-        log.warning("Accepted flags that upstream's etcd refuses", reason=doubt)
+            raise StartupError(error)
+        log.warning("Accepted flags that upstream's etcd refuses", reason=error)
 
 
 def _check_not_downgraded(booted: Booted, server_version: str) -> None:

@@ -30,9 +30,10 @@ def offer(kubeconfig: Path, metrics_address: str = spec.LOAD_BALANCER_ADDRESS) -
 async def _offer(kubeconfig: Path, metrics_address: str) -> None:
     async with cluster_api.connect(kubeconfig) as api:
         found, _ = await cluster_api.retried(lambda: api.list_all(resources.STORAGECLASSES))
-        # The class comes last, because a repeated run takes it to mean that these exist.
-        for body in () if found else addons.objects("local-path-config", {}):
-            await cluster_api.retried(functools.partial(cluster_api.ensure_all, api, [body]))
+        if not found:
+            # The namespace must precede its ConfigMap. The class comes last, because a repeated run looks only for it.
+            for body in addons.objects("local-path-config", {}):
+                await cluster_api.retried(functools.partial(cluster_api.ensure_all, api, [body]))
         # An earlier release's kube-proxy did not enforce network policies, and may not read them.
         objects = [*addons.network_policies(), *([] if found else addons.storage_class())]
         if await cluster_api.retried(lambda: _wants_metrics(api)):

@@ -140,7 +140,7 @@ class Config:
     bcrypt_cost: int
     enable_v2: bool
     enable_grpc_gateway: bool
-    doubts: tuple[str, ...] = ()  # upstream's refusals of flags with which a member can run all the same
+    tolerable_errors: tuple[str, ...] = ()  # Upstream refuses these flags, but a member can run with them.
 
     @property
     def election_s(self) -> float:
@@ -233,11 +233,11 @@ def check(options: Options) -> Config:
         bcrypt_cost=options.bcrypt_cost,
         enable_v2=options.enable_v2,
         enable_grpc_gateway=options.enable_grpc_gateway,
-        doubts=tuple(_doubts(options)),
+        tolerable_errors=tuple(_tolerable_errors(options)),
     )
 
 
-def _doubts(options: Options) -> Iterator[str]:
+def _tolerable_errors(options: Options) -> Iterator[str]:
     for older, newer in flag_table.RENAMED.items():
         if older in options.changed and newer in options.changed:
             yield f"cannot set --{older} and --{newer} at the same time, please use --{newer} only"

@@ -24,14 +24,15 @@ class ManagedVersions:
 
     def live_fault(self, live: Object) -> str | None:
         """Return why nothing can be applied to this stored object."""
+        managers = apply.managers_of(live)
         if errors := typed.stored_errors(_content(live), self.schemas[self.api_version]):
-            if not apply.managers_of(live):
+            if not managers:
                 return (
                     "failed to create manager for existing fields: failed to convert new object "
                     f"({apply.describe(live)}) to smd typed: {typed.listed(errors)}"
                 )
             return f"failed to create typed live object ({apply.describe(live)}): {typed.listed(errors)}"
-        for manager in apply.managers_of(live):
+        for manager in managers:
             if fault := self._fault_in(manager.api_version, live):
                 return fault
         return None

@@ -345,9 +345,9 @@ def load(options: Options) -> Config:
 
 def _documents(options: Options) -> Object:
     """Decode and merge the configuration file and its drop-ins."""
-    document = (
-        _with_report_frequency(_read(options.config, "kubelet config file")) if options.config else _WITHOUT_A_FILE
-    )
+    document = _WITHOUT_A_FILE
+    if options.config:
+        document = _with_report_frequency(_read(options.config, "kubelet config file"))
     if options.config_dir:
         if not os.path.lexists(options.config_dir):
             raise StartupError(
@@ -360,7 +360,7 @@ def _documents(options: Options) -> Object:
 
 
 def _with_report_frequency(document: Object) -> Object:
-    """A file from before there were two frequencies means both by the one that it sets. A flag does not."""
+    """Default the report frequency to the file's update frequency. As upstream, flags and drop-ins do not do that."""
     update = document.get("nodeStatusUpdateFrequency")
     report = document.get("nodeStatusReportFrequency")
     if flags.parse_duration(update or "0") and not flags.parse_duration(report or "0"):

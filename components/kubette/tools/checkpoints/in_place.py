@@ -123,7 +123,7 @@ class _Rollback:
         leftovers: list[str] = []
         stuck_at = math.inf
         while True:
-            await self._wait_quiet(is_hopeful=not leftovers)
+            await self._wait_quiet(may_end_early=not leftovers)
             is_stuck = self._timer.is_idle() and SYSTEM_CLOCK.monotonic() >= stuck_at
             self._restore_images()
             self._remove_volumes()
@@ -148,15 +148,15 @@ class _Rollback:
         now = SYSTEM_CLOCK.host_wall()
         await asyncio.sleep(faults.recovered_at(records, now) - now)
 
-    async def _wait_quiet(self, is_hopeful: bool) -> None:
-        """With `is_hopeful`, a pause is enough once the new pods are gone. The survey then fills the quiet time."""
+    async def _wait_quiet(self, may_end_early: bool) -> None:
+        """With `may_end_early`, return at a pause once the new pods are gone, so that the survey overlaps the wait."""
         self._timer.reset()
         while not self._timer.is_quiet():
             await self._timer.tick()
             has_written = await self._maybe_undo_writes()
             if self._maybe_kill_containers() or has_written:
                 self._timer.reset()
-            elif is_hopeful and self._timer.has_paused() and not any(map(self._has_new_pods, self._kept_pods)):
+            elif may_end_early and self._timer.has_paused() and not any(map(self._has_new_pods, self._kept_pods)):
                 return
 
     async def _maybe_undo_writes(self) -> bool:

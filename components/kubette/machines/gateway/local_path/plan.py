@@ -41,7 +41,7 @@ def volume_name(claim: k8s.PersistentVolumeClaim) -> str:
 
 
 def _settings_for(claim: k8s.PersistentVolumeClaim, settings: Settings) -> Settings:
-    """Upstream refuses a claim for several nodes unless it has a shared path. We have one in any case."""
+    """Upstream refuses a claim for several nodes unless it has a shared path. Ours gets SHARED_VOLUMES."""
     is_for_one_node = all(mode in _OF_ONE_NODE for mode in claim["spec"].get("accessModes") or ())
     return settings if is_for_one_node or settings.shared_path else Settings(shared_path=spec.SHARED_VOLUMES)
 
