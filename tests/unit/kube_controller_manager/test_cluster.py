@@ -22,7 +22,7 @@ from kubette.kube_controller_manager.node_ipam import plan as ipam
 from kubette.kube_controller_manager.node_lifecycle import plan as lifecycle
 from kubette.kube_controller_manager.resource_quota import usage
 from kubette.kube_controller_manager.taint_eviction import plan as eviction
-from kubette.program_options.kube_controller_manager import controllers
+from kubette.program_options.kube_controller_manager import controllers, options
 
 NOW = 1_800_000_000.0
 
@@ -139,6 +139,10 @@ def test_a_zone_in_trouble_is_evicted_slowly_and_a_cluster_cut_off_not_at_all() 
 )
 def test_how_long_a_pod_may_stay(tolerations: list[Object], stay: float | None) -> None:
     assert eviction.stay_s([{"key": "k", "value": "v", "effect": "NoExecute"}], tolerations) == stay
+
+
+def test_the_default_of_the_old_timeout_changes_no_toleration() -> None:
+    assert options.flag_set().parse([]).pod_eviction_timeout == eviction.DEFAULT_TOLERATION_S
 
 
 def test_the_old_timeout_is_that_of_pods_which_say_nothing_themselves() -> None:
