@@ -18,6 +18,7 @@ from kubette.component_base.monitoring.metrics import Registry
 from kubette.former import table
 from kubette.kubelet.cri.cri_client import CriClient
 from kubette.tools.chaos.targets import Site
+from kubette.tools.lab import library
 
 pytestmark = pytest.mark.slow
 
@@ -84,6 +85,44 @@ def test_former_attributes_and_methods_of_classes_work():
             return SimpleNamespace(pid=len(container_id))
 
     assert asyncio.run(Client().container_pid("abc")) == 3
+
+
+def test_an_exercise_still_names_its_rows():
+    exercises = library.load()
+    assert exercises["etcd-backup"].rows == ("B05", "B12", "B13", "B14")
+    assert exercises["taint"].rows == ("S02",)
+    assert sum(1 for exercise in exercises.values() if exercise.rows) == 41
+
+
+DROP_ON_A_BRIDGE = """
+import subprocess, types
+from kubette.stdx import nftables as nft
+from kubette.tools.chaos import network_faults, sides
+
+def rules():
+    return subprocess.run(["nft", "list", "ruleset"], capture_output=True, text=True, check=True).stdout
+
+fault = network_faults.Partition(types.SimpleNamespace(switch=lambda: "/proc/self/ns/net"), None)
+fault.memo["number"] = 7
+fault.gateway = sides.ranges(["10.0.0.1"])
+directions = sides.directions(sides.ranges(["10.0.0.2"]), sides.ranges(["10.0.0.3"]), one_way=False)
+fault.drop(directions, {nft.PREROUTING: b"", nft.OUTPUT: b""}, is_wired=True)
+print(rules())
+fault.clean_up()
+assert not rules()
+"""
+
+
+@pytest.mark.needs("nft")
+def test_a_network_fault_still_writes_its_rules_for_a_bridge():
+    command = ["unshare", "--map-root-user", "--net", sys.executable, "-c", DROP_ON_A_BRIDGE]
+    done = subprocess.run(command, capture_output=True, text=True, check=False)
+    if "CONFIG_NF_TABLES_BRIDGE" in done.stderr:
+        pytest.skip("this kernel's packet filter does not work on bridges")
+    assert done.returncode == 0, done.stderr
+    assert "table bridge kubette-chaos-7" in done.stdout
+    assert "ip saddr @from1-IPv4 ip daddr @to1-IPv4 drop" in done.stdout
+    assert "ip saddr @from0-IPv4 ip daddr @to0-IPv4 ip saddr @gateway-IPv4 drop" in done.stdout
 
 
 def test_the_retired_dns_server_still_responds():

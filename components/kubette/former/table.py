@@ -38,7 +38,7 @@ class FormerNames:
 
 
 class FormerMember:
-    """A former attribute of a class. It stands for another attribute, or for a function that takes the object first."""
+    """A former attribute of a class. It stands for another attribute, or for a function or property of the object."""
 
     def __init__(self, class_prefix: str, new: str) -> None:
         self._new = new
@@ -52,7 +52,10 @@ class FormerMember:
             return getattr(owner, self._attribute, self) if self._attribute else _resolve(self._new)
         if self._attribute:
             return operator.attrgetter(self._attribute)(instance)
-        return functools.partial(_resolve(self._new), instance)
+        retired = _resolve(self._new)
+        if isinstance(retired, property):
+            return retired.__get__(instance)
+        return functools.partial(retired, instance)
 
 
 def _resolve(name: str) -> "Any":

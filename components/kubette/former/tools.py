@@ -1,13 +1,17 @@
-"""Retired code of the faults, the doctor, the checkpoints and the pytest plugin."""
+"""Retired code of the faults, the doctor, the checkpoints, the exercises and the pytest plugin."""
 
 from collections.abc import Callable, Iterable, Mapping
+from pathlib import Path
 
 from kubette.machines import spec
+from kubette.stdx import ip_family
+from kubette.stdx import nftables as nft
 from kubette.testing.shape import DEFAULTS, _check_allowed, _text
-from kubette.tools.chaos import sides, targets
+from kubette.tools.chaos import packet_filter, sides, targets
 from kubette.tools.chaos.network_fault import NetworkFault, T
 from kubette.tools.checkpoints import processes
 from kubette.tools.doctor.machine_report import Report, Wanted, finish_all, start_all
+from kubette.tools.lab.exercise import Exercise
 
 
 def flags(keywords: Mapping[str, object]) -> tuple[str, ...]:
@@ -38,3 +42,39 @@ def is_any_working(directories: Iterable[str]) -> bool:
 
 def in_switch(fault: NetworkFault, work: Callable[[], T]) -> T:
     return targets.in_network(fault.site.switch(), work)
+
+
+def drop(
+    fault: NetworkFault, directions: packet_filter.Directions, conditions: Mapping[int, bytes], is_wired: bool = False
+) -> None:
+    """Drop the packets of these directions at each of the bridge's hooks, if that hook's condition holds too.
+
+    A wire has already carried what the switch routes. So with `is_wired`, only the gateway's own output is dropped.
+    """
+
+    def write() -> None:
+        with fault.tables._table(nft.BRIDGE, "CONFIG_NF_TABLES_BRIDGE") as table:
+            for hook in conditions:
+                table.hooked_chain(f"hook{hook}", hook, nft.FILTER)
+                table.rule(f"hook{hook}", nft.discovers_neighbours(), nft.verdict(nft.ACCEPT))
+            for family in ip_family.BOTH:
+                table.address_ranges(f"gateway-{family.name}", sides.of_family(fault.gateway, family), family)
+            for family, match in packet_filter._matches(table, directions, packet_filter._is_frame_of):
+                is_own = nft.source(family) + nft.is_in(f"gateway-{family.name}")
+                for hook, condition in conditions.items():
+                    sender = is_own if is_wired and hook == nft.OUTPUT else b""
+                    table.rule(f"hook{hook}", match, condition, sender, nft.verdict(nft.DROP))
+
+    fault.mark_time()
+    in_switch(fault, write)
+
+
+def _rows_of(exercise: Exercise) -> tuple[str, ...]:
+    for line in Path(__file__).with_name("exercise_rows.txt").read_text(encoding="utf-8").splitlines():
+        name, *numbers = line.split()
+        if name == exercise.name:
+            return tuple(numbers)
+    return ()
+
+
+rows = property(_rows_of)
