@@ -82,10 +82,14 @@ def test_a_directory_is_made_ready_for_another_release(data: Path) -> None:
     ):
         assert (*migrate(version, *more), _mark(data)) == (code, complaint, mark), (version, more)
     assert utl("hashkv", str(data / "member/snap/db")).stdout == hashed
-    # A member of 3.5 goes on from there, and leaves the mark away.
-    with etcd.serving(
-        OURS, data, free_ports(2), "--snapshot-count=5", variables={"KUBETTE_ETCD_VERSION": "3.5.21"}
-    ) as member:
+    # A migration changes only the storage version. The cluster's version is lowered by `etcdctl downgrade`.
+    older = Member(OURS, data, *free_ports(2), variables={"KUBETTE_ETCD_VERSION": "3.5.21"})
+    try:
+        assert older.wait_exit() != 0
+    finally:
+        older.stop()
+    assert "invalid downgrade; server version is lower than determined cluster version" in older.log
+    with etcd.serving(OURS, data, free_ports(2), variables=AS_36) as member:
         assert etcd.run(OURS, ["--endpoints", member.url, "get", "before", "--print-value-only"]).stdout == "value\n"
     assert utl("migrate", "--data-dir", str(data)).stderr.endswith('Error: required flag(s) "target-version" not set')
 
