@@ -6,12 +6,14 @@ sees by its help.
 """
 
 import json
+import os
 import re
 import signal
 import subprocess
 from collections.abc import Iterator
 from pathlib import Path
 
+import psutil
 import pytest
 
 from harness.etcd import etcd_processes as etcd
@@ -144,6 +146,28 @@ def test_a_snapshot_says_which_release_it_is_for(server: Member, tmp_path: Path)
     assert ctl(server, "snapshot", "status", file).stdout.endswith(", 3.6.0\n")
 
 
+def interrupt_another_thread(process: subprocess.Popen[str]) -> None:
+    """The kernel may give a process's signal to any thread. It prefers the thread whose id was named."""
+    os.kill(
+        max(thread.id for thread in psutil.Process(process.pid).threads() if thread.id != process.pid), signal.SIGINT
+    )
+
+
+@pytest.mark.parametrize("words", [["lock", "held"], ["elect", "held", "me"]], ids=["lock", "elect"])
+def test_what_is_held_is_given_back_whichever_thread_takes_the_interrupt(server: Member, words: list[str]) -> None:
+    command = [*etcd.program(OURS, "etcdctl"), "--endpoints", server.url, *words]
+    with subprocess.Popen(command, stdout=subprocess.PIPE, text=True, env=etcd.environment(AS_36)) as process:
+        try:
+            assert process.stdout is not None
+            assert process.stdout.readline().startswith("held/")
+            assert ctl(server, "get", "held/", "--prefix").stdout
+            interrupt_another_thread(process)
+            assert process.wait(timeout=20) == 0
+        finally:
+            process.kill()
+    assert ctl(server, "get", "held/", "--prefix").stdout == ""
+
+
 def test_a_check_that_is_interrupted_deletes_its_keys(server: Member) -> None:
     command = [*etcd.program(OURS, "etcdctl"), "--endpoints", server.url, "check", "perf", "--prefix=/interrupted/"]
     with subprocess.Popen(
@@ -151,7 +175,7 @@ def test_a_check_that_is_interrupted_deletes_its_keys(server: Member) -> None:
     ) as process:
         while not ctl(server, "get", "/interrupted/", "--prefix", "--limit=1").stdout:
             assert process.poll() is None
-        process.send_signal(signal.SIGINT)
+        interrupt_another_thread(process)
         assert process.communicate(timeout=20)[0].splitlines()[-1] in ("PASS", "FAIL")
     assert ctl(server, "get", "/interrupted/", "--prefix").stdout == ""
 

@@ -6,6 +6,7 @@ import sys
 from collections.abc import Callable
 from typing import TextIO
 
+from kubette.etcdctl import signal_relay
 from kubette.etcdctl.errors import Exit
 from kubette.stdx import system_errors
 
@@ -18,7 +19,8 @@ def run(program: Callable[[], int]) -> int:
     sys.stderr = sys.stderr or _nowhere()
     try:
         try:
-            return program()
+            with signal_relay.running():
+                return program()
         finally:
             sys.stdout.flush()
     except KeyboardInterrupt:
