@@ -276,6 +276,8 @@ def test_b14_wrong_certificates_and_a_wrong_port_time_out_and_the_server_says_wh
 
 
 @pytest.mark.style("systemd")
+# The controller manager keeps running, so it may patch a restored Node from its stale cache. Upstream's does so too.
+@pytest.mark.logs("node updates may not change podCIDR")
 def test_b07_b08_b09_b10_b15_restore_as_a_unit(cluster: Cluster, style: str) -> None:
     kubectl, on = cluster.kubectl, "controlplane"
     web(kubectl, "before")
