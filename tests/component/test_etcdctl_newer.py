@@ -148,9 +148,9 @@ def test_a_snapshot_says_which_release_it_is_for(server: Member, tmp_path: Path)
 
 def interrupt_another_thread(process: subprocess.Popen[str]) -> None:
     """The kernel may give a process's signal to any thread. It prefers the thread whose id was named."""
-    os.kill(
-        max(thread.id for thread in psutil.Process(process.pid).threads() if thread.id != process.pid), signal.SIGINT
-    )
+    threads = psutil.Process(process.pid).threads()
+    others = [thread.id for thread in threads if thread.id != process.pid]
+    os.kill(max(others), signal.SIGINT)
 
 
 @pytest.mark.parametrize("words", [["lock", "held"], ["elect", "held", "me"]], ids=["lock", "elect"])
