@@ -11,11 +11,9 @@ RUN apt-get update \
 # The dependencies have a layer of their own, so that a change of the source downloads nothing.
 WORKDIR /opt/kubette-image/source
 ENV PATH=/opt/kubette-image/venv/bin:$PATH
-COPY pyproject.toml ./
+COPY requirements/run.txt requirements/
 RUN python3 -m venv ../venv \
-    && python3 -c 'import tomllib; print(*tomllib.load(open("pyproject.toml", "rb"))["project"]["dependencies"], sep="\n")' \
-        >../requirements.txt \
-    && ../venv/bin/pip install --no-cache-dir --prefer-binary --requirement ../requirements.txt pytest setuptools
+    && ../venv/bin/pip install --no-cache-dir --no-deps --require-hashes --requirement requirements/run.txt
 
 COPY . ./
 # Pods of every user read the source, and the checkout may be private.

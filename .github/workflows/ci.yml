@@ -20,7 +20,8 @@ jobs:
     strategy:
       fail-fast: false
       matrix:
-        command: ${{ fromJSON(github.event_name == 'schedule' && '["scripts/test --all", "scripts/test --long"]' || '[".ci/run"]') }}
+        # The night's third run finds a new release of a dependency that breaks kubette, before the lock takes it.
+        command: ${{ fromJSON(github.event_name == 'schedule' && '["scripts/test --all", "scripts/test --long", "scripts/lock --upgrade && .ci/run"]' || '[".ci/run"]') }}
     timeout-minutes: ${{ github.event_name == 'schedule' && 360 || 40 }}
     # The tests need root and the judges of Debian 12. This image is Debian 12 with git and npm.
     container:
@@ -33,6 +34,7 @@ jobs:
       - uses: actions/checkout@v7
         with:
           persist-credentials: false
+          fetch-depth: 0 # The latest commits choose tests.
           ref: ${{ github.event.pull_request.head.sha }} # The date of GitHub's merge commit would choose another part.
       - uses: mamba-org/setup-micromamba@v3
         with:

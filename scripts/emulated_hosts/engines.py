@@ -7,9 +7,9 @@ stand-in already has the Containerfile's Debian packages, and the wheels of its 
 import json
 import re
 import shutil
-import tomllib
 from pathlib import Path
 
+import locked
 from emulated_hosts import installation, systems
 from emulated_hosts.catalogue import Host
 from emulated_hosts.commands import run
@@ -46,8 +46,9 @@ def write_base_image(checkout: Path, archive: Path, cache: Path) -> None:
     run(["cp", "-a", "--reflink=auto", systems.build(system, cache), root])
     (root / "etc/apt/sources.list").write_text("")
     (root / "etc/pip.conf").write_text(PIP_SETTINGS)
-    dependencies = tomllib.loads((checkout / "pyproject.toml").read_text())["project"]["dependencies"]
-    installation.download_wheels([*dependencies, "pytest", "setuptools"], system, root / "opt/wheels")
+    releases = locked.releases(checkout / "requirements/run.txt", system.python)
+    pins = [f"{name}=={release}" for name, release in releases.items()]
+    installation.download_wheels(["--no-deps", *pins], system, root / "opt/wheels")
     # A rootless engine cannot create devices.
     run(["tar", "--create", "--file", archive, "--directory", root, "--exclude=./dev/*", "."])
     shutil.rmtree(root)

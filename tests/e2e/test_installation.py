@@ -24,7 +24,17 @@ from harness.session import isolation
 pytestmark = [pytest.mark.online, pytest.mark.needs("git")]
 
 CHECKOUT = Path(__file__).parents[2]
-PARTS = ("components", "manifests", "scripts", "systemd", ".gitattributes", "pyproject.toml", "README.md", "LICENSE")
+PARTS = (
+    "components",
+    "manifests",
+    "requirements",
+    "scripts",
+    "systemd",
+    ".gitattributes",
+    "pyproject.toml",
+    "README.md",
+    "LICENSE",
+)
 TIMEOUT_S = 600.0
 
 

@@ -30,7 +30,7 @@ pytestmark = [pytest.mark.root, pytest.mark.needs("useradd", "curl"), pytest.mar
 
 USER = "kubette-e2e"
 CHECKOUT = Path(__file__).parents[2]
-PARTS = ("components", "manifests", "scripts", "systemd", "pyproject.toml", "README.md", "LICENSE")
+PARTS = ("components", "manifests", "requirements", "scripts", "systemd", "pyproject.toml", "README.md", "LICENSE")
 INSTALL_TIMEOUT_S = 1200.0  # pip gets a small share of the CPU while other workers run clusters.
 USERS_TEST = """
 def test_it(kubette_cluster, chaos):
@@ -369,11 +369,6 @@ def test_ipv6_and_the_way_to_a_node_need_no_rights(mine: Cluster, family: str) -
 
 def test_the_plugin_of_pytest_needs_no_rights(mine: Cluster, home: Path) -> None:
     python = str(Path(mine.program).with_name("python"))
-    subprocess.run(
-        [*isolation.outside(), *mine.as_user, python, "-m", "pip", "install", "--quiet", "pytest"],
-        check=True,
-        timeout=INSTALL_TIMEOUT_S,
-    )
     (home / "test_mine.py").write_text(USERS_TEST)
     environment = {name: value for name, value in os.environ.items() if not name.startswith("PYTEST_")}
     done = subprocess.run(

@@ -43,6 +43,7 @@ def install(folder: Path, **variables: str) -> subprocess.CompletedProcess[str]:
     for part in (
         "scripts/install",
         "pyproject.toml",
+        "requirements/run.txt",
         "components/kubette/component_base/installation/programs.py",
     ):
         (checkout / part).parent.mkdir(parents=True, exist_ok=True)
