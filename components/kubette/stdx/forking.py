@@ -9,7 +9,7 @@
 - Threads: It has only the one that forked. The locks of the others stay locked, so the parent should have no others.
 - Randomness: `os.urandom` has no state, and Python seeds `random` again, but not a `random.Random` of ours. OpenSSL
   needs help across PID namespaces, which `machines/supervision/fresh_randomness.py` gives through
-  `require_in_children`.
+  `require_before_forks`.
 
 The exec helper imports this module, so it must import no large library.
 """
@@ -79,6 +79,25 @@ def require_in_children(step: Callable[[], None], purpose: str) -> None:
                 os._exit(1)
 
     os.register_at_fork(after_in_child=hook)  # noqa: TID251
+
+
+def require_before_forks(step: Callable[[], None], purpose: str) -> None:
+    """Call `step` before every later fork of this process or a descendant. If it fails, the child ends at once."""
+    failures: list[BaseException] = []
+
+    def in_parent() -> None:
+        failures.clear()
+        try:
+            step()
+        except BaseException as error:  # A hook cannot stop the fork.
+            failures.append(error)
+
+    def in_child() -> None:
+        if failures:
+            raise failures[0]
+
+    os.register_at_fork(before=in_parent)  # noqa: TID251
+    require_in_children(in_child, purpose)
 
 
 def reset(keep: set[int]) -> None:

@@ -3,12 +3,6 @@
 import subprocess
 import sys
 
-import pytest
-from cryptography.hazmat.bindings.openssl.binding import Binding
-
-from kubette.machines.errors import ClusterError
-from kubette.machines.supervision import fresh_randomness
-
 PRELUDE = """
 import os, sys
 from kubette.stdx import forking
@@ -27,13 +21,40 @@ NO_SEED = """
 import ssl
 from kubette.machines.supervision import fresh_randomness
 
-os.getpid = lambda: 1  # Each PID namespace has this ID.
 fresh_randomness.after_every_fork()
 show(forking.start(lambda: print("seeded")))
-del ssl.RAND_add
+del ssl.RAND_bytes
 show(forking.start(lambda: print("unseeded")))
 os.close(2)
 show(os.fork() or sys.exit(0))
+"""
+# As on a machine: PID 1 draws, and then starts containers whose first processes are PID 1 too.
+CONTAINERS = """
+import ssl
+from cryptography.hazmat.primitives.asymmetric import ec, padding, rsa
+from kubette.machines.isolation import namespaces
+from kubette.machines.supervision import fresh_randomness
+
+def draw():
+    # OpenSSL has one generator for public values, such as padding, and another for keys.
+    print(recipient.encrypt(b"", padding.PKCS1v15()).hex())
+    print(ec.generate_private_key(ec.SECP256R1()).private_numbers().private_value)
+    print(ssl.RAND_bytes(16).hex())
+
+def as_pid_1(work, flags=0):
+    def go_between():
+        namespaces.unshare(namespaces.CLONE_NEWPID | flags)
+        return forking.wait(forking.start(work))
+    assert forking.wait(forking.start(go_between)) == 0
+
+def machine():
+    draw()
+    as_pid_1(draw)
+    as_pid_1(draw)
+
+recipient = rsa.generate_private_key(65537, 1024).public_key()
+fresh_randomness.after_every_fork()
+as_pid_1(machine, namespaces.CLONE_NEWUSER if os.geteuid() else 0)
 """
 
 
@@ -51,7 +72,6 @@ def test_a_child_that_cannot_seed_openssl_ends_before_its_work() -> None:
     assert "error: cannot seed OpenSSL after a fork" in done.stderr
 
 
-def test_a_cryptography_that_cannot_be_seeded_is_refused(monkeypatch: pytest.MonkeyPatch) -> None:
-    monkeypatch.setattr(Binding, "lib", object())
-    with pytest.raises(ClusterError, match="cannot generate keys safely"):
-        fresh_randomness.after_every_fork()
+def test_processes_with_the_same_id_draw_different_numbers() -> None:
+    numbers = run(CONTAINERS).stdout.split()
+    assert len(set(numbers)) == len(numbers) == 9

@@ -4,7 +4,7 @@ We need a verify callback and a list of client CAs, and the `ssl` module offers 
 holds its settings, and callers still get an `SSLObject` or an `SSLSocket`. Those two classes pass every call to an
 inner object, and a `Connection` of this module takes its place.
 
-pyOpenSSL uses the OpenSSL inside `cryptography`, which `fresh_randomness` seeds after a fork.
+pyOpenSSL uses the OpenSSL inside `cryptography`, which `fresh_randomness` keeps safe across forks.
 """
 
 import contextlib

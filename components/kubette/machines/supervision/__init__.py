@@ -20,7 +20,6 @@ So nothing is synced, and a backup or a disk image cannot give two clusters the 
 stock after each boot. Missing keys are generated in memory while `kubette up` imports the components
 (`cluster/provision/spare_keys.py`).
 
-OpenSSL notices a fork only by a changed process ID, and IDs repeat across PID namespaces. So a child that has an
-ancestor's ID seeds both Python's OpenSSL and `cryptography`'s again (`fresh_randomness.py`), and ends at once if that
-fails. If the installed `cryptography` offers no way to seed it, no cluster boots.
+OpenSSL notices a fork only by a changed process ID, and IDs repeat across PID namespaces. `fresh_randomness.py`
+makes sure that it notices every fork.
 """

@@ -1,37 +1,26 @@
 """Keeps forked processes from drawing the same random numbers from OpenSSL.
 
-OpenSSL notices a fork only by a changed process ID. Each machine and each container counts its IDs from 1, so a child
-can have the ID of the ancestor that seeded the generator. Two such children would generate the same keys.
+OpenSSL remembers the ID of the process that last drew from its generator, and seeds it again when another ID draws.
+But each machine and each container counts its IDs from 1, so a child can have the ID of the distant ancestor that drew
+last. Two such children would generate the same keys.
+
+So every process draws once before it forks, and the remembered ID is always the parent's. A child can have that ID only
+if the parent has just entered another PID namespace. Such a parent is a go-between, which has a fresh seed of its own,
+forks once, and never uses a random number.
 """
 
-import os
-
-from kubette.machines.errors import ClusterError
 from kubette.stdx import forking
-
-_SEED_BYTES = 48
 
 
 def after_every_fork() -> None:
-    """Make each future descendant of this process reseed OpenSSL if one of its ancestors had its process ID.
-
-    A descendant that fails to reseed exits. Raises ClusterError if reseeding is impossible.
-    """
+    """Make OpenSSL seed itself again in each future descendant of this process, or else end that descendant."""
     import ssl
 
-    try:
-        # The package cryptography has its own copy of OpenSSL, and no public way to seed it.
-        from cryptography.hazmat.bindings.openssl.binding import Binding
+    from cryptography.hazmat.primitives.asymmetric import ec
 
-        add_seed = Binding.lib.RAND_add
-    except (ImportError, AttributeError) as error:
-        raise ClusterError(f"cannot generate keys safely with this release of cryptography: {error}") from error
-    ancestors = {os.getpid()}
+    def draw() -> None:
+        ssl.RAND_bytes(1)
+        # The package cryptography has its own copy of OpenSSL. A small key is the public way to draw from that one.
+        ec.generate_private_key(ec.SECP256R1())
 
-    def in_child() -> None:
-        if os.getpid() in ancestors:
-            ssl.RAND_add(os.urandom(_SEED_BYTES), _SEED_BYTES)
-            add_seed(os.urandom(_SEED_BYTES), _SEED_BYTES, _SEED_BYTES)
-        ancestors.add(os.getpid())
-
-    forking.require_in_children(in_child, "seed OpenSSL")
+    forking.require_before_forks(draw, "seed OpenSSL")
