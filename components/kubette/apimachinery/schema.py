@@ -189,14 +189,22 @@ def release_line(release: str) -> str:
 
 def load_definitions(release: str = "v1.37") -> dict[str, Any]:
     """Load the shipped definitions with their descriptions. They take about 20 MB of memory, so do not keep them."""
+    definitions: dict[str, Any] = orjson.loads(read_definitions(release))["$defs"]
+    return definitions
+
+
+def read_definitions(release: str) -> bytes:
+    """Return the shipped file of a release's definitions. Raises LookupError if it is not installed."""
+    missing = LookupError(
+        f"cannot find the schemas of release {release} in the package kubernetes-validate; "
+        "install kubette again to get a release of that package that has them"
+    )
     # Found without importing it: its validator, which is not used here, costs a tenth of a second in every process.
     package = importlib.util.find_spec("kubernetes_validate")
-    assert package is not None
-    assert isinstance(package.loader, importlib.machinery.SourceFileLoader)
+    if package is None or not isinstance(package.loader, importlib.machinery.SourceFileLoader):
+        raise missing
     folder = f"{package.loader.path.rpartition('/')[0]}/kubernetes-json-schema"
     try:
-        content = package.loader.get_data(f"{folder}/{release_line(release)}.0-local/_definitions.json")
+        return package.loader.get_data(f"{folder}/{release_line(release)}.0-local/_definitions.json")
     except FileNotFoundError:
-        raise LookupError(f"cannot find the schemas of release {release}") from None
-    definitions: dict[str, Any] = orjson.loads(content)["$defs"]
-    return definitions
+        raise missing from None

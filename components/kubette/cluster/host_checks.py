@@ -11,6 +11,7 @@ from kubette.cluster import causes
 from kubette.cluster.access import launcher
 from kubette.cluster.errors import CommandError
 from kubette.machines import layout, spec
+from kubette.machines.host import official_kubectl
 from kubette.machines.isolation import namespaces
 from kubette.stdx import system_errors
 
@@ -39,6 +40,18 @@ def check_folder(folder: Path) -> None:
             f"no space: {folder} has {free >> 20} MB free, a cluster needs at least {SPACE_BYTES_MIN >> 20} "
             "MB; set KUBETTE_HOME to use another directory"
         )
+
+
+def check_installation(cluster: spec.Cluster) -> None:
+    """Refuse a kubectl that is not upstream's, and a release for which our API server would find no schemas."""
+    from kubette.apimachinery import schema
+
+    official_kubectl.checked()
+    if "kube-apiserver" not in cluster.foreign_programs:
+        try:
+            schema.read_definitions(cluster.kubernetes_version)
+        except LookupError as error:
+            raise CommandError(str(error)) from None
 
 
 def check_memory(machines: int) -> None:

@@ -339,6 +339,7 @@ def check_host(cluster: spec.Cluster) -> None:
         raise CommandError(refusal)
     if IPV6 in cluster.families and (refusal := host_network.ipv6_refusal()):
         raise CommandError(f"cannot start a cluster with IPv6: {refusal}")
+    host_checks.check_installation(cluster)
     host_checks.check_memory(len(cluster.machines))
     host_checks.check_rights()
     host_checks.prepare_mounts(cluster)

@@ -1,5 +1,6 @@
 """Jobs and cron jobs: what their policies, indexes and schedules may say."""
 
+import zoneinfo
 from typing import Any
 
 import pytest
@@ -105,3 +106,13 @@ def test_a_zone_must_exist() -> None:
     assert cron_schedule.zone_problems("Europe/Berlin") == []
     assert cron_schedule.zone_problems("Europe/Atlantis") == ["unknown time zone Europe/Atlantis"]
     assert cron_schedule.zone_problems("") == ["timeZone must be nil or non-empty string"]
+
+
+def test_an_old_name_of_a_zone_is_known_on_a_host_without_zones() -> None:
+    zoneinfo.reset_tzpath([])
+    zoneinfo.ZoneInfo.clear_cache()
+    try:
+        assert cron_schedule.zone_problems("US/Eastern") == []
+        assert cron_schedule.zone_problems("US") == ["unknown time zone US"]
+    finally:
+        zoneinfo.reset_tzpath()
