@@ -17,20 +17,23 @@ import pytest
 
 from harness.checks import log_check
 from harness.documents.documentation import (
+    BASH,
     ROOT,
+    ZSH,
     Session,
     Step,
     blocks,
     documents,
     mentioned,
     missing_line,
+    path_before_installation,
     steps,
     untyped,
 )
 from harness.processes.eventually import eventually
-from harness.session import judges
+from harness.session import judges, rotation
 
-pytestmark = [pytest.mark.root, pytest.mark.needs("unshare", "curl", "etcdctl", "helm")]
+pytestmark = [pytest.mark.root, pytest.mark.needs("unshare", "curl", "etcdctl", "helm", "zsh")]
 
 # A new user types these one after the other. Every other document is typed on a new default cluster.
 FIRST_STEPS = ("README.md", "docs/tour.md")
@@ -41,7 +44,7 @@ LESS = (
     # Exit code 5: no tests, which is what was asked for; a flag that is unknown is 4.
     (re.compile(r"^scripts/test\b([^#]*).*"), r"scripts/test \1 --collect-only -q --ignore-glob='*' || test $? = 5"),
     (re.compile(r"^scripts/lint\b.*"), "scripts/lint --help || test $? = 2"),
-    (re.compile(r"^pip install pytest\b.*"), "pytest --version"),
+    (re.compile(r"^scripts/lock\b.*"), "bash -n scripts/lock"),  # It needs a registry. The nightly workflow runs it.
     # These need a user's project. test_explore_existing_suites.py has one of each shape.
     (re.compile(r"^kubette explore -- (make|go) .*"), "kubette explore --help"),
     (re.compile(r"^scripts/bench\b.*"), "scripts/bench --help || test $? = 2"),
@@ -85,10 +88,13 @@ def session(directory: Path) -> Iterator[Session]:
         "KUBETTE_HOME": str(directory / "home"),
         "KUBECONFIG": str(directory / "kubeconfig"),
     }
-    environment["PATH"] = f"{Path(sys.executable).parent}:{environment['PATH']}:{Path(judges.find('helm')).parent}"
+    # The README puts kubette's programs after the reader's own.
+    environment["PATH"] = (
+        f"{path_before_installation()}:{Path(sys.executable).parent}:{Path(judges.find('helm')).parent}"
+    )
     # the judges are there; without a network each would be waited for
     environment.setdefault("XDG_CACHE_HOME", str(Path.home() / ".cache"))
-    session = Session(environment, ("unshare", "--net"))
+    session = Session(environment, ("unshare", "--net"), ZSH if rotation.seed() % 2 else BASH)
     session.run("ip link set lo up")
     try:
         yield session

@@ -17,7 +17,7 @@ from pathlib import Path
 import pytest
 
 from harness.clusters.cluster import Cluster
-from harness.documents import github_action
+from harness.documents import documentation, github_action
 from harness.processes.eventually import eventually
 from harness.session import isolation
 
@@ -152,14 +152,32 @@ def test_a_checkout_of_git_for_windows_takes_the_cluster_over(installed: Cluster
     (wheel,) = installed.directory.glob("windows-dist/*.whl")
     with zipfile.ZipFile(wheel) as archive:
         assert archive.read("kubette/systemd/kubelet.service") == (CHECKOUT / "systemd/kubelet.service").read_bytes()
-    # The environment has all dependencies already.
+    # The locked releases replace the oldest ones.
     (checkout / ".venv").symlink_to(installed.directory / "venv")
     variables = {name: value for name, value in os.environ.items() if name != "PYTHONPATH"}
+    variables["KUBETTE_PIP_ARGS"] = "--no-compile"
     subprocess.run([*isolation.outside(), checkout / "scripts/install"], env=variables, timeout=TIMEOUT_S, check=True)
     installed.up()
     drive(installed)
     assert installed.on("controlplane", "ls", str(checkout / "manifests/hosts")) == "kubette.yaml\n"
     installed("down", "--purge")
+
+
+def test_the_readmes_steps_work_without_the_developers_packages(installed, new_cluster) -> None:
+    checkout = installed.directory / "windows checkout"
+    cluster = new_cluster("kubette")
+    cluster.program = str(checkout / ".venv/bin/kubette")
+    environment = {**cluster.environment, "PATH": documentation.path_before_installation()}
+    documentation.type_first_steps(environment, cluster.api_port, checkout)
+    cluster.kubectl("create", "deployment", "web", "--image=nginx")
+    cluster.kubectl("expose", "deployment", "web", "--port=80")
+    drive(cluster)
+    cluster.kubectl("rollout", "status", "deployment/coredns", "--namespace=kube-system")
+    fetch = ["run", "client", "--rm", "-i", "--restart=Never", "--image=busybox", "--", "wget", "-qO-", "web"]
+    assert "Welcome to nginx" in cluster.kubectl(*fetch)
+    old_zone = "import zoneinfo; zoneinfo.reset_tzpath([]); zoneinfo.ZoneInfo('US/Eastern')"
+    subprocess.run([checkout / ".venv/bin/python", "-c", old_zone], check=True)
+    cluster("down", "--purge")
 
 
 @pytest.mark.long

@@ -22,15 +22,7 @@ def first(new_cluster):
     cluster = new_cluster("kubette")
     environment = cluster.environment
     environment["PATH"] = f"{Path(sys.executable).parent}:{environment['PATH']}"
-    session = documentation.Session(environment)
-    try:
-        for step in documentation.steps_of_block(next(documentation.console_blocks("README.md"))):
-            # The default port may belong to a cluster of the user's own.
-            command = step.command.replace("scripts/up", f"scripts/up --api-port={cluster.api_port}")
-            code, printed = session.run(command)
-            assert (code, documentation.missing_line(step, printed)) == (0, ""), f"{step.command}\n{printed}"
-    finally:
-        session.close()
+    documentation.type_first_steps(environment, cluster.api_port)
     cluster.kubectl("create", "deployment", "first", "--image=nginx:1.27")
     cluster.kubectl("rollout", "status", "deployment/first")
     yield cluster

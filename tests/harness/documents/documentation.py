@@ -3,7 +3,7 @@
 Commands are the lines that begin with `$ ` in blocks marked `console` (`> ` continues one); what follows up to the next
 one is output. A number stands for any number, … for any text, and every line that is shown must be printed from its
 first word on, in this order; more may be.
-A command must succeed, unless its comment says "exit code N".
+A command must succeed, unless the comment in the line above it says "exit code N".
 A line with a machine's prompt is typed on the machine that the last `$ kubette ssh` has entered, in a shell of its own.
 
 A command that stands in a sentence or a table, as `scripts/lint [--fix]`, is one of these sessions' too: `untyped`
@@ -11,9 +11,11 @@ finds what none of them types.
 """
 
 import itertools
+import os
 import re
 import shlex
 import subprocess
+import sys
 from collections.abc import Iterable, Iterator, Mapping
 from dataclasses import dataclass, field
 from pathlib import Path
@@ -26,6 +28,8 @@ _TYPED_BY_USERS = re.compile(
     r"apt|ssh|ps) "
 )
 _MACHINE_PROMPT = re.compile(r"root@[\w-]+:~# ")
+BASH = ("bash", "--norc")
+ZSH = ("zsh", "--no-rcs")
 END = "=== end of command"
 
 
@@ -34,6 +38,7 @@ class Step:
     command: str
     output: list[str] = field(default_factory=list)
     login: str = ""  # The command that has opened the shell, if that is on a machine.
+    comment: str = ""
 
     @property
     def on_host(self) -> str:
@@ -42,7 +47,7 @@ class Step:
 
     @property
     def exit_code(self) -> int:
-        stated = re.search(r"\s#.*\bexit code (\d+)", self.command)
+        stated = re.search(r"\bexit code (\d+)", self.comment)
         return int(stated[1]) if stated else 0
 
 
@@ -75,13 +80,17 @@ def steps(document: str) -> list[Step]:
 def steps_of_block(text: str) -> list[Step]:
     found: list[Step] = []
     login = ""
-    for line in text.splitlines():
+    lines = ["", *text.splitlines(), ""]
+    for above, line, below in zip(lines, lines[1:], lines[2:], strict=False):
+        comment = above if above.startswith("# ") else ""
+        if line.startswith("# ") and (below.startswith("$ ") or _MACHINE_PROMPT.match(below)):
+            continue
         if line.startswith("$ "):
-            found.append(Step(line[2:]))
+            found.append(Step(line[2:], comment=comment))
             login = line[2:] if line.startswith("$ kubette ssh ") else ""
         elif prompt := _MACHINE_PROMPT.match(line):
             assert login, f"no kubette ssh comes before: {line}"
-            found.append(Step(line[prompt.end() :], login=login.partition(" #")[0].rstrip()))
+            found.append(Step(line[prompt.end() :], login=login, comment=comment))
         elif line.startswith("> "):
             found[-1].command += "\n" + line[2:]
         elif line.strip():
@@ -157,36 +166,61 @@ def missing_line(step: Step, printed: str) -> str:
 
 
 class Session:
-    """One bash at the top of the checkout, given one command after another."""
+    """One shell at the top of a checkout, given one command after another."""
 
-    def __init__(self, environment: Mapping[str, str], prefix: tuple[str, ...] = ()) -> None:
-        self._bash = subprocess.Popen(
-            [*prefix, "bash", "--norc"],
+    def __init__(
+        self,
+        environment: Mapping[str, str],
+        prefix: tuple[str, ...] = (),
+        shell: tuple[str, ...] = BASH,
+        checkout: Path = ROOT,
+    ) -> None:
+        self._shell = subprocess.Popen(
+            [*prefix, *shell],
             stdin=subprocess.PIPE,
             stdout=subprocess.PIPE,
             stderr=subprocess.STDOUT,
             text=True,
             env=dict(environment),
-            cwd=ROOT,
+            cwd=checkout,
         )
 
     def run(self, command: str) -> tuple[int, str]:
         """Its exit code and what it printed."""
-        assert self._bash.stdin is not None
-        assert self._bash.stdout is not None
-        self._bash.stdin.write(f"{{\n{command}\n}} </dev/null 2>&1\ncode=$?; echo; echo '{END}' $code\n")
-        self._bash.stdin.flush()
+        assert self._shell.stdin is not None
+        assert self._shell.stdout is not None
+        self._shell.stdin.write(f"{{\n{command}\n}} </dev/null 2>&1\ncode=$?; echo; echo '{END}' $code\n")
+        self._shell.stdin.flush()
         printed: list[str] = []
-        for line in self._bash.stdout:
+        for line in self._shell.stdout:
             if line.startswith(END):
                 return int(line.removeprefix(END)), "".join(printed)
             printed.append(line)
         raise AssertionError(f"the shell ended in: {command}\n{''.join(printed)}")
 
     def close(self) -> None:
-        assert self._bash.stdin is not None
-        assert self._bash.stdout is not None
-        self._bash.stdin.close()
-        self._bash.stdout.close()
-        self._bash.kill()
-        self._bash.wait()
+        assert self._shell.stdin is not None
+        assert self._shell.stdout is not None
+        self._shell.stdin.close()
+        self._shell.stdout.close()
+        self._shell.kill()
+        self._shell.wait()
+
+
+def path_before_installation() -> str:
+    """The PATH of a new reader, which lacks kubette's environment even if the tests were started from it."""
+    ours = Path(sys.executable).parent
+    return os.pathsep.join(entry for entry in os.get_exec_path() if Path(entry) != ours)
+
+
+def type_first_steps(environment: Mapping[str, str], api_port: int, checkout: Path = ROOT) -> None:
+    """Type the README's first block, and check its output."""
+    session = Session(environment, checkout=checkout)
+    try:
+        for step in steps_of_block(next(console_blocks("README.md"))):
+            # The default port may belong to a cluster of the user's own.
+            command = step.command.replace("scripts/up", f"scripts/up --api-port={api_port}")
+            code, printed = session.run(command)
+            assert (code, missing_line(step, printed)) == (0, ""), f"{step.command}\n{printed}"
+    finally:
+        session.close()

@@ -1,8 +1,10 @@
 """What a document shows is looked for in what was printed."""
 
+import re
+
 import pytest
 
-from harness.documents.documentation import Step, missing_line, steps_of_block
+from harness.documents.documentation import Step, blocks, documents, missing_line, steps, steps_of_block
 
 
 @pytest.mark.parametrize(
@@ -21,8 +23,33 @@ def test_a_line_that_is_shown_is_printed_from_its_first_word_on(shown: list[str]
 
 
 def test_a_line_with_a_machines_prompt_is_typed_through_the_last_login() -> None:
-    block = "$ kubette ssh node01   # Opens a shell.\nroot@node01:~# echo $HOME\n/root\n$ date\n"
+    block = "$ kubette ssh node01\nroot@node01:~# echo $HOME\n/root\n$ date\n"
     _, on_machine, on_host = steps_of_block(block)
     assert on_machine.on_host == "kubette ssh node01 -- 'echo $HOME'"
     assert on_machine.output == ["/root"]
     assert on_host.on_host == "date"
+
+
+def test_a_comment_belongs_to_the_command_below_it() -> None:
+    shows, fails = steps_of_block("$ cat unit\n# A line of it\n[Unit]\n# This gives exit code 3.\n$ exit 3\n")
+    assert (shows.output, shows.exit_code) == (["# A line of it", "[Unit]"], 0)
+    assert fails.exit_code == 3
+
+
+NOT_ON_A_MAC = {
+    r"\s#": "zsh takes no comments at its prompt",
+    r"(?<!\$)[?\[]\S": "zsh refuses a pattern that matches no file, so quote it",
+    r"\bsed -i\s": "the sed of macOS needs a suffix, as in -i.bak",
+    r"(^|[&|;(] ?)(timeout |sha256sum|date -d|stat -c|grep -P|base64 -w|head -n -)": "macOS lacks this",
+}
+
+
+def test_every_command_on_the_host_can_be_pasted_on_a_mac() -> None:
+    for document in documents():
+        lines = [step.command.splitlines()[0] for step in steps(document) if not step.login]
+        for language, text in blocks(document):
+            lines += text.splitlines() if language == "sh" else []
+        for line in lines:
+            unquoted = re.sub(r"""'[^']*'|"[^"]*\"""", "text", line)
+            for pattern, reason in NOT_ON_A_MAC.items():
+                assert not re.search(pattern, unquoted), f"{document}: {line}: {reason}"
