@@ -4,6 +4,7 @@ A pattern is a path below `tests/` in which `*` matches any text. The `.py` is l
 """
 
 import fnmatch
+from collections.abc import Collection
 
 AREAS = {
     "etcd": """
@@ -92,6 +93,36 @@ AREAS = {
         e2e/test_user_network
     """,
 }
+# What each area tests. A pattern is the beginning of a path in the checkout or in components/kubette.
+SOURCES = {
+    "etcd": "etcd raft/",
+    "apiserver": "api/ apimachinery/ kube_apiserver/ program_options/",
+    "controllers": "client/ kube_controller_manager/",
+    "scheduler": "kube_scheduler/",
+    "kubelet": "kubelet/ cri/",
+    "runtime": "runtime/ cri/ oci/",
+    "network": "cluster_dns/ kube_proxy/ machines/gateway/",
+    "kubeadm": "kubeadm/",
+    "machines": "init/ kernel/ machines/ systemd/",
+    "lifecycle": "cli/ cluster/ machines/host/ machines/supervision/ tools/snapshots/ tools/swap/ manifests/",
+    "library": "__init__.py py.typed library/ testing/ tools/checkpoints/",
+    "explorer": "explorer/ cli/explore testing/exploring tools/chaos/clients/",
+    "faults": "tools/chaos/ tools/check/ machines/go_clock/ cli/chaos cli/check.py cli/clock",
+    "tools": "tools/ cli/doctor cli/lab",
+    "base": "component_base/ former/ program_options/ stdx/",
+    "manual": "*.md manifests/examples/",
+    "scripts": "scripts/ tests/harness/ .github/ pyproject.toml requirements/ components/wheel_contents.py",
+}
+
+
+def of_sources(paths: Collection[str]) -> list[str]:
+    """Return the areas that test these files of the checkout."""
+    names = [path.removeprefix("components/kubette/") for path in paths]
+    found = []
+    for area, beginnings in SOURCES.items():
+        if any(fnmatch.filter(names, f"{beginning}*") for beginning in beginnings.split()):
+            found.append(area)
+    return found
 
 
 def patterns(area: str) -> list[str]:

@@ -5,13 +5,14 @@ A file that cannot have a chosen test is not imported, because each worker would
 
 import argparse
 import os
+import subprocess
 import tempfile
 from pathlib import Path
 from typing import Any
 
 import pytest
 
-from harness.session import areas, batches, costs, rotation, scheduling, sizes
+from harness.session import areas, batches, changes, costs, rotation, scheduling, sizes
 from harness.session.batches import Needs
 from harness.session.recording import Recorder
 from harness.session.sizes import Size
@@ -47,6 +48,12 @@ def add_options(parser: pytest.Parser) -> None:
         const=_OF_LAST_COMMIT,
         help="run one rotating part of the tests that are not short (default: the one that CI runs)",
     )
+    group.addoption(
+        "--changed",
+        type=int,
+        metavar="SECONDS",
+        help="run tests that are not short, up to this cost: first of what has changed, then of the rotating part",
+    )
     group.addoption("--record", action="store_true", help="write the costs of the tests that ran into costs.json")
 
 
@@ -65,12 +72,15 @@ class Selection:
         self._areas: list[str] = config.getoption("area") or []
         self._costs = costs.load()
         self._parts = rotation.Parts(self._costs[Size.MORE], costs.PART_S_MAX)
+        self._summary: list[str] = []
         self._is_worker = hasattr(config, "workerinput")
         if self._is_worker:
             self._part = config.workerinput["part"]
+            self._batches = config.workerinput["batches"]
             self._plan_file = Path(config.workerinput["plan_file"])
         else:
             self._part = self._choose_by_date()
+            self._batches = self._choose_by_changes()
             folder = tempfile.TemporaryDirectory(prefix="kubette-plan-")
             config.add_cleanup(folder.cleanup)
             self._plan_file = Path(folder.name, "plan.json")
@@ -82,11 +92,33 @@ class Selection:
         if not seed.isdecimal():
             raise pytest.UsageError(f"{rotation.SEED_VARIABLE} must be a whole number, and is {seed!r}")
         part = self._config.getoption("part")
-        if part == _OF_LAST_COMMIT:
+        if part == _OF_LAST_COMMIT or (part is None and self._config.getoption("changed") is not None):
             return self._parts.number_on(day)
         if part is not None and not 1 <= part <= self._parts.count:
             raise pytest.UsageError(f"there is no part {part}: the parts are 1 to {self._parts.count}")
         return part
+
+    def _choose_by_changes(self) -> list[str] | None:
+        """Return the batches that --changed pays for, or None without that flag."""
+        budget_s = self._config.getoption("changed")
+        if budget_s is None:
+            return None
+        try:
+            paths = changes.changed_paths(self._config.rootpath)
+        except (OSError, subprocess.CalledProcessError) as error:
+            raise pytest.UsageError(f"--changed needs git and the checkout's commits: {error}") from None
+        more = self._costs[Size.MORE]
+        touched = changes.batches_for(paths, more)
+        first = changes.cheapest(touched, more, budget_s * (1 - costs.PART_SHARE_MIN))
+        left_s = budget_s - sum(more[batch] for batch in first)
+        rotating = [batch for batch in more if self._parts.number_of(batch) == self._part and batch not in first]
+        second = changes.cheapest(rotating, more, left_s)
+        self._summary = [
+            f"changed areas: {', '.join(areas.of_sources(paths)) or 'none'}",
+            f"scripts/test --changed={budget_s} runs {len(first)} of {len(touched)} batches for the changes, "
+            f"and {len(second)} of {len(rotating)} others of the part",
+        ]
+        return first + second
 
     def _read_plan(self) -> dict[str, Needs]:
         return batches.load(self._plan_file)
@@ -99,11 +131,11 @@ class Selection:
         lines = [f"{rotation.SEED_VARIABLE}={rotation.seed()}"]
         if self._part:
             lines.append(f"rotating part {self._part} of {self._parts.count}: scripts/test --part={self._part}")
-        return lines
+        return lines + self._summary
 
     @pytest.hookimpl(optionalhook=True)
     def pytest_configure_node(self, node: Any) -> None:
-        node.workerinput.update(part=self._part, plan_file=str(self._plan_file))
+        node.workerinput.update(part=self._part, batches=self._batches, plan_file=str(self._plan_file))
 
     @pytest.hookimpl(optionalhook=True)
     def pytest_xdist_make_scheduler(self, config: pytest.Config, log: Any) -> scheduling.Scheduler:
@@ -118,11 +150,22 @@ class Selection:
     def _may_want(self, path: str) -> bool:
         if self._areas and not any(areas.has(area, path) for area in self._areas):
             return False
-        if self._part and self._part not in self._parts.numbers_of_file(path):
+        if self._part and not self._may_be_chosen(path):
             return False
         if self._choice == "short":
             return sizes.may_have_short_tests(path)
         return self._choice not in _FOLDERS or path.startswith(_FOLDERS[self._choice])
+
+    def _may_be_chosen(self, path: str) -> bool:
+        if self._part in self._parts.numbers_of_file(path):
+            return True
+        return any(sizes.file_of(batch) == path for batch in self._batches or ())
+
+    def _is_chosen(self, batch: str) -> bool:
+        # A batch without a recorded cost always runs with its part.
+        if self._batches is None or batch not in self._costs[Size.MORE]:
+            return self._parts.number_of(batch) == self._part
+        return batch in self._batches
 
     def pytest_collection_modifyitems(self, config: pytest.Config, items: list[pytest.Item]) -> None:
         wanted = []
@@ -138,7 +181,7 @@ class Selection:
     def _wants(self, test: pytest.Item, needs: Needs) -> bool:
         if not self._may_want(sizes.file_of(test.nodeid)):
             return False
-        if self._part and (needs.size is not Size.MORE or self._parts.number_of(needs.batch) != self._part):
+        if self._part and (needs.size is not Size.MORE or not self._is_chosen(needs.batch)):
             return False
         is_short = needs.size is Size.SHORT
         match self._choice:
