@@ -4,9 +4,11 @@ meanwhile.
 
 import asyncio
 import random
+import threading
 from collections.abc import AsyncIterator, Callable
 from dataclasses import replace
 from pathlib import Path
+from typing import Any
 
 import pytest
 
@@ -34,6 +36,7 @@ from kubette.stdx.clock import SYSTEM_CLOCK
 
 VOTERS = ConfState(voters=(1, 2))
 THEIRS_AT = 9
+WAIT_S = 30.0
 
 
 def logged_in(server: Server, *names: str) -> None:
@@ -117,12 +120,23 @@ async def test_tokens_outlive_a_snapshot_unless_the_password_is_another(server: 
             server.state.auth.caller_of(f"{name}.1", server.clock.monotonic())
 
 
-async def test_no_snapshot_is_begun_while_one_is_installed(server: Server) -> None:
+async def test_no_snapshot_is_begun_while_one_is_installed(server: Server, monkeypatch: pytest.MonkeyPatch) -> None:
     """It would be older, and end as the database."""
     server.apply(server.node.raft.log.slice(1, 6))
+    is_loading = threading.Event()
+    may_load = threading.Event()
+    load_database = snapshotter.load_database
+
+    def load_when_allowed(*args: Any) -> None:
+        is_loading.set()
+        assert may_load.wait(WAIT_S)
+        load_database(*args)
+
+    monkeypatch.setattr(snapshotter, "load_database", load_when_allowed)
     installing = asyncio.ensure_future(server.install_snapshot(received(server)))
-    await asyncio.sleep(0)
+    assert await asyncio.to_thread(is_loading.wait, WAIT_S)
     server.snapshots.forget_log()
+    may_load.set()
     assert server.snapshots._running is None
     await installing
     server.snapshots.forget_log()
