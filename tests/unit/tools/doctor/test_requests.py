@@ -1,0 +1,77 @@
+"""The doctor's requests, sent to a whole API server."""
+
+from dataclasses import replace
+
+import pytest
+
+from harness.kube_api import controllers_in_process
+from kubette.client import resources
+from kubette.tools.doctor.facts import Need, Outcome
+from kubette.tools.doctor.probes import from_host, lists
+
+from . import healthy
+
+pytestmark = pytest.mark.slow
+
+CORE = "/api/v1/namespaces/default"
+LABELS = {"app": "web"}
+POD = {"metadata": {"name": "web", "labels": LABELS}, "spec": {"containers": [{"name": "web", "image": "nginx"}]}}
+# Each rule of a webhook makes the doctor send another kind of request.
+REQUESTS = {
+    ("CREATE", "secrets"): f"POST {CORE}/secrets",
+    ("CREATE", "podtemplates"): f"POST {CORE}/podtemplates",
+    ("CREATE", "pods/eviction"): f"POST {CORE}/pods/web/eviction",
+    ("UPDATE", "pods"): f"PATCH {CORE}/pods/web",
+    ("UPDATE", "pods/status"): f"PATCH {CORE}/pods/web/status",
+    ("DELETE", "pods"): f"DELETE {CORE}/pods/web",
+}
+
+
+@pytest.fixture
+async def cluster(tmp_path, monkeypatch):
+    monkeypatch.setattr(from_host, "SECOND_LOOK_S", 0)
+    async with controllers_in_process.running(tmp_path) as running:
+        await running.create(resources.PODS, POD)
+        yield running
+
+
+def webhook(operation, resource, **fields):
+    rule = {"operations": [operation], "apiGroups": [""], "resources": [resource]}
+    return {"name": f"{operation} {resource}", "rules": [rule], **fields}
+
+
+async def try_writes(cluster, *webhooks):
+    """Return the outcome of each write by its subject. Only the doctor knows the webhooks, so none stops a write."""
+    listing = await lists.run(cluster.client.config)
+    objects = listing.objects() | {"validatingwebhookconfigurations": [healthy.obj("guard", webhooks=webhooks)]}
+    probes = await from_host.run(listing, replace(healthy.facts(), objects=objects), from_host.WRITE_TIMEOUT_S)
+    return {probe.subject: probe.outcome for probe in probes if probe.need is Need.WRITE}
+
+
+async def test_no_write_of_the_doctor_changes_anything(cluster):
+    await cluster.client.request("POST", f"{CORE}/podtemplates", {}, {"metadata": {"name": "web"}, "template": POD})
+    webhooks = [webhook(*rule) for rule in REQUESTS]
+    # An empty patch would change nothing even without a dry run. For this webhook, the patch adds a label.
+    webhooks.append(webhook("UPDATE", "podtemplates", objectSelector={"matchLabels": {"tier": "db"}}))
+    before = await lists.run(cluster.client.config)
+    cluster.writes.clear()
+    outcomes = await try_writes(cluster, *webhooks)
+    after = await lists.run(cluster.client.config)
+    assert after.items == before.items
+    assert set(cluster.writes) >= {*REQUESTS.values(), f"PATCH {CORE}/podtemplates/web"}
+    assert set(outcomes.values()) == {Outcome.WORKED}
+
+
+async def test_a_webhook_that_no_write_has_surely_reached_is_not_said_to_work(cluster):
+    conditional = webhook("DELETE", "pods", matchConditions=[{"name": "never", "expression": "false"}])
+    outcomes = await try_writes(cluster, conditional, webhook("DELETE", "secrets"))
+    assert outcomes["webhook DELETE pods"] is Outcome.UNTRIED
+    assert outcomes["webhook DELETE secrets"] is Outcome.UNTRIED
+
+
+async def test_writes_fail_if_the_server_refuses_the_doctors_credentials(cluster):
+    listing = await lists.run(cluster.client.config)
+    listing.config = replace(listing.config, token="revoked")
+    facts = replace(healthy.facts(), objects=listing.objects())
+    probes = await from_host.run(listing, facts, from_host.WRITE_TIMEOUT_S)
+    assert {probe.outcome for probe in probes if probe.need is Need.WRITE} == {Outcome.FAILED}
