@@ -1,4 +1,4 @@
-"""How a search spends its runs, with lanes that make up their outcomes."""
+"""How a search spends its runs and what it concludes from them, with lanes that make up their outcomes."""
 
 import contextlib
 import threading
@@ -9,6 +9,7 @@ from harness.samples.written_runs import Run, toggled
 from kubette.cluster.errors import ClusterError
 from kubette.explorer.decisions import results, settings
 from kubette.explorer.decisions.reference import Difference
+from kubette.explorer.decisions.trial import SkippedState
 from kubette.explorer.running.lanes import LocalLane
 from kubette.explorer.running.memory import Memory
 from kubette.explorer.running.output import ProgressBar
@@ -16,6 +17,7 @@ from kubette.explorer.running.search import Search
 
 WAIT_S = 10.0
 MISSING = Difference("Secret default/replication", "", "was deleted, but it should have lived", is_final=True)
+OTHER = MISSING._replace(subject="Secret default/admin")
 
 
 @pytest.fixture(autouse=True)
@@ -167,3 +169,62 @@ def test_a_scenario_that_cannot_be_held_and_cleans_up_is_no_success():
     with pytest.raises(ClusterError, match="nothing was compared"):
         scenario.explore()
     assert "does not wait for a deletion" in scenario.report.notes[0]
+
+
+def first_trial_shows(*runs, misses=()):
+    """Explore a scenario whose first trial has these differences, run after run. Its fault `misses` in some runs."""
+
+    def during(run):
+        if run.order and str(run.order.trial) == scenario.tried[0]:
+            number = len(scenario.tried)
+            run.differences = runs[number - 1]
+            if number in misses:
+                run.hit_at = 0.0
+
+    scenario = Scenario(during=during)
+    return scenario.explore(faults="kill").report
+
+
+def test_a_finding_has_only_the_differences_that_repeat():
+    (finding,) = first_trial_shows([MISSING, OTHER], [MISSING]).findings
+    assert finding.differences == [MISSING]
+
+
+@pytest.mark.parametrize(("second", "misses"), [([], ()), ([OTHER], ()), ([MISSING], (2,))])
+def test_a_difference_that_the_fault_does_not_cause_again_is_no_finding(second, misses):
+    report = first_trial_shows([MISSING], second, misses=misses)
+    assert report.results[0].verdict == results.UNCONFIRMED
+    assert not report.findings
+
+
+def test_a_fault_that_did_not_hit_has_neither_passed_nor_found_anything():
+    report = first_trial_shows([MISSING], [MISSING], misses=(1,))
+    assert report.results[0].verdict == results.MISSED
+    assert not report.findings
+
+
+def test_a_search_in_which_no_fault_has_hit_is_no_success():
+    def miss(run):
+        run.hit_at = 0.0
+
+    with pytest.raises(ClusterError, match="did not hit, so nothing was tested"):
+        Scenario(during=miss).explore(faults="kill")
+
+
+def test_a_symptom_is_reported_once_for_each_kind_of_fault():
+    def break_all(run):
+        if run.order:
+            run.differences = [MISSING]
+
+    first, *others = Scenario(during=break_all).explore(faults="kill", max_findings=0).report.results
+    assert first.verdict == results.FOUND
+    assert {result.verdict for result in others} == {results.AGAIN}
+
+
+def test_a_difference_that_also_comes_without_the_fault_is_no_finding():
+    def break_skipped_states(run):
+        if run.order and isinstance(run.order.trial, SkippedState):
+            run.differences = [MISSING]
+
+    report = Scenario(during=break_skipped_states).explore().report
+    assert {each.verdict for each in report.results if isinstance(each.trial, SkippedState)} == {results.PASSED}
