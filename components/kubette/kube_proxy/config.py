@@ -89,7 +89,9 @@ class Options(ComponentOptions):
         [], "CIDR ranges of the node's addresses on which node ports answer, or 'primary'. If unset: all."
     )
     masquerade_all: bool = option.boolean(help="SNAT all traffic sent via Service cluster IPs.")
-    iptables_min_sync_period: float = option.duration(1.0, "The minimum period between iptables rule resyncs.")
+    iptables_min_sync_period: float = option.duration(
+        0.0, "The minimum period between two syncs of the rules. With 0, it is as long as the last sync took, up to 1s."
+    )
     iptables_sync_period: float = option.duration(
         30.0, "How often to check whether iptables was flushed. A sync that waits twice as long is unhealthy."
     )

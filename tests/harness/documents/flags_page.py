@@ -91,6 +91,13 @@ OTHER_DEFAULTS = (
         "It looks up the client CAs in the background, and so it starts while the API server is still down.",
     ),
     OtherDefault(
+        ("kube-proxy",),
+        ("--iptables-min-sync-period", "iptables.minSyncPeriod", "nftables.minSyncPeriod"),
+        "1s",
+        "as long as the last sync took, up to 1s",
+        "Pods start in less than a second, so a new client would meet the rules from before a rollout.",
+    ),
+    OtherDefault(
         ("kube-scheduler",),
         ("--kube-api-qps", "clientConnection.qps"),
         "50",

@@ -167,7 +167,8 @@ def test_a_field_of_kube_proxy_has_upstreams_default(tmp_path):
     given = proxy.load(proxy.flag_set().parse([f"--config={file}"]))
     plain = proxy.load(proxy.flag_set().parse([]))
     # An empty mode means the first that works, and upstream's default is the first that we try.
-    assert without_gates(given) == without_gates(plain) | {"mode": "iptables"}
+    assert "iptables.minSyncPeriod" in other_defaults("kube-proxy")
+    assert without_gates(given) == without_gates(plain) | {"mode": "iptables", "min_sync_s": 1.0}
 
 
 @pytest.mark.needs("kube-scheduler")

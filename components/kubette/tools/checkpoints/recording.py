@@ -14,7 +14,7 @@ from kubette.tools.checkpoints.keys import KeySpace
 
 # A pod may never become ready. Its state is then part of the checkpoint.
 SETTLING_S_MAX = 10.0
-# kube-proxy sleeps for a second between two rewrites of its rules, and a sleeping process looks idle.
+# kube-proxy sleeps for up to a second between two rewrites of its rules, and a sleeping process looks idle.
 SILENCE_S = 1.1
 
 

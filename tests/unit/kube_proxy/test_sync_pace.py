@@ -1,0 +1,65 @@
+"""How long a change waits that arrives just after kube-proxy has begun a sync, as the last one of a rollout does."""
+
+import asyncio
+import types
+
+import pytest
+
+from harness.kube_api import controllers_in_process
+from kubette.client import resources
+from kubette.component_base.monitoring.metrics import Registry
+from kubette.kube_proxy import config, proxier
+from kubette.stdx.tasks import Scope
+
+SERVICE = {"metadata": {"name": "web"}, "spec": {"ports": [{"port": 80}]}}
+SLICE = {
+    "metadata": {"name": "web", "labels": {"kubernetes.io/service-name": "web"}},
+    "addressType": "IPv4",
+    "ports": [{"port": 80}],
+    "endpoints": [{"addresses": ["10.244.1.2"]}],
+}
+
+
+class Machine:
+    """Is both the backend and the clock. Its time passes only in syncs and in the pauses between them."""
+
+    def __init__(self, client, sync_s):
+        self.refused_s = asyncio.get_running_loop().create_future()
+        self._client = client
+        self._sync_s = sync_s
+        self._now = 1.0
+        self._first_sync_ended_at = None
+
+    def monotonic(self):
+        return self._now
+
+    wall = monotonic
+
+    async def sleep(self, seconds):
+        if seconds == proxier.FULL_SYNC_PERIOD_S:
+            await asyncio.Event().wait()
+        self._now += seconds
+
+    async def prepare(self):
+        await self._client.create(resources.SERVICES, "default", SERVICE)
+
+    async def apply(self, ports, pod_network, node_port_ips):
+        if self._first_sync_ended_at is None:
+            await self._client.create(resources.ENDPOINTSLICES, "default", SLICE)
+            self._now += self._sync_s
+            self._first_sync_ended_at = self._now
+        elif ports[0].endpoints:
+            self.refused_s.set_result(self._now - self._first_sync_ended_at)
+
+
+@pytest.mark.parametrize(
+    ("flags", "sync_s", "pause_s"),
+    [([], 0.01, 0.01), ([], 5.0, 1.0), (["--iptables-min-sync-period=3s"], 0.01, 3.0)],
+)
+async def test_the_pause_follows_the_cost_of_a_sync_unless_it_is_set(tmp_path, monkeypatch, flags, sync_s, pause_s):
+    settings = config.load(config.flag_set().parse_as(config.Options, flags))
+    async with controllers_in_process.running(tmp_path) as cluster, Scope() as scope:
+        machine = Machine(cluster.client, sync_s)
+        monkeypatch.setattr(proxier, "asyncio", types.SimpleNamespace(Event=asyncio.Event, sleep=machine.sleep))
+        scope.start(proxier.Proxier(cluster.client, machine, settings, machine, Registry()).run())
+        assert await asyncio.wait_for(machine.refused_s, 30) == pytest.approx(pause_s)
