@@ -295,6 +295,49 @@ async def test_a_terminal_of_a_unit_is_held_by_init(box: Box) -> None:
     assert b"terminal here" in seen
 
 
+def waiting_for_attach(script: str, wait_s: float, stdin: str = "pipe") -> dict[str, object]:
+    streams = {"StandardInput": stdin, "StandardOutput": "cri:/var/log/0.log", "X-WaitForAttachSec": wait_s}
+    return {"Type": "exec", "ExecStart": ["/bin/sh", "-c", script], **streams}
+
+
+@pytest.mark.parametrize("stdin", ["pipe", "pty"])
+@pytest.mark.parametrize("descriptor", [1, 2])
+async def test_a_first_write_waits_for_the_attach(box: Box, tmp_path: Path, stdin: str, descriptor: int) -> None:
+    box.boot()
+    begun = tmp_path / "begun"
+    log = tmp_path / "log" / "0.log"
+    properties = waiting_for_attach(f": >{begun}; echo page >&{descriptor}", 1000, stdin)
+    box.call("StartTransientUnit", name="cri-1.scope", properties=properties)
+    eventually(begun.exists)
+    assert box.get("cri-1.scope")["ActiveState"] == "active"
+    assert log.read_text() == ""
+    async with init_client.attach("cri-1.scope", box.socket) as attachment:
+        seen = b"".join([data async for _, data in attachment.output()])
+    assert seen.split() == [b"page"]
+    assert log.read_text().split()[3:] == ["page"]
+
+
+@pytest.mark.parametrize("stdin", ["pipe", "pty"])
+@pytest.mark.parametrize(("script", "wait_s", "logged"), [("echo page", 0.1, ["page"]), ("true", 1000, [])])
+def test_a_unit_ends_although_nobody_attaches(
+    box: Box, tmp_path: Path, stdin: str, script: str, wait_s: float, logged: list[str]
+) -> None:
+    box.boot()
+    box.call("StartTransientUnit", name="cri-1.scope", properties=waiting_for_attach(script, wait_s, stdin))
+    eventually(lambda: box.get("cri-1.scope")["ActiveState"] == "inactive")
+    assert (tmp_path / "log" / "0.log").read_text().split()[3:] == logged
+
+
+def test_a_signal_ends_the_wait_for_an_attach(box: Box, tmp_path: Path) -> None:
+    box.boot()
+    begun = tmp_path / "begun"
+    script = f"trap 'echo bye; exit' TERM; : >{begun}; while :; do sleep 0.1; done"
+    box.call("StartTransientUnit", name="cri-1.scope", properties=waiting_for_attach(script, 1000))
+    eventually(begun.exists)
+    box.call("KillUnit", name="cri-1.scope", whom="main")
+    eventually(lambda: "bye" in (tmp_path / "log" / "0.log").read_text())
+
+
 def test_a_failed_launcher_fails_the_start_with_a_reason(box: Box) -> None:
     box.boot()
     properties = {

@@ -54,6 +54,50 @@ def test_an_attach_ends_with_its_input_when_the_container_keeps_stdin_open(kubec
     eventually(lambda: kubectl("logs", "reader").split() == list(PROTOCOLS))
 
 
+RUN = ("--stdin", "--restart=Never", "--image=busybox")
+
+
+def start_unattached(kubectl: Kubectl, name: str, script: str) -> None:
+    """Take the first steps of `kubectl run -i`. The test takes the others, so that it decides their order."""
+    kubectl("run", name, *RUN, "--attach=false", "--", "sh", "-c", script)
+    kubectl.wait("condition=Ready", f"pod/{name}")
+
+
+def test_a_stand_in_that_writes_before_its_log_is_read_is_still_there_for_the_attach(kubectl: Kubectl) -> None:
+    start_unattached(kubectl, "early", "echo page")
+    assert kubectl("logs", "early") == ""
+    assert kubectl("attach", "-i", "early") == "page\n"
+    assert kubectl("logs", "early") == "page\n"
+
+
+def test_what_a_stand_in_writes_between_the_log_and_the_attach_is_not_lost(kubectl: Kubectl) -> None:
+    start_unattached(kubectl, "between", "mkfifo /tmp/go; read </tmp/go; echo page; cat")
+    assert kubectl("logs", "between") == ""
+    kubectl.exec("between", "until [ -p /tmp/go ]; do sleep 0.1; done; echo >/tmp/go")
+    assert kubectl("attach", "-i", "between", stdin="typed\n") == "page\ntyped\n"
+
+
+def test_run_prints_a_page_once_right_after_a_rollout(kubectl: Kubectl) -> None:
+    kubectl("create", "deployment", "web", "--image=nginx")
+    kubectl("expose", "deployment", "web", "--port=80")
+    kubectl("rollout", "status", "deployment/web")
+    assert kubectl("run", "fetch", "--rm", *RUN, "--", "wget", "-qO-", "web").count("<title>") == 1
+    assert kubectl("run", "lookup", "--rm", *RUN, "--", "nslookup", "web").count("Name:") == 1
+
+
+def test_run_reports_a_failure_once(kubectl: Kubectl) -> None:
+    failed = kubectl.run("run", "failing", "--rm", *RUN, "--", "sh", "-c", "echo oops >&2; exit 3")
+    assert failed.returncode == 3
+    assert (failed.stdout + failed.stderr).count("oops") == 1
+    mistyped = kubectl.run("run", "mistyped", "--rm", *RUN, "--", "wgte")
+    assert (mistyped.stdout + mistyped.stderr).count("executable file not found") == 1
+
+
+def test_run_shows_the_first_output_on_a_terminal_once(kubectl: Kubectl) -> None:
+    code, shown = kubectl.on_terminal(["run", "terminal", "--rm", "--tty", *RUN, "--", "echo", "page"], "")
+    assert (code, shown.count("page")) == (0, 1), shown
+
+
 ECHO_METHOD = """
 import http.server
 class Handler(http.server.BaseHTTPRequestHandler):

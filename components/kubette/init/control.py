@@ -8,7 +8,8 @@
 Methods and properties have systemd's D-Bus names where it has one, but timestamps are Unix seconds.
 `StartTransientUnit` takes keys of a unit file, with lists for `ExecStart` and `Environment`. `StandardInput` is `null`
 or `pipe`, and `StandardOutput` is `journal`, or `cri:PATH` for a container's log. Such a unit keeps its exit status
-until `ResetFailedUnit` removes it.
+until `ResetFailedUnit` removes it. With `X-WaitForAttachSec`, the unit's first write blocks until `AttachUnit` or
+`KillUnit` is called, or until that time has passed.
 
 `METHODS` is the whole interface. Calls of one connection run side by side (a `StartUnit` that waits does not hold up a
 `ListUnits`); events are queued a connection, and one that does not read its events is cut off at QUEUE_BYTES_MAX. Other
@@ -190,6 +191,7 @@ class Connection:
         self._closers.append(functools.partial(_discard, runner.streams.taps, tap))
         self._closers.append(functools.partial(_discard, runner.streams.output_ended, ended))
         self._scope.start(self._pace(runner, behind))
+        runner.streams.unblock_output()
 
     async def _pace(self, runner: ServiceRunner, behind: asyncio.Event) -> None:
         """Hold up a unit's output whenever this client has fallen behind, until it has caught up."""
@@ -320,6 +322,7 @@ async def _kill(connection: Connection, params: Params) -> object:
         raise MethodError(_INVALID_ARGS, f"Signal number or whom is invalid: {params.get('signal')} {whom}")
     if whom == "main" and not runner.main_pid:
         raise MethodError("NoSuchProcess", "No main process to kill")
+    runner.streams.unblock_output()  # A shell runs no trap while it waits in a write.
     if whom == "all":
         if not runner.signal(number, unit_events.ALL):
             raise MethodError("NoSuchProcess", f"Unit {runner.name} has no processes to kill")

@@ -259,6 +259,9 @@ def _run_container(
         forking.close_others(report)
         run(process, spec["programs"], lambda: os.close(report))
     except ExecError as error:
+        # The start is reported first, because the write of the message may wait for a client to attach.
+        with contextlib.suppress(OSError):
+            os.close(report)
         error.exit()
     except Exception as error:
         os.write(report, _failure_text(error))
@@ -375,7 +378,6 @@ def create(spec_path: str) -> int:
     if failure:
         os.waitpid(pid, 0)
         _write(spec["error_file"], failure.decode(errors="replace"))
-        print(failure.decode(errors="replace"), file=sys.stderr)
         return 1
     try:
         if hooks is not None:

@@ -206,6 +206,7 @@ class ServiceSpec:
     sandbox: Sandbox = sandbox_settings.NONE
     resources: Mapping[str, Amount] = field(default_factory=dict)
     warnings: tuple[str, ...] = ()
+    wait_for_attach_s: float = 0.0
 
 
 def unit_spec(name: str, unit: unit_file.UnitFile) -> UnitSpec:
@@ -406,6 +407,7 @@ def service_spec(unit: unit_file.UnitFile, specifiers: Mapping[str, str]) -> Ser
         standard_input=stdin,
         standard_output=_output(reader, specifiers, "StandardOutput", "socket" if stdin == "socket" else "journal"),
         standard_error=_output(reader, specifiers, "StandardError", "inherit"),
+        wait_for_attach_s=reader.span("X-WaitForAttachSec", 0.0),
         syslog_identifier=expanded("SyslogIdentifier"),
         syslog_level=reader.value("SyslogLevel", _SYSLOG_LEVELS.index, 6, "Failed to parse log level, ignoring: {}"),
         directories=directories,

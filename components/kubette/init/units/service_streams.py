@@ -1,10 +1,11 @@
 """The standard streams of one service: its input, its terminal, and the readers that carry its output to a log."""
 
+import asyncio
 import os
 from collections.abc import Callable
 from typing import TYPE_CHECKING
 
-from kubette.init.output import streams
+from kubette.init.output import blocking, streams
 
 if TYPE_CHECKING:
     from kubette.init.units.service_runner import Host, ServiceRunner
@@ -23,6 +24,8 @@ class ServiceStreams:
         self._output_holds = 0
         self._cri_log: streams.CriLogSink | None = None
         self._terminal = -1
+        self._unblockers: list[Callable[[], None]] = []
+        self._attach_timer: asyncio.TimerHandle | None = None
 
     @property
     def has_terminal(self) -> bool:
@@ -35,11 +38,14 @@ class ServiceStreams:
                 reader.sink.pid = pid
 
     def drain(self) -> None:
+        if self._unblockers:
+            return  # Nothing has been written yet, and the pipes hold only their filling.
         for reader in list(self._readers):
             reader.drain()
 
     def release(self) -> None:
         """Close what a stopped service no longer needs. With some kill modes, its children may still write."""
+        self.unblock_output()
         for reader in list(self._readers):
             reader.drain()
             if self._runner.spec.kill_mode in ("control-group", "mixed"):
@@ -52,6 +58,7 @@ class ServiceStreams:
             self._cri_log = None
 
     def close(self) -> None:
+        self.unblock_output()
         for reader in list(self._readers):
             reader.close()
         if self._cri_log is not None:
@@ -105,6 +112,8 @@ class ServiceStreams:
         self._terminal = master
         self.input = streams.Input(os.dup(master))
         self._add_reader(master, "stdout", self._sink(self._runner.spec.standard_output, identifier))
+        if self._runner.spec.wait_for_attach_s:
+            self._keep_blocked(blocking.block_terminal(slave))
         return slave, slave, slave
 
     def _output(self, stream: str, kind: str, identifier: str, null: int, opened: list[int]) -> int:
@@ -120,7 +129,26 @@ class ServiceStreams:
         read_end, write_end = os.pipe2(os.O_CLOEXEC)
         opened.append(write_end)
         self._add_reader(read_end, stream, self._sink(kind, identifier))
+        if self._runner.spec.wait_for_attach_s:
+            self._keep_blocked(blocking.block_pipe(read_end, write_end))
         return write_end
+
+    def _keep_blocked(self, unblock: Callable[[], None]) -> None:
+        self._unblockers.append(unblock)
+        self.hold_output()
+        if self._attach_timer is None:
+            wait_s = self._runner.spec.wait_for_attach_s
+            self._attach_timer = asyncio.get_running_loop().call_later(wait_s, self.unblock_output)
+
+    def unblock_output(self) -> None:
+        """End the wait of `X-WaitForAttachSec`, if there is one."""
+        if self._attach_timer is not None:
+            self._attach_timer.cancel()
+            self._attach_timer = None
+        while self._unblockers:
+            unblock = self._unblockers.pop()
+            unblock()
+            self.release_output()
 
     def _sink(self, kind: str, identifier: str) -> streams.Sink:
         if not kind.startswith("cri:"):

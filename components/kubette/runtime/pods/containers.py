@@ -29,6 +29,7 @@ from kubette.runtime.image import images
 from kubette.runtime.launch import accounts, device_access, launch_spec, seccomp, specs
 from kubette.runtime.one_id import interception
 from kubette.runtime.pods import cgroups, records, sandboxes, stats, units, volume_sources
+from kubette.runtime.streams import first_attach
 from kubette.runtime.user_namespaces import requests as user_namespaces
 from kubette.stdx import clock, control_groups, cpu_lists, files, id_maps, polling, tree_removal
 
@@ -267,9 +268,11 @@ class Containers:
                 Path(status.log_path).parent.mkdir(parents=True, exist_ok=True)
             stdin = "pty" if container.config.tty else "pipe" if container.config.stdin else "null"
             output = f"cri:{status.log_path}" if status.log_path else "null"
-            await sandboxes.launch(
-                self._init, container.unit, f"cri container {container.config.metadata.name}", bundle, stdin, output
-            )
+            description = f"cri container {container.config.metadata.name}"
+            image = self._images.find(status.image_id)
+            is_stand_in = image is not None and image.stored is None
+            wait_s = first_attach.compute_wait_s(container.config, is_stand_in)
+            await sandboxes.launch(self._init, container.unit, description, bundle, stdin, output, wait_s)
             status.started_at = self._now_ns()
             status.pid = int((bundle / "pid_file").read_text())
             self.store.save(container)

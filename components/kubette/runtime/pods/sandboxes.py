@@ -290,7 +290,15 @@ class Sandboxes:
         )
 
 
-async def launch(init: units.Units, unit: str, description: str, bundle: Path, stdin: str, stdout: str) -> None:
+async def launch(
+    init: units.Units,
+    unit: str,
+    description: str,
+    bundle: Path,
+    stdin: str,
+    stdout: str,
+    wait_for_attach_s: float = 0.0,
+) -> None:
     """Have init run the launcher on a bundle. Raises CriError with the launcher's text if the start fails.
 
     Whatever it raises, the caller ends the unit. It is cancelled when who asked is gone: a kubelet that is restarted,
@@ -310,6 +318,7 @@ async def launch(init: units.Units, unit: str, description: str, bundle: Path, s
                 "KillMode": "control-group",
                 "StandardInput": stdin,
                 "StandardOutput": stdout,
+                "X-WaitForAttachSec": wait_for_attach_s,
             },
         )
     except Exception as error:
