@@ -291,6 +291,8 @@ async def test_a_terminal_of_a_unit_is_held_by_init(box: Box) -> None:
             await attachment.resize(100, 40)
             await attachment.write(b"here\n")
             seen = b"".join([data async for _, data in attachment.output()])
+            with pytest.raises(init_client.InitError, match="has no terminal"):
+                await attachment.resize(80, 24)
     assert b"40 100" in seen
     assert b"terminal here" in seen
 

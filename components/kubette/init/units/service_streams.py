@@ -180,7 +180,8 @@ class ServiceStreams:
 
     def _reader_ended(self, reader: streams.Reader) -> None:
         self._readers.remove(reader)
-        if reader.fd == self._terminal:
+        # The reader has closed its descriptor, whose number may soon be another unit's terminal.
+        if all(other.fd != self._terminal for other in self._readers):
             self._terminal = -1
         if not self._readers:
             for ended in list(self.output_ended):
