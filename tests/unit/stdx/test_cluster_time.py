@@ -96,8 +96,9 @@ async def test_what_is_written_into_the_bell_rings_once(dial: Clock) -> None:
     async with following():
         bell = os.open(f"{SYSTEM_CLOCK.folder}/{clock.BELL}", os.O_RDWR | os.O_NONBLOCK)
         os.write(bell, b"noise")
-        await asyncio.to_thread(int)  # some turns of the loop
-        await asyncio.to_thread(int)
+        # In the first turn of the loop, the bell's reader runs only after this task.
+        await asyncio.sleep(0)
+        await asyncio.sleep(0)
         with pytest.raises(BlockingIOError):
             os.read(bell, 1)
         os.close(bell)
