@@ -1,6 +1,7 @@
 """Clusters on hosts that are laid out otherwise than Debian."""
 
 import time
+from pathlib import Path
 
 import pytest
 
@@ -24,7 +25,7 @@ POD = {
 def elsewhere(request, new_cluster, tmp_path):
     changes = getattr(other_hosts, request.param)
     with other_hosts.rearranged(changes, tmp_path, debian_images.busybox_program()) as enter:
-        cluster = new_cluster(request.param.lower(), as_user=enter)
+        cluster = new_cluster(request.param.lower().replace("_", "-"), as_user=enter)
         yield cluster
         cluster.remove()
         cluster.as_user = ()
@@ -44,3 +45,12 @@ def test_pods_run_and_machines_have_their_units_and_commands(elsewhere):
     lead_h = (int(elsewhere.on("controlplane", "date", "+%s")) - time.time()) / 3600
     assert round(lead_h) == 10
     elsewhere("backup", str(elsewhere.directory / "backup.db"))
+
+
+@pytest.mark.parametrize("elsewhere", ["WITHOUT_CGROUP_V2"], indirect=True)
+def test_machines_without_cgroups_of_their_own_leave_the_hosts_alone(elsewhere):
+    elsewhere.up("--workers=1")
+    for machine in ("controlplane", "node01"):
+        kubelet = elsewhere.on(machine, "systemctl show --property=MainPID --value kubelet").strip()
+        assert elsewhere.on(machine, f"cat /proc/{kubelet}/cgroup") == Path("/proc/self/cgroup").read_text()
+    elsewhere("check", "--for=1s")

@@ -32,6 +32,9 @@ cp -a /usr/bin/env /usr/bin/python3* usr/bin
 ln -s /nix/store/system/bin/sh usr/bin/sh
 """
 
+# A container has no cgroup v2 if its host has only cgroup v1.
+WITHOUT_CGROUP_V2 = "umount --all --lazy --types cgroup2"
+
 _SCRIPT = """
 mount -t tmpfs tmpfs "$PLACE"
 cd "$PLACE"

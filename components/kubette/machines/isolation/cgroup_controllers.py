@@ -108,15 +108,17 @@ def join_wanted(names: Sequence[str], for_runc: bool) -> list[Hierarchy]:
 
 def mount_own(shown: list[Hierarchy], has_namespace: bool) -> None:
     """Mount the machine's cgroups in the host's layout. Its cgroup namespace makes them look like the roots."""
+    # Without a namespace, root would mount the host's tree, and the units of all machines would share cgroups.
+    if not has_namespace:
+        return
     target = control_groups.MOUNT_POINT
     if not shown:
         with contextlib.suppress(OSError):  # a machine does without
             namespaces.mount("cgroup2", target, "cgroup2", _QUIET)
-            if has_namespace:
-                (target / "init.scope").mkdir(exist_ok=True)
-                # a group with a process of its own hands nothing down
-                (target / "init.scope/cgroup.procs").write_text("0")
-                hand_down(target)
+            (target / "init.scope").mkdir(exist_ok=True)
+            # a group with a process of its own hands nothing down
+            (target / "init.scope/cgroup.procs").write_text("0")
+            hand_down(target)
         return
     namespaces.mount("tmpfs", target, "tmpfs", _QUIET, "mode=755")
     for hierarchy in shown:

@@ -37,6 +37,8 @@ def several_users() -> str:
 
 
 def resource_limits() -> str:
+    if cgroups.hierarchy() is None:
+        return "cgroup v2 is not mounted"
     group = cgroups.make("doctor")
     if group is None:
         return "this user cannot make a cgroup"
