@@ -90,13 +90,13 @@ class Home:
     def says(self, image: index.Image) -> str:
         return layers.Stack([str(index.layer_path(self.store.root, name)) for name in image.layers]).text("/says")
 
-    def pull(self, name: str, given: Credentials = Credentials(), offline: bool = False) -> str:
+    def pull(self, name: str, given: Credentials = Credentials(), offline: bool = False, says: str = "hello") -> str:
         """Where it came from."""
         image = reference.parse(name)
         outcome = pull.pull(
             self.store, image, pull.repositories(image, transport.Transport(offline), [], given), "machine"
         )
-        assert self.says(self.store.find(outcome.image_id)) == "hello"
+        assert self.says(self.store.find(outcome.image_id)) == says
         return outcome.source
 
     def refused(self, name: str, given: Credentials = Credentials(), offline: bool = False) -> str:
@@ -135,7 +135,6 @@ def test_of_an_index_this_platform_is_taken(home: Home, app: str, form: str) -> 
             f"{PLAIN}/foreign:index",
             "no match for platform in manifest: not found (the image is for linux/s390x, this machine is",
         ),
-        (f"{PLAIN}/foreign:alone", "the image is for linux/s390x"),
         (f"{PRIVATE}/me/app", "no basic auth credentials"),
         (f"{TOKENS}/me/app", "pull access denied, repository does not exist or may require authorization"),
         ("127.0.0.1:9/app", "dial tcp 127.0.0.1:9: connect: connection refused"),
@@ -145,6 +144,10 @@ def test_of_an_index_this_platform_is_taken(home: Home, app: str, form: str) -> 
 )
 def test_a_failure_names_its_cause(home: Home, name: str, why: str) -> None:
     assert why in home.refused(name)
+
+
+def test_an_image_without_an_index_is_pulled_whatever_its_architecture(home: Home) -> None:
+    assert home.pull(f"{PLAIN}/foreign:alone", says="foreign") == PLAIN
 
 
 @pytest.mark.parametrize("address", [PRIVATE, TOKENS])

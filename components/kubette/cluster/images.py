@@ -24,6 +24,7 @@ from kubette.stdx import files
 
 _OWNER_FILE = "owner"  # in a temporary cluster's directory
 _TEMPORARY_FILE = "temporary.json"  # in the store, guarded by the lock of its index
+_NEEDS_EMULATOR = '{name} is for {platform}. Unless this computer emulates that, it fails with "exec format error".'
 
 
 @dataclass(frozen=True, slots=True)
@@ -138,6 +139,8 @@ def _load(
                     containerd_import.load(cluster_dir, image, names, targets)
                 else:
                     warnings = _add(kept, cluster_dir, image, names, targets)
+                if image.foreign_platform:
+                    warnings = [*warnings, _NEEDS_EMULATOR.format(name=names[0], platform=image.foreign_platform)]
                 yield Loaded([str(name) for name in names], warnings, image_id, label, new_on)
         kept.sync()
 

@@ -28,6 +28,13 @@ class Packed:
     sources: list[store.Source]
     document: bytes
 
+    @property
+    def foreign_platform(self) -> str:
+        """Return the image's platform, or an empty string if it is this computer's."""
+        native = manifests.platform_of(os.uname().machine)
+        own = manifests.platform_in(self.document, native)
+        return "" if own == native else own
+
 
 class _Tar:
     """Members are read in place, by several threads."""
@@ -109,7 +116,9 @@ def _images(files: _Tar | _Folder) -> list[Packed]:
         raise ImageError("unrecognized image format: it has neither Docker's manifest.json nor OCI's index.json")
     if not found:
         raise ImageError("it holds no image")
-    return found
+    # An archive may list one name for several platforms, and then that name means the native image.
+    native_names = [image.names for image in found if not image.foreign_platform]
+    return [image for image in found if not image.foreign_platform or image.names not in native_names]
 
 
 def _of_docker(files: _Tar | _Folder, entry: object, platform: str) -> Packed:

@@ -133,11 +133,22 @@ def _wrong_platform(offered: set[str], platform: str) -> NotFound:
     )
 
 
-def configuration(content: bytes, platform: str, layers: int) -> Configuration:
-    """Parse an image's configuration, and check it against the platform and the number of layers."""
+def platform_in(content: bytes, default: str) -> str:
+    """Return the platform that an image's configuration names."""
     found = document(content)
-    if member(found, "architecture", str) and _platform(found) != platform:
-        raise _wrong_platform({_platform(found)}, platform)
+    return _platform(found) if member(found, "architecture", str) else default
+
+
+def configuration(content: bytes, platform: str, layers: int) -> Configuration:
+    """Parse an image's configuration, and check it against the platform's system and the number of layers.
+
+    As in containerd, the architecture only chooses among the entries of an index. The kernel runs another
+    architecture's programs if an emulator is registered, as it is on Apple's processors.
+    """
+    found = document(content)
+    own = platform_in(content, platform)
+    if own.partition("/")[0] != platform.partition("/")[0]:
+        raise _wrong_platform({own}, platform)
     diff_ids = [checked_digest(one) for one in member(member(found, "rootfs", dict), "diff_ids", list)]
     if len(diff_ids) != layers:
         raise ImageError("mismatched image rootfs and manifest layers")
