@@ -267,6 +267,9 @@ def measure(kills: int, only: Sequence[str], limit_s: float, upstream: str = "")
             sys.exit(f"error: {error}")
     show(runs)
     ours = runs[0]
+    if not any(ours.times.values()):
+        print("No failover was measured.")
+        return False
     return ours.holds and not ours.restarted and not ours.failure
 
 

@@ -25,6 +25,10 @@ class Host:
     # Otherwise the host runs in namespaces of this computer, and so at full speed.
     is_emulated: bool = True
 
+    def has_checks_for(self, user: str | None) -> bool:
+        """Return whether the test runs as this user. None stands for any user."""
+        return not self.engines or any(user in (None, name) for _, name in self.engines)
+
 
 def remove_id_mappers(root: Path) -> None:
     for name in ("newuidmap", "newgidmap"):

@@ -85,9 +85,13 @@ def _name(spec: dict[str, Any]) -> str:
     return " ".join(" ".join(texts).split())
 
 
+def has_any_run(results: Sequence[Result]) -> bool:
+    return any(result.state != "skipped" for result in results)
+
+
 def is_as_expected(results: Sequence[Result], expected: Mapping[str, str]) -> bool:
     outcomes = {result.outcome(expected) for result in results}
-    return not outcomes & {Outcome.FAILED, Outcome.UNEXPECTED_PASS}
+    return has_any_run(results) and not outcomes & {Outcome.FAILED, Outcome.UNEXPECTED_PASS}
 
 
 def summary(results: Sequence[Result], expected: Mapping[str, str]) -> str:
@@ -105,6 +109,8 @@ def summary(results: Sequence[Result], expected: Mapping[str, str]) -> str:
     lines.append(f"{'SIG':24}" + "".join(f"  {outcome.value}" for outcome in Outcome))
     lines += [_row(sig, counts[sig]) for sig in sorted(counts)]
     lines.append(_row("total", sum(counts.values(), Counter())))
+    if not has_any_run(results):
+        lines.append("FAILED: every selected test has skipped itself, so nothing was checked.")
     return "\n".join(lines)
 
 
