@@ -5,7 +5,7 @@ FROM docker.io/library/debian:trixie-slim
 RUN apt-get update \
     && DEBIAN_FRONTEND=noninteractive apt-get install --yes --no-install-recommends \
         ca-certificates curl git iproute2 iptables iputils-ping jq less libseccomp2 make nano nftables openssl procps \
-        python3-venv tini vim-tiny \
+        python3-venv tini vim \
     && rm -rf /var/lib/apt/lists/*
 
 # The dependencies have a layer of their own, so that a change of the source downloads nothing.
