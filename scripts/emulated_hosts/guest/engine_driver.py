@@ -19,6 +19,8 @@ BASE_IMAGE = "docker.io/library/debian:trixie-slim"
 DAEMON_WAIT_S = 600
 # Podman looks for these on the PATH.
 OF_PODMAN = ("newuidmap", "newgidmap", "slirp4netns", "pasta", "iptables", "ip6tables", "nft", "systemd-run")
+# The user gets a /mnt that Docker's daemon does not see, as if the daemon were in a virtual machine like Colima's.
+OWN_MNT = 'mount -t tmpfs own /mnt && mkdir /mnt/read-only && exec "$@"'
 
 
 def make_path(engine: str) -> Path:
@@ -86,6 +88,8 @@ def run_test(engine: str, name: str, part: str) -> None:
     try:
         if not has_booted:
             import_base_image(become, engine)
+        if daemon:
+            become = ["unshare", "--mount", "sh", "-c", OWN_MNT, "sh", *become]
         test = [sys.executable, "-u", str(HERE / "engine_smoke.py"), engine, part]
         if code := subprocess.run([*become, *test], cwd=pwd.getpwnam(name).pw_dir, check=False).returncode:
             print(f"smoke: FAILED {name}: the test ended with exit code {code}")

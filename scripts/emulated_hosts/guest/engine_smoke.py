@@ -1,5 +1,6 @@
 """The test of `scripts/up --container`, as one user types it: engine_smoke.py docker|podman build|all|booted."""
 
+import contextlib
 import os
 import pty
 import re
@@ -25,9 +26,12 @@ OTHER_CONTEXT = "contexts:\n- {name: work, context: {cluster: work, user: work}}
 WEB_PORT = 8080
 NODE_PORT = 30080
 PYTEST_FILE = """
+import os, pathlib
+
 def test_nodes(kubette_cluster, kubectl):
     kubette_cluster(workers=0)
     assert "controlplane" in kubectl("get", "nodes")
+    pathlib.Path("tests/proxy").write_text(os.environ["HTTPS_PROXY"])
 """
 
 
@@ -104,8 +108,62 @@ def a_mapped_port_answers_on_loopback_alone() -> None:
     expect_page()
     for port in (6443, WEB_PORT):
         expect_closed("127.0.0.2", port)
-    run("kubette", "status")
+
+
+def a_node_port_opens_and_closes_without_a_command_of_ours() -> None:
+    kubectl = str(Path.home() / "kubectl")
+    run(kubectl, "expose", "deployment/first", "--name=more", "--type=NodePort", "--port=80")
+    port = int(run(kubectl, "get", "service/more", "--output=jsonpath={.spec.ports[0].nodePort}"))
+    expect_page(port)
+    run(kubectl, "delete", "service/more")
+    eventually(lambda: expect_closed("127.0.0.1", port))
     expect_page(NODE_PORT)
+
+
+def a_refused_port_gets_a_substitute() -> None:
+    expose = ("kubectl", "expose", "deployment/first", "--type=LoadBalancer", "--target-port=80")
+    with socket.create_server(("127.0.0.1", 9000)):
+        run(*expose, "--name=taken", "--port=9000")
+        expect_page(19000)
+    expect("use 127.0.0.1:19000", errors_of("kubette", "status", code=0))
+    # A rootless engine may not open a low port, just like an engine on macOS.
+    run(*expose, "--name=low", "--port=81")
+    expect_page(8081 if ENGINE == "podman" and os.getuid() else 81)
+    run("kubectl", "delete", "service", "taken", "low")
+
+
+def kubectls_ports_answer_once_it_announces_them() -> None:
+    forward = ["kubectl", "-n", "default", "port-forward", "deployment/first"]
+    for command, text in (([*forward, ":80"], "nginx"), (["kubectl", "proxy"], "/healthz")):
+        with subprocess.Popen(command, stdout=subprocess.PIPE, text=True) as server:
+            assert server.stdout is not None
+            try:
+                line = server.stdout.readline()
+                expect("127.0.0.1:", line)
+                port = int(re.findall(r":(\d+)", line)[0])
+                expect(text, fetch(f"http://127.0.0.1:{port}/"))
+            finally:
+                server.terminate()
+                server.communicate()
+        expect_closed("127.0.0.1", port)
+    with socket.create_server(("127.0.0.1", 9001)):
+        expect("already in use", errors_of(*forward, "9001:80"))
+
+
+def the_checker_finds_nothing_wrong() -> None:
+    run("kubette", "check", "--for=2s")
+
+
+def machines_have_vim_and_kubectl_takes_the_users_editor() -> None:
+    expect("+syntax", run("kubette", "ssh", "node01", "--", "vim", "--version"))
+    editor = "EDITOR=/opt/elsewhere/sed -i /revisionHistoryLimit/s/10/11/"
+    expect("edited", run("env", editor, "kubectl", "edit", "deployment/first"))
+
+
+def a_directory_that_the_engine_cannot_see_is_refused() -> None:
+    expect("cannot see /mnt", errors_of("kubette", "backup", "/mnt/etcd.db"))
+    expect("cannot see /mnt/read-only", errors_of("kubectl", "apply", "-f", "/mnt/read-only"))
+    require(os.listdir("/mnt") == ["read-only"], "the launcher has left a file")
 
 
 def a_partition_cuts_a_machine_off_and_heals() -> None:
@@ -199,9 +257,14 @@ def a_second_cluster_runs_beside_the_first() -> None:
     expect_page()
 
 
-def pytest_runs_in_the_container() -> None:
-    (CHECKOUT.parent / "test_nodes.py").write_text(PYTEST_FILE)
-    expect("1 passed", run(ENGINE, "exec", "-w", str(CHECKOUT.parent), "kubette", "pytest", "test_nodes.py"))
+def pytest_gets_the_proxy_and_leaves_the_user_its_files() -> None:
+    project = CHECKOUT.parent / "store"
+    (project / "tests").mkdir(parents=True, exist_ok=True)
+    (project / "tests/test_nodes.py").write_text(PYTEST_FILE)
+    with contextlib.chdir(project):
+        expect("1 passed", run("env", "HTTPS_PROXY=http://proxy.invalid:3128", "pytest"))
+    expect("proxy.invalid:3128", (project / "tests/proxy").read_text())
+    expect_own(project)
 
 
 def the_data_survives_a_restart_of_the_container() -> None:
@@ -231,6 +294,7 @@ def nothing_but_the_image_is_left() -> None:
     require("kubette" not in left, f"these are left:\n{left}")
     images = run(ENGINE, "images", "--format={{.Repository}}").split()
     require(len(images) == 2, f"expected the image and its base, but found {images}")
+    eventually(lambda: require("--watch-ports" not in run("ps"), "the launcher still watches the ports"))
     require(not (CHECKOUT / ".venv").exists(), "kubette was installed on the host")
 
 
@@ -238,6 +302,8 @@ FIRST_STEPS = (
     the_cluster_starts_beside_the_users_context,
     a_kubectl_of_the_host_makes_the_first_steps,
     a_mapped_port_answers_on_loopback_alone,
+    a_node_port_opens_and_closes_without_a_command_of_ours,
+    the_checker_finds_nothing_wrong,
     a_partition_cuts_a_machine_off_and_heals,
     the_web_page_answers_until_ctrl_c,
 )
@@ -249,12 +315,17 @@ PARTS = {
         the_image_builds,
         a_taken_port_is_refused,
         *FIRST_STEPS,
+        a_refused_port_gets_a_substitute,
+        kubectls_ports_answer_once_it_announces_them,
+        machines_have_vim_and_kubectl_takes_the_users_editor,
+        # Podman has no daemon, so it sees whatever its user sees.
+        *([a_directory_that_the_engine_cannot_see_is_refused] if ENGINE == "docker" else []),
         input_signals_and_exit_codes_pass,
         a_terminal_passes,
         files_inside_and_outside_the_home_can_be_named,
         an_image_comes_from_the_engine,
         a_second_cluster_runs_beside_the_first,
-        pytest_runs_in_the_container,
+        pytest_gets_the_proxy_and_leaves_the_user_its_files,
         the_data_survives_a_restart_of_the_container,
         the_data_survives_a_new_image,
         *LAST_STEPS,

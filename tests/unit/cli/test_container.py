@@ -9,16 +9,17 @@ from pathlib import Path
 
 import pytest
 
-from kubette.cli.container import outputs, paths, ports
+from kubette.cli.container import kubectl, outputs, paths, ports
 from kubette.cluster.access import launcher
 
 pytestmark = pytest.mark.slow
 
 ROOT = Path(__file__).parents[3]
-TOOLS = ("bash", "cat", "cksum", "dirname", "find", "ls", "mkdir", "rm", "sleep", "sort", "tail", "touch", "tr")
+TOOLS = "bash cat cksum dirname find grep ls mkdir rm sleep sort tail touch tr"
 # Each of the engine's objects is a file.
 ENGINE = r"""
 cd "$HOME/engine"
+echo "$*" >>calls
 [ ! -e stopped ] || { echo "Cannot connect to the daemon" >&2; exit 1; }
 case "$1 $2" in
   "info "*) echo "linux ${MEMORY:-8000000000}" ;;
@@ -34,6 +35,7 @@ case "$1 $2" in
   "run "*) cat image >container && printf '%s\n' "$@" >flags ;;
   "rm "*) rm container ;;
   "exec "*)
+    [ "$3" != test ] || { [ ! -e remote ] && [ -e "$5" ]; exit; }
     while [ "$1" != python ]; do
       case $1 in KUBECONFIG=*) export "$1" ;; esac
       shift
@@ -73,7 +75,7 @@ class Computer:
         )
         self.script("bin/uname", "echo Linux")
         self.script("inside/kubette", KUBETTE)
-        for name in TOOLS:
+        for name in TOOLS.split():
             (home / "bin" / name).symlink_to(shutil.which(name))
 
     def script(self, name: str, body: str) -> None:
@@ -161,6 +163,43 @@ def test_an_engine_that_is_too_small_stopped_or_missing_gets_one_message(compute
     assert "cannot find docker or podman on the PATH.\nInstall" in message()
 
 
+def test_down_asks_an_engine_only_after_the_container_was_used(computer: Computer) -> None:
+    calls = computer.engine / "calls"
+    computer.run("down")
+    assert not calls.exists()
+
+    # An earlier release has left only its context.
+    computer.run("up", "--container")
+    shutil.rmtree(computer.home / ".local")
+    (computer.home / "config").write_text("        directory: /kubette/kubette\n")
+    computer.environment["KUBECONFIG"] = f"/missing:{computer.home}/config"
+    assert computer.run("container/kubette", "--has-data").returncode == 0
+
+    computer.environment["KUBECONFIG"] = os.devnull
+    computer.run("down", "--container", "--purge")
+    calls.unlink()
+    computer.run("down")
+    assert not calls.exists()
+
+
+def test_the_build_and_the_command_get_a_proxy_that_the_container_can_reach(computer: Computer) -> None:
+    computer.environment |= {"HTTPS_PROXY": "http://me:secret@proxy", "http_proxy": "http://localhost:3128/"}
+    computer.environment["NO_PROXY"] = "localhost"
+    computer.script("bin/uname", "echo Darwin")
+    computer.run("up")
+    calls = (computer.engine / "calls").read_text()
+    for flag in ("--build-arg", "--env"):
+        assert f"{flag}=HTTPS_PROXY {flag}=NO_PROXY {flag}=http_proxy=http://host.docker.internal:3128 " in calls
+    computer.script("bin/uname", "echo Linux")
+    assert "warning: http_proxy is not passed on" in computer.run("up", "--container").stderr
+
+
+def test_an_engine_that_cannot_see_the_home_gets_a_warning(computer: Computer) -> None:
+    (computer.engine / "remote").touch()
+    assert f"docker cannot see {computer.home}" in computer.run("up", "--container").stderr
+    assert not list(computer.home.glob(".kubette-probe-*"))
+
+
 def test_a_volume_of_the_users_is_neither_used_nor_removed(computer: Computer) -> None:
     (computer.engine / "volume").mkdir()
     (computer.engine / "volume/.labels").touch()
@@ -199,6 +238,44 @@ def test_a_load_balancers_own_address_is_not_published() -> None:
     }
     found = ports.wanted({"apiPort": 6443, "gateway": gateway})
     assert found == [(6443, "TCP"), (82, "TCP"), (81, "TCP"), (30053, "UDP")]
+
+
+def test_only_a_mapped_port_gets_substitutes_and_none_that_the_cluster_uses() -> None:
+    gateway = {
+        "ports": [{"purpose": "port", "openPort": port, "protocol": "TCP"} for port in (80, 443, 8443)],
+        "nodePorts": [{"port": 30080, "protocol": "TCP"}],
+    }
+    status = {"apiPort": 6443, "gateway": gateway}
+    assert [ports.substitutes(status, port, "TCP")[:1] for port in (80, 443, 6443, 30080)] == [[8080], [18443], [], []]
+
+
+@pytest.mark.parametrize(
+    ("line", "command"),
+    [("-n proxy exec -it proxy", "exec"), ("-v6 --context=a --insecure-skip-tls-verify proxy", "proxy"), ("-h", "")],
+)
+def test_kubectls_command_is_told_from_the_values_of_flags(line: str, command: str) -> None:
+    assert kubectl.command_of(line.split()) == command
+
+
+def test_an_editor_that_the_container_lacks_is_replaced(capsys: pytest.CaptureFixture[str]) -> None:
+    assert kubectl.choose_editor(["get"], {"EDITOR": "missing"}) == {}
+    assert kubectl.choose_editor(["edit"], {"EDITOR": "/opt/elsewhere/cat -n"}) == {"KUBE_EDITOR": "cat -n"}
+    assert kubectl.choose_editor(["edit"], {"KUBE_EDITOR": "missing --wait", "EDITOR": "cat"}) == {"KUBE_EDITOR": "vim"}
+    assert capsys.readouterr().err.count("does not have your editor") == 1
+
+
+@pytest.mark.root
+def test_the_user_gets_what_a_test_wrote_anywhere_in_its_project(tmp_path: Path) -> None:
+    project = tmp_path / "project"
+    (project / "tests/of-root").mkdir(parents=True)
+    for directory in (tmp_path, project, project / "tests"):
+        os.chown(directory, 1000, 1000)
+    written = outputs.Outputs([], str(tmp_path), tmp_path.stat().st_ctime_ns)
+    written.include_project(project)
+    for name in (".pytest_cache/v", "project/tests/report/page", "project/tests/of-root/new"):
+        (tmp_path / name).mkdir(parents=True)
+    written.hand_over()
+    assert {path.name for path in tmp_path.rglob("*") if path.stat().st_uid == 0} == {"of-root", "new"}
 
 
 @pytest.mark.root

@@ -12,6 +12,10 @@ def main(argv: list[str]) -> int:
             from kubette.cli.container import command
 
             return command.run(sessions.Session(session), home, directory, program, words)
+        case ["watch-ports", session]:
+            from kubette.cli.container import watcher
+
+            watcher.run(sessions.Session(session))
         case ["requests", session]:
             sessions.Session(session).print_requests()
         case ["receive", session, ("answer" | "archive") as name]:
@@ -29,7 +33,7 @@ def main(argv: list[str]) -> int:
             from kubette.cli.container import helpers
 
             helpers.share(directory)
-        case ["forward", port]:
+        case ["forward", port, *_]:  # A substitute's number is there for `launcher.published` to read.
             from kubette.cli.container import helpers
 
             helpers.forward(port)

@@ -6,15 +6,16 @@ import signal
 import subprocess
 import sys
 from collections.abc import Sequence
+from pathlib import Path
 
-from kubette.cli.container import outputs, paths, sessions
+from kubette.cli.container import kubectl, outputs, paths, sessions
 from kubette.cluster.access import launcher
 from kubette.cluster.errors import ClusterError, CommandError
 from kubette.machines import layout
 
 # After these commands, the ports of the running clusters are published.
 _WITH_PORTS = ("up", "down", "fork", "machine", "addon", "rollback", "status", "ui")
-# These start the user's programs. The clusters that those make are not for the user's computer.
+# These start the user's programs, as pytest does. The clusters that those make are not for the user's computer.
 _WITHOUT_LAUNCHER = ("explore", "network")
 # These print paths of Linux programs.
 _REFUSED = ("envtest", "shim")
@@ -38,6 +39,8 @@ def run(session: sessions.Session, home: str, directory: str, program: str, word
         except KeyboardInterrupt:
             code = _KILLED_BASE + signal.SIGINT
         _outlive_signals()
+        if _is_any_cluster_running() and not sessions.is_any_watching():
+            launcher.ask("watch_ports", "", launcher.PORT_ANSWER_TIMEOUT_S)
         session.end()
         print(_state_of_container(), file=requests)
     return code
@@ -60,17 +63,21 @@ def _run(session: sessions.Session, home: str, directory: str, program: str, wor
     for name in named:
         try:
             launcher.share(name)
+        except launcher.UnseenError:
+            raise
         except CommandError:
             # kubectl has other words with slashes, as in `get --raw /healthz`.
             if verb and verb != "at":
                 raise
+    environment = dict(os.environ)
     # The files' own clock is coarser than the system's.
     written = outputs.Outputs([*kubeconfigs, *named], home, session.directory.stat().st_ctime_ns)
-    environment = dict(os.environ)
-    if verb in _WITHOUT_LAUNCHER:
+    if program == "pytest" or verb in _WITHOUT_LAUNCHER:
         del environment[launcher.SESSION_VARIABLE]
+        environment["PYTHONDONTWRITEBYTECODE"] = "1"
+        written.include_project(Path.cwd())
     _outlive_signals()
-    code = subprocess.run([program, *words], env=environment, check=False).returncode
+    code = _execute(program, words, environment)
     written.hand_over()
     if verb in _WITH_PORTS:
         from kubette.cli.container import ports
@@ -79,6 +86,14 @@ def _run(session: sessions.Session, home: str, directory: str, program: str, wor
             with contextlib.suppress(OSError):  # The terminal may be closed.
                 print(f"warning: {problem}", file=sys.stderr)
     return code if code >= 0 else _KILLED_BASE - code
+
+
+def _execute(program: str, words: list[str], environment: dict[str, str]) -> int:
+    if program == "kubectl":
+        if kubectl.command_of(words) in kubectl.SERVING_COMMANDS:
+            return kubectl.serve(words, environment)
+        environment = environment | kubectl.choose_editor(words, environment)
+    return subprocess.run([program, *words], env=environment, check=False).returncode
 
 
 def _shared_kubeconfigs() -> list[str]:
@@ -107,9 +122,12 @@ def _enter(directory: str) -> None:
         os.chdir(_NOWHERE)
 
 
+def _is_any_cluster_running() -> bool:
+    return any(layout.Layout(entry).is_running() for entry in layout.home().glob("[!.]*"))
+
+
 def _state_of_container() -> str:
     """Return `busy`, or else `idle` if the volume has data to keep, or else `empty`."""
-    entries = list(layout.home().glob("[!.]*"))
-    if sessions.is_any_running() or any(layout.Layout(entry).is_running() for entry in entries):
+    if sessions.is_any_running() or _is_any_cluster_running():
         return "busy"
-    return "idle" if entries else "empty"
+    return "idle" if any(layout.home().glob("[!.]*")) else "empty"

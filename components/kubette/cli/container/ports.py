@@ -1,5 +1,6 @@
 """Makes the published ports those that the running clusters have opened in the container."""
 
+import itertools
 import socket
 
 import psutil
@@ -7,11 +8,13 @@ import psutil
 from kubette.cluster.access import launcher
 from kubette.cluster.errors import ClusterError
 from kubette.machines import client, layout
+from kubette.machines.attachments import LOOPBACK
 from kubette.machines.gateway import host_bindings
 from kubette.machines.statuses import SupervisorStatus
 
 # Each port costs a container with a Python process.
 PORTS_MAX = 20
+SUBSTITUTES_MAX = 3
 
 
 def wanted(status: SupervisorStatus) -> list[tuple[int, str]]:
@@ -38,29 +41,67 @@ def listening() -> dict[str, str]:
 
 def synchronize() -> list[str]:
     """End the helpers whose ports are closed, and publish the new ports. Return the problems."""
-    # The order matters: another command opens its port before it asks for a helper.
-    for name in launcher.published() - listening().keys():
-        launcher.ask("withdraw", name)
+    withdraw_closed()
     problems = []
-    for cluster_dir in layout.clusters():
-        problems += _publish_cluster(cluster_dir)
+    for name, status in running_clusters().items():
+        problems += _publish_cluster(name, status)
     return problems
 
 
-def _publish_cluster(cluster_dir: layout.Layout) -> list[str]:
-    try:
-        with client.Control(cluster_dir) as control:
-            ports = wanted(control.status())
-    except client.ControlError:  # The cluster is not running.
-        return []
+def withdraw_closed() -> None:
+    with launcher.changing_ports():
+        for name in launcher.published().keys() - listening().keys():
+            launcher.ask("withdraw", name, launcher.PORT_ANSWER_TIMEOUT_S)
+
+
+def running_clusters() -> dict[str, SupervisorStatus]:
+    found = {}
+    for cluster_dir in layout.clusters():
+        try:
+            with client.Control(cluster_dir) as control:
+                found[cluster_dir.root.name] = control.status()
+        except client.ControlError:  # The cluster is not running.
+            continue
+    return found
+
+
+def _publish_cluster(name: str, status: SupervisorStatus) -> list[str]:
+    ports = wanted(status)
     problems = []
     for port, protocol in ports[:PORTS_MAX]:
         try:
-            launcher.publish(port, protocol)
+            _publish_first(port, protocol, substitutes(status, port, protocol))
         except ClusterError as error:
             problems.append(f"{error}; kubette status tries again")
+    published = launcher.published()
+    for port, protocol in ports:
+        number = published.get(f"{port}/{protocol.lower()}", port)
+        if number != port:
+            problems.append(f"port {port}/{protocol} is taken or forbidden on this computer; use {LOOPBACK}:{number}")
     if ports[PORTS_MAX:]:
-        problems.append(
-            f'only {PORTS_MAX} of the {len(ports)} ports of cluster "{cluster_dir.root.name}" are published'
-        )
+        problems.append(f'only {PORTS_MAX} of the {len(ports)} ports of cluster "{name}" are published')
     return problems
+
+
+def substitutes(status: SupervisorStatus, port: int, protocol: str) -> list[int]:
+    """Return the numbers to try if the user's computer refuses a port. They are those that a gateway would try."""
+    gateway = status.get("gateway") or {}
+    # The API's port and a node port get no substitute, because their clients know only that number.
+    if not any(each["openPort"] == port for each in gateway.get("ports") or ()):
+        return []
+    others = [host_bindings.Binding(LOOPBACK, *each) for each in wanted(status)]
+    numbers = host_bindings.substitutes(host_bindings.Binding(LOOPBACK, port, protocol), others)
+    return list(itertools.islice(filter(None, numbers), SUBSTITUTES_MAX))
+
+
+def _publish_first(port: int, protocol: str, other_numbers: list[int]) -> None:
+    """Publish a port under its own number, or else under the first of the others that the user's computer accepts."""
+    refusals = []
+    for substitute in (0, *other_numbers):
+        try:
+            launcher.publish(port, protocol, substitute)
+        except (launcher.PortInUseError, launcher.PortForbiddenError) as error:
+            refusals.append(error)
+        else:
+            return
+    raise refusals[0]

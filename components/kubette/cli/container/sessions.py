@@ -17,6 +17,7 @@ START_TIMEOUT_S = 60
 HEARTBEAT_S = 2.0
 _LATE_START_S = 10.0
 _PIPES = ("requests", "answer")
+_WATCHER_LOCK = "watcher.lock"
 _LINES_BYTES_MAX = 1 << 16
 
 
@@ -55,6 +56,13 @@ class Session:
             print(os.getpgrp(), file=group, flush=True)
             with open(self._open_requests(os.O_WRONLY), "w") as requests:
                 yield requests
+
+    @contextlib.contextmanager
+    def watching(self) -> Iterator[None]:
+        """Keep the launcher listening, but do not count as a running command, which would keep the container."""
+        self._create()
+        with open(self._open_requests(os.O_WRONLY), "w"):
+            yield
 
     def end(self) -> None:
         """Stop counting as a running command."""
@@ -96,6 +104,21 @@ class Session:
 
 def is_any_running() -> bool:
     return any(map(_is_locked, _root().glob("*/group")))
+
+
+def is_any_watching() -> bool:
+    return _is_locked(_root() / _WATCHER_LOCK)
+
+
+def maybe_become_watcher() -> bool:
+    """Take the watcher's lock for the rest of this process's life, unless another process has it."""
+    descriptor = os.open(_root() / _WATCHER_LOCK, os.O_WRONLY | os.O_CREAT, 0o600)
+    try:
+        fcntl.flock(descriptor, fcntl.LOCK_EX | fcntl.LOCK_NB)
+    except BlockingIOError:
+        os.close(descriptor)
+        return False
+    return True
 
 
 def _is_locked(path: Path) -> bool:

@@ -8,9 +8,11 @@ Without a launcher, `publish` and `share` do nothing, because the ports and file
 """
 
 import contextlib
+import fcntl
 import os
 import re
 import select
+from collections.abc import Iterator
 from dataclasses import dataclass
 from pathlib import Path
 from typing import IO
@@ -22,10 +24,14 @@ SESSION_VARIABLE = "KUBETTE_LAUNCHER_SESSION"
 MODULE = "kubette.cli.container"
 HELPER_TIMEOUT_S = 60.0
 ANSWER_TIMEOUT_S = 1800.0  # Saving a large image takes minutes.
+PORT_ANSWER_TIMEOUT_S = 180.0  # Other commands wait meanwhile, so a launcher that was killed must be noticed sooner.
 MOUNT_TABLE = Path("/proc/self/mountinfo")
 
 # Docker, Podman and Windows each have their own words for a port that is taken.
 _IN_USE = re.compile(r"already in use|already allocated|ports are not available|only one usage", re.IGNORECASE)
+# macOS and rootless engines refuse the ports below 1024.
+_FORBIDDEN = re.compile(r"bind: permission denied|privileged port|port \d+.*permission denied", re.IGNORECASE)
+_UNSEEN_CODE = "12"
 # The container's own mounts, which show nothing of the user's.
 _OWN_MOUNTS = ("/", "/run", "/run/secrets", "/etc/hosts", "/etc/hostname", "/etc/resolv.conf")
 
@@ -34,10 +40,19 @@ class PortInUseError(CommandError):
     """Another program on the user's computer has the port."""
 
 
+class PortForbiddenError(CommandError):
+    """The user's computer does not let the engine open the port."""
+
+
+class UnseenError(CommandError):
+    """The directory exists on the user's computer, but the engine cannot see it."""
+
+
 @dataclass(frozen=True, slots=True)
 class Answer:
     has_failed: bool
     output: str
+    code: str = ""
 
 
 def is_present() -> bool:
@@ -48,7 +63,7 @@ def _session() -> Path:
     return Path(os.environ[SESSION_VARIABLE])
 
 
-def ask(verb: str, argument: str) -> Answer:
+def ask(verb: str, argument: str, timeout_s: float = ANSWER_TIMEOUT_S) -> Answer:
     """Send a request, and wait for its answer."""
     if "\n" in argument:
         return Answer(True, "the name has a line break")
@@ -57,13 +72,13 @@ def ask(verb: str, argument: str) -> Answer:
         with open(os.open(_session() / "answer", os.O_RDONLY | os.O_NONBLOCK), "rb") as answers:
             with open(os.open(_session() / "requests", os.O_WRONLY | os.O_NONBLOCK), "wb") as requests:
                 requests.write(os.fsencode(f"{verb} {argument}\n"))
-            if not select.select([answers], [], [], ANSWER_TIMEOUT_S)[0]:
+            if not select.select([answers], [], [], timeout_s)[0]:
                 return Answer(True, "the launcher does not respond")
             os.set_blocking(answers.fileno(), True)
             code, _, output = os.fsdecode(answers.read()).partition("\n")
     except OSError as error:
         return Answer(True, f"the launcher has gone ({error.strerror})")
-    return Answer(code != "0", output)
+    return Answer(code != "0", output, code)
 
 
 def _cause(output: str) -> str:
@@ -72,31 +87,47 @@ def _cause(output: str) -> str:
     return " ".join(lines) or "the container engine has failed"
 
 
-def published() -> set[str]:
-    """Return the ports that helpers forward, such as `6443/tcp`."""
-    found = set()
+def published() -> dict[str, int]:
+    """Return the ports that helpers forward, such as `6443/tcp`, each with its number on the user's computer."""
+    found = {}
     own_network = os.readlink("/proc/self/ns/net")
     for process in Path("/proc").glob("[0-9]*"):
         with contextlib.suppress(OSError):  # The process has ended.
             words = os.fsdecode((process / "cmdline").read_bytes()).split("\0")
             # A helper enters our network once it listens.
             if words[3:5] == [MODULE, "forward"] and os.readlink(process / "ns/net") == own_network:
-                found.add(words[5])
+                name, substitute = words[5:7]
+                found[name] = int(substitute or name.partition("/")[0])
     return found
 
 
-def publish(port: int, protocol: str = "TCP") -> None:
-    """Make a port of the container answer on the loopback of the user's computer."""
-    name = f"{port}/{protocol.lower()}"
-    if not is_present() or name in published():
+@contextlib.contextmanager
+def changing_ports() -> Iterator[None]:
+    """Wait for this session's turn. Two sessions that publish one port at once would remove each other's helper."""
+    with (_session().parent / "ports.lock").open("w") as lock:
+        fcntl.flock(lock, fcntl.LOCK_EX)
+        yield
+
+
+def publish(port: int, protocol: str = "TCP", substitute: int = 0) -> None:
+    """Make a port of the container answer on the loopback of the user's computer, if need be under another number."""
+    if not is_present():
         return
-    answer = ask("publish", name)
-    if answer.has_failed and _IN_USE.search(answer.output):
-        raise PortInUseError(f"cannot open port {name} on this computer: it is already in use")
-    if answer.has_failed:
-        raise CommandError(f"cannot open port {name} on this computer: {_cause(answer.output)}")
-    if not polling.wait_for(lambda: name in published(), HELPER_TIMEOUT_S):
-        raise CommandError(f"cannot open port {name} on this computer: its container has not started")
+    name = f"{port}/{protocol.lower()}"
+    failure = f"cannot open port {name} on this computer"
+    with changing_ports():
+        if name in published():
+            return
+        answer = ask("publish", f"{name} {substitute}" if substitute else name, PORT_ANSWER_TIMEOUT_S)
+        # The order matters, because Docker Desktop begins both complaints with "ports are not available".
+        if answer.has_failed and _FORBIDDEN.search(answer.output):
+            raise PortForbiddenError(f"{failure}: permission denied")
+        if answer.has_failed and _IN_USE.search(answer.output):
+            raise PortInUseError(f"{failure}: it is already in use")
+        if answer.has_failed:
+            raise CommandError(f"{failure}: {_cause(answer.output)}")
+        if not polling.wait_for(lambda: name in published(), HELPER_TIMEOUT_S):
+            raise CommandError(f"{failure}: its container has not started")
 
 
 def shared_directories(mount_table: str) -> list[Path]:
@@ -127,7 +158,8 @@ def _share(path: Path) -> None:
         return
     answer = ask("share", str(path))
     if answer.has_failed:
-        raise CommandError(f"cannot share {path} with the container: {_cause(answer.output)}")
+        kind = UnseenError if answer.code == _UNSEEN_CODE else CommandError
+        raise kind(f"cannot share {path} with the container: {_cause(answer.output)}")
     if not polling.wait_for(lambda: is_shared(path), HELPER_TIMEOUT_S):
         raise CommandError(f"cannot share {path} with the container: the mount has not appeared")
 
