@@ -56,7 +56,7 @@ LESS = (
     (re.compile(r"^(scripts/simulate [^#]*) 20\b"), r"\1 2"),  # tests/simulation runs the other seeds.
     (re.compile(r"^scripts/release\b.*"), "scripts/release --help"),
     # These need a container engine. scripts/hosts tests them.
-    (re.compile(r"^(scripts/(up|down) --container|docker exec|export PATH=\S+/scripts/container)\b.*"), "true"),
+    (re.compile(r"^(scripts/(up|down) --container|export PATH=\S+/scripts/container)\b.*"), "true"),
     (re.compile(r"^scripts/hosts\b.*"), "scripts/hosts --list"),
     (re.compile(r"^scripts/judge-breakages\b.*"), "scripts/judge-breakages --list"),
     (re.compile(r"^scripts/judge-controllers\b.*"), "scripts/judge-controllers --help"),
