@@ -235,7 +235,6 @@ def test_the_default_roles_are_the_real_ones(pair: Pair) -> None:
         }
 
     ours = by_name(default_roles.load())
-    assert ours["ClusterRole", "", "system:aggregate-to-edit"]["rules"].pop()["resources"] == ["endpoints"]
     assert ours == by_name(pair.roles)
 
 
