@@ -7,6 +7,37 @@ from kubette.api.volumes import ephemeral_claim
 from kubette.apimachinery import k8s
 from kubette.stdx.mappings import get_in
 
+# What a volume, or a source of a projected one, needs of the API, in upstream's words.
+_VOLUME_NEEDS = {
+    "azureFile": "secrets",
+    "csi": "csidrivers (via CSI volumes)",
+    "ephemeral": "persistentvolumeclaims (via ephemeral volumes)",
+    "glusterfs": "endpoints (via glusterFS volumes)",
+    "persistentVolumeClaim": "persistentvolumeclaims",
+    "clusterTrustBundle": "clustertrustbundles",
+    "podCertificate": "podcertificates",
+    "serviceAccountToken": "serviceaccounts (via projected volumes)",
+}
+SOURCES_WITH_SECRET_REF = ("cephfs", "cinder", "flexVolume", "iscsi", "rbd", "scaleIO", "storageos")
+
+
+def api_resources(pod: k8s.Pod) -> Iterator[str]:
+    """Yield the API resources that a pod refers to, in the order and the words of HasAPIObjectReference."""
+    spec = pod["spec"]
+    if spec.get("serviceAccountName") or spec.get("serviceAccount"):
+        yield "serviceaccounts"
+    named = {resource for resource, name in references(pod) if name}
+    for resource in ("secrets", "configmaps"):
+        if resource in named:
+            yield resource
+    if spec.get("resourceClaims"):
+        yield "resourceclaims"
+    for volume in spec.get("volumes") or ():
+        for source in (volume, *(get_in(volume, "projected", "sources") or ())):
+            for field, resource in _VOLUME_NEEDS.items():
+                if source.get(field) is not None:
+                    yield resource
+
 
 def references(pod: k8s.Pod) -> Iterator[tuple[str, str]]:
     """Yield the resource and the name of every Secret, ConfigMap and claim that a pod's spec names."""
@@ -33,6 +64,10 @@ def _volume_references(pod: k8s.Pod, volume: k8s.Volume) -> Iterator[tuple[str, 
     yield "configmaps", get_in(volume, "configMap", "name", default="")
     yield "persistentvolumeclaims", get_in(volume, "persistentVolumeClaim", "claimName", default="")
     yield "secrets", get_in(volume, "csi", "nodePublishSecretRef", "name", default="")
+    yield "secrets", get_in(volume, "azureFile", "secretName", default="")
+    for field in SOURCES_WITH_SECRET_REF:
+        if field in volume:
+            yield "secrets", get_in(volume, field, "secretRef", "name", default="")
     if "ephemeral" in volume:
         yield "persistentvolumeclaims", ephemeral_claim(pod, volume)
     for source in get_in(volume, "projected", "sources") or ():

@@ -1,29 +1,35 @@
 """Pure: what PolicyRules cover (upstream: component-helpers/auth/rbac/validation)."""
 
 from collections.abc import Iterable, Iterator, Sequence
+from itertools import product
 from typing import Any
 
+from kubette.apimachinery.go_values import quoted_list
+
 Rule = dict[str, Any]
+EVERYTHING: list[Rule] = [
+    {"verbs": ["*"], "apiGroups": ["*"], "resources": ["*"]},
+    {"verbs": ["*"], "nonResourceURLs": ["*"]},
+]
 
 
 def path_matches(pattern: str, path: str) -> bool:
-    return pattern in ("*", path) or (pattern.endswith("*") and path.startswith(pattern[:-1]))
+    return pattern in ("*", path) or (pattern.endswith("*") and path.startswith(pattern.rstrip("*")))
 
 
 def broken_down(rules: Iterable[Rule]) -> Iterator[Rule]:
     """Each rule as the single-valued rules that it means together."""
     for rule in rules:
-        for verb in rule.get("verbs") or ():
-            for url in rule.get("nonResourceURLs") or ():
-                yield {"verbs": [verb], "nonResourceURLs": [url]}
-            for group in rule.get("apiGroups") or ():
-                for resource in rule.get("resources") or ():
-                    single: Rule = {"verbs": [verb], "apiGroups": [group], "resources": [resource]}
-                    names = rule.get("resourceNames") or ()
-                    if not names:
-                        yield single
-                    for name in names:
-                        yield {**single, "resourceNames": [name]}
+        verbs = rule.get("verbs") or ()
+        for group, resource, verb in product(rule.get("apiGroups") or (), rule.get("resources") or (), verbs):
+            single: Rule = {"verbs": [verb], "apiGroups": [group], "resources": [resource]}
+            names = rule.get("resourceNames") or ()
+            if not names:
+                yield single
+            for name in names:
+                yield {**single, "resourceNames": [name]}
+        for url, verb in product(rule.get("nonResourceURLs") or (), verbs):
+            yield {"verbs": [verb], "nonResourceURLs": [url]}
 
 
 def uncovered(owned: Sequence[Rule], wanted: Iterable[Rule]) -> list[Rule]:
@@ -47,16 +53,25 @@ def _covers(owner: Rule, single: Rule) -> bool:
         return False
     resources = owner.get("resources") or ()
     resource = single["resources"][0]
-    base, _, sub = resource.partition("/")
-    if not (
-        "*" in resources
-        or resource in resources
-        or (sub and f"*/{sub}" in resources)
-        or (not sub and base in resources)
-    ):
+    _, slash, subresource = resource.partition("/")
+    if not ("*" in resources or resource in resources or (slash and f"*/{subresource}" in resources)):
         return False
     names = owner.get("resourceNames")
     return not names or bool(single.get("resourceNames") and single["resourceNames"][0] in names)
+
+
+def compacted(singles: Iterable[Rule]) -> list[Rule]:
+    """Join the single-valued resource rules that differ only in their verb (upstream: CompactRules)."""
+    of_urls = []
+    by_target: dict[tuple[str, ...], Rule] = {}
+    for single in singles:
+        if "nonResourceURLs" in single:
+            of_urls.append(single)
+            continue
+        target = (*single["apiGroups"], *single["resources"], *single.get("resourceNames", ()))
+        joined = by_target.setdefault(target, single | {"verbs": []})
+        joined["verbs"] += single["verbs"]
+    return [*of_urls, *by_target.values()]
 
 
 def describe(rule: Rule) -> str:
@@ -68,8 +83,4 @@ def describe(rule: Rule) -> str:
         ("NonResourceURLs", "nonResourceURLs"),
         ("Verbs", "verbs"),
     )
-
-    def shown(values: Sequence[str]) -> str:
-        return "[" + " ".join(f'"{value}"' for value in values) + "]"
-
-    return "{" + ", ".join(f"{title}:{shown(rule[key])}" for title, key in fields if rule.get(key)) + "}"
+    return "{" + ", ".join(f"{title}:{quoted_list(rule[key])}" for title, key in fields if rule.get(key)) + "}"

@@ -149,7 +149,7 @@ def ephemeral_claims(pod: k8s.Pod) -> list[str]:
 
 
 def ephemeral_claim(pod: k8s.Pod, volume: k8s.Volume) -> str:
-    return f"{meta.name(pod)}-{volume['name']}"
+    return f"{meta.name(pod)}-{volume.get('name', '')}"
 
 
 def not_made_for(pod: k8s.Pod, claim: k8s.PersistentVolumeClaim) -> str:

@@ -2,6 +2,7 @@
 
 import decimal
 import json
+from collections.abc import Iterable
 from typing import Any
 
 # What a value is once it has been decoded into an `interface {}`.
@@ -24,6 +25,11 @@ def quoted(value: str) -> str:
     if not escaped.isprintable():
         escaped = "".join(map(_printable, escaped))
     return f'"{escaped}"'
+
+
+def quoted_list(values: Iterable[str]) -> str:
+    """Format strings like Go's `%q`, as in `["get" "list"]`."""
+    return f"[{' '.join(map(quoted, values))}]"
 
 
 def _printable(char: str) -> str:

@@ -140,7 +140,7 @@ def _owner(certificate: Any) -> User | None:
     pairs = [pair for part in certificate.get("subject", ()) for pair in part]
     names = [str(value) for key, value in pairs if key == "commonName"]
     groups = tuple(str(value) for key, value in pairs if key == "organizationName")
-    return User(names[0], groups=(*groups, "system:authenticated")) if names else None
+    return User(names[-1], groups=(*groups, "system:authenticated")) if names else None
 
 
 def _subjects(bundle: str) -> frozenset[object]:

@@ -9,6 +9,7 @@ from kubette.component_base.monitoring.metrics import Registry
 from kubette.component_base.run import StartupError
 from kubette.kube_apiserver.admission import configuration, optional, pod_resize
 from kubette.kube_apiserver.admission.claim_status import ClaimStatusAccess
+from kubette.kube_apiserver.admission.create_on_update import CreateOnUpdate
 from kubette.kube_apiserver.admission.device_admin_access import DeviceAdminAccess
 from kubette.kube_apiserver.admission.event_rate_limit import EventRateLimit
 from kubette.kube_apiserver.admission.grants import (
@@ -113,7 +114,7 @@ def build(
         "LimitRanger": lambda: LimitRanger(lister),
         "ServiceAccount": lambda: ServiceAccount(lister, random.Random()),
         "NodeRestriction": lambda: NodeRestriction(
-            lister, authorizer if features["ServiceAccountNodeAudienceRestriction"] else None
+            lister, authorizer if features["ServiceAccountNodeAudienceRestriction"] else None, release_minor
         ),
         "TaintNodesByCondition": TaintNodesByCondition,
         "AlwaysPullImages": optional.AlwaysPullImages,
@@ -165,13 +166,14 @@ def _mandatory(
     lister: Lister, authorizer: Authorizer, rbac: Rbac | None, features: FeatureGates, catalogue: Catalogue
 ) -> Iterator[Plugin]:
     """Yield the checks that no flag switches off. Upstream makes them outside of admission."""
-    if rbac is not None:
-        yield EscalationCheck(rbac, authorizer)
+    # Roles are guarded even while no authorizer reads them, because RBAC may be switched on later.
+    yield EscalationCheck(rbac or Rbac(lister), authorizer)
     yield DeviceAdminAccess(lister)
     if features["DRAResourceClaimGranularStatusAuthorization"]:
         yield ClaimStatusAccess(authorizer)
     yield PodCertificateSigning(authorizer)
     yield ParamAccess(catalogue, lister, authorizer)
+    yield CreateOnUpdate(authorizer)
 
 
 def _disabled(known: Collection[str], options: Options, features: FeatureGates, release_minor: int) -> set[str]:

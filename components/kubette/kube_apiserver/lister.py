@@ -2,6 +2,8 @@
 
 from typing import Any, Protocol
 
+from kubette.apimachinery import status
+
 
 class Lister(Protocol):
     """Read access to what is stored, from the watch cache (a moment old at most). The objects are shared: copy before
@@ -16,3 +18,17 @@ class Lister(Protocol):
     async def list(self, group: str, resource: str, namespace: str = "") -> list[Any]: ...
 
     async def version(self, group: str, resource: str) -> int: ...
+
+
+def not_found(group: str, resource: str, name: str) -> status.ApiError:
+    """Return the error of upstream's listers, which name the resource in the singular."""
+    singular = resource.removesuffix("s")
+    return status.not_found(f"{singular}.{group}" if group else singular, name)
+
+
+async def require(lister: Lister, group: str, resource: str, namespace: str, name: str) -> Any:
+    """Return an object that a guard cannot decide without. Raises NotFound."""
+    found = await lister.get(group, resource, namespace, name)
+    if found is None:
+        raise not_found(group, resource, name)
+    return found

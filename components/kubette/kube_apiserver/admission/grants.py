@@ -8,10 +8,14 @@ from typing import Any
 
 from kubette.api import policy_rules
 from kubette.api.kinds import Kind
-from kubette.apimachinery import k8s, meta
-from kubette.kube_apiserver.admission.interfaces import AdmissionAttributes, Operation, Plugin, forbidden
+from kubette.apimachinery import field_errors, k8s, names, status
+from kubette.apimachinery.go_values import quoted, quoted_list
+from kubette.apimachinery.objects import Object
+from kubette.kube_apiserver.admission.changes import changed_fields, is_garbage_collection
+from kubette.kube_apiserver.admission.interfaces import AdmissionAttributes, Operation, Phase, Plugin, forbidden
 from kubette.kube_apiserver.auth.interfaces import PRIVILEGED_GROUP, Authorizer, AuthzAttributes
-from kubette.kube_apiserver.auth.rbac import Rbac
+from kubette.kube_apiserver.auth.rbac import ROLE_RESOURCES, Rbac
+from kubette.kube_apiserver.kinds.certificates.certificate_signing_request import subject_of
 from kubette.stdx.mappings import get_in
 
 _RBAC = "rbac.authorization.k8s.io"
@@ -22,6 +26,7 @@ class EscalationCheck(Plugin):
     """Roles may hold, and bindings may give, only what their author holds (or may `escalate`, or may `bind`)."""
 
     name = "RBACEscalationCheck"
+    phase = Phase.after_mutations
 
     def __init__(self, rbac: Rbac, authorizer: Authorizer) -> None:
         self._rbac = rbac
@@ -34,46 +39,74 @@ class EscalationCheck(Plugin):
             and PRIVILEGED_GROUP not in attrs.user.groups
         )
 
-    async def _may(self, attrs: AdmissionAttributes, verb: str, resource: str, name: str) -> bool:
-        question = AuthzAttributes(
-            attrs.user, verb, _RBAC, attrs.version, resource, namespace=attrs.namespace, name=name
-        )
+    async def validate(self, attrs: AdmissionAttributes) -> None:
+        assert attrs.object is not None
+        # Any other change counts. A label, for example, decides into which roles a ClusterRole is aggregated.
+        if is_garbage_collection(attrs.object, attrs.old_object):
+            return
+        if attrs.resource in ROLE_RESOURCES.values():
+            await self._check_role(attrs, attrs.object)
+        else:
+            await self._check_binding(attrs, attrs.object["roleRef"])
+
+    async def _check_role(self, attrs: AdmissionAttributes, role: Object) -> None:
+        # The URL of a POST has no name, so a rule with resourceNames does not apply to it.
+        name = "" if attrs.verb == "create" else attrs.name
+        if await self._may(attrs, "escalate", _RBAC, attrs.resource, name):
+            return
+        await self._require_held(attrs, role.get("rules") or [])
+        if _aggregates(role) or _aggregates(attrs.old_object):
+            owned = await self._rbac.rules_of(attrs.user, attrs.namespace)
+            if policy_rules.uncovered(owned, policy_rules.EVERYTHING):
+                why = "must have cluster-admin privileges to use the aggregationRule"
+                raise status.forbidden(f"{attrs.resource}.{_RBAC}", attrs.name, why)
+
+    async def _check_binding(self, attrs: AdmissionAttributes, reference: k8s.RoleRef) -> None:
+        kind = reference.get("kind", "")
+        name = reference.get("name", "")
+        if kind not in ROLE_RESOURCES:
+            raise status.untyped(f"unsupported role reference kind: {quoted(kind)}")
+        if await self._may(attrs, "bind", reference.get("apiGroup", _RBAC), ROLE_RESOURCES[kind], name):
+            return
+        if kind == "Role" and not attrs.namespace:
+            raise status.bad_request("Namespace parameter required.")
+        if not name:
+            raise status.bad_request("Name parameter required.")
+        if problems := names.path_segment(name):
+            raise status.bad_request(f"Name parameter invalid: {quoted(name)}: {';'.join(problems)}")
+        role = await self._rbac.find_role(reference, attrs.namespace)
+        if role is None:
+            # Nobody knows what the role will allow once it is created.
+            raise _role_not_found(attrs, reference)
+        await self._require_held(attrs, role.get("rules") or [])
+
+    async def _may(self, attrs: AdmissionAttributes, verb: str, group: str, resource: str, name: str) -> bool:
+        question = AuthzAttributes(attrs.user, verb, group, "*", resource, namespace=attrs.namespace, name=name)
         return (await self._authorizer.authorize(question)).allowed
 
-    async def validate(self, attrs: AdmissionAttributes) -> None:
-        obj = attrs.object
-        old = attrs.old_object
-        assert obj is not None
-        if attrs.resource in ("roles", "clusterroles"):
-            if (
-                old is not None
-                and old.get("rules") == obj.get("rules")
-                and old.get("aggregationRule") == obj.get("aggregationRule")
-            ):
-                return
-            if await self._may(attrs, "escalate", attrs.resource, attrs.name):
-                return
-            wanted: list[dict[str, Any]] = list(obj.get("rules") or ())
-            if obj.get("aggregationRule"):
-                wanted.append({"verbs": ["*"], "apiGroups": ["*"], "resources": ["*"]})
-        else:
-            reference = obj["roleRef"]
-            if old is not None and old["roleRef"] == reference and old.get("subjects") == obj.get("subjects"):
-                return
-            resource = "clusterroles" if reference["kind"] == "ClusterRole" else "roles"
-            if await self._may(attrs, "bind", resource, reference["name"]):
-                return
-            wanted = await self._rbac.role_rules(reference, attrs.namespace)
+    async def _require_held(self, attrs: AdmissionAttributes, wanted: list[policy_rules.Rule]) -> None:
         owned = await self._rbac.rules_of(attrs.user, attrs.namespace)
-        missing = policy_rules.uncovered(owned, wanted)
-        if missing:
-            groups = " ".join(f'"{g}"' for g in attrs.user.groups)
-            lines = "\n".join(sorted(policy_rules.describe(rule) for rule in missing))
-            reason = (
-                f'user "{attrs.user.name}" (groups=[{groups}]) is attempting to grant RBAC permissions not '
-                f"currently held:\n{lines}"
-            )
-            raise forbidden(attrs, reason)
+        lacking = policy_rules.compacted(policy_rules.uncovered(owned, wanted))
+        if not lacking:
+            return
+        lines = "\n".join(sorted({policy_rules.describe(rule) for rule in lacking}))
+        why = (
+            f"user {quoted(attrs.user.name)} (groups={quoted_list(attrs.user.groups)}) is attempting to grant RBAC "
+            f"permissions not currently held:\n{lines}"
+        )
+        if missing := await self._rbac.missing_roles(attrs.user, attrs.namespace):
+            errors = dict.fromkeys(_role_not_found(attrs, one).message for one in missing)
+            why += f"; resolution errors: [{field_errors.joined(errors)}]"
+        raise status.forbidden(f"{attrs.resource}.{_RBAC}", attrs.name, why)
+
+
+def _aggregates(role: Object | None) -> bool:
+    return bool(get_in(role, "aggregationRule", "clusterRoleSelectors"))
+
+
+def _role_not_found(attrs: AdmissionAttributes, reference: k8s.RoleRef) -> status.ApiError:
+    """Return upstream's error, which has the role's name but the resource of the request."""
+    return status.not_found(f"{attrs.resource}.{_RBAC}", reference["name"])
 
 
 class OwnerReferencesPermissionEnforcement(Plugin):
@@ -107,36 +140,38 @@ class OwnerReferencesPermissionEnforcement(Plugin):
                 attrs.namespace,
                 attrs.name,
             )
-            decision = await self._authorizer.authorize(question)
-            if not decision.allowed:
-                raise forbidden(
-                    attrs, f"cannot set an ownerRef on a resource you can't delete: {decision.reason}, <nil>"
-                )
+            await self._require(attrs, question, "cannot set an ownerRef on a resource you can't delete")
         kept = {one.get("uid") for one in old if one.get("blockOwnerDeletion")}
-        for owner in new:
-            if not owner.get("blockOwnerDeletion") or owner.get("uid") in kept:
-                continue
-            group, _, version = owner.get("apiVersion", "").rpartition("/")
-            for kind in self._kinds():
-                if (kind.group, kind.version, kind.kind) == (group, version, owner.get("kind")):
-                    namespace = attrs.namespace if kind.namespaced else ""
-                    question = AuthzAttributes(
-                        attrs.user,
-                        "update",
-                        group,
-                        version,
-                        kind.resource,
-                        "finalizers",
-                        namespace,
-                        owner.get("name", ""),
-                    )
-                    decision = await self._authorizer.authorize(question)
-                    if not decision.allowed:
-                        why = (
-                            "cannot set blockOwnerDeletion if an ownerReference refers to a resource you can't "
-                            "set finalizers on"
-                        )
-                        raise forbidden(attrs, f"{why}: {decision.reason}, <nil>")
+        blocking = [one for one in new if one.get("blockOwnerDeletion") and one.get("uid") not in kept]
+        if not blocking:
+            return
+        # A user who may finalize everything may also name a kind that is not served yet.
+        anything = AuthzAttributes(attrs.user, "update", "*", "*", "*", "finalizers", name="*")
+        if (await self._authorizer.authorize(anything)).allowed:
+            return
+        why = "cannot set blockOwnerDeletion if an ownerReference refers to a resource you can't set finalizers on"
+        for owner in blocking:
+            kind = self._kind_of(attrs, owner)
+            namespace = attrs.namespace if kind.namespaced else ""
+            question = AuthzAttributes(attrs.user, "update", *kind.gvr, "finalizers", namespace, owner.get("name", ""))
+            await self._require(attrs, question, why)
+
+    def _kind_of(self, attrs: AdmissionAttributes, owner: k8s.OwnerReference) -> Kind:
+        api_version = owner.get("apiVersion", "")
+        name = owner.get("kind", "")
+        for kind in self._kinds():
+            if (kind.api_version, kind.kind) == (api_version, name):
+                return kind
+        raise forbidden(
+            attrs,
+            f"cannot set blockOwnerDeletion in this case because cannot find RESTMapping for APIVersion {api_version} "
+            f"Kind {name}: no matches for kind {quoted(name)} in version {quoted(api_version)}",
+        )
+
+    async def _require(self, attrs: AdmissionAttributes, question: AuthzAttributes, why: str) -> None:
+        decision = await self._authorizer.authorize(question)
+        if not decision.allowed:
+            raise forbidden(attrs, f"{why}: {decision.reason}, {decision.error or '<nil>'}")
 
 
 async def _may(authorizer: Authorizer, attrs: AdmissionAttributes, verb: str, signer: str) -> bool:
@@ -180,9 +215,7 @@ class CertificateSigning(_OfSigner):
     verb = "sign"
 
     async def validate(self, attrs: AdmissionAttributes[k8s.CertificateSigningRequest]) -> None:
-        new = (attrs.object or {}).get("status") or {}
-        old = (attrs.old_object or {}).get("status") or {}
-        if new.get("certificate") != old.get("certificate"):
+        if _changes_status(attrs):
             await super().validate(attrs)
 
 
@@ -198,6 +231,14 @@ class PodCertificateSigning(_OfSigner):
             "status",
         )
 
+    async def validate(self, attrs: AdmissionAttributes) -> None:
+        signer = get_in(attrs.old_object, "spec", "signerName") or ""
+        if _changes_status(attrs) and not await _may(self._authorizer, attrs, self.verb, signer):
+            why = f'User {quoted(attrs.user.name)} is not permitted to "sign" for signer {quoted(signer)}'
+            raise status.invalid(
+                f"{attrs.kind}.{attrs.group}", attrs.name, [field_errors.forbidden("spec.signerName", why)]
+            )
+
 
 class ClusterTrustBundleAttest(_OfSigner):
     name = "ClusterTrustBundleAttest"
@@ -208,10 +249,10 @@ class ClusterTrustBundleAttest(_OfSigner):
 
     async def validate(self, attrs: AdmissionAttributes[k8s.ClusterTrustBundle]) -> None:
         """Require permission to attest. Changes to owners and finalizers, as by the garbage collector, need none."""
-        new = _spec_labels_and_annotations(attrs.object or {})
-        old = _spec_labels_and_annotations(attrs.old_object or {})
+        if is_garbage_collection(attrs.object or {}, attrs.old_object):
+            return
         signer = get_in(attrs.object, "spec", "signerName")
-        if signer and new != old and not await _may(self._authorizer, attrs, self.verb, signer):
+        if signer and not await _may(self._authorizer, attrs, self.verb, signer):
             raise forbidden(attrs, f'user not permitted to attest for signerName "{signer}"')
 
 
@@ -239,18 +280,8 @@ def _is_request(attrs: AdmissionAttributes, subresource: str) -> bool:
 
 
 def _asks_for_masters(request: k8s.CertificateSigningRequest) -> bool:
-    import base64
-    import binascii
-
-    from cryptography import x509
-    from cryptography.x509.oid import NameOID
-
-    try:
-        parsed = x509.load_pem_x509_csr(base64.b64decode(request["spec"]["request"]))
-    except (ValueError, KeyError, binascii.Error):
-        return False  # validation says what is wrong with it
-    return any(a.value == PRIVILEGED_GROUP for a in parsed.subject.get_attributes_for_oid(NameOID.ORGANIZATION_NAME))
+    return PRIVILEGED_GROUP in subject_of(request["spec"]["request"]).organizations
 
 
-def _spec_labels_and_annotations(obj: k8s.ClusterTrustBundle) -> tuple[object, ...]:
-    return obj.get("spec", {}), meta.labels(obj), meta.annotations(obj)
+def _changes_status(attrs: AdmissionAttributes[Any]) -> bool:
+    return any(path.startswith("status.") for path in changed_fields(attrs.object or {}, attrs.old_object or {}))

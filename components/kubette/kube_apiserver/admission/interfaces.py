@@ -7,7 +7,7 @@ operation. Reading other objects goes through the `Lister` the plugin got when i
 
 from collections.abc import Awaitable, Callable, Sequence
 from dataclasses import dataclass, field
-from enum import StrEnum
+from enum import Enum, StrEnum, auto
 from typing import Any, Generic, NamedTuple, Protocol
 
 from kubette.apimachinery import status
@@ -25,6 +25,14 @@ class Operation(StrEnum):
     update = "UPDATE"
     delete = "DELETE"
     connect = "CONNECT"
+
+
+class Phase(Enum):
+    """When a plugin's `validate` runs. The first two see the object as it was sent, so it may still be invalid."""
+
+    among_mutations = auto()
+    after_mutations = auto()
+    after_validation = auto()
 
 
 class Version(NamedTuple):
@@ -81,6 +89,7 @@ class AdmissionAttributes(Generic[Stored]):
     records_bodies: bool = False  # the audit's level is Request or more
     request: Request = field(init=False, repr=False, compare=False)
     reinvocations: dict[str, Reinvocation] = field(default_factory=dict)
+    verb: str = ""  # as it was authorized, so `patch` for an apply that creates
 
     def creates(self, group: str, resource: str) -> bool:
         """Return whether the request creates an object of this resource."""
@@ -127,6 +136,7 @@ class Plugin:
     """A plugin that admits everything; subclasses override what they decide."""
 
     name = ""
+    phase = Phase.after_validation
 
     def handles(self, attrs: AdmissionAttributes) -> bool:
         return True
@@ -151,19 +161,28 @@ class Chain:
     def __init__(self, plugins: Sequence[Plugin]) -> None:
         self.plugins = tuple(plugins)
         # Most plugins override one of the two; asking only those keeps a write short.
-        self._mutating = tuple(p for p in self.plugins if type(p).admit is not Plugin.admit)
-        self._validating = tuple(p for p in self.plugins if type(p).validate is not Plugin.validate)
+        self._mutating = tuple(
+            p for p in self.plugins if type(p).admit is not Plugin.admit or p.phase is Phase.among_mutations
+        )
+        validating = [p for p in self.plugins if type(p).validate is not Plugin.validate]
+        self._after_mutations = tuple(p for p in validating if p.phase is Phase.after_mutations)
+        self._validating = tuple(p for p in validating if p.phase is Phase.after_validation)
 
     async def admit(self, attrs: AdmissionAttributes) -> None:
         """Run the mutating plugins. Run them again if a webhook or policy made a change, such as adding a container."""
         await self._round(attrs)
         if attrs.reinvocations and any(one.has_changed for one in attrs.reinvocations.values()):
             await self._round(attrs)
+        for plugin in self._after_mutations:
+            if plugin.handles(attrs):
+                await plugin.validate(attrs)
 
     async def _round(self, attrs: AdmissionAttributes) -> None:
         for plugin in self._mutating:
             if plugin.handles(attrs):
                 await plugin.admit(attrs)
+                if plugin.phase is Phase.among_mutations:
+                    await plugin.validate(attrs)
 
     async def validate(self, attrs: AdmissionAttributes) -> None:
         for plugin in self._validating:
@@ -173,5 +192,5 @@ class Chain:
 
 def forbidden(attrs: AdmissionAttributes, reason: str) -> ApiError:
     """Return a 403 error in the form `pods "web" is forbidden: <reason>`."""
-    name = attrs.name or get_in(attrs.object or {}, "metadata", "generateName", default="")
+    name = attrs.name or get_in(attrs.object or {}, "metadata", "generateName") or "Unknown"
     return status.forbidden(f"{attrs.resource}.{attrs.group}" if attrs.group else attrs.resource, name, reason)

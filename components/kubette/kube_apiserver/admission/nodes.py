@@ -2,14 +2,18 @@
 plugin/pkg/admission/noderestriction).
 """
 
-from kubette.api.pod_references import references
-from kubette.api.volumes import ephemeral_claim
-from kubette.apimachinery import k8s
-from kubette.kube_apiserver.admission.interfaces import AdmissionAttributes, Operation, Plugin, forbidden
-from kubette.kube_apiserver.admission.pods import is_mirror
-from kubette.kube_apiserver.auth.interfaces import Authorizer, AuthzAttributes
-from kubette.kube_apiserver.auth.node import node_name
-from kubette.kube_apiserver.lister import Lister
+from typing import Any
+
+from kubette.api.pod_references import api_resources, references
+from kubette.apimachinery import k8s, meta
+from kubette.component_base import version
+from kubette.kube_apiserver.admission import node_credentials
+from kubette.kube_apiserver.admission.changes import changed_fields
+from kubette.kube_apiserver.admission.interfaces import AdmissionAttributes, Operation, Phase, Plugin, forbidden
+from kubette.kube_apiserver.admission.pods import MIRROR_ANNOTATION, is_mirror
+from kubette.kube_apiserver.auth.interfaces import Authorizer
+from kubette.kube_apiserver.auth.node import is_node, node_name
+from kubette.kube_apiserver.lister import Lister, require
 from kubette.stdx.mappings import get_in
 
 _NOT_READY_TAINT: k8s.Taint = {"effect": "NoSchedule", "key": "node.kubernetes.io/not-ready"}
@@ -31,6 +35,16 @@ _KUBELET_LABELS = frozenset(
 )
 _KUBELET_NAMESPACES = ("kubelet.kubernetes.io", "node.kubernetes.io")
 _RESTRICTED = "node-restriction.kubernetes.io"
+# A kubelet writes these when it expands a volume.
+_KUBELET_CLAIM_FIELDS = {
+    "metadata.resourceVersion",
+    "status.allocatedResourceStatuses",
+    "status.allocatedResources",
+    "status.capacity",
+    "status.conditions",
+}
+_SIGNING_REQUESTS_SINCE_MINOR = 31  # with the gate AllowInsecureKubeletCertificateSigningRequests
+_ALL_REFERENCES_SINCE_MINOR = 34  # with the gate PreventStaticPodAPIReferences
 
 
 class TaintNodesByCondition(Plugin):
@@ -71,179 +85,167 @@ class NodeRestriction(Plugin):
     """A kubelet changes its own Node, the Pods bound to it and its own Lease, nothing else."""
 
     name = "NodeRestriction"
+    phase = Phase.among_mutations  # A kubelet is not blamed for what a webhook adds to its objects.
 
-    def __init__(self, lister: Lister, audience_authorizer: Authorizer | None = None) -> None:
+    def __init__(self, lister: Lister, audience_authorizer: Authorizer | None = None, minor: int = 0) -> None:
         """Set the plugin up.
 
         With `audience_authorizer`, a kubelet needs permission for a token audience that the pod does not name.
         """
         self._lister = lister
         self._audience_authorizer = audience_authorizer
+        self._minor = minor or int(version.major_minor()[1])
 
     def handles(self, attrs: AdmissionAttributes) -> bool:
-        return bool(node_name(attrs.user))
+        return is_node(attrs.user) and attrs.operation is not Operation.connect
 
     async def validate(self, attrs: AdmissionAttributes) -> None:
         node = node_name(attrs.user)
+        if not node:
+            raise forbidden(attrs, f'could not determine node from user "{attrs.user.name}"')
         match (attrs.group, attrs.resource, attrs.subresource):
             case ("", "pods", ""):
                 await self._pod(attrs, node)
             case ("", "pods", "status"):
-                self._pod_status(attrs, node)
+                _pod_status(attrs, node)
             case ("", "pods", "eviction"):
-                await self._eviction(attrs, node)
+                if not await self._is_own_pod(attrs, node):
+                    raise forbidden(attrs, f"node {node} can only evict pods with spec.nodeName set to itself")
+            case ("", "pods", other):
+                raise forbidden(
+                    attrs, f"unexpected pod subresource \"{other}\", only 'status' and 'eviction' are allowed"
+                )
             case ("", "nodes", _):
-                self._node(attrs, node)
+                _node(attrs, node)
+            case ("", "persistentvolumeclaims", _):
+                _claim(attrs, node)
             case ("", "serviceaccounts", "token"):
-                await self._token(attrs, node)
+                await node_credentials.check_token(attrs, node, self._lister, self._audience_authorizer)
+            case ("certificates.k8s.io", "certificatesigningrequests", _):
+                if self._minor >= _SIGNING_REQUESTS_SINCE_MINOR:
+                    node_credentials.check_signing_request(attrs)
+            case ("certificates.k8s.io", "podcertificaterequests", _):
+                await node_credentials.check_pod_certificate_request(attrs, node, self._lister)
             case ("coordination.k8s.io", "leases", _):
-                self._lease(attrs, node)
+                _lease(attrs, node)
+            case ("storage.k8s.io", "csinodes", _) if attrs.name != node:
+                raise forbidden(attrs, "can only access CSINode with the same name as the requesting node")
             case ("resource.k8s.io", "resourceslices", _):
-                if (attrs.old_object or attrs.object or {}).get("spec", {}).get("nodeName") != node:
-                    raise forbidden(
-                        attrs,
-                        (
-                            f"can only {attrs.operation.lower()} ResourceSlice with the same NodeName as "
-                            "the requesting node"
-                        ),
-                    )
+                _slice(attrs, node)
 
     async def _pod(self, attrs: AdmissionAttributes[k8s.Pod], node: str) -> None:
         if attrs.operation is Operation.create:
-            pod = attrs.object
-            assert pod is not None
-            if not is_mirror(pod):
-                raise forbidden(
-                    attrs,
-                    (
-                        f'pod does not have "kubernetes.io/config.mirror" annotation, node "{node}" can only '
-                        "create mirror pods"
-                    ),
-                )
-            if pod["spec"].get("nodeName") != node:
-                raise forbidden(attrs, f'node "{node}" can only create pods with spec.nodeName set to itself')
-            if pod["spec"].get("serviceAccountName"):
-                raise forbidden(attrs, f'node "{node}" can not create pods that reference a service account')
-            for resource, name in sorted(references(pod)):
-                if name:
-                    raise forbidden(attrs, f'node "{node}" can not create pods that reference {resource}')
-            owners = pod["metadata"].get("ownerReferences") or []
-            if len(owners) > 1:
-                raise forbidden(
-                    attrs, f'node "{node}" can only create pods with a single owner reference set to itself'
-                )
-            if any(o.get("kind") != "Node" or o.get("name") != node for o in owners):
-                raise forbidden(attrs, f'node "{node}" can only create pods with an owner reference set to itself')
-            if any(not o.get("controller") for o in owners):
-                raise forbidden(
-                    attrs, f'node "{node}" can only create pods with a controller owner reference set to itself'
-                )
-        elif attrs.operation is Operation.delete:
-            pod = attrs.old_object or await self._lister.get("", "pods", attrs.namespace, attrs.name)
-            if pod is not None and get_in(pod, "spec", "nodeName") != node:
-                raise forbidden(attrs, f'node "{node}" can only delete pods with spec.nodeName set to itself')
-        else:
-            raise forbidden(attrs, f"unexpected operation {attrs.operation}")
-
-    def _pod_status(self, attrs: AdmissionAttributes[k8s.Pod], node: str) -> None:
-        if attrs.old_object is not None and get_in(attrs.old_object, "spec", "nodeName") != node:
+            await self._mirror_pod(attrs, node)
+        elif attrs.operation is Operation.update:
             raise forbidden(
-                attrs, f'node "{node}" can only update pod status for pods with spec.nodeName set to itself'
+                attrs, f'unexpected operation "UPDATE", node "{node}" can only create and delete mirror pods'
             )
-        before = (attrs.old_object or {}).get("metadata", {}).get("labels") or {}
-        after = (attrs.object or {}).get("metadata", {}).get("labels") or {}
-        if attrs.object is not None and before != after:
-            raise forbidden(attrs, f'node "{node}" cannot update labels through pod status')
+        elif not await self._is_own_pod(attrs, node):
+            raise forbidden(attrs, f'node "{node}" can only delete pods with spec.nodeName set to itself')
 
-    async def _eviction(self, attrs: AdmissionAttributes, node: str) -> None:
-        pod: k8s.Pod | None = await self._lister.get("", "pods", attrs.namespace, attrs.name)
-        if pod is not None and get_in(pod, "spec", "nodeName") != node:
-            raise forbidden(attrs, f'node "{node}" can only evict pods with spec.nodeName set to itself')
+    async def _is_own_pod(self, attrs: AdmissionAttributes[k8s.Pod], node: str) -> bool:
+        pod: k8s.Pod = await require(self._lister, "", "pods", attrs.namespace, attrs.name)
+        return get_in(attrs.old_object or pod, "spec", "nodeName") == node
 
-    def _node(self, attrs: AdmissionAttributes[k8s.Node], node: str) -> None:
-        if attrs.name != node and not (attrs.operation is Operation.create and not attrs.name):
-            raise forbidden(attrs, f'node "{node}" is not allowed to modify node "{attrs.name}"')
-        if attrs.object is None:
-            return
-        after = attrs.object["metadata"].get("labels") or {}
-        if attrs.operation is Operation.create:
-            changed = after
-        else:
-            before = (attrs.old_object or {}).get("metadata", {}).get("labels") or {}
-            changed = {k: "" for k in {*before, *after} if before.get(k) != after.get(k)}
-            if not attrs.subresource and _taints(attrs.object) != _taints(attrs.old_object):
-                raise forbidden(attrs, f'node "{node}" is not allowed to modify taints')
-            if (attrs.object["metadata"].get("ownerReferences") or []) != (
-                (attrs.old_object or {}).get("metadata", {}).get("ownerReferences") or []
-            ):
-                raise forbidden(attrs, f'node "{node}" is not allowed to modify ownerReferences')
-        bad = forbidden_labels(changed)
-        if bad:
-            what = "set the following labels" if attrs.operation is Operation.create else "modify labels"
-            raise forbidden(attrs, f"is not allowed to {what}: {', '.join(bad)}")
-
-    async def _token(self, attrs: AdmissionAttributes[k8s.TokenRequest], node: str) -> None:
-        request = (attrs.object or {}).get("spec") or {}
-        reference = request.get("boundObjectRef")
-        if not reference:
-            raise forbidden(attrs, "node requested token not bound to a pod")
-        if reference.get("kind") != "Pod" or not reference.get("uid"):
-            raise forbidden(attrs, "node requested token not bound to a pod")
-        pod: k8s.Pod | None = await self._lister.get("", "pods", attrs.namespace, reference.get("name", ""))
-        if pod is None or pod["metadata"]["uid"] != reference["uid"]:
-            raise forbidden(
-                attrs, f"the UID in the bound object reference ({reference['uid']}) does not match the UID in record"
-            )
+    async def _mirror_pod(self, attrs: AdmissionAttributes[k8s.Pod], node: str) -> None:
+        pod = attrs.object
+        assert pod is not None
+        if not is_mirror(pod):
+            why = f'pod does not have "{MIRROR_ANNOTATION}" annotation, node "{node}" can only create mirror pods'
+            raise forbidden(attrs, why)
         if pod["spec"].get("nodeName") != node:
-            raise forbidden(attrs, "node requested token bound to a pod scheduled on a different node")
-        if self._audience_authorizer is not None:
-            await self._token_audience(attrs, request.get("audiences") or [""], pod, self._audience_authorizer)
-
-    async def _token_audience(
-        self, attrs: AdmissionAttributes, audiences: list[str], pod: k8s.Pod, authorizer: Authorizer
-    ) -> None:
-        if len(audiences) > 1:
-            raise forbidden(attrs, "node may only request 0 or 1 audiences")
-        audience = audiences[0]
-        for volume in pod["spec"].get("volumes") or ():
-            if audience in await self._audiences_of(pod, volume):
-                return
-        verb = "request-serviceaccounts-token-audience"
-        question = AuthzAttributes(attrs.user, verb, "", "v1", audience, "", attrs.namespace, attrs.name)
-        if not (await authorizer.authorize(question)).allowed:
-            raise forbidden(
-                attrs,
-                f'audience "{audience}" not found in pod spec volume, {attrs.user.name} is not authorized to request '
-                "tokens for this audience",
-            )
-
-    async def _audiences_of(self, pod: k8s.Pod, volume: k8s.Volume) -> list[str]:
-        """Return the audiences of a volume's projected tokens, or of the tokens that its CSI driver asks for."""
-        if "projected" in volume:
-            sources = get_in(volume, "projected", "sources") or ()
-            tokens = [source["serviceAccountToken"] for source in sources if source.get("serviceAccountToken")]
-            return [token.get("audience", "") for token in tokens]
-        driver_name = get_in(volume, "csi", "driver")
-        claim_name = get_in(volume, "persistentVolumeClaim", "claimName")
-        if "ephemeral" in volume:
-            claim_name = ephemeral_claim(pod, volume)
-        if claim_name:
-            claim: k8s.PersistentVolumeClaim | None = await self._lister.get(
-                "", "persistentvolumeclaims", pod["metadata"]["namespace"], claim_name
-            )
-            volume_name = get_in(claim, "spec", "volumeName") or ""
-            bound: k8s.PersistentVolume | None = await self._lister.get("", "persistentvolumes", "", volume_name)
-            driver_name = get_in(bound, "spec", "csi", "driver")
-        driver: k8s.CSIDriver | None = await self._lister.get("storage.k8s.io", "csidrivers", "", driver_name or "")
-        return [request.get("audience", "") for request in get_in(driver, "spec", "tokenRequests") or ()]
-
-    def _lease(self, attrs: AdmissionAttributes[k8s.Lease], node: str) -> None:
-        if attrs.namespace != "kube-node-lease":
-            raise forbidden(attrs, 'can only access leases in the "kube-node-lease" system namespace')
-        name = attrs.name or (attrs.object or {}).get("metadata", {}).get("name", "")
-        if name != node:
-            raise forbidden(attrs, f'node "{node}" can only access a lease with the same name as the node')
+            raise forbidden(attrs, f'node "{node}" can only create pods with spec.nodeName set to itself')
+        owners = meta.owner_references(pod)
+        if problem := _problem_of_owners(owners, node):
+            raise forbidden(attrs, f'node "{node}" {problem}')
+        given_uid = owners[0].get("uid", "")
+        uid = meta.uid(await require(self._lister, "", "nodes", "", node))
+        if given_uid != uid:
+            raise forbidden(attrs, f"node {node} UID mismatch: expected {given_uid} got {uid}")
+        if self._minor >= _ALL_REFERENCES_SINCE_MINOR:
+            resources = list(api_resources(pod))
+        elif pod["spec"].get("serviceAccountName"):
+            resources = ["a service account"]
+        else:
+            resources = sorted(resource for resource, name in references(pod) if name)
+        if resources:
+            raise forbidden(attrs, f'node "{node}" can not create pods that reference {resources[0]}')
 
 
-def _taints(node: k8s.Node | None) -> list[k8s.Taint]:
-    return get_in(node, "spec", "taints") or []
+def _problem_of_owners(owners: list[k8s.OwnerReference], node: str) -> str:
+    if len(owners) > 1:
+        return "can only create pods with a single owner reference set to itself"
+    owner = owners[0] if owners else {}
+    if (owner.get("apiVersion"), owner.get("kind"), owner.get("name")) != ("v1", "Node", node):
+        return "can only create pods with an owner reference set to itself"
+    if not owner.get("controller"):
+        return "can only create pods with a controller owner reference set to itself"
+    if owner.get("blockOwnerDeletion"):
+        return "must not set blockOwnerDeletion on an owner reference"
+    return ""
+
+
+def _pod_status(attrs: AdmissionAttributes[k8s.Pod], node: str) -> None:
+    new = attrs.object or {}
+    old = attrs.old_object or {}
+    if get_in(old, "spec", "nodeName") != node:
+        raise forbidden(attrs, f'node "{node}" can only update pod status for pods with spec.nodeName set to itself')
+    if meta.labels(new) != meta.labels(old):
+        raise forbidden(attrs, f'node "{node}" cannot update labels through pod status')
+    # The Node authorizer lets a kubelet read the claims that these fields name. The misspelling is upstream's.
+    if _changes(attrs, "status", "resourceClaimStatuses"):
+        raise forbidden(attrs, f'node "{node}" cannot update resource claim statues')
+    if _changes(attrs, "status", "extendedResourceClaimStatus"):
+        raise forbidden(attrs, f'node "{node}" cannot update extended resource claim status')
+
+
+def _node(attrs: AdmissionAttributes[k8s.Node], node: str) -> None:
+    if attrs.name != node:
+        raise forbidden(attrs, f'node "{node}" is not allowed to modify node "{attrs.name}"')
+    if attrs.object is None:
+        return
+    labels = meta.labels(attrs.object)
+    has_config_source = get_in(attrs.object, "spec", "configSource") is not None
+    if attrs.old_object is None:
+        if has_config_source:
+            raise forbidden(attrs, f'node "{node}" is not allowed to create pods with a non-nil configSource')
+        if bad := forbidden_labels(labels):
+            raise forbidden(attrs, f'node "{node}" is not allowed to set the following labels: {", ".join(bad)}')
+        return
+    if has_config_source and _changes(attrs, "spec", "configSource"):
+        raise forbidden(attrs, f'node "{node}" is not allowed to update configSource to a new non-nil configSource')
+    if _changes(attrs, "spec", "taints"):
+        raise forbidden(attrs, f'node "{node}" is not allowed to modify taints')
+    if _changes(attrs, "metadata", "ownerReferences"):
+        raise forbidden(attrs, f'node "{node}" is not allowed to modify ownerReferences')
+    changed = dict(labels.items() ^ meta.labels(attrs.old_object).items())
+    if bad := forbidden_labels(changed):
+        raise forbidden(attrs, f"is not allowed to modify labels: {', '.join(bad)}")
+
+
+def _claim(attrs: AdmissionAttributes[k8s.PersistentVolumeClaim], node: str) -> None:
+    if attrs.subresource != "status":
+        raise forbidden(attrs, "may only update PVC status")
+    if others := changed_fields(attrs.object or {}, attrs.old_object or {}) - _KUBELET_CLAIM_FIELDS:
+        why = f'node "{node}" is not allowed to update fields other than status.quantity and status.conditions'
+        raise forbidden(attrs, f"{why}: {', '.join(sorted(others))}")
+
+
+def _lease(attrs: AdmissionAttributes[k8s.Lease], node: str) -> None:
+    if attrs.namespace != "kube-node-lease":
+        raise forbidden(attrs, 'can only access leases in the "kube-node-lease" system namespace')
+    if attrs.name != node:
+        raise forbidden(attrs, "can only access node lease with the same name as the requesting node")
+
+
+def _slice(attrs: AdmissionAttributes[k8s.ResourceSlice], node: str) -> None:
+    # The Node authorizer decides on an update, which cannot change the node's name.
+    if attrs.operation is not Operation.update and get_in(attrs.old_object or attrs.object, "spec", "nodeName") != node:
+        why = f"can only {attrs.operation.lower()} ResourceSlice with the same NodeName as the requesting node"
+        raise forbidden(attrs, why)
+
+
+def _changes(attrs: AdmissionAttributes[Any], section: str, field: str) -> bool:
+    after = get_in(attrs.object, section, field) or None
+    before = get_in(attrs.old_object, section, field) or None
+    return after != before

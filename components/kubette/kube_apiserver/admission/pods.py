@@ -4,6 +4,7 @@ import random
 from collections.abc import Iterator
 
 from kubette.api.pod_containers import without_ephemeral
+from kubette.api.pod_references import api_resources
 from kubette.apimachinery import k8s
 from kubette.kube_apiserver.admission.interfaces import AdmissionAttributes, ListerPlugin, Operation, Plugin, forbidden
 from kubette.kube_apiserver.lister import Lister
@@ -45,8 +46,7 @@ class ServiceAccount(OnPodCreate):
         assert pod is not None
         spec = pod["spec"]
         if is_mirror(pod):
-            if spec.get("serviceAccountName"):
-                raise forbidden(attrs, "a mirror pod may not reference service accounts")
+            _check_mirror(attrs, pod)
             return
         name = spec.get("serviceAccountName") or "default"
         spec["serviceAccountName"] = spec["serviceAccount"] = name
@@ -100,6 +100,16 @@ class ServiceAccount(OnPodCreate):
             },
         ]
         spec.setdefault("volumes", []).append({"name": volume, "projected": {"defaultMode": 420, "sources": sources}})
+
+
+def _check_mirror(attrs: AdmissionAttributes[k8s.Pod], pod: k8s.Pod) -> None:
+    if pod["spec"].get("serviceAccountName"):
+        raise forbidden(attrs, "a mirror pod may not reference service accounts")
+    if "secrets" in api_resources(pod):
+        raise forbidden(attrs, "a mirror pod may not reference secrets")
+    for volume in pod["spec"].get("volumes") or ():
+        if any("serviceAccountToken" in source for source in get_in(volume, "projected", "sources") or ()):
+            raise forbidden(attrs, "a mirror pod may not use ServiceAccountToken volume projections")
 
 
 def _has_token_mount(container: k8s.Container) -> bool:

@@ -84,7 +84,8 @@ class CertificateAuthority:
         groups = [str(a.value) for a in certificate.subject.get_attributes_for_oid(NameOID.ORGANIZATION_NAME)]
         fingerprint = certificate.fingerprint(hashes.SHA256()).hex()
         extra = {"authentication.kubernetes.io/credential-id": (f"X509SHA256={fingerprint}",)}
-        user = UserInfo(str(names[0].value), groups=tuple(groups), extra=extra)
+        # Go takes the last of several common names, and so do the guards of signing requests.
+        user = UserInfo(str(names[-1].value), groups=tuple(groups), extra=extra)
         return user, *validity
 
 

@@ -4,7 +4,7 @@ from collections.abc import Sequence
 from dataclasses import dataclass
 from typing import TYPE_CHECKING
 
-from kubette.api.policy_rules import Rule
+from kubette.api.policy_rules import EVERYTHING, Rule
 from kubette.component_base.configuration.versioned_config import ConfigError, Source, aggregate
 from kubette.component_base.feature_gates import FeatureGates
 from kubette.component_base.monitoring.metrics import Counter, Registry
@@ -18,18 +18,14 @@ from kubette.program_options.kube_apiserver.auth_options import AuthOptions
 if TYPE_CHECKING:
     from kubette.kube_apiserver.auth.webhook_authorizer import WebhookMetrics
 
-_EVERYTHING: list[Rule] = [
-    {"verbs": ["*"], "apiGroups": ["*"], "resources": ["*"]},
-    {"verbs": ["*"], "nonResourceURLs": ["*"]},
-]
-
 
 @dataclass(frozen=True, slots=True)
 class RuleList:
-    """The rules that apply to a user. The list is incomplete if `error` is set."""
+    """The rules that apply to a user. The list is incomplete if an authorizer cannot name its rules."""
 
     rules: list[Rule]
     error: str = ""
+    is_incomplete: bool = False
 
 
 class UnionAuthorizer:
@@ -126,16 +122,19 @@ class Chain:
         """Return what `kubectl auth can-i --list` shows."""
         rules: list[Rule] = []
         errors = []
+        is_incomplete = False
         for mode in self._modes:
             if mode.type == "RBAC" and self.rbac is not None:
                 rules += await self.rbac.rules_of(user, namespace)
+                errors += [rbac.describe_missing([one]) for one in await self.rbac.missing_roles(user, namespace)]
             elif mode.type == "ABAC" and self._abac is not None:
                 rules += self._abac.rules_of(user, namespace)
             elif mode.type == "AlwaysAllow":
-                rules += _EVERYTHING
-            elif mode.type == "Webhook" or (mode.type == "Node" and node.node_name(user)):
+                rules += EVERYTHING
+            elif mode.type == "Webhook" or (mode.type == "Node" and node.is_node(user)):
+                is_incomplete = True
                 errors.append(f"{mode.type.lower()} authorizer does not support user rule resolution")
-        return RuleList(rules, aggregate(errors) if errors else "")
+        return RuleList(rules, aggregate(list(dict.fromkeys(errors))) if errors else "", is_incomplete)
 
     def _load(self, source: Source) -> list[Mode]:
         from kubette.kube_apiserver.auth import authorization_config

@@ -4,9 +4,12 @@ Counterpart upstream: plugin/pkg/auth/authorizer/node. The graph of references i
 the node. Where a write is allowed for any object, the NodeRestriction admission plugin limits it to the node's own.
 """
 
+from collections.abc import Iterator
+
 from kubette.api import default_roles
-from kubette.api.pod_references import references
+from kubette.api.pod_references import SOURCES_WITH_SECRET_REF, references
 from kubette.apimachinery import k8s
+from kubette.apimachinery.objects import Object
 from kubette.component_base import version
 from kubette.component_base.feature_gates import FeatureGates
 from kubette.kube_apiserver.auth import rbac_rules
@@ -31,9 +34,13 @@ _READS = ("get", "list", "watch")
 _UPDATES = ("update", "patch")
 
 
+def is_node(user: UserInfo) -> bool:
+    return NODES_GROUP in user.groups and user.name.startswith(NODE_PREFIX)
+
+
 def node_name(user: UserInfo) -> str:
     """Return the node whose kubelet this user is, or ""."""
-    if NODES_GROUP in user.groups and user.name.startswith(NODE_PREFIX):
+    if is_node(user):
         return user.name.removeprefix(NODE_PREFIX)
     return ""
 
@@ -51,14 +58,16 @@ class NodeAuthorizer:
         )
         self._rules = next(
             o["rules"]
-            for o in default_roles.load()
+            for o in default_roles.load(int(version.major_minor()[1]))
             if o["kind"] == "ClusterRole" and o["metadata"]["name"] == "system:node"
         )
 
     async def authorize(self, attrs: AuthzAttributes) -> Decision:
+        if not is_node(attrs.user):
+            return NO_OPINION
         node = node_name(attrs.user)
         if not node:
-            return NO_OPINION
+            return _refused(f'unknown node for user "{attrs.user.name}"')
         if attrs.is_resource:
             match (attrs.group, attrs.resource):
                 case ("", "secrets" | "configmaps"):
@@ -187,8 +196,7 @@ class NodeAuthorizer:
     async def _is_secret_of_a_volume(self, node: str, namespace: str, name: str) -> bool:
         """Return whether a pod of the node uses a PersistentVolume that gives this Secret to the kubelet."""
         for volume in await self._lister.list("", "persistentvolumes", ""):
-            source = volume["spec"].get("csi") or {}
-            if not any(source.get(field) == {"name": name, "namespace": namespace} for field in _CSI_NODE_SECRETS):
+            if (namespace, name) not in _node_secrets(volume):
                 continue
             claim = volume["spec"].get("claimRef") or {}
             if await self._is_used(node, "persistentvolumeclaims", claim.get("namespace"), claim.get("name")):
@@ -203,12 +211,24 @@ class NodeAuthorizer:
         return any(_refers_to(pod, resource, name) for pod in pods if get_in(pod, "spec", "nodeName") == node)
 
 
+def _node_secrets(volume: Object) -> Iterator[tuple[str | None, str | None]]:
+    """Yield the namespace and name of each Secret that a kubelet needs to mount a PersistentVolume."""
+    spec = volume["spec"]
+    claim_namespace = get_in(spec, "claimRef", "namespace")
+    secrets = [get_in(spec, "csi", field) for field in _CSI_NODE_SECRETS]
+    secrets += [get_in(spec, source, "secretRef") for source in SOURCES_WITH_SECRET_REF]
+    for secret in filter(None, secrets):
+        yield secret.get("namespace") or claim_namespace, secret.get("name")
+    if azure := spec.get("azureFile"):
+        yield azure.get("secretNamespace") or claim_namespace, azure.get("secretName")
+
+
 def _refers_to(pod: k8s.Pod, resource: str, name: str) -> bool:
     # A kubelet writes its mirror pods itself, so they must not give it access to anything.
     if _MIRROR_ANNOTATION in (pod["metadata"].get("annotations") or {}):
         return False
     if resource == "serviceaccounts":
-        return name == (pod["spec"].get("serviceAccountName") or "default")
+        return name == pod["spec"].get("serviceAccountName")
     if resource == "resourceclaims":
         claims = [
             *(pod["spec"].get("resourceClaims") or ()),

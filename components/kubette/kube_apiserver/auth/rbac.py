@@ -3,7 +3,8 @@ plugin/pkg/auth/authorizer/rbac).
 """
 
 from kubette.api.policy_rules import Rule
-from kubette.apimachinery import k8s
+from kubette.apimachinery import field_errors, k8s
+from kubette.apimachinery.objects import Object
 from kubette.kube_apiserver.auth import rbac_rules
 from kubette.kube_apiserver.auth.interfaces import (
     ALLOW,
@@ -14,10 +15,11 @@ from kubette.kube_apiserver.auth.interfaces import (
     UserInfo,
     Verdict,
 )
-from kubette.kube_apiserver.lister import Lister
+from kubette.kube_apiserver.lister import Lister, not_found
 from kubette.stdx import derived
 
 _GROUP = "rbac.authorization.k8s.io"
+ROLE_RESOURCES = {"Role": "roles", "ClusterRole": "clusterroles"}
 USERS_MAX = 10_000  # whose cluster-wide bindings are remembered
 
 
@@ -47,17 +49,25 @@ class Rbac:
         self._bound = derived.Dict[tuple[str, ...], tuple[int, list[tuple[k8s.RoleBinding, k8s.Subject]]]]()
 
     async def authorize(self, attrs: AuthzAttributes) -> Decision:
+        missing: list[k8s.RoleRef] = []
         # Most requests are allowed by one of the first bindings, and then the other roles are not looked up.
-        decision = await self._decide(attrs, await self._cluster_bindings(attrs.user), "")
-        if decision.allowed or not (attrs.is_resource and attrs.namespace):
-            return decision
-        return await self._decide(attrs, await self._bindings(attrs.user, attrs.namespace), attrs.namespace)
+        decision = await self._decide(attrs, await self._cluster_bindings(attrs.user), missing)
+        if not decision.allowed and attrs.is_resource and attrs.namespace:
+            decision = await self._decide(attrs, await self._bindings(attrs.user, attrs.namespace), missing)
+        if missing and not decision.allowed:
+            return Decision(Verdict.no_opinion, f"RBAC: {describe_missing(missing)}")
+        return decision
 
     async def _decide(
-        self, attrs: AuthzAttributes, bindings: list[tuple[k8s.RoleBinding, k8s.Subject]], namespace: str
+        self, attrs: AuthzAttributes, bindings: list[tuple[k8s.RoleBinding, k8s.Subject]], missing: list[k8s.RoleRef]
     ) -> Decision:
+        """Decide by these bindings, and add the roles that do not exist to `missing`."""
         for binding, subject in bindings:
-            for rule in await self.role_rules(binding["roleRef"], namespace):
+            role = await self.find_role(binding["roleRef"], attrs.namespace)
+            if role is None:
+                missing.append(binding["roleRef"])
+                continue
+            for rule in role.get("rules") or ():
                 if rbac_rules.allows(rule, attrs):
                     return Decision(Verdict.allow, "RBAC: allowed by " + rbac_rules.describe_grant(binding, subject))
         return NO_OPINION
@@ -65,12 +75,19 @@ class Rbac:
     async def rules_of(self, user: UserInfo, namespace: str) -> list[Rule]:
         """Return all rules that bindings give this user, with the cluster-wide ones first."""
         rules: list[Rule] = []
-        for binding, _ in await self._cluster_bindings(user):
-            rules += await self.role_rules(binding["roleRef"], "")
-        if namespace:
-            for binding, _ in await self._bindings(user, namespace):
-                rules += await self.role_rules(binding["roleRef"], namespace)
+        for reference in await self._references(user, namespace):
+            rules += await self.role_rules(reference, namespace)
         return rules
+
+    async def missing_roles(self, user: UserInfo, namespace: str) -> list[k8s.RoleRef]:
+        """Return the roles that are bound to this user but do not exist."""
+        return [one for one in await self._references(user, namespace) if await self.find_role(one, namespace) is None]
+
+    async def _references(self, user: UserInfo, namespace: str) -> list[k8s.RoleRef]:
+        bindings = await self._cluster_bindings(user)
+        if namespace:
+            bindings = bindings + await self._bindings(user, namespace)
+        return [binding["roleRef"] for binding, _ in bindings]
 
     async def _bindings(self, user: UserInfo, namespace: str) -> list[tuple[k8s.RoleBinding, k8s.Subject]]:
         """Return each RoleBinding of the namespace that names the user, with the subject that does."""
@@ -94,11 +111,19 @@ class Rbac:
 
     async def role_rules(self, reference: k8s.RoleRef, namespace: str) -> list[Rule]:
         """Return the rules of the role that a binding names. A missing role has none."""
-        if reference["kind"] == "ClusterRole":
-            role = await self._lister.get(_GROUP, "clusterroles", "", reference["name"])
-        else:
-            role = await self._lister.get(_GROUP, "roles", namespace, reference["name"])
+        role = await self.find_role(reference, namespace)
         return (role or {}).get("rules") or []
+
+    async def find_role(self, reference: k8s.RoleRef, namespace: str) -> Object | None:
+        """Return the role that a binding in this namespace names."""
+        if reference["kind"] == "ClusterRole":
+            return await self._lister.get(_GROUP, "clusterroles", "", reference["name"])
+        return await self._lister.get(_GROUP, "roles", namespace, reference["name"])
+
+
+def describe_missing(references: list[k8s.RoleRef]) -> str:
+    errors = [not_found(_GROUP, ROLE_RESOURCES[one["kind"]], one["name"]).message for one in references]
+    return field_errors.joined(dict.fromkeys(errors))
 
 
 def _subject(binding: k8s.RoleBinding, user: UserInfo, namespace: str) -> k8s.Subject | None:

@@ -217,7 +217,11 @@ async def self_subject_rules_review(obj: Object, user: UserInfo, rbac: Chain | R
         _shown(rule, ("apiGroups", "resources", "resourceNames")) for rule in rules if rule.get("resources")
     ]
     other_rules = [_shown(rule, ("nonResourceURLs",)) for rule in rules if rule.get("nonResourceURLs")]
-    answer: Object = {"resourceRules": resource_rules, "nonResourceRules": other_rules, "incomplete": bool(found.error)}
+    answer: Object = {
+        "resourceRules": resource_rules,
+        "nonResourceRules": other_rules,
+        "incomplete": found.is_incomplete,
+    }
     if found.error:
         answer["evaluationError"] = found.error
     return {"kind": obj["kind"], "apiVersion": obj["apiVersion"], "metadata": {}, "spec": {}, "status": answer}

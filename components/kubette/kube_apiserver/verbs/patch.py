@@ -259,7 +259,6 @@ async def _apply(call: Call, opts: options.WriteOptions, subresource: str) -> An
                 f"uid mismatch: the provided object specified uid {meta.uid(merged)}, and no existing object was found"
             )
             raise status.conflict(kind.group_resource, meta.name(merged), why)
-        meta.metadata(merged).pop("resourceVersion", None)
         write.settle_metadata(call, merged)
         new = call.resource.to_stored(merged)
         call.resource.strategy.default(new)

@@ -35,6 +35,9 @@ def attributes(
     """Build the attributes for admission. The object is in the stored version."""
     stored = call.resource.stored
     info = call.info
+    name = name or info.name or (meta.name(obj) if obj is not None else "")
+    if info.verb == "deletecollection":
+        name = ""  # As upstream, only the old object tells admission which one is deleted.
     attrs = AdmissionAttributes(
         operation,
         stored.group,
@@ -43,7 +46,7 @@ def attributes(
         stored.resource,
         info.subresource,
         info.namespace,
-        name or info.name or (meta.name(obj) if obj is not None else ""),
+        name,
         call.user,
         obj,
         old,
@@ -52,6 +55,7 @@ def attributes(
         call.warnings,
         call.trail.annotate,
         call.trail.records_bodies,
+        verb=info.verb,
     )
     attrs.request = admitted_request.of(call, operation, obj, attrs.options)
     return attrs
@@ -183,6 +187,7 @@ async def admit_body(
 
 async def create_in_update(call: Call, obj: Object, options: WriteOptions) -> Object:
     """Prepare an object that a PUT or an apply creates. Admission may not change the name that the path gives."""
+    meta.metadata(obj).pop("resourceVersion", None)
     obj = await admit_create(call, obj, options)
     if meta.name(obj) != call.info.name:
         raise status.bad_request(
@@ -248,9 +253,7 @@ def check_update(call: Call, obj: Object, old: Object) -> None:
     elif version != old_metadata["resourceVersion"]:
         raise status.conflict(group_resource, name)
     metadata["resourceVersion"] = old_metadata["resourceVersion"]
-    uid = metadata.get("uid")
-    if uid and uid != old_metadata.get("uid"):
-        raise precondition_failed(call, name, "UID", uid, old_metadata.get("uid", ""))
+    _check_uid(call, obj, old)
     for field in ("uid", "creationTimestamp", "deletionTimestamp", "deletionGracePeriodSeconds", "generation"):
         if field in old_metadata:
             # An absent field is not a removal: what the server wrote stays; so do its times. Another grace period is
@@ -260,6 +263,11 @@ def check_update(call: Call, obj: Object, old: Object) -> None:
         elif field == "generation":
             metadata.pop(field, None)
     metadata.pop("selfLink", None)
+
+
+def _check_uid(call: Call, obj: Object, old: Object) -> None:
+    if meta.uid(obj) not in ("", meta.uid(old)):
+        raise precondition_failed(call, meta.name(old), "UID", meta.uid(obj), meta.uid(old))
 
 
 def precondition_failed(call: Call, name: str, what: str, wanted: str, found: str) -> status.ApiError:
@@ -281,13 +289,15 @@ def prepare_update(
 async def _prepare_update(
     call: Call, obj: Object, old: Object, options: WriteOptions, subresource: str, tracked: bool
 ) -> Object | Remove:
-    check_update(call, obj, old)
+    _check_uid(call, obj, old)
     if not call.resource.kind.is_custom:
         zero_values.layout_of(stored_schema(call), call.resource.minor).drop_added(obj, old)
     call.resource.strategy.default(obj)
     attrs = attributes(call, Operation.update, obj, old, options.dry_run)
     is_admitted = subresource == "scale"  # as a Scale
     mutated = obj if is_admitted else await _mutated(call, attrs)
+    # Admission has judged the metadata as it was sent, and its refusal comes before a conflict.
+    check_update(call, obj, old)
     if mutated is not obj:
         check_update(call, mutated, old)
     await allocating.fill_in(call, mutated, old)

@@ -103,8 +103,9 @@ def parse(csr: k8s.CertificateSigningRequest) -> Request:
         return tuple(str(v) for v in names.get_values_for_type(kind)) if names else ()
 
     subject = request.subject
+    common_names = [str(a.value) for a in subject.get_attributes_for_oid(NameOID.COMMON_NAME)]
     return Request(
-        common_name=next((str(a.value) for a in subject.get_attributes_for_oid(NameOID.COMMON_NAME)), ""),
+        common_name=common_names[-1] if common_names else "",  # The API server authenticates the last one.
         organizations=tuple(str(a.value) for a in subject.get_attributes_for_oid(NameOID.ORGANIZATION_NAME)),
         dns_names=of(x509.DNSName),
         ip_addresses=of(x509.IPAddress),

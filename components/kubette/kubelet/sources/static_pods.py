@@ -15,21 +15,9 @@ from kubette.apimachinery import k8s, meta
 from kubette.component_base.feature_gates import FeatureGates
 from kubette.kubelet.pods import pod_spec
 from kubette.kubelet.sources import manifest_checks
-from kubette.stdx.mappings import get_in
 
 BACKUPS = ("~", ".bak", ".backup", ".old", ".orig", ".save", ".swp", ".swo", ".swx", ".rpmsave", ".dpkg-old")
 PROBE_DEFAULTS: k8s.Probe = {"timeoutSeconds": 1, "periodSeconds": 10, "successThreshold": 1, "failureThreshold": 3}
-# What a volume, or a source of a projected one, needs of the API, in upstream's words.
-_VOLUME_NEEDS = {
-    "azureFile": "secrets",
-    "csi": "csidrivers (via CSI volumes)",
-    "ephemeral": "persistentvolumeclaims (via ephemeral volumes)",
-    "glusterfs": "endpoints (via glusterFS volumes)",
-    "persistentVolumeClaim": "persistentvolumeclaims",
-    "clusterTrustBundle": "clustertrustbundles",
-    "podCertificate": "podcertificates",
-    "serviceAccountToken": "serviceaccounts (via projected volumes)",
-}
 
 
 class InvalidManifest(Exception):
@@ -81,32 +69,13 @@ def from_manifest(
         pod = _pod(document, path, node_name, now_text, source)
         if problems := list(manifest_checks.problems(pod)):
             raise InvalidManifest(f"invalid pod: [{' '.join(map(str, problems))}]")
-        if not may_reference and (resource := _referenced(pod)):
+        if not may_reference and (resource := next(pod_references.api_resources(pod), "")):
             raise InvalidManifest(f"static pods may not reference {resource}")
         return pod
     except ValueError as error:
         raise no_pod(path, str(error)) from None
     except (AttributeError, LookupError, TypeError) as error:  # a kubelet has no schemas to hold the file against
         raise no_pod(path, f"a field is missing or of the wrong type: {error}") from None
-
-
-def _referenced(pod: k8s.Pod) -> str:
-    """Return the first API resource that the pod refers to, if any, in the order of HasAPIObjectReference."""
-    spec = pod["spec"]
-    if spec.get("serviceAccountName") or spec.get("serviceAccount"):
-        return "serviceaccounts"
-    named = {resource for resource, name in pod_references.references(pod) if name}
-    for resource in ("secrets", "configmaps"):
-        if resource in named:
-            return resource
-    if spec.get("resourceClaims"):
-        return "resourceclaims"
-    for volume in spec.get("volumes") or ():
-        for source in (volume, *(get_in(volume, "projected", "sources") or ())):
-            for field, resource in _VOLUME_NEEDS.items():
-                if source.get(field) is not None:
-                    return resource
-    return ""
 
 
 def _pod(document: k8s.Pod, path: str, node_name: str, now_text: str, source: str) -> k8s.Pod:

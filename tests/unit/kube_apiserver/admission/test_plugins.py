@@ -91,12 +91,14 @@ def test_labels_a_kubelet_may_set(label: str, bad: bool) -> None:
 
 
 async def test_a_kubelet_creates_only_mirror_pods_of_its_own() -> None:
-    restriction = nodes.NodeRestriction(Objects())
+    restriction = nodes.NodeRestriction(Objects({"kind": "Node", "metadata": {"name": "node01", "uid": "1"}}))
     attrs = pod_create({"nodeName": "node01", "containers": []}, KUBELET)
     with pytest.raises(ApiError, match="can only create mirror pods"):
         await restriction.validate(attrs)
     assert attrs.object is not None
     attrs.object["metadata"]["annotations"] = {"kubernetes.io/config.mirror": "x"}
+    owner = {"apiVersion": "v1", "kind": "Node", "name": "node01", "uid": "1", "controller": True}
+    attrs.object["metadata"]["ownerReferences"] = [owner]
     await restriction.validate(attrs)
     attrs.object["spec"]["nodeName"] = "node02"
     with pytest.raises(ApiError, match="can only create pods with spec.nodeName set to itself"):
@@ -412,10 +414,12 @@ def build(*argv: str, release: str = "v1.37.0") -> Chain:
 
 def test_flags_and_releases_say_which_plugins_are_on() -> None:
     assert [plugin.name for plugin in build().plugins] == [
+        "RBACEscalationCheck",
         "DeviceAdminAccess",
         "ClaimStatusAccess",
         "PodCertificateSigning",
         "ParamAccess",
+        "CreateOnUpdate",
         *(
             "NamespaceLifecycle",
             "LimitRanger",

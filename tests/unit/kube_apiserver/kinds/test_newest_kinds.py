@@ -134,7 +134,7 @@ async def test_a_pods_certificate_is_issued_once_by_its_signer_for_its_key(api: 
         issued | {"certificateChain": leaf(ed25519.Ed25519PrivateKey.generate().public_key())}
     )
     assert "at least 10 minutes before status.notAfter" in await refusal(issued | {"beginRefreshAt": END})
-    assert "not permitted to sign" in await refusal(
+    assert 'not permitted to "sign"' in await refusal(
         issued, **await user_who_may(api, "writer", ("patch", "podcertificaterequests/status"))
     )
     assert await refusal(issued) == ""

@@ -78,7 +78,8 @@ class ParamAccess(Plugin):
     async def validate(self, attrs: AdmissionAttributes) -> None:
         spec = (attrs.object or {}).get("spec", {})
         old = (attrs.old_object or {}).get("spec", {})
-        if all(spec.get(name) == old.get(name) for name in ("paramKind", "paramRef", "policyName")):
+        # Every update of a binding is checked, because upstream compares the pointers inside its paramRef.
+        if "paramRef" not in spec and spec.get("paramKind") == old.get("paramKind"):
             return
         for name, objection_to in (("paramKind", self._objection_to_kind), ("paramRef", self._objection_to_reference)):
             if name in spec and (objection := await objection_to(attrs, spec)):
@@ -111,7 +112,7 @@ class ParamAccess(Plugin):
         )
         kind = policy["spec"].get("paramKind") if policy else None
         reference = spec["paramRef"]
-        verb = "get" if "name" in reference else "list"
+        verb = "get" if reference.get("name") else "list"
         if await self._may(attrs.user, verb, kind, reference.get("namespace", ""), reference.get("name", "")):
             return ""
         lacking = f'{_described(attrs.user)} does not have "{verb}" permission'

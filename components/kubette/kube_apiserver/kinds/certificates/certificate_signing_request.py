@@ -5,8 +5,9 @@ The requester's identity is recorded by the server; approval and issuing have a 
 
 import base64
 import re
+from typing import TYPE_CHECKING, NamedTuple
 
-from kubette.apimachinery import field_errors, k8s, names, timestamps
+from kubette.apimachinery import field_errors, k8s, meta, names, timestamps
 from kubette.apimachinery.field_errors import Errors, child
 from kubette.apimachinery.validation import copy
 from kubette.kube_apiserver.kinds import cells
@@ -14,6 +15,9 @@ from kubette.kube_apiserver.kinds.shared import field_checks
 from kubette.kube_apiserver.kinds.shared.walk import Field
 from kubette.kube_apiserver.kinds.strategy import Context, Strategy, drop, restore
 from kubette.stdx.mappings import get_in
+
+if TYPE_CHECKING:
+    from cryptography import x509
 
 _USAGES = tuple(
     sorted(
@@ -43,6 +47,7 @@ _USAGES = tuple(
         ]
     )
 )
+_DECISIONS = ("Approved", "Denied")
 _MINIMUM_EXPIRATION_S = 600
 _SIGNER_LENGTH_MAX = 571
 PEM = re.compile(rb"-----BEGIN ([^-\n]*)-----\n(.*?)-----END \1-----", re.DOTALL)
@@ -83,15 +88,14 @@ class CertificateSigningRequestStrategy(Strategy[k8s.CertificateSigningRequest])
         if subresource == "approval":
             restore(status, old_status, "certificate")
         else:
-            # The signer may not approve: these conditions belong to the approver.
-            kept = [one for one in old_status.get("conditions") or [] if one.get("type") in ("Approved", "Denied")]
-            others = [one for one in status.get("conditions") or [] if one.get("type") not in ("Approved", "Denied")]
-            if kept or others:
-                status["conditions"] = [*kept, *others]
+            _restore_decisions(status.get("conditions") or [], old_status.get("conditions") or [])
+        if context is None or not context.now:
+            return
         for condition in status.get("conditions") or []:
-            if context is not None and context.now:
-                condition.setdefault("lastUpdateTime", context.now)
-                condition.setdefault("lastTransitionTime", context.now)
+            before = meta.condition(old, condition.get("type", "")) or {}
+            since = before.get("lastTransitionTime") if before.get("status") == condition.get("status") else None
+            condition["lastUpdateTime"] = condition.get("lastUpdateTime") or context.now
+            condition["lastTransitionTime"] = condition.get("lastTransitionTime") or since or context.now
 
     def validate_update(
         self, obj: k8s.CertificateSigningRequest, old: k8s.CertificateSigningRequest, subresource: str = ""
@@ -105,6 +109,9 @@ class CertificateSigningRequestStrategy(Strategy[k8s.CertificateSigningRequest])
         if certificate.value != before.get("certificate", ""):
             errors += certificate.showing("<certificate data>").text(lambda _: _certificate_problems(certificate.value))
         errors += _decisions_stay(conditions.value, before.get("conditions") or [], conditions.path)
+        for decision in _DECISIONS:
+            if subresource != "approval" and meta.condition(obj, decision) and not meta.condition(old, decision):
+                errors += conditions.forbidden(f'updates may not add a condition of type "{decision}"')
         if before.get("certificate") and certificate.value != before["certificate"]:
             errors += certificate.forbidden("updates may not modify existing certificate content")
         return errors
@@ -144,18 +151,63 @@ class CertificateSigningRequestStrategy(Strategy[k8s.CertificateSigningRequest])
         ]
 
 
-def _request_problems(request: str) -> list[str]:
-    """Validate the certificate request in the first PEM block. Text around the block is allowed."""
+def _restore_decisions(
+    conditions: list[k8s.CertificateSigningRequestCondition], before: list[k8s.CertificateSigningRequestCondition]
+) -> None:
+    """Undo a signer's edits of the approver's conditions. Validation refuses to add or remove one."""
+    decisions = {one.get("type"): one for one in before if one.get("type") in _DECISIONS}
+    for index, condition in enumerate(conditions):
+        conditions[index] = decisions.get(condition.get("type"), condition).copy()
+
+
+class Subject(NamedTuple):
+    common_name: str
+    organizations: list[str]
+
+
+def subject_of(request: str) -> Subject:
+    """Return the identity that a `spec.request` asks for. Raises ValueError."""
+    from cryptography.x509.oid import NameOID
+
+    subject = _parse_request(request).subject
+    common_names = [str(one.value) for one in subject.get_attributes_for_oid(NameOID.COMMON_NAME)]
+    organizations = [str(one.value) for one in subject.get_attributes_for_oid(NameOID.ORGANIZATION_NAME)]
+    # Go takes the last of several common names.
+    return Subject(common_names[-1] if common_names else "", organizations)
+
+
+def _parse_request(request: str) -> "x509.CertificateSigningRequest":
+    """Parse the first PEM block. Text around the block is allowed. Raises ValueError."""
     block = PEM.search(base64.b64decode(request))
     if block is None or block[1] != b"CERTIFICATE REQUEST":
-        return ["PEM block type must be CERTIFICATE REQUEST"]
+        raise ValueError("PEM block type must be CERTIFICATE REQUEST")
     from cryptography import x509
 
+    return x509.load_pem_x509_csr(block[0] + b"\n")
+
+
+def _request_problems(request: str) -> list[str]:
+    from cryptography.exceptions import UnsupportedAlgorithm
+    from cryptography.hazmat.primitives.asymmetric import ec, rsa
+    from cryptography.x509.oid import SignatureAlgorithmOID
+
     try:
-        x509.load_pem_x509_csr(block[0] + b"\n")
+        subject_of(request)
     except ValueError as error:
         return [str(error)]
-    return []
+    parsed = _parse_request(request)
+    # Go accepts SHA-1 in a request, but the library calls every such signature invalid.
+    with_sha1 = (SignatureAlgorithmOID.RSA_WITH_SHA1, SignatureAlgorithmOID.ECDSA_WITH_SHA1)
+    try:
+        key = parsed.public_key()
+        if parsed.signature_algorithm_oid in with_sha1 or parsed.is_signature_valid:
+            return []
+    except (ValueError, UnsupportedAlgorithm):
+        return ["x509: cannot verify signature: algorithm unimplemented"]
+    if isinstance(key, rsa.RSAPublicKey):
+        return ["crypto/rsa: verification error"]
+    algorithm = "ECDSA" if isinstance(key, ec.EllipticCurvePublicKey) else "Ed25519"
+    return [f"x509: {algorithm} verification failure"]
 
 
 def signer_name(signer: str, path: str) -> Errors:

@@ -73,14 +73,20 @@ class NodeStrategy(Strategy[k8s.Node]):
             pod_defaults.round_up(get_in(obj, "status", name))
         (status or {}).pop("config", None)
         spec = obj.setdefault("spec", {})
-        spec.pop("configSource", None)  # no kubelet takes its configuration from the API any more
         if spec.get("podCIDR") and spec["podCIDR"] not in spec.get("podCIDRs", [])[:1]:  # the older field wins
             spec["podCIDRs"] = [spec["podCIDR"]]
         elif spec.get("podCIDRs"):
             spec["podCIDR"] = spec["podCIDRs"][0]
 
+    def prepare_for_update(
+        self, obj: k8s.Node, old: k8s.Node, subresource: str = "", context: Context | None = None
+    ) -> None:
+        _drop_config_source(obj)
+        super().prepare_for_update(obj, old, subresource, context)
+
     def prepare_for_create(self, obj: k8s.Node, context: Context) -> None:
         super().prepare_for_create(obj, context)
+        _drop_config_source(obj)
         status = obj.get("status") or {}
         # Two fields whose parts are always written; a kubelet fills them in.
         obj["status"] = {
@@ -174,3 +180,8 @@ class NodeStrategy(Strategy[k8s.Node]):
             kernel,
             info.get("containerRuntimeVersion") or "<unknown>",
         ]
+
+
+def _drop_config_source(node: k8s.Node) -> None:
+    """No kubelet takes its configuration from the API any more. NodeRestriction has seen the field by now."""
+    node.get("spec", {}).pop("configSource", None)
