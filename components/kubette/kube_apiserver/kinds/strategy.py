@@ -23,6 +23,8 @@ from kubette.stdx.mappings import get_in
 
 NameCheck = Callable[[str], list[str]]
 
+USER_METADATA = ("labels", "annotations", "finalizers", "ownerReferences")  # upstream's ResetObjectMetaForStatus
+
 
 @dataclass(frozen=True, slots=True)
 class Context:
@@ -60,8 +62,8 @@ class Strategy(Generic[Stored]):
     allow_unconditional_update = True
     # What a new object's status is; None for kinds without one, or where the client may give it.
     initial_status: Object | None = None
-    # A write of the status cannot change labels (the workloads).
-    status_keeps_labels = False
+    # The fields of the metadata that a write to the status cannot change.
+    status_keeps: tuple[str, ...] = ()
     # Finalizers of others have a domain before their name.
     qualified_finalizers = True
     # Fields beside metadata.name and metadata.namespace that a field selector may name.
@@ -118,7 +120,7 @@ class Strategy(Generic[Stored]):
                 restore(obj, old, name)
         metadata = meta.metadata(obj)
         old_metadata = old.get("metadata") or {}
-        for name in ("deletionTimestamp", "ownerReferences", *(("labels",) if self.status_keeps_labels else ())):
+        for name in ("deletionTimestamp", *self.status_keeps):
             restore(metadata, old_metadata, name)
 
     def generation_changes(self, obj: Stored, old: Stored) -> bool:
@@ -188,7 +190,7 @@ class Strategy(Generic[Stored]):
     def reset_fields(self, subresource: str = "") -> tuple[tuple[str, ...], ...]:
         """Return the paths that this endpoint never writes, so that `apply` makes nobody their manager."""
         if subresource == "status":
-            return (("spec",), ("metadata", "labels")) if self.status_keeps_labels else (("spec",),)
+            return (("spec",), ("metadata", "labels")) if "labels" in self.status_keeps else (("spec",),)
         return (("status",),) if self.kind.has_status() and not subresource else ()
 
     def selectable_fields(self, obj: Stored) -> dict[str, str]:

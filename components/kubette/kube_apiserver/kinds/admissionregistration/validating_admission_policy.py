@@ -12,6 +12,7 @@ from kubette.kube_apiserver.kinds.admissionregistration.policies import PolicySt
 from kubette.kube_apiserver.kinds.shared.conditions import CONDITIONS
 from kubette.kube_apiserver.kinds.shared.rules import QUALIFIED_NAME, each, optional, required, struct, word
 from kubette.kube_apiserver.kinds.shared.walk import Field
+from kubette.kube_apiserver.kinds.strategy import USER_METADATA
 
 if TYPE_CHECKING:
     from kubette.api.cel.admission import Compiler
@@ -36,7 +37,7 @@ _STATUS = struct(
 
 class ValidatingAdmissionPolicyStrategy(PolicyStrategy[k8s.ValidatingAdmissionPolicy]):
     initial_status: Object = {}
-    status_keeps_labels = True
+    status_keeps = USER_METADATA
     printer_columns = cells.columns("Name", "Validations#", "ParamKind", "Age")
     counted = "validations"
 

@@ -33,7 +33,7 @@ class CustomResourceDefinitionStrategy(Strategy[k8s.CustomResourceDefinition]):
     has_generation = True
     allow_unconditional_update = False
     qualified_finalizers = False
-    status_keeps_labels = True
+    status_keeps = ("labels", "ownerReferences")
     initial_status = {"conditions": None, "acceptedNames": {"plural": "", "kind": ""}}
 
     def default(self, obj: k8s.CustomResourceDefinition) -> None:

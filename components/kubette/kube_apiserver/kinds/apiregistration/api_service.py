@@ -6,13 +6,15 @@ from kubette.kube_apiserver.kinds import cells
 from kubette.kube_apiserver.kinds.apiregistration import conditions
 from kubette.kube_apiserver.kinds.shared import rules
 from kubette.kube_apiserver.kinds.shared.walk import Field
-from kubette.kube_apiserver.kinds.strategy import Context, Strategy
+from kubette.kube_apiserver.kinds.strategy import USER_METADATA, Context, Strategy
 from kubette.stdx.mappings import get_in
 
 _STATUS = rules.struct(conditions=rules.each(rules.struct(status=rules.word("True", "False", "Unknown"))))
 
 
 class APIServiceStrategy(Strategy[k8s.APIService]):
+    status_keeps = USER_METADATA
+    allow_unconditional_update = False
     qualified_finalizers = False
     name_check = staticmethod(names.path_segment)  # the core group's is `v1.`
     initial_status = {}

@@ -17,6 +17,7 @@ _STATUS = rules.all_of(
 
 
 class DeploymentStrategy(workload.WorkloadStrategy[k8s.Deployment]):
+    status_keeps = ("labels",)
     initial_status = {}
     gated = {"DeploymentReplicaSetTerminatingReplicas": ("status.terminatingReplicas",)}
     status_rule = staticmethod(_STATUS)

@@ -21,7 +21,7 @@ from kubette.kube_apiserver.kinds.shared.rules import (
     word,
 )
 from kubette.kube_apiserver.kinds.shared.walk import Field
-from kubette.kube_apiserver.kinds.strategy import Strategy
+from kubette.kube_apiserver.kinds.strategy import USER_METADATA, Strategy
 
 _HOUR_S = 3600
 _DAY_S = 86400
@@ -43,7 +43,7 @@ _OUTCOME = struct(conditions=each(struct(type=word(*_OUTCOMES), status=word("Tru
 
 class PodCertificateRequestStrategy(Strategy[k8s.PodCertificateRequest]):
     initial_status = {}
-    status_keeps_labels = True
+    status_keeps = USER_METADATA
     allow_unconditional_update = False
     selectable = ("spec.signerName", "spec.podName", "spec.nodeName")
     printer_columns = cells.columns("Name", "PodName", "ServiceAccountName", "NodeName", "SignerName", "State")

@@ -36,6 +36,7 @@ _UPDATE_TEXT = (
 class PodStrategy(Strategy[k8s.Pod]):
     """Pods: little may change once they exist."""
 
+    status_keeps = ("ownerReferences",)
     initial_status = {"phase": "Pending"}
     selectable = (
         "spec.nodeName",

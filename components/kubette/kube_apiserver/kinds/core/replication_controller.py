@@ -14,7 +14,6 @@ class ReplicationControllerStrategy(ReplicasStrategy[k8s.ReplicationController])
     """A ReplicationController's selector is a map, and its template may be missing."""
 
     rechecks_name = True
-    status_keeps_labels = False
 
     def default(self, obj: k8s.ReplicationController) -> None:
         spec = obj.setdefault("spec", {})

@@ -34,7 +34,6 @@ _AGE_LAST_SINCE_MINOR = 33
 class ResourceQuotaStrategy(Strategy[k8s.ResourceQuota]):
     rechecks_name = False
     initial_status = {}
-    allow_create_on_update = True
     printer_columns = cells.columns("Name", "Request", "Limit", "Age")
 
     def default(self, obj: k8s.ResourceQuota) -> None:

@@ -5,7 +5,7 @@ from kubette.apimachinery.field_errors import Errors
 from kubette.kube_apiserver.kinds import cells
 from kubette.kube_apiserver.kinds.flowcontrol import conditions
 from kubette.kube_apiserver.kinds.shared.walk import Field
-from kubette.kube_apiserver.kinds.strategy import Strategy
+from kubette.kube_apiserver.kinds.strategy import USER_METADATA, Strategy
 from kubette.stdx.mappings import get_in
 
 _DEFAULT_PRECEDENCE = 1000
@@ -15,6 +15,7 @@ _SUBJECTS = {"Group": "group", "ServiceAccount": "serviceAccount", "User": "user
 
 
 class FlowSchemaStrategy(Strategy[k8s.FlowSchema]):
+    status_keeps = USER_METADATA
     has_generation = True
     initial_status = {}
     printer_columns = cells.columns(

@@ -8,7 +8,7 @@ from kubette.kube_apiserver.kinds import cells
 from kubette.kube_apiserver.kinds.flowcontrol import conditions
 from kubette.kube_apiserver.kinds.shared.rules import at_least
 from kubette.kube_apiserver.kinds.shared.walk import Field
-from kubette.kube_apiserver.kinds.strategy import Strategy
+from kubette.kube_apiserver.kinds.strategy import USER_METADATA, Strategy
 from kubette.stdx.mappings import get_in
 
 # The queues that a request may go to are dealt like cards, out of a number of 60 bits.
@@ -17,6 +17,7 @@ _QUEUES_MAX = 10_000_000
 
 
 class PriorityLevelConfigurationStrategy(Strategy[k8s.PriorityLevelConfiguration]):
+    status_keeps = USER_METADATA
     has_generation = True
     initial_status = {}
     printer_columns = cells.columns(

@@ -5,11 +5,12 @@ from kubette.apimachinery.field_errors import Errors
 from kubette.kube_apiserver.kinds import cells
 from kubette.kube_apiserver.kinds.shared import field_checks
 from kubette.kube_apiserver.kinds.shared.walk import Field
-from kubette.kube_apiserver.kinds.strategy import Strategy
+from kubette.kube_apiserver.kinds.strategy import USER_METADATA, Strategy
 from kubette.stdx.mappings import get_in
 
 
 class ServiceCIDRStrategy(Strategy[k8s.ServiceCIDR]):
+    status_keeps = USER_METADATA
     rechecks_name = False
     initial_status = {}
     printer_columns = cells.columns("Name", "CIDRs", "Age")

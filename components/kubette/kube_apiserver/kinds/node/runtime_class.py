@@ -10,6 +10,7 @@ from kubette.stdx.mappings import get_in
 
 
 class RuntimeClassStrategy(Strategy[k8s.RuntimeClass]):
+    allow_unconditional_update = False
     qualified_finalizers = False
     allow_create_on_update = True
     printer_columns = cells.columns("Name", "Handler", "Age")

@@ -16,6 +16,7 @@ _STATUS = rules.all_of(
 
 
 class PodDisruptionBudgetStrategy(Strategy[k8s.PodDisruptionBudget]):
+    allow_unconditional_update = False
     rechecks_name = False
     name_check = staticmethod(names.path_segment)  # upstream's validation leaves the name out
     qualified_finalizers = False

@@ -13,13 +13,14 @@ from kubette.kube_apiserver.kinds.shared.rules import (
     struct,
 )
 from kubette.kube_apiserver.kinds.shared.walk import Field
-from kubette.kube_apiserver.kinds.strategy import Context, Strategy
+from kubette.kube_apiserver.kinds.strategy import USER_METADATA, Context, Strategy
 from kubette.stdx.mappings import get_in
 
 _SELECTOR = struct(driver=optional(devices.driver), pool=optional(devices.POOL), device=optional(LABEL))
 
 
 class DeviceTaintRuleStrategy(Strategy[k8s.DeviceTaintRule]):
+    status_keeps = USER_METADATA
     has_generation = True
     initial_status = {}
     printer_columns = cells.columns("Name", "Key", "Value", "Effect", "TimeAdded", "Age")

@@ -22,7 +22,7 @@ from kubette.kube_apiserver.kinds.shared.rules import (
     word,
 )
 from kubette.kube_apiserver.kinds.shared.walk import Field
-from kubette.kube_apiserver.kinds.strategy import Strategy
+from kubette.kube_apiserver.kinds.strategy import USER_METADATA, Strategy
 
 _DEVICE = struct(driver=devices.driver, pool=devices.POOL, device=LABEL)
 _NETWORK = struct(
@@ -53,7 +53,7 @@ _GATED["DRADeviceBindingConditions"] = (
 
 class ResourceClaimStrategy(Strategy[k8s.ResourceClaim]):
     initial_status = {}
-    status_keeps_labels = True
+    status_keeps = USER_METADATA
     gated = _GATED | {"DRAResourceClaimDeviceStatus": ("status.devices",)}
     printer_columns = cells.columns("Name", "State", "Age")
 

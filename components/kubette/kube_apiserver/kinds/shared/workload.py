@@ -128,7 +128,6 @@ class WorkloadStrategy(TemplateStrategy[Stored]):
     """The behaviour that Deployment, ReplicaSet, DaemonSet and StatefulSet share."""
 
     rechecks_name = False
-    status_keeps_labels = True
     # What must hold of the numbers of pods in the status.
     status_rule: rules.Rule
 

@@ -15,6 +15,7 @@ _TOKENS_IN_ATTRIBUTES = (
 
 
 class CSIDriverStrategy(Strategy[k8s.CSIDriver]):
+    allow_unconditional_update = False
     has_generation = True
     gated = {"MutableCSINodeAllocatableCount": ("spec.nodeAllocatableUpdatePeriodSeconds",)}
     rechecks_name = False

@@ -13,6 +13,7 @@ _NODE_ID_LENGTH_MAX = 256
 
 
 class CSINodeStrategy(Strategy[k8s.CSINode]):
+    allow_unconditional_update = False
     printer_columns = cells.columns("Name", "Drivers#", "Age")
 
     def validate_spec(self, obj: k8s.CSINode) -> Errors:

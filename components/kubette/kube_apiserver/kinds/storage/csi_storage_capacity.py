@@ -8,6 +8,8 @@ from kubette.kube_apiserver.kinds.strategy import Strategy
 
 
 class CSIStorageCapacityStrategy(Strategy[k8s.CSIStorageCapacity]):
+    allow_unconditional_update = False
+
     def validate_spec(self, obj: k8s.CSIStorageCapacity) -> Errors:
         new = Field(obj)
         errors = new["storageClassName"].text(names.dns1123_subdomain) + new["nodeTopology"].check(

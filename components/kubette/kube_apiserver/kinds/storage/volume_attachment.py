@@ -7,7 +7,7 @@ from kubette.kube_apiserver.kinds.pod_spec import volume_sources
 from kubette.kube_apiserver.kinds.shared import rules
 from kubette.kube_apiserver.kinds.shared.field_checks import INT32_MAX
 from kubette.kube_apiserver.kinds.shared.walk import Field
-from kubette.kube_apiserver.kinds.strategy import Strategy
+from kubette.kube_apiserver.kinds.strategy import USER_METADATA, Strategy
 from kubette.stdx.mappings import get_in
 
 _METADATA_BYTES_MAX = 256 * 1024
@@ -29,6 +29,8 @@ _STATUS = rules.struct(attachmentMetadata=_metadata, attachError=_ERROR, detachE
 
 
 class VolumeAttachmentStrategy(Strategy[k8s.VolumeAttachment]):
+    status_keeps = USER_METADATA
+    allow_unconditional_update = False
     initial_status = {"attached": False}
     gated = {"MutableCSINodeAllocatableCount": ("status.attachError.errorCode", "status.detachError.errorCode")}
     printer_columns = cells.columns("Name", "Attacher", "PV", "Node", "Attached?", "Age")

@@ -12,7 +12,7 @@ from kubette.kube_apiserver.kinds.shared.rules import (
     text,
 )
 from kubette.kube_apiserver.kinds.shared.walk import Field
-from kubette.kube_apiserver.kinds.strategy import Strategy
+from kubette.kube_apiserver.kinds.strategy import USER_METADATA, Strategy
 from kubette.stdx.mappings import get_in
 
 _STATUS = struct(
@@ -23,7 +23,7 @@ _ENDS = {"Succeeded": "success", "Failed": "failed"}
 
 class StorageVersionMigrationStrategy(Strategy[k8s.StorageVersionMigration]):
     initial_status = {}
-    status_keeps_labels = True
+    status_keeps = USER_METADATA
     allow_unconditional_update = False
     printer_columns = cells.columns("Name", "Resource", "Status")
 
