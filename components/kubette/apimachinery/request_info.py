@@ -119,7 +119,7 @@ def authorized_name(info: RequestInfo, query: Mapping[str, str]) -> str:
 
     This lets a kubelet watch the one ConfigMap that its pod refers to, and no other.
     """
-    if info.name or info.verb not in ("list", "watch", "deletecollection"):
+    if info.name or info.verb not in ("list", "watch"):
         return info.name
     try:
         return selectors.parse_field_selector(query.get("fieldSelector", "")).required_value("metadata.name") or ""

@@ -346,7 +346,8 @@ class Server:
             raise status.path_not_found()
         if info.namespace and not kind.namespaced and kind.resource != "namespaces":
             raise status.path_not_found()
-        if info.verb not in kind.verbs:
+        deletes_everywhere = info.verb == "deletecollection" and kind.namespaced and not info.namespace
+        if info.verb not in kind.verbs or deletes_everywhere:
             raise status.method_not_allowed()
         if not kind.stored:
             found = self._subresources.get((kind.resource, "", info.verb))

@@ -5,12 +5,12 @@ import json
 
 from aiohttp import web
 
-from kubette.apimachinery import status
+from kubette.apimachinery import go_values, names, status
 from kubette.component_base import logs
 from kubette.component_base.crypto import tls_clients
 from kubette.kube_apiserver.auth import extra_keys
+from kubette.kube_apiserver.auth.authenticators import with_authenticated_group
 from kubette.kube_apiserver.auth.interfaces import (
-    ALL_AUTHENTICATED,
     ALL_UNAUTHENTICATED,
     ANONYMOUS,
     Authenticator,
@@ -84,22 +84,24 @@ async def impersonate(authorizer: Authorizer, request: web.BaseRequest, user: Us
         if asked:
             raise status.bad_request(f"requested [{' '.join(asked)}] without impersonating a user")
         return user
-    if name.startswith(_SERVICE_ACCOUNT) and name.count(":") == 3:
-        _, _, namespace, account = name.split(":")
+    implied_groups: tuple[str, ...] = ()
+    namespace, _, account = name.removeprefix(_SERVICE_ACCOUNT).partition(":")
+    if name.startswith(_SERVICE_ACCOUNT) and not (names.dns1123_label(namespace) or names.dns1123_subdomain(account)):
         await _check(authorizer, user, "serviceaccounts", account, namespace=namespace)
-        groups = groups or ("system:serviceaccounts", f"system:serviceaccounts:{namespace}")
+        # An account's own groups need no permission.
+        implied_groups = ("system:serviceaccounts", f"system:serviceaccounts:{namespace}")
     else:
         await _check(authorizer, user, "users", name)
     for group in groups:
         await _check(authorizer, user, "groups", group)
-    if uid:
-        await _check(authorizer, user, "uids", uid, group="authentication.k8s.io")
     for key, values in extra.items():
         for value in values:
             await _check(authorizer, user, "userextras", value, group="authentication.k8s.io", subresource=key)
-    if name == ANONYMOUS:
-        return UserInfo(name, uid, (*groups, ALL_UNAUTHENTICATED), extra)
-    return UserInfo(name, uid, groups if ALL_AUTHENTICATED in groups else (*groups, ALL_AUTHENTICATED), extra)
+    if uid:
+        await _check(authorizer, user, "uids", uid, group="authentication.k8s.io")
+    if name == ANONYMOUS and ALL_UNAUTHENTICATED not in groups:
+        groups = (*groups, ALL_UNAUTHENTICATED)
+    return with_authenticated_group(UserInfo(name, uid, groups or implied_groups, extra))
 
 
 async def _check(
@@ -127,7 +129,10 @@ def authorizer_failure(request: web.BaseRequest, error: str) -> answer.Answer:
 
 def forbidden(attrs: AuthzAttributes, reason: str) -> status.ApiError:
     """403 in the words kubectl users know."""
-    quote = json.dumps
+
+    def quote(text: str) -> str:
+        return html.escape(go_values.quoted(text), quote=False)
+
     user = quote(attrs.user.name)
     suffix = f": {reason}" if reason else ""
     if not attrs.is_resource:

@@ -8,6 +8,7 @@ from kubette.apimachinery import k8s, meta, status
 from kubette.apimachinery.objects import Object
 from kubette.apimachinery.request_info import is_true
 from kubette.kube_apiserver.admission.interfaces import Operation
+from kubette.kube_apiserver.auth.interfaces import AuthzAttributes
 from kubette.kube_apiserver.core import Call
 from kubette.kube_apiserver.filters.answer import Answer
 from kubette.kube_apiserver.proxying import kubelet_location, node_proxy, websocket_log
@@ -68,12 +69,35 @@ async def log(call: Call) -> Streamed:
 async def connect(call: Call) -> Streamed:
     """exec, attach and portforward: only as an upgraded connection."""
     await _admit(call)
+    if call.info.verb != "create" and call.core.features["AuthorizePodWebsocketUpgradeCreatePermission"]:
+        await _require_create(call)
     pod = await _pod(call, call.info.name)
     if "upgrade" not in call.request.headers.get("Connection", "").lower():
         raise status.bad_request("Upgrade request required")
     subresource = call.info.subresource
     location = await _kubelet(call, pod, kubelet_location.stream_target(pod, subresource, call.query))
     return await node_proxy.upgrade(call.core.dialer, call.request, location, kubelet=True)
+
+
+async def _require_create(call: Call) -> None:
+    """Require the verb `create`. A WebSocket begins with a GET, but a user who may only read must not run commands."""
+    info = call.info
+    question = AuthzAttributes(
+        call.user,
+        "create",
+        info.group,
+        info.version,
+        info.resource,
+        info.subresource,
+        info.namespace,
+        info.name,
+        info.path,
+    )
+    decision = await call.core.authorizer.authorize(question)
+    if decision.error:
+        raise status.untyped(decision.error)
+    if not decision.allowed:
+        raise status.forbidden(info.resource, info.name, decision.reason)
 
 
 def _target(call: Call) -> str:
