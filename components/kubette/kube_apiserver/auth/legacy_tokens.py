@@ -54,7 +54,9 @@ class LegacyTokens:
         if not hmac.compare_digest(base64.b64decode(get_in(secret, "data", "token") or ""), token.encode()):
             raise Unauthorized("Token does not match server's copy")
         account: k8s.ServiceAccount | None = await self._lister.get("", "serviceaccounts", namespace, name)
-        if account is None or meta.is_being_deleted(account):
+        if account is None:
+            raise Unauthorized(f'serviceaccounts "{name}" not found')
+        if meta.is_being_deleted(account):
             raise Unauthorized(f"ServiceAccount {namespace}/{name} has been deleted")
         if meta.uid(account) != uid:
             raise Unauthorized(f"ServiceAccount UID ({meta.uid(account)}) does not match claim ({uid})")

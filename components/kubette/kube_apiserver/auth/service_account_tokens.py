@@ -9,7 +9,8 @@ import uuid
 from collections.abc import Sequence
 from typing import Any
 
-from kubette.apimachinery import k8s
+from kubette.apimachinery import k8s, meta, timestamps
+from kubette.apimachinery.go_values import quoted_list
 from kubette.component_base.crypto import private_keys, tls
 from kubette.component_base.run import StartupError
 from kubette.kube_apiserver.auth.authenticators import bearer_token
@@ -18,6 +19,7 @@ from kubette.kube_apiserver.auth.legacy_tokens import LegacyTokens, is_legacy
 from kubette.kube_apiserver.lister import Lister
 from kubette.stdx import derived
 from kubette.stdx.clock import SYSTEM_CLOCK
+from kubette.stdx.mappings import get_in
 
 _LEEWAY_S = 60  # go-jose's: the clocks of two API servers differ
 MIN_EXPIRATION_S = 600
@@ -161,38 +163,45 @@ class ServiceAccountToken:
             return None
         if not self.audiences_of(token, audiences):
             raise Unauthorized(
-                f"token audiences {claims.get('aud')} is invalid for the target audiences {list(audiences)}"
+                f"token audiences {quoted_list(self._audiences_in(claims))} is invalid for the target audiences "
+                f"{quoted_list(audiences)}"
             )
         if is_legacy(claims):
             return await self.legacy.account(token, claims)
         private = claims.get("kubernetes.io") or {}
         # A step of the clock leaves a pod no time to read its next token, as it would have during the skipped time.
         now = SYSTEM_CLOCK.unmoved_wall() if "warnafter" in private else SYSTEM_CLOCK.wall()
-        if claims["exp"] <= now:
+        if claims["exp"] < now - _LEEWAY_S:
             raise Unauthorized("service account token has expired")
         if claims.get("nbf", 0) > SYSTEM_CLOCK.wall() + _LEEWAY_S:
             raise Unauthorized("service account token is not valid yet")
+        if claims.get("iat", 0) > SYSTEM_CLOCK.wall() + _LEEWAY_S:
+            raise Unauthorized("service account token is issued in the future")
         namespace = private.get("namespace", "")
         account = private.get("serviceaccount") or {}
         if not account:
             raise Unauthorized("service account token names no service account")
         await self._check_bound(namespace, private)
         groups = ("system:serviceaccounts", f"system:serviceaccounts:{namespace}")
-        extra = {"authentication.kubernetes.io/credential-id": (f"JTI={claims.get('jti', '')}",)}
+        extra = {}
+        if claims.get("jti"):
+            extra["authentication.kubernetes.io/credential-id"] = (f"JTI={claims['jti']}",)
         for kind in ("pod", "node"):
-            if kind in private:
-                extra[f"authentication.kubernetes.io/{kind}-name"] = (private[kind]["name"],)
-                extra[f"authentication.kubernetes.io/{kind}-uid"] = (private[kind].get("uid", ""),)
+            for field in ("name", "uid"):
+                if value := get_in(private, kind, field):
+                    extra[f"authentication.kubernetes.io/{kind}-{field}"] = (value,)
         return UserInfo(
             f"system:serviceaccount:{namespace}:{account.get('name', '')}", account.get("uid", ""), groups, extra
         )
 
     def audiences_of(self, token: str, wanted: Sequence[str]) -> list[str]:
         """Return the wanted audiences for which the token is valid (TokenReview's status.audiences)."""
-        claims = self._claims(token) or {}
-        good_for = self._audiences if is_legacy(claims) else claims.get("aud") or ()
-        # RFC 7519 allows one as a text
-        return [a for a in wanted if a in ([good_for] if isinstance(good_for, str) else good_for)]
+        return [audience for audience in self._audiences_in(self._claims(token) or {}) if audience in wanted]
+
+    def _audiences_in(self, claims: dict[str, Any]) -> Sequence[str]:
+        """Return a token's audiences. One that names none, as those in Secrets, is good for the API server."""
+        audiences = claims.get("aud") or self._audiences
+        return [audiences] if isinstance(audiences, str) else audiences  # RFC 7519 §4.1.3
 
     def _claims(self, token: str) -> dict[str, Any] | None:
         known = self._verified.get(token)
@@ -233,17 +242,32 @@ class ServiceAccountToken:
 
     async def _check_bound(self, namespace: str, private: dict[str, Any]) -> None:
         """Check that the account and the objects to which the token is bound still exist with the same uid."""
-        for kind, resource in (("serviceaccount", "serviceaccounts"), ("pod", "pods"), ("secret", "secrets")):
-            reference = private.get(kind)
-            if not reference:
-                continue
-            found = await self._lister.get("", resource, namespace, reference["name"])
-            if found is None or found["metadata"]["uid"] != reference.get("uid"):
-                raise Unauthorized(
-                    f"service account token is bound to a {kind} that was deleted: {namespace}/{reference['name']}"
-                )
-        node = private.get("node")
-        if node and "pod" not in private:
-            found = await self._lister.get("", "nodes", "", node["name"])
-            if found is None or found["metadata"]["uid"] != node.get("uid"):
-                raise Unauthorized(f"service account token is bound to a node that was deleted: {node['name']}")
+        claimed = private["serviceaccount"]
+        name = claimed.get("name", "")
+        account = await self._lister.get("", "serviceaccounts", namespace, name)
+        if account is None:
+            raise Unauthorized(f'serviceaccounts "{name}" not found')
+        if meta.uid(account) != claimed.get("uid"):
+            raise Unauthorized(f"service account UID ({meta.uid(account)}) does not match claim ({claimed.get('uid')})")
+        if _is_past_deletion(account):
+            raise Unauthorized(f"service account {namespace}/{name} has been deleted")
+        # The token of a pod names its node only as information.
+        for kind in ("secret", "pod" if "pod" in private else "node"):
+            if claimed := private.get(kind):
+                await self._check_object(kind, "" if kind == "node" else namespace, claimed)
+
+    async def _check_object(self, kind: str, namespace: str, claimed: dict[str, str]) -> None:
+        found = await self._lister.get("", f"{kind}s", namespace, claimed["name"])
+        uid = claimed.get("uid", "")
+        if found is not None and meta.uid(found) != uid:
+            raise Unauthorized(
+                f"{kind} UID ({meta.uid(found)}) does not match service account {kind} ref claim ({uid})"
+            )
+        if found is None or _is_past_deletion(found):
+            raise Unauthorized("service account token has been invalidated")
+
+
+def _is_past_deletion(obj: k8s.KubeObject) -> bool:
+    """Return whether the object should be gone by now. A finalizer must not keep its tokens alive."""
+    deleted = meta.deletion_timestamp(obj)
+    return bool(deleted) and timestamps.parse_time(deleted) < SYSTEM_CLOCK.wall() - _LEEWAY_S

@@ -2,12 +2,13 @@
 
 from collections.abc import Sequence
 
-from kubette.apimachinery import field_errors, k8s, status, timestamps
+from kubette.apimachinery import field_errors, k8s, meta, status, timestamps
 from kubette.kube_apiserver.auth.service_account_tokens import MAX_EXPIRATION_S, MIN_EXPIRATION_S, TokenIssuer
 from kubette.kube_apiserver.lister import Lister
 from kubette.stdx.mappings import get_in
 
 _DEFAULT_EXPIRATION_S = 3600
+_KIND = "TokenRequest.authentication.k8s.io"
 _BOUND = {"Pod": ("pod", "pods"), "Secret": ("secret", "secrets"), "Node": ("node", "nodes")}
 
 
@@ -26,24 +27,32 @@ def validate(obj: k8s.TokenRequest, name: str) -> None:
             )
         )
     if errors:
-        raise status.invalid("TokenRequest.authentication.k8s.io", name, errors)
+        raise status.invalid(_KIND, name, errors)
 
 
 async def create(
     obj: k8s.TokenRequest, namespace: str, name: str, issuer: TokenIssuer, lister: Lister, api_audiences: Sequence[str]
 ) -> k8s.TokenRequest:
     """Return the TokenRequest with a new token in its status. Raises NotFound, Conflict and BadRequest."""
-    validate(obj, name)
+    if meta.name(obj) not in ("", name):
+        error = field_errors.invalid(
+            "metadata.name", meta.name(obj), "must match the service account name if specified"
+        )
+        raise status.invalid(_KIND, name, [error])
     account: k8s.ServiceAccount | None = await lister.get("", "serviceaccounts", namespace, name)
     if account is None:
         raise status.not_found("serviceaccounts", name)
+    if meta.uid(obj) not in ("", meta.uid(account)):
+        why = f"does not match the UID of the service account ({meta.uid(account)})"
+        raise status.conflict(_KIND, name, f"the UID in the token request ({meta.uid(obj)}) {why}")
+    validate(obj, "")  # Upstream's message has no name.
     spec = (obj.get("spec") or {}).copy()
     audiences = spec.get("audiences") or list(api_audiences)
     spec["audiences"] = audiences
     spec["expirationSeconds"] = min(spec.get("expirationSeconds") or _DEFAULT_EXPIRATION_S, issuer.lifetime_s_max)
     bound: dict[str, dict[str, str]] = {}
     reference = spec.get("boundObjectRef")
-    if reference:
+    if reference is not None:
         bound = await _bound(reference, namespace, name, lister)
     token, expires = issuer.issue(namespace, account, audiences, spec["expirationSeconds"], bound)
     return obj | {"spec": spec, "status": {"token": token, "expirationTimestamp": timestamps.format_time(expires)}}
@@ -53,28 +62,33 @@ async def _bound(
     reference: k8s.BoundObjectReference, namespace: str, account: str, lister: Lister
 ) -> dict[str, dict[str, str]]:
     kind = reference.get("kind", "")
-    if kind not in _BOUND or reference.get("apiVersion") != "v1":
-        raise status.bad_request(f"cannot bind token to object of type {reference.get('apiVersion', '')}, Kind={kind}")
+    group, _, version = reference.get("apiVersion", "").rpartition("/")
+    if group or kind not in _BOUND:
+        raise status.bad_request(f"cannot bind token to object of type {group}/{version}, Kind={kind}")
     claim, resource = _BOUND[kind]
     name = reference.get("name", "")
+    if not name:
+        raise status.bad_request("Name parameter required.")
     found = await lister.get("", resource, "" if kind == "Node" else namespace, name)
     if found is None:
         raise status.not_found(resource, name)
+    if kind == "Pod" and found["spec"].get("serviceAccountName") != account:
+        raise status.bad_request(
+            f'cannot bind token for serviceaccount "{account}" to pod running with different serviceaccount name.'
+        )
     uid = found["metadata"]["uid"]
     if reference.get("uid") and reference["uid"] != uid:
         text = (
             f"the UID in the bound object reference ({reference['uid']}) does not match the UID in record. The object "
             "might have been deleted and then recreated"
         )
-        raise status.conflict(f"{resource}", name, text)
+        raise status.conflict(kind, name, text)
     bound = {claim: {"name": name, "uid": uid}}
     if kind == "Pod":
-        if (found["spec"].get("serviceAccountName") or "") != account:
-            raise status.bad_request(
-                f'cannot bind token for serviceaccount "{account}" to pod running with different serviceaccount name.'
-            )
         node_name = found["spec"].get("nodeName")
         node: k8s.Node | None = await lister.get("", "nodes", "", node_name) if node_name else None
         if node is not None:
             bound["node"] = {"name": node_name, "uid": node["metadata"]["uid"]}
+        elif node_name:
+            bound["node"] = {"name": node_name}
     return bound

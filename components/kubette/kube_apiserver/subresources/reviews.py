@@ -53,7 +53,9 @@ async def create_token(call: Call) -> Answer:
     if identity.issuer is None:
         raise status.path_not_found()
     meta.metadata(obj).setdefault("name", call.info.name)
-    meta.metadata(obj).setdefault("namespace", call.info.namespace)
+    write.settle_metadata(call, obj)
+    if not call.core.features["TokenRequestServiceAccountUIDValidation"]:
+        meta.metadata(obj).pop("uid", None)
     obj = await write.admit_body(call, Operation.create, obj)
     made = await token_request.create(
         cast(k8s.TokenRequest, obj),

@@ -10,14 +10,17 @@ import jwt
 import pytest
 from cryptography import x509
 from cryptography.hazmat.primitives import hashes, serialization
-from cryptography.hazmat.primitives.asymmetric import rsa
+from cryptography.hazmat.primitives.asymmetric import ed25519, rsa
 
+from harness.kube_api.verdicts.objects import signing_request
+from kubette.apimachinery import timestamps
 from kubette.kube_apiserver.auth import reviews
-from kubette.kube_apiserver.auth.authenticators import TokenFile, Union
+from kubette.kube_apiserver.auth.authenticators import CertificateAuthority, TokenFile, Union
 from kubette.kube_apiserver.auth.interfaces import Credentials, Unauthorized
 from kubette.kube_apiserver.auth.modes import UnionAuthorizer
 from kubette.kube_apiserver.auth.service_account_tokens import ServiceAccountToken, TokenIssuer
 from kubette.kube_apiserver.identity import Identity
+from kubette.kube_controller_manager.certificates import requests
 from kubette.stdx.clock import SYSTEM_CLOCK
 from kubette.stdx.clock_setting import Setting
 from unit.kube_apiserver.auth.test_rbac import Objects
@@ -61,8 +64,45 @@ async def test_a_bound_token_ends_with_its_pod(tmp_path: Path) -> None:
     with pytest.raises(Unauthorized):
         await recogniser.authenticate_token(token, ["https://elsewhere"])
     objects.objects.pop()
-    with pytest.raises(Unauthorized, match="bound to a pod that was deleted"):
+    with pytest.raises(Unauthorized, match="service account token has been invalidated"):
         await recogniser.authenticate(bearer(token))
+
+
+async def test_a_token_ends_a_minute_after_its_expiry_or_a_deletion_that_a_finalizer_holds(tmp_path: Path) -> None:
+    private, public = key_files(tmp_path)
+    account = thing("ServiceAccount", "web", "u1")
+    pod = thing("Pod", "web-0", "u2")
+    issuer = TokenIssuer(ISSUER, private)
+    recogniser = ServiceAccountToken([ISSUER], [public], [ISSUER], Objects(account, pod))
+    just_expired, _ = issuer.issue("default", account, [ISSUER], -1, {"pod": {"name": "web-0", "uid": "u2"}})
+    for deleted, why in ((pod, "has been invalidated"), (account, "default/web has been deleted")):
+        deleted["metadata"]["deletionTimestamp"] = timestamps.format_time(SYSTEM_CLOCK.wall() - 61)
+        with pytest.raises(Unauthorized, match=why):
+            await recogniser.authenticate(bearer(just_expired))
+        deleted["metadata"]["deletionTimestamp"] = timestamps.format_time(SYSTEM_CLOCK.wall())
+        assert await recogniser.authenticate(bearer(just_expired))
+
+    claims = jwt.decode(just_expired, options={"verify_signature": False})
+    key = Path(private).read_text()
+    assert await recogniser.authenticate(bearer(jwt.encode(claims | {"aud": []}, key, "RS256")))
+    with pytest.raises(Unauthorized, match="issued in the future"):
+        await recogniser.authenticate(bearer(jwt.encode(claims | {"iat": claims["iat"] + 600}, key, "RS256")))
+
+
+def test_the_approver_and_the_authenticator_both_take_the_last_common_name(tmp_path: Path) -> None:
+    request = signing_request("first", "last")
+    assert requests.parse(request).common_name == "last"
+    subject = x509.load_pem_x509_csr(requests.pem_of(request)).subject
+    key = ed25519.Ed25519PrivateKey.generate()
+    now = datetime.datetime.now(datetime.UTC)
+    day = datetime.timedelta(days=1)
+    builder = x509.CertificateBuilder(subject, subject, key.public_key(), 1)
+    certificate = builder.not_valid_before(now - day).not_valid_after(now + day).sign(key, None)
+    ca_file = tmp_path / "ca.crt"
+    ca_file.write_bytes(certificate.public_bytes(serialization.Encoding.PEM))
+    user = CertificateAuthority(str(ca_file)).subject(certificate.public_bytes(serialization.Encoding.DER))
+    assert user is not None
+    assert user.name == "last"
 
 
 async def test_only_the_mounted_token_of_a_pod_outlasts_a_step_of_the_clock(tmp_path, monkeypatch):
