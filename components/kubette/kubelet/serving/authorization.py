@@ -1,8 +1,9 @@
 """Checks the kubelet's clients by certificate or TokenReview, and then by SubjectAccessReview (server/auth.go)."""
 
 import hashlib
+import ssl
 from collections.abc import Iterable, Mapping
-from dataclasses import dataclass
+from dataclasses import dataclass, replace
 
 from aiohttp import web
 
@@ -21,7 +22,8 @@ from kubette.stdx.mappings import get_in
 log = logs.logger(__name__)
 
 CACHE_MAX = 4096
-_VERBS = {"POST": "create", "GET": "get", "HEAD": "get", "PUT": "update", "PATCH": "patch", "DELETE": "delete"}
+_CREDENTIAL_ID = "authentication.kubernetes.io/credential-id"
+_VERBS = {"POST": "create", "GET": "get", "PUT": "update", "PATCH": "patch", "DELETE": "delete"}
 
 
 @dataclass(frozen=True, slots=True)
@@ -31,6 +33,7 @@ class User:
     name: str
     uid: str = ""
     groups: tuple[str, ...] = ()
+    extra: tuple[tuple[str, tuple[str, ...]], ...] = ()
 
 
 def subresources(path: str, is_fine_grained: bool) -> list[str]:
@@ -80,22 +83,25 @@ class Gatekeeper:
             text = f"Authorization error (user={user.name}, verb={verb}, resource=nodes, subresource={name})"
             log.error("Authorization error", err=error, user=user.name)
             return web.Response(status=500, text=text)
-        text = f"Forbidden (user={user.name}, verb={verb}, resource=nodes, subresource(s)={_list(names)})"
+        text = f"Forbidden (user={user.name}, verb={verb}, resource=nodes, subresource(s)={_list(names)})\n"
         log.v(2, "Forbidden", user=user.name, verb=verb, path=request.path)
         return web.Response(status=403, text=text)
 
     async def _authenticate(self, request: web.Request) -> User | None:
         transport = request.transport
         certificate = transport.get_extra_info("peercert") if transport is not None else None
-        if certificate:
-            return user_of_certificate(certificate)
+        # TLS has checked the certificate only when the connection began.
+        has_expired = certificate and ssl.cert_time_to_seconds(certificate["notAfter"]) < self._clock.wall()
+        if certificate and not has_expired and (user := user_of_certificate(certificate)).name:
+            fingerprint = hashlib.sha256(request.get_extra_info("ssl_object").getpeercert(True)).hexdigest()
+            return replace(user, extra=((_CREDENTIAL_ID, (f"X509SHA256={fingerprint}",)),))
         authorization = request.headers.get("Authorization", "")
         if authorization.lower().startswith("bearer ") and self._config.webhook_authentication:
             return await self._review_token(authorization[7:].strip())
         if refusal := tls_clients.refusal_of(request.get_extra_info("ssl_object")):
             log.error("Unable to authenticate the request due to an error", err=str(refusal))
             return None
-        if self._config.anonymous:
+        if self._config.anonymous and not has_expired:
             return User("system:anonymous", "", ("system:unauthenticated",))
         return None
 
@@ -115,12 +121,13 @@ class Gatekeeper:
         if not status.get("authenticated"):
             return None
         found = status.get("user") or {}
-        return User(found.get("username", ""), found.get("uid", ""), tuple(found.get("groups") or ()))
+        extra = tuple((name, tuple(values)) for name, values in (found.get("extra") or {}).items())
+        return User(found.get("username", ""), found.get("uid", ""), tuple(found.get("groups") or ()), extra)
 
     async def _allowed(self, user: User, verb: str, subresource: str) -> bool:
         if self._client is None:
             return False
-        key = (user.name, user.uid, *user.groups, verb, subresource)
+        key = (user, verb, subresource)
         now = self._clock.monotonic()
         if (known := self._rights.get(key, now)) is not None:
             return known
@@ -138,6 +145,8 @@ class Gatekeeper:
         }
         if user.uid:
             spec["uid"] = user.uid
+        if user.extra:
+            spec["extra"] = {name: list(values) for name, values in user.extra}
         body: k8s.SubjectAccessReview = {
             "apiVersion": "authorization.k8s.io/v1",
             "kind": "SubjectAccessReview",
@@ -163,4 +172,6 @@ def user_of_certificate(certificate: Mapping[str, Iterable[Iterable[tuple[str, s
                 name = value
             elif field == "organizationName":
                 groups.append(value)
-    return User(name, "", (*groups, "system:authenticated"))
+    if name != "system:anonymous" and not {"system:authenticated", "system:unauthenticated"} & set(groups):
+        groups.append("system:authenticated")
+    return User(name, "", tuple(groups))
