@@ -1,0 +1,49 @@
+"""Users with limited rights send the same generated requests to our API server and to upstream's."""
+
+import itertools
+from collections import Counter
+from concurrent.futures import ThreadPoolExecutor
+
+import pytest
+
+from harness.kube_api import apiserver
+from harness.kube_api.verdicts import server
+from harness.kube_api.verdicts.generator import Generator
+from harness.session import rotation
+
+pytestmark = [pytest.mark.long, pytest.mark.needs("kube-apiserver", "etcd")]
+
+REQUESTS = 5000
+DIFFERENCES_MAX = 20
+ETCD = ["etcd", "--unsafe-no-fsync"]
+
+
+@pytest.mark.timeout(1800)
+def test_every_request_gets_the_status_the_message_and_the_stored_object_of_upstream(
+    tmp_path_factory: pytest.TempPathFactory,
+) -> None:
+    statuses: Counter[int] = Counter()
+    differences = []
+    repeated = 0
+    with (
+        server.running(tmp_path_factory.mktemp("real"), apiserver.real(), ETCD) as real,
+        server.running(tmp_path_factory.mktemp("ours"), apiserver.ours_of_its_release(), ETCD) as ours,
+        ThreadPoolExecutor(1) as thread,
+    ):
+        for number, case in enumerate(itertools.islice(Generator(rotation.seed()), REQUESTS)):
+            for pause_s in server.PAUSES_S:
+                upstream = thread.submit(real.play, case, pause_s)
+                found = ours.play(case, pause_s)
+                expected = upstream.result()
+                if found == expected:
+                    break
+            else:
+                differences.append(f"request {number}: {case}\n  upstream: {expected}\n  ours:     {found}")
+            repeated += bool(pause_s)
+            statuses[expected.status] += 1
+            if len(differences) == DIFFERENCES_MAX:
+                break
+    print(f"seed {rotation.seed()}: statuses {dict(sorted(statuses.items()))}, {repeated} repeated")
+    assert not differences, "\n".join(differences)
+    assert statuses[200] + statuses[201] >= REQUESTS / 4
+    assert statuses[403] >= REQUESTS / 4
