@@ -155,6 +155,18 @@ VERDICTS = {
     ),
     "Secret of an inline disk": (writing("get", new("Secret"), who="node"), 200, ""),
     "Secret of a volume's disk": (writing("get", new("Secret", "of-volume"), who="node"), 200, ""),
+    "mirror without a node": (creating(mirror_pod(nodeName="")), 422, "must set spec.nodeName"),
+    "mirror with a ResourceClaim": (
+        creating(mirror_pod(resourceClaims=[{"name": "a", "resourceClaimName": "a"}])),
+        422,
+        "[]: Forbidden: static pods",
+    ),
+    "mirror becomes a pod": (
+        patching(mirror_pod(), {"metadata": {"annotations": None}}, "status", who="node"),
+        422,
+        "may not remove or update mirror",
+    ),
+    "pod becomes a mirror": (patching(objects.pod(), mirror_pod()), 422, "may not add mirror"),
     "mirror pod": (mirroring({}), 201, ""),
     "mirror without an owner": (mirroring({"metadata": {"ownerReferences": None}}), 403, "an owner reference"),
     "mirror of an earlier node": (mirroring(owned_by("Node", controller=True, uid="1")), 403, "UID mismatch"),
@@ -180,6 +192,7 @@ VERDICTS = {
     "unauthenticated group": (acting_as("<é>", "system:unauthenticated", who="robot"), 403, 'User "&lt;é&gt;"'),
 }
 RESULTS = {
+    "resize cannot label a pod": (patching(objects.pod(), LABEL, "resize"), "stored metadata labels team", None),
     "status cannot label an attachment": (patching(ATTACHMENT, LABEL, "status"), "stored metadata labels team", None),
     "status labels a ReplicaSet": (patching(REPLICAS, LABEL, "status"), "stored metadata labels team", "blue"),
     "status sets an owner": (

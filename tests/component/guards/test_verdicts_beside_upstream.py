@@ -38,12 +38,13 @@ def test_every_request_gets_the_status_the_message_and_the_stored_object_of_upst
                 if found == expected:
                     break
             else:
-                differences.append(f"request {number}: {case}\n  upstream: {expected}\n  ours:     {found}")
+                differences.append(number)
+                print(f"request {number}: {case}\n  upstream: {expected}\n  ours:     {found}")
             repeated += bool(pause_s)
             statuses[expected.status] += 1
             if len(differences) == DIFFERENCES_MAX:
                 break
     print(f"seed {rotation.seed()}: statuses {dict(sorted(statuses.items()))}, {repeated} repeated")
-    assert not differences, "\n".join(differences)
+    assert differences == []
     assert statuses[200] + statuses[201] >= REQUESTS / 4
     assert statuses[403] >= REQUESTS / 4

@@ -10,9 +10,10 @@ from kubette.component_base import version
 from kubette.kube_apiserver.admission import node_credentials
 from kubette.kube_apiserver.admission.changes import changed_fields
 from kubette.kube_apiserver.admission.interfaces import AdmissionAttributes, Operation, Phase, Plugin, forbidden
-from kubette.kube_apiserver.admission.pods import MIRROR_ANNOTATION, is_mirror
+from kubette.kube_apiserver.admission.pods import is_mirror
 from kubette.kube_apiserver.auth.interfaces import Authorizer
 from kubette.kube_apiserver.auth.node import is_node, node_name
+from kubette.kube_apiserver.kinds.core.mirror_pod import MIRROR_ANNOTATION
 from kubette.kube_apiserver.lister import Lister, require
 from kubette.stdx.mappings import get_in
 

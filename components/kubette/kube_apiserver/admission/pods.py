@@ -7,6 +7,7 @@ from kubette.api.pod_containers import without_ephemeral
 from kubette.api.pod_references import api_resources
 from kubette.apimachinery import k8s
 from kubette.kube_apiserver.admission.interfaces import AdmissionAttributes, ListerPlugin, Operation, Plugin, forbidden
+from kubette.kube_apiserver.kinds.core.mirror_pod import MIRROR_ANNOTATION
 from kubette.kube_apiserver.lister import Lister
 from kubette.stdx import polling
 from kubette.stdx.mappings import get_in
@@ -18,7 +19,6 @@ _ACCOUNT_ATTEMPTS = 10
 _ACCOUNT_INTERVAL_S = 0.15
 _ENFORCE_SECRETS = "kubernetes.io/enforce-mountable-secrets"
 _SUFFIX_ALPHABET = "bcdfghjklmnpqrstvwxz2456789"
-MIRROR_ANNOTATION = "kubernetes.io/config.mirror"
 
 
 def is_mirror(pod: k8s.Pod) -> bool:

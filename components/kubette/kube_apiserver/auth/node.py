@@ -22,6 +22,7 @@ from kubette.kube_apiserver.auth.interfaces import (
     UserInfo,
     Verdict,
 )
+from kubette.kube_apiserver.kinds.core.mirror_pod import MIRROR_ANNOTATION
 from kubette.kube_apiserver.lister import Lister
 from kubette.stdx.mappings import get_in
 
@@ -29,7 +30,6 @@ NODE_PREFIX = "system:node:"
 NODES_GROUP = "system:nodes"
 # The Secrets for a driver's controller are not among them.
 _CSI_NODE_SECRETS = ("nodeStageSecretRef", "nodePublishSecretRef", "nodeExpandSecretRef")
-_MIRROR_ANNOTATION = "kubernetes.io/config.mirror"
 _READS = ("get", "list", "watch")
 _UPDATES = ("update", "patch")
 
@@ -225,7 +225,7 @@ def _node_secrets(volume: Object) -> Iterator[tuple[str | None, str | None]]:
 
 def _refers_to(pod: k8s.Pod, resource: str, name: str) -> bool:
     # A kubelet writes its mirror pods itself, so they must not give it access to anything.
-    if _MIRROR_ANNOTATION in (pod["metadata"].get("annotations") or {}):
+    if MIRROR_ANNOTATION in (pod["metadata"].get("annotations") or {}):
         return False
     if resource == "serviceaccounts":
         return name == pod["spec"].get("serviceAccountName")

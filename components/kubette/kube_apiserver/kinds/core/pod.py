@@ -5,7 +5,7 @@ from kubette.apimachinery import go_structs, k8s, meta, names
 from kubette.apimachinery.field_errors import FieldError
 from kubette.apimachinery.validation import copy
 from kubette.kube_apiserver.kinds import cells
-from kubette.kube_apiserver.kinds.core import pod_resize, pod_status, pod_status_text
+from kubette.kube_apiserver.kinds.core import mirror_pod, pod_resize, pod_status, pod_status_text
 from kubette.kube_apiserver.kinds.pod_spec import (
     app_armor,
     container_validation,
@@ -18,7 +18,7 @@ from kubette.kube_apiserver.kinds.pod_spec import (
 )
 from kubette.kube_apiserver.kinds.shared.field_checks import INT32_MAX
 from kubette.kube_apiserver.kinds.shared.walk import Field
-from kubette.kube_apiserver.kinds.strategy import Context, Row, Strategy, restore
+from kubette.kube_apiserver.kinds.strategy import USER_METADATA, Context, Row, Strategy, restore
 from kubette.stdx.mappings import get_in
 
 # Since this release `metadata.generation` of pods counts.
@@ -110,6 +110,8 @@ class PodStrategy(Strategy[k8s.Pod]):
             obj["spec"] = pod_resize.resized_spec(obj["spec"], old["spec"], self.minor, self.features)
         if subresource in ("ephemeralcontainers", "resize"):
             restore(obj, old, "status")
+            for field in USER_METADATA:
+                restore(obj["metadata"], old["metadata"], field)
 
     def prepare_for_status_update(self, obj: k8s.Pod, old: k8s.Pod) -> None:
         super().prepare_for_status_update(obj, old)
@@ -124,7 +126,7 @@ class PodStrategy(Strategy[k8s.Pod]):
         pod = Field(obj)
         spec = pod["spec"].otherwise({})
         annotations = pod["metadata"]["annotations"]
-        errors = spec.check(pod_validation.pod_spec)
+        errors = mirror_pod.validate(obj) + spec.check(pod_validation.pod_spec)
         if not spec.value.get("serviceAccountName"):
             errors += _tokens_without_account(spec["volumes"])
         errors += _images_without_reference(spec["volumes"])
@@ -142,7 +144,7 @@ class PodStrategy(Strategy[k8s.Pod]):
             return errors + (
                 container_validation.ephemeral_containers(obj, old) if subresource == "ephemeralcontainers" else []
             )
-        return super().validate_update(obj, old, subresource)
+        return super().validate_update(obj, old, subresource) + mirror_pod.validate_update(obj, old)
 
     def new_violations(self, obj: k8s.Pod, old: k8s.Pod) -> list[FieldError]:
         return [] if obj.get("spec") == old.get("spec") else super().new_violations(obj, old)
