@@ -192,6 +192,11 @@ VERDICTS = {
     "unauthenticated group": (acting_as("<é>", "system:unauthenticated", who="robot"), 403, 'User "&lt;é&gt;"'),
 }
 RESULTS = {
+    "ignored spec is no generation": (
+        patching(objects.pod(), {"spec": {"hostname": "b"}}, "resize"),
+        "stored metadata generation",
+        1,
+    ),
     "resize cannot label a pod": (patching(objects.pod(), LABEL, "resize"), "stored metadata labels team", None),
     "status cannot label an attachment": (patching(ATTACHMENT, LABEL, "status"), "stored metadata labels team", None),
     "status labels a ReplicaSet": (patching(REPLICAS, LABEL, "status"), "stored metadata labels team", "blue"),

@@ -13,24 +13,27 @@ from harness.session import rotation
 
 pytestmark = [pytest.mark.long, pytest.mark.needs("kube-apiserver", "etcd")]
 
-REQUESTS = 5000
+PARTS = 4
+REQUESTS = 1250  # in each part
 DIFFERENCES_MAX = 20
 ETCD = ["etcd", "--unsafe-no-fsync"]
 
 
 @pytest.mark.timeout(1800)
+@pytest.mark.parametrize("part", range(PARTS))
 def test_every_request_gets_the_status_the_message_and_the_stored_object_of_upstream(
-    tmp_path_factory: pytest.TempPathFactory,
+    tmp_path_factory: pytest.TempPathFactory, part: int
 ) -> None:
     statuses: Counter[int] = Counter()
     differences = []
     repeated = 0
+    cases = enumerate(Generator(rotation.seed()))
     with (
         server.running(tmp_path_factory.mktemp("real"), apiserver.real(), ETCD) as real,
         server.running(tmp_path_factory.mktemp("ours"), apiserver.ours_of_its_release(), ETCD) as ours,
         ThreadPoolExecutor(1) as thread,
     ):
-        for number, case in enumerate(itertools.islice(Generator(rotation.seed()), REQUESTS)):
+        for number, case in itertools.islice(cases, part * REQUESTS, (part + 1) * REQUESTS):
             for pause_s in server.PAUSES_S:
                 upstream = thread.submit(real.play, case, pause_s)
                 found = ours.play(case, pause_s)

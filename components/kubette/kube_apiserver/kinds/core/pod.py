@@ -94,10 +94,6 @@ class PodStrategy(Strategy[k8s.Pod]):
         if obj.get("spec", {}).get("resources") != old.get("spec", {}).get("resources"):
             pod_defaults.default_pod_level_resources(obj.get("spec", {}))
         super().prepare_for_update(obj, old, subresource, context)
-        generation = meta.generation(old)
-        if generation:
-            changed = subresource != "status" and self.differs(obj, old, "spec")
-            meta.metadata(obj)["generation"] = generation + changed
         if subresource == "ephemeralcontainers":
             # Only the list of ephemeral containers is taken from the request.
             added = get_in(obj, "spec", "ephemeralContainers")
@@ -112,6 +108,10 @@ class PodStrategy(Strategy[k8s.Pod]):
             restore(obj, old, "status")
             for field in USER_METADATA:
                 restore(obj["metadata"], old["metadata"], field)
+        generation = meta.generation(old)
+        if generation:
+            changed = subresource != "status" and self.differs(obj, old, "spec")
+            meta.metadata(obj)["generation"] = generation + changed
 
     def prepare_for_status_update(self, obj: k8s.Pod, old: k8s.Pod) -> None:
         super().prepare_for_status_update(obj, old)
