@@ -9,7 +9,6 @@ from kubette.component_base.monitoring.metrics import Registry
 from kubette.component_base.run import StartupError
 from kubette.kube_apiserver.admission import configuration, optional, pod_resize
 from kubette.kube_apiserver.admission.claim_status import ClaimStatusAccess
-from kubette.kube_apiserver.admission.create_on_update import CreateOnUpdate
 from kubette.kube_apiserver.admission.device_admin_access import DeviceAdminAccess
 from kubette.kube_apiserver.admission.event_rate_limit import EventRateLimit
 from kubette.kube_apiserver.admission.grants import (
@@ -51,6 +50,7 @@ from kubette.kube_apiserver.extensions.webhooks.client import WebhookClient
 from kubette.kube_apiserver.extensions.webhooks.image_policy import ImagePolicyWebhook
 from kubette.kube_apiserver.extensions.webhooks.metrics import Metrics
 from kubette.kube_apiserver.lister import Lister
+from kubette.kube_apiserver.verbs.create_on_update import CreateOnUpdate
 from kubette.program_options.kube_apiserver.options import Options
 from kubette.stdx.clock import SYSTEM_CLOCK
 

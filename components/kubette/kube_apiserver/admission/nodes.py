@@ -4,6 +4,7 @@ plugin/pkg/admission/noderestriction).
 
 from typing import Any
 
+from kubette.api.mirror_pod import MIRROR_ANNOTATION
 from kubette.api.pod_references import api_resources, references
 from kubette.apimachinery import k8s, meta
 from kubette.component_base import version
@@ -13,7 +14,6 @@ from kubette.kube_apiserver.admission.interfaces import AdmissionAttributes, Ope
 from kubette.kube_apiserver.admission.pods import is_mirror
 from kubette.kube_apiserver.auth.interfaces import Authorizer
 from kubette.kube_apiserver.auth.node import is_node, node_name
-from kubette.kube_apiserver.kinds.core.mirror_pod import MIRROR_ANNOTATION
 from kubette.kube_apiserver.lister import Lister, require
 from kubette.stdx.mappings import get_in
 

@@ -3,11 +3,11 @@
 import random
 from collections.abc import Iterator
 
+from kubette.api.mirror_pod import MIRROR_ANNOTATION
 from kubette.api.pod_containers import without_ephemeral
 from kubette.api.pod_references import api_resources
 from kubette.apimachinery import k8s
 from kubette.kube_apiserver.admission.interfaces import AdmissionAttributes, ListerPlugin, Operation, Plugin, forbidden
-from kubette.kube_apiserver.kinds.core.mirror_pod import MIRROR_ANNOTATION
 from kubette.kube_apiserver.lister import Lister
 from kubette.stdx import polling
 from kubette.stdx.mappings import get_in

@@ -7,6 +7,7 @@ the node. Where a write is allowed for any object, the NodeRestriction admission
 from collections.abc import Iterator
 
 from kubette.api import default_roles
+from kubette.api.mirror_pod import MIRROR_ANNOTATION
 from kubette.api.pod_references import SOURCES_WITH_SECRET_REF, references
 from kubette.apimachinery import k8s
 from kubette.apimachinery.objects import Object
@@ -22,7 +23,6 @@ from kubette.kube_apiserver.auth.interfaces import (
     UserInfo,
     Verdict,
 )
-from kubette.kube_apiserver.kinds.core.mirror_pod import MIRROR_ANNOTATION
 from kubette.kube_apiserver.lister import Lister
 from kubette.stdx.mappings import get_in
 

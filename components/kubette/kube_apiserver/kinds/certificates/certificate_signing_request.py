@@ -4,9 +4,8 @@ The requester's identity is recorded by the server; approval and issuing have a 
 """
 
 import base64
-import re
-from typing import TYPE_CHECKING, NamedTuple
 
+from kubette.api.signing_requests import PEM, parse_request, subject_of
 from kubette.apimachinery import field_errors, k8s, meta, names, timestamps
 from kubette.apimachinery.field_errors import Errors, child
 from kubette.apimachinery.validation import copy
@@ -15,9 +14,6 @@ from kubette.kube_apiserver.kinds.shared import field_checks
 from kubette.kube_apiserver.kinds.shared.walk import Field
 from kubette.kube_apiserver.kinds.strategy import Context, Strategy, drop, restore
 from kubette.stdx.mappings import get_in
-
-if TYPE_CHECKING:
-    from cryptography import x509
 
 _USAGES = tuple(
     sorted(
@@ -50,7 +46,6 @@ _USAGES = tuple(
 _DECISIONS = ("Approved", "Denied")
 _MINIMUM_EXPIRATION_S = 600
 _SIGNER_LENGTH_MAX = 571
-PEM = re.compile(rb"-----BEGIN ([^-\n]*)-----\n(.*?)-----END \1-----", re.DOTALL)
 
 
 class CertificateSigningRequestStrategy(Strategy[k8s.CertificateSigningRequest]):
@@ -160,32 +155,6 @@ def _restore_decisions(
         conditions[index] = decisions.get(condition.get("type"), condition).copy()
 
 
-class Subject(NamedTuple):
-    common_name: str
-    organizations: list[str]
-
-
-def subject_of(request: str) -> Subject:
-    """Return the identity that a `spec.request` asks for. Raises ValueError."""
-    from cryptography.x509.oid import NameOID
-
-    subject = _parse_request(request).subject
-    common_names = [str(one.value) for one in subject.get_attributes_for_oid(NameOID.COMMON_NAME)]
-    organizations = [str(one.value) for one in subject.get_attributes_for_oid(NameOID.ORGANIZATION_NAME)]
-    # Go takes the last of several common names.
-    return Subject(common_names[-1] if common_names else "", organizations)
-
-
-def _parse_request(request: str) -> "x509.CertificateSigningRequest":
-    """Parse the first PEM block. Text around the block is allowed. Raises ValueError."""
-    block = PEM.search(base64.b64decode(request))
-    if block is None or block[1] != b"CERTIFICATE REQUEST":
-        raise ValueError("PEM block type must be CERTIFICATE REQUEST")
-    from cryptography import x509
-
-    return x509.load_pem_x509_csr(block[0] + b"\n")
-
-
 def _request_problems(request: str) -> list[str]:
     from cryptography.exceptions import UnsupportedAlgorithm
     from cryptography.hazmat.primitives.asymmetric import ec, rsa
@@ -195,7 +164,7 @@ def _request_problems(request: str) -> list[str]:
         subject_of(request)
     except ValueError as error:
         return [str(error)]
-    parsed = _parse_request(request)
+    parsed = parse_request(request)
     # Go accepts SHA-1 in a request, but the library calls every such signature invalid.
     with_sha1 = (SignatureAlgorithmOID.RSA_WITH_SHA1, SignatureAlgorithmOID.ECDSA_WITH_SHA1)
     try:

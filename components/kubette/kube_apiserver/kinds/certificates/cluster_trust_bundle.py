@@ -5,10 +5,11 @@ One that belongs to a signer has that in its name.
 
 import re
 
+from kubette.api.signing_requests import PEM
 from kubette.apimachinery import field_errors, k8s, names, object_meta
 from kubette.apimachinery.field_errors import Errors
 from kubette.kube_apiserver.kinds import cells
-from kubette.kube_apiserver.kinds.certificates.certificate_signing_request import PEM, signer_name
+from kubette.kube_apiserver.kinds.certificates.certificate_signing_request import signer_name
 from kubette.kube_apiserver.kinds.shared.rules import (
     bytes_at_most,
     optional,

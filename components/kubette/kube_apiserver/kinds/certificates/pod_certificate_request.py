@@ -2,10 +2,11 @@
 
 import base64
 
+from kubette.api.signing_requests import PEM
 from kubette.apimachinery import field_errors, k8s, meta, prefixed_paths, timestamps
 from kubette.apimachinery.field_errors import Errors
 from kubette.kube_apiserver.kinds import cells
-from kubette.kube_apiserver.kinds.certificates.certificate_signing_request import PEM, signer_name
+from kubette.kube_apiserver.kinds.certificates.certificate_signing_request import signer_name
 from kubette.kube_apiserver.kinds.shared.conditions import CONDITIONS
 from kubette.kube_apiserver.kinds.shared.rules import (
     SUBDOMAIN,

@@ -1,11 +1,11 @@
 """Pure: pods (upstream's `pkg/registry/core/pod`). What they share with templates is in `pod_spec`."""
 
-from kubette.api import qos
+from kubette.api import mirror_pod, qos
 from kubette.apimachinery import go_structs, k8s, meta, names
 from kubette.apimachinery.field_errors import FieldError
 from kubette.apimachinery.validation import copy
 from kubette.kube_apiserver.kinds import cells
-from kubette.kube_apiserver.kinds.core import mirror_pod, pod_resize, pod_status, pod_status_text
+from kubette.kube_apiserver.kinds.core import pod_resize, pod_status, pod_status_text
 from kubette.kube_apiserver.kinds.pod_spec import (
     app_armor,
     container_validation,
