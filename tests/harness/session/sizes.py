@@ -12,6 +12,7 @@ IN_PROCESS = ("tests/unit/", "tests/simulation/")
 LISTED = (
     "tests/e2e/test_mission.py",
     "tests/component/auth/test_by_files.py",
+    "tests/component/guards/test_verdicts.py",
     "tests/component/test_controllers.py::test_a_deployment_rolls_out_and_its_service_finds_the_pods",
     "tests/component/test_corefile.py::test_the_directives_respond_as_in_coredns",
     "tests/component/test_envtest.py",
