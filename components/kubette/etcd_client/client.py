@@ -168,10 +168,10 @@ class Client:
         request = pb.LeaseGrantRequest(TTL=ttl_s)
         return await self._call("/etcdserverpb.Lease/LeaseGrant", request, pb.LeaseGrantResponse, idempotent=False)
 
-    async def member_list(self) -> pb.MemberListResponse:
+    async def member_list(self, *, linearizable: bool = True) -> pb.MemberListResponse:
         return await self._call(
             "/etcdserverpb.Cluster/MemberList",
-            pb.MemberListRequest(linearizable=True),
+            pb.MemberListRequest(linearizable=linearizable),
             pb.MemberListResponse,
             idempotent=True,
         )

@@ -12,6 +12,7 @@ import contextlib
 import os
 import signal
 import socket
+import sys
 from collections.abc import Callable
 from dataclasses import dataclass, field
 from pathlib import Path
@@ -37,7 +38,7 @@ from kubette.machines.supervision.control_server import CONNECTIONS_MAX, Call, C
 from kubette.machines.supervision.event_loop import EventLoop, Timer
 from kubette.machines.supervision.gateway_process import GatewayProcess
 from kubette.machines.supervision.power import State
-from kubette.stdx import forking
+from kubette.stdx import forking, package
 from kubette.stdx.clock import SYSTEM_CLOCK
 
 log = logs.logger(__name__)
@@ -220,6 +221,7 @@ class Supervisor:
             "kubernetesVersion": self._cluster.kubernetes_version,
             "machines": [slot.status() for slot in self._slots.values()],
             "gateway": {"pid": self._gateway.pid, **self._gateway.status},
+            "installation": [package.DIRECTORY, sys.prefix],
         }
         call.answer(status)
 

@@ -20,6 +20,7 @@ from kubette.tools.log_check.incidents import Incident
 CONTROL_PLANE = ("etcd", "kube-apiserver", "kube-controller-manager", "kube-scheduler")
 
 MANIFESTS = "/etc/kubernetes/manifests"
+NO_RESPONSE = "the request got no response in time"
 
 
 @dataclass(frozen=True, slots=True)
@@ -91,8 +92,9 @@ class Container:
 
 @dataclass(frozen=True, slots=True)
 class Etcd:
-    """Holds the members and statuses that etcdctl reported on a machine, or `error` if it got no response.
+    """Holds what one member has said about itself and its peers, or `error` if it did not respond.
 
+    Members and statuses have the form of etcdctl's JSON.
     `lacks` names a missing key that every cluster has once it is set up.
     """
 
@@ -101,6 +103,12 @@ class Etcd:
     alarms: tuple[str, ...] = ()  # `memberID:1 alarm:NOSPACE`
     error: str = ""
     lacks: str = ""
+    is_local: bool = True  # Otherwise the machine has no member, and this is the etcd that its API server uses.
+    member_id: int = 0
+    cluster_id: int = 0
+    data_dir: str = ""  # as the running process sees it
+    read_error: str = ""  # of a read that needs the quorum
+    unreached: Mapping[str, str] = field(default_factory=dict)  # client URL → why it gave no status
 
 
 class Need(StrEnum):
@@ -245,6 +253,8 @@ class Facts:
     probes: tuple[Probe, ...] = ()
     # resource, such as `widgets.example.com` → its objects that have a deletionTimestamp
     being_deleted: Mapping[str, list[Object]] = field(default_factory=dict)
+    threads_per_cpu: float = 0.0  # that ran on the host, or waited to, while the doctor looked
+    moved_installation: str = ""  # a directory of the running cluster's kubette that is no longer there
 
     def tried(self, need: Need, outcome: Outcome, machine: str | None = None) -> list[Probe]:
         """Return the probes with this outcome, of all machines or of one."""

@@ -9,6 +9,7 @@ import asyncio
 import dataclasses
 import math
 import os
+import re
 import stat
 from pathlib import Path
 
@@ -38,11 +39,17 @@ def gather(cluster_dir: layout.Layout, cluster: spec.Cluster) -> Facts:
     began = SYSTEM_CLOCK.monotonic()
     states: dict[str, MachineStatus] = {}
     surroundings: GatewayStatus = {}
+    installation: list[str] = []
+    load_before = _threads_per_cpu()
     if cluster_dir.is_running():
         status = host_view.status(cluster_dir)
         states = {each["name"]: each for each in status["machines"]}
         surroundings = status.get("gateway") or {}
-    wanted = {m.name: machine_report.Wanted(cluster.style, m.role == "control-plane") for m in cluster.nodes}
+        installation = status.get("installation", [])
+    wanted = {
+        m.name: machine_report.Wanted(cluster.style, m.role == "control-plane", m in cluster.etcd_members)
+        for m in cluster.nodes
+    }
     pids = {name: each["pid"] for name, each in states.items() if each["state"] == "running" and name in wanted}
     started = machine_report.start_all(pids, wanted)
     try:
@@ -72,9 +79,17 @@ def gather(cluster_dir: layout.Layout, cluster: spec.Cluster) -> Facts:
         own_faults=tuple(reader.recent_faults(cluster_dir)),
         disk_fault=f"{cluster_dir.root}: {system_errors.cause(unusable)}" if unusable else "",
         disk_remedy=os_errors.remedy(unusable, cluster_dir.root) if unusable else "",
+        moved_installation=next((path for path in installation if not os.path.exists(path)), ""),
     )
     left_s = max(SECOND_ROUND_S_MIN, began + WHOLE_S - SYSTEM_CLOCK.monotonic())
-    return dataclasses.replace(facts, probes=tuple(_probes(facts, listing, pids, left_s)))
+    probes = tuple(_probes(facts, listing, pids, left_s))
+    return dataclasses.replace(facts, probes=probes, threads_per_cpu=(load_before + _threads_per_cpu()) / 2)
+
+
+def _threads_per_cpu() -> float:
+    """Return how many threads want each processor at this moment. The load average would lag by a minute."""
+    runnable = re.search(r"(\d+)/", host_view.read_text("/proc/loadavg"))
+    return int(runnable[1]) / (os.cpu_count() or 1) if runnable else 0.0
 
 
 def _probes(facts: Facts, listing: lists.Listing, pids: dict[str, int], timeout_s: float) -> list[Probe]:

@@ -1,24 +1,22 @@
 """Collects a report from all machines at once. A process on each prints sections (`tell`), which are parsed here."""
 
-import contextlib
 import functools
 import json
 import os
 import re
-import sys
 from collections.abc import Mapping
-from dataclasses import dataclass, field, replace
+from dataclasses import asdict, dataclass, field, replace
 from pathlib import Path
 from typing import Any
 
 from kubette.cluster import diagnosis
 from kubette.cluster.access import on_machines
 from kubette.cluster.access.calls import Programs
-from kubette.kernel import descriptors
 from kubette.stdx import inotify
 from kubette.stdx.clock import SYSTEM_CLOCK
 from kubette.stdx.mappings import get_in
 from kubette.tools.doctor.facts import CONTROL_PLANE, Container, Etcd
+from kubette.tools.doctor.probes import etcd
 from kubette.tools.host_view import read_text
 
 UNITS = ("kubelet", "containerd", "kube-proxy", *CONTROL_PLANE)
@@ -30,27 +28,6 @@ LOG_LINES = 20
 _MARK = "=====kubette:"
 _LAST_WORDS = re.compile(r'\] "command failed"|\] "Error \w+ controllers"|"level":"fatal"|--help\' for usage')
 _UNKNOWN_FLAG = re.compile(r"unknown flag: --|flag provided but not defined: -")
-# etcdctl's own patience (5 s) would be felt: a member that is there answers in milliseconds.
-_ETCDCTL = ("etcdctl", "--dial-timeout=1s", "--command-timeout=2s")
-# `origin` is written when a cluster is set up, and by nobody else.
-_CLIENTS = {
-    "kubeadm": {
-        "ca": "/etc/kubernetes/pki/etcd/ca.crt",
-        "certificate": "/etc/kubernetes/pki/etcd/server.crt",
-        "key": "/etc/kubernetes/pki/etcd/server.key",
-        "member": "/etc/kubernetes/manifests/etcd.yaml",
-        "client": "/etc/kubernetes/manifests/kube-apiserver.yaml",
-        "origin": "/registry/configmaps/kube-system/kubeadm-config",
-    },
-    "systemd": {
-        "ca": "/etc/etcd/ca.crt",
-        "certificate": "/etc/etcd/etcd-server.crt",
-        "key": "/etc/etcd/etcd-server.key",
-        "member": "/etc/systemd/system/etcd.service",
-        "client": "/etc/systemd/system/kube-apiserver.service",
-        "origin": "/registry/clusterroles/system:kube-apiserver-to-kubelet",
-    },
-}
 
 
 @dataclass(frozen=True, slots=True)
@@ -59,6 +36,7 @@ class Wanted:
 
     style: str
     is_control_plane: bool
+    has_etcd: bool = False
 
 
 @dataclass(frozen=True, slots=True)
@@ -95,8 +73,10 @@ def tell(wanted: Wanted, programs: Programs) -> int:
         _section(f"log {folder}")
         for log in sorted(folder.glob("*.log"), key=lambda path: (len(path.name), path.name))[-2:]:
             print(*log.read_text(errors="replace").splitlines()[-LOG_LINES:], sep="\n")
-    if wanted.is_control_plane:
-        _tell_etcd(_CLIENTS[wanted.style], programs)
+    _section("warnings")  # Those of etcd's client must not be taken for the last container's log.
+    if answer := etcd.ask(wanted.style, wanted.has_etcd):
+        _section("etcd")
+        print(json.dumps(asdict(answer)))
     return 0
 
 
@@ -111,43 +91,6 @@ def _running_kubelet() -> list[str]:
 
 def _section(name: str) -> None:
     print(f"{_MARK}{name}", flush=True)  # programs may write past the text's buffer
-
-
-def _tell_etcd(client: Mapping[str, str], programs: Programs) -> None:
-    """Ask this machine's member at the address in its own file, or else the etcd that the API server's flags name."""
-    member = read_text(client["member"])
-    if member:
-        local = _flag(member, "listen-client-urls", "//127.0.0.1") or _flag(member, "listen-client-urls", "//[::1]")
-        endpoints = local or "https://127.0.0.1:2379"
-        pair = client["ca"], client["certificate"], client["key"]
-    else:
-        server = read_text(client["client"])
-        endpoints = _flag(server, "etcd-servers")
-        pair = _flag(server, "etcd-cafile"), _flag(server, "etcd-certfile"), _flag(server, "etcd-keyfile")
-    names = ("ETCDCTL_CACERT", "ETCDCTL_CERT", "ETCDCTL_KEY", "ETCDCTL_ENDPOINTS")
-    os.environ |= {"ETCDCTL_API": "3", **dict(zip(names, (*pair, endpoints), strict=True))}
-    _section("members")
-    with contextlib.redirect_stderr(sys.stdout):
-        if programs.call([*_ETCDCTL, "member", "list", "-w", "json"]):
-            return  # Each further call would wait for its timeout too.
-    _section("statuses")
-    programs.call([*_ETCDCTL, "endpoint", "status", "--cluster", "-w", "json"], silent=True)
-    _section("alarms")
-    programs.call([*_ETCDCTL, "alarm", "list"], silent=True)
-    _section("lacks")
-    # It needs a descriptor, because etcdctl may run as a process of its own.
-    with open(descriptors.memory_file("keys"), "w") as answer, contextlib.redirect_stdout(answer):
-        code = programs.call([*_ETCDCTL, "get", client["origin"], "--keys-only"], silent=True)
-        answer.flush()
-        is_empty = os.fstat(answer.fileno()).st_size == 0
-    if code == 0 and is_empty:
-        print(client["origin"])
-
-
-def _flag(text: str, name: str, like: str = "") -> str:
-    """Return the first value of a flag in a manifest or unit file that contains `like`."""
-    values = (value for found in re.findall(rf"--{name}[= ](\S*)", text) for value in found.split(","))
-    return next((value for value in values if like in value), "")
 
 
 def _asked(wanted: Wanted) -> tuple[str, ...]:
@@ -207,7 +150,7 @@ def read(output: str) -> Report:
         },
         containers=_containers(sections),
         command_lines={"kubelet": tuple(sections["kubelet"])} if any(sections.get("kubelet", ())) else {},
-        etcd=_etcd(sections) if "members" in sections else None,
+        etcd=_etcd(sections.get("etcd", [])),
         inotify_error="".join(sections.get("inotify", ())),
     )
 
@@ -247,18 +190,10 @@ def _containers(sections: Mapping[str, list[str]]) -> tuple[Container, ...]:
     return tuple({(c.namespace, c.pod, c.name): c for c in reversed(found)}.values())
 
 
-def _etcd(sections: Mapping[str, list[str]]) -> Etcd:
-    # Warnings may stand before the answer.
-    members = next(
-        (found for line in sections["members"] if isinstance(found := _json([line]), dict) and "members" in found), None
-    )
-    if members is None:
-        lines = [line for line in sections["members"] if line.strip()]
-        return Etcd(error=lines[-1].strip() if lines else "no answer")
-    statuses = _json(sections.get("statuses", [])) or []
-    return Etcd(
-        tuple(members.get("members") or ()),
-        tuple(statuses),
-        tuple(line for line in sections.get("alarms", []) if "alarm:" in line),
-        lacks=next((line for line in sections.get("lacks", ()) if line.startswith("/registry/")), ""),
-    )
+def _etcd(lines: list[str]) -> Etcd | None:
+    fields = _json(lines[:1])
+    if not isinstance(fields, dict):
+        return None
+    for name in ("members", "statuses", "alarms"):
+        fields[name] = tuple(fields[name])
+    return Etcd(**fields)

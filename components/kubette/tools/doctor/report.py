@@ -3,17 +3,22 @@
 from collections.abc import Sequence
 from dataclasses import asdict
 
+from kubette.tools.doctor.conditions import host
 from kubette.tools.doctor.facts import Need, Outcome, Probe
 from kubette.tools.doctor.finding import ERROR, NOTE, Condition, Finding, faults
 
 
 def text(cluster: str, findings: Sequence[Finding], checked: int, probes: Sequence[Probe] = ()) -> str:
-    """Return a paragraph for each fault: what was seen, the reason, the remedy. Then a line for each note."""
+    """Return a paragraph for each fault: what was seen, the reason, the remedy. Then each note with its remedy."""
+    lines = [_faults_text(cluster, faults(findings), checked), *_worked(findings, probes)]
+    if not faults(findings) and any(finding.id == host.BUSY for finding in findings):
+        lines[0] = f'Cluster "{cluster}": no fault was found, but the doctor could not tell whether everything works.'
     notes = [finding for finding in findings if finding.severity == NOTE]
-    lines = [f"note: {note.where}: {note.what}  [{note.id}]" for note in notes]
-    distinct_remedies = dict.fromkeys(note.remedy for note in notes)
-    remedies = [f"    do:   {remedy}" for remedy in distinct_remedies]
-    return "\n".join([_faults_text(cluster, faults(findings), checked), *_worked(findings, probes), *lines, *remedies])
+    if notes and faults(findings):
+        lines.append("")
+    for note in notes:
+        lines += [f"note: {note.where}: {note.what}  [{note.id}]", f"    do:   {note.remedy}"]
+    return "\n".join(lines)
 
 
 def _worked(findings: Sequence[Finding], probes: Sequence[Probe]) -> list[str]:

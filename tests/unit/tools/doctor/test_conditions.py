@@ -1,6 +1,7 @@
 """Each condition named in a cluster that is broken so, and none in one that is whole."""
 
 import base64
+import functools
 import re
 import time
 from collections.abc import Callable
@@ -11,6 +12,7 @@ import pytest
 
 from kubette.tools.doctor import conditions, finding, report
 from kubette.tools.doctor.facts import (
+    NO_RESPONSE,
     Certificate,
     Container,
     Etcd,
@@ -124,11 +126,31 @@ def etcd(count: int, answering: int, **rest: Any) -> Break:
     return on(0, etcd=replace(Etcd(named, statuses), **rest))
 
 
+def member(own_id: int, leader: int = 2) -> Etcd:
+    """What one of three members says, if it reaches no other."""
+    members = tuple({"ID": n, "name": f"m{n}", "clientURLs": [f"https://m{n}:2379"]} for n in (1, 2, 3))
+    status = {"Status": {"header": {"member_id": own_id}, "leader": leader}}
+    return Etcd(members, (status,), member_id=own_id, cluster_id=7, read_error="" if leader else NO_RESPONSE)
+
+
+def answering(*answers: Etcd) -> Break:
+    def broken(facts: Facts) -> Facts:
+        first, worker = facts.machines
+        planes = [replace(first, name=f"cp{n}", node=first.name, etcd=each) for n, each in enumerate(answers)]
+        return replace(facts, machines=(*planes, worker))
+
+    return broken
+
+
+ALONE = Etcd(({"ID": 9, "name": "default"},), member_id=9, cluster_id=9)
+RESTORED = on(0, folders=lambda m: {**m.folders, "/var/lib/etcd-new": File("member", 0o700)})
+BUSY = functools.partial(replace, threads_per_cpu=9)
+
+
 def restored_alone(facts: Facts) -> Facts:
     """Two control planes, whose members answer for a cluster each."""
     of = [
-        replace(facts.machines[0], name=f"cp{n}", etcd=Etcd(({"ID": n},), ({"Status": {"header": {"cluster_id": n}}},)))
-        for n in (10, 11)
+        replace(facts.machines[0], name=f"cp{n}", etcd=Etcd(({"ID": n},), member_id=n, cluster_id=n)) for n in (10, 11)
     ]
     return replace(facts, machines=(*of, *facts.machines[1:]))
 
@@ -300,7 +322,7 @@ SUSPICIONS: list[tuple[str, Break, Break, str]] = [
         "Unauthorized",
     ),
     ("etcd-data-dir-wrong", on(0, folders={}), on(0, etcd=Etcd(error="x")), "no such directory"),
-    ("etcd-emptied", etcd(1, 1, lacks="/registry/x"), emptied, "etcdctl snapshot restore"),
+    ("etcd-emptied", etcd(1, 1, lacks="/registry/x"), emptied, "etcdutl snapshot restore"),
     ("node-not-joined", without(0, KUBELET_CONF), unjoined(0), "kubeadm init phase kubeconfig kubelet"),
 ]
 
@@ -594,17 +616,14 @@ STORIES: list[tuple[str, Break, str]] = [
     ("etcd-unavailable", on(0, etcd=Etcd(error="context deadline exceeded")), "context deadline exceeded"),
     (
         "etcd-unavailable",
-        both(
-            on(0, etcd=Etcd(error="context deadline exceeded")),
-            flag("etcd", "initial-cluster", "a=https://1:2380,b=https://2:2380,c=https://3:2380"),
-        ),
+        etcd(3, 1, read_error=NO_RESPONSE),
         "1 of 3 members run, and the quorum is 2",
     ),
     (
         "etcd-unavailable",
         on(
             0,
-            etcd=Etcd(error="context deadline exceeded"),
+            etcd=Etcd(error="context deadline exceeded", is_local=False),
             commands=lambda m: {c: words for c, words in m.commands.items() if c != "etcd"},
         ),
         "the external etcd does not respond at https://127.0.0.1:2379",
@@ -616,7 +635,16 @@ STORIES: list[tuple[str, Break, str]] = [
     ),
     ("etcd-data-dir-open", on(0, folders={"/var/lib/etcd": File("member", 0o755)}), "Mode is 0755"),
     ("etcd-data-dir-wrong", unit(0, "etcd", User="etcd"), "chown -R etcd:etcd /var/lib/etcd"),
-    ("etcd-split", restored_alone, "cp10: cluster a; cp11: cluster b"),
+    ("etcd-split", restored_alone, "cp10: cluster a, whose member list is a; cp11: cluster b"),
+    ("etcd-split", answering(ALONE, ALONE, ALONE), "these are 3 separate clusters"),
+    ("etcd-split", answering(member(1), ALONE, member(3)), "cp0, cp2: cluster 7"),
+    ("etcd-member-unreachable", answering(member(1, leader=0), member(2), member(3)), "is cut off from the others"),
+    ("etcd-unavailable", answering(member(1, leader=0), Etcd(error="x")), "these do not respond: m2, m3"),
+    ("etcd-unavailable", answering(member(1, leader=0), member(2, leader=0)), "each other's peer URLs"),
+    ("etcd-data-dir-not-mounted", flag("etcd", "data-dir", "/var/lib/etcd-new"), "no hostPath volume"),
+    ("etcd-emptied", both(emptied, RESTORED), "there is other data of etcd in /var/lib/etcd-new"),
+    ("installation-moved", lambda facts: replace(facts, moved_installation="/old/kubette"), "/old/kubette"),
+    ("host-busy", both(BUSY, on(0, etcd=Etcd(error=NO_RESPONSE))), "these timeouts may be no fault: etcd"),
     ("etcd-alarm", etcd(1, 1, alarms=("memberID:1 alarm:NOSPACE ",)), "etcdctl alarm disarm"),
     ("etcd-member-unreachable", etcd(3, 2), "2 of 3 voting members respond, and the quorum is 2"),
     (
@@ -1074,6 +1102,9 @@ MAINTENANCE: dict[str, Break] = {
     "another port": both(
         on(0, api_port=7443), file(0, ADMIN_CONF, "server: https://127.0.0.1:7443"), file(1, "/etc/kubernetes/a.conf")
     ),
+    "members that respond only on their own machines": answering(member(1), member(2), member(3)),
+    "a data directory below its volume": flag("etcd", "data-dir", "/var/lib/etcd/restored/"),
+    "a busy computer": BUSY,
     "a renamed node": renamed,
     "a bundle of CAs": both(
         certified(f"{PKI}/ca.crt", key="new", bundled=("key of ca",)),
@@ -1161,3 +1192,26 @@ def test_only_what_has_worked_is_said_to_work() -> None:
     _, worked, note, _ = report.text("a", found(replace(healthy.facts(), probes=probes)), 1, probes).splitlines()
     assert worked == "These were tried and work: writes."
     assert note.startswith("note: not tried: name lookups (b), because DNS is starting")
+
+
+def test_a_missing_volume_is_named_in_place_of_another_restore() -> None:
+    slip = both(emptied, RESTORED, flag("etcd", "data-dir", "/var/lib/etcd-new"))
+    assert fault_ids(slip) == ["etcd-data-dir-not-mounted"]
+
+
+def test_members_that_are_silent_although_etcd_reads_are_no_fault() -> None:
+    notes = found(etcd(3, 1)(healthy.facts()))
+    assert [(one.severity, "could not tell" in one.what) for one in notes] == [(finding.NOTE, True)] * 2
+
+
+def test_on_a_busy_computer_a_timeout_is_no_fault_but_a_refusal_is() -> None:
+    late = both(etcd(3, 2), probed(Need.LOOKUP, "kubernetes", "i/o timeout", "node01"))
+    assert fault_ids(late) == ["etcd-member-unreachable", "lookup-failed"]
+    assert "could not tell" in report.text("a", found(both(BUSY, late)(healthy.facts())), 1).splitlines()[0]
+    refused = etcd(3, 2, unreached={"https://m2:2379": "connection refused"})
+    assert fault_ids(both(BUSY, late, refused)) == ["etcd-member-unreachable"]
+
+
+def test_each_note_has_its_own_remedy_below_it() -> None:
+    notes = [finding.Finding(name, finding.NOTE, "here", "seen", "why", f"mend {name}") for name in ("a", "b")]
+    assert [line.split()[-1] for line in report.text("c", notes, 1).splitlines()[1:]] == ["[a]", "a", "[b]", "b"]

@@ -10,6 +10,7 @@ from kubette.tools.doctor.conditions import (
     deletions,
     etcd,
     failures,
+    host,
     kubelets,
     machines,
     network,
@@ -26,6 +27,7 @@ from kubette.tools.doctor.conditions import (
 from kubette.tools.doctor.finding import Condition
 
 TABLE: tuple[Condition, ...] = (
+    *host.CONDITIONS,
     *operations.CONDITIONS,
     *own_faults.CONDITIONS,
     *shortages.CONDITIONS,

@@ -1,14 +1,17 @@
 """Pure: etcd as its members and its files tell it."""
 
+import posixpath
 import re
 from collections.abc import Iterator
 
+from kubette.apimachinery.objects import Object
 from kubette.stdx.mappings import get_in
-from kubette.tools.doctor.facts import Etcd, Facts, Machine
-from kubette.tools.doctor.finding import ERROR, WARNING, Condition, Seen
+from kubette.tools.doctor.facts import NO_RESPONSE, Etcd, Facts, Machine, Need
+from kubette.tools.doctor.finding import ERROR, WARNING, Condition, Match, Seen
 
 QUOTA_BYTES = 2 << 30  # etcd's own default
 NEAR_QUOTA = 0.8
+_DEFAULT_DATA_DIR = "/var/lib/etcd"
 
 
 def _answers(facts: Facts) -> list[tuple[Machine, Etcd]]:
@@ -18,102 +21,160 @@ def _answers(facts: Facts) -> list[tuple[Machine, Etcd]]:
 def _told(facts: Facts) -> Etcd | None:
     """Return the most complete of the machines' reports on etcd."""
     answered = [etcd for _, etcd in _answers(facts) if not etcd.error]
-    return max(answered, key=lambda etcd: len(etcd.statuses), default=None)
+    return max(answered, key=lambda etcd: (not etcd.read_error, len(etcd.statuses)), default=None)
 
 
 def _voters(etcd: Etcd) -> list[dict[str, object]]:
     return [m for m in etcd.members if not m.get("isLearner")]
 
 
+def _statuses(facts: Facts) -> dict[int, Object]:
+    """Return the status of each member that has responded to any machine, by its ID."""
+    found: dict[int, Object] = {}
+    for _, etcd in _answers(facts):
+        if not etcd.error and etcd.member_id:
+            found.setdefault(etcd.member_id, {})
+        for status in etcd.statuses:
+            found[get_in(status, "Status", "header", "member_id")] = status["Status"]
+    return found
+
+
 def down(facts: Facts) -> Iterator[Seen]:
-    """Report that no etcd member responds, because none is running or the quorum is lost."""
-    answers = _answers(facts)
-    if not answers or _told(facts) is not None:
+    """Report that no member can read, because none responds or the quorum is lost."""
+    if told := _told(facts):
+        if told.read_error:
+            yield _without_quorum(facts, told)
         return
-    members = max(len(re.findall(r"=https?://", m.flags("etcd").get("initial-cluster", ""))) for m, _ in answers)
-    size = max(members, len([m for m in facts.control_planes if m.flags("etcd")]))
-    running = [
-        m
-        for m in facts.powered
-        if ((c := m.container("etcd")) and c.state == "CONTAINER_RUNNING")
-        or get_in(m.units, "etcd", "ActiveState") == "active"
-    ]
-    if running and len(running) <= size // 2:
-        why = (
-            f"{len(running)} of {size} members run, and the quorum is {size // 2 + 1}; without it, etcd "
-            "cannot elect a leader or accept a write"
-        )
-        remedy = (
-            "start the other members; if their machines are lost for good, restore a snapshot: etcdctl snapshot restore"
-        )
-        yield Seen("etcd", f"etcdserver: no leader ({answers[0][1].error})", why, remedy)
-        return
-    for machine, etcd in answers:
-        if machine.flags("etcd"):
+    for machine, etcd in _answers(facts):
+        if etcd.is_local:
             why = "etcd does not respond on this machine"
-            is_pod = facts.style == "kubeadm"
-            remedy = "crictl ps -a --name etcd; crictl logs ID" if is_pod else "journalctl -u etcd -n 20"
+            remedy = _restart(facts, machine.name)
         else:
             why = f"the external etcd does not respond at {machine.flags('kube-apiserver').get('etcd-servers')}"
             remedy = "on the machine of etcd: systemctl status etcd; journalctl -u etcd -n 20"
-        yield Seen(machine.name, etcd.error, f"{why}, so kube-apiserver cannot read or write", remedy)
+        # An API server that writes has reached etcd, so only the doctor's own way to it has failed.
+        if facts.works(Need.WRITE):
+            what = f"the doctor could not ask etcd, although the API server works: {etcd.error}"
+            yield Seen(machine.name, what, why, remedy, is_note=True)
+        else:
+            yield Seen(machine.name, etcd.error, f"{why}, so kube-apiserver cannot read or write", remedy)
+
+
+def _without_quorum(facts: Facts, etcd: Etcd) -> Seen:
+    statuses = _statuses(facts)
+    voters = _voters(etcd)
+    quorum = len(voters) // 2 + 1
+    missing = [member for member in voters if member["ID"] not in statuses]
+    left = len(voters) - len(missing)
+    is_leaderless = any(status.get("leader") == 0 for status in statuses.values())
+    what = "etcdserver: no leader" if is_leaderless else etcd.read_error
+    if left >= quorum:
+        why = (
+            f"{left} of {len(voters)} members run, but they cannot agree on a read; a quorum of {quorum} must reach "
+            "each other's peer URLs, trust each other's certificates and be able to write to disk"
+        )
+        return Seen("etcd", what, why, "look for the errors about peers or disks in each member's log")
+    names = ", ".join(str(member.get("name") or f"{_id(member)} (never started)") for member in missing)
+    why = (
+        f"{left} of {len(voters)} members run, and the quorum is {quorum}; without it, etcd cannot elect a leader, "
+        f"accept a write or remove a member; these do not respond: {names}"
+    )
+    remedy = (
+        "start the missing members. If they are lost for good, copy the data directory of one that is left, start it "
+        "once with --force-new-cluster, and remove that flag again; or restore a snapshot: etcdutl snapshot restore"
+    )
+    return Seen("etcd", what, why, remedy)
 
 
 def emptied(facts: Facts) -> Iterator[Seen]:
     """Find an etcd that works, but has none of this cluster's data."""
     for machine, etcd in _answers(facts):
-        if etcd.lacks and facts.is_emptied:
-            why = (
-                "etcd started with an empty data directory, so all objects are gone; that includes the RBAC "
-                "rules, so the administrator gets Forbidden"
-            )
-            new = "/var/lib/etcd-from-backup"
+        if not etcd.lacks or not facts.is_emptied:
+            continue
+        why = (
+            "etcd started with an empty data directory, so it has none of the cluster's objects; that includes the "
+            "RBAC rules, so the administrator gets Forbidden"
+        )
+        new = "/var/lib/etcd-from-backup"
+        remedy = (
+            f"kubette restore SNAPSHOT, or: etcdutl snapshot restore SNAPSHOT --data-dir {new}, and let etcd use {new}"
+        )
+        used = _host_path(machine)
+        if others := [path for path in _with_data(machine) if path != used]:
             remedy = (
-                f"kubette restore SNAPSHOT, or: etcdctl snapshot restore SNAPSHOT --data-dir {new}, and "
-                f"let etcd use {new}"
+                f"etcd uses the machine's {used}, but there is other data of etcd in {' and '.join(others)}; point "
+                f"the volume's hostPath or --data-dir to the right one. Without such data: {remedy}"
             )
-            yield Seen(machine.name, f"etcdctl get {etcd.lacks}: no such key", why, remedy)
+        causes = (Match("etcd-data-dir-not-mounted", (machine.name,)),)
+        yield Seen(machine.name, f"etcdctl get {etcd.lacks}: no such key", why, remedy, causes=causes)
+
+
+def _are_peers(one: Etcd, other: Etcd) -> bool:
+    # A restore without --initial-cluster gives every machine the same IDs, so equal cluster IDs prove nothing.
+    if one.cluster_id != other.cluster_id or one.member_id == other.member_id:
+        return False
+    return _knows(one, other) or _knows(other, one)
+
+
+def _knows(one: Etcd, other: Etcd) -> bool:
+    return any(member["ID"] == other.member_id for member in one.members)
 
 
 def split(facts: Facts) -> Iterator[Seen]:
     """Report members that respond but belong to different clusters, because one was restored alone or began anew."""
-    clusters: dict[str, list[str]] = {}
+    clusters: list[tuple[Etcd, list[str]]] = []
     for machine, etcd in _answers(facts):
-        if machine.flags("etcd") and etcd.statuses:
-            header = etcd.statuses[0].get("Status", {}).get("header", {})
-            clusters.setdefault(f"{int(header.get('cluster_id') or 0):x}", []).append(machine.name)
-    if len(clusters) > 1:
-        seen = "; ".join(f"{', '.join(names)}: cluster {identity}" for identity, names in clusters.items())
-        why = (
-            "a member that was restored alone forms its own cluster; each API server reads its own etcd, so "
-            "their data drift apart"
-        )
-        others = (
-            "choose the member with the right data; for each other member, stop etcd, move its data "
-            "directory away, run etcdctl member add, and start it with --initial-cluster-state=existing"
-        )
-        yield Seen("etcd", seen, why, f"kubette restore restores all members from one snapshot. By hand: {others}")
+        if etcd.error or not etcd.is_local:
+            continue
+        if names := next((names for first, names in clusters if _are_peers(first, etcd)), None):
+            names.append(machine.name)
+        else:
+            clusters.append((etcd, [machine.name]))
+    if len(clusters) < 2:
+        return
+    seen = []
+    for etcd, names in clusters:
+        members = ", ".join(str(member.get("name") or _id(member)) for member in etcd.members)
+        seen.append(f"{', '.join(names)}: cluster {etcd.cluster_id:x}, whose member list is {members}")
+    why = (
+        f"these are {len(clusters)} separate clusters; a member that starts empty, or that is restored without "
+        "--name, --initial-cluster and --initial-advertise-peer-urls, forms its own; each API server reads its own "
+        "etcd, so their data drift apart"
+    )
+    remedy = (
+        "kubette restore restores all members from one snapshot. By hand: save a snapshot of the member with the "
+        "right data, stop all members, and restore it on each with those three flags and the same --initial-cluster"
+    )
+    yield Seen("etcd", "; ".join(seen), why, remedy, effects=(Match("etcd-member-unreachable"),))
 
 
 def member_unreachable(facts: Facts) -> Iterator[Seen]:
     etcd = _told(facts)
-    if etcd is None:
+    if etcd is None or etcd.read_error:
         return
-    alive = {status.get("Status", {}).get("header", {}).get("member_id") for status in etcd.statuses}
+    statuses = _statuses(facts)
+    working = {member_id for member_id, status in statuses.items() if status.get("leader") != 0}
+    voters = _voters(etcd)
+    quorum = len(voters) // 2 + 1
+    left = sum(1 for member in voters if member["ID"] in working)
     for member in etcd.members:
-        if member.get("ID") not in alive and member.get("name"):
-            voters = len(_voters(etcd))
-            left = sum(1 for m in _voters(etcd) if m.get("ID") in alive)
-            why = (
-                f"{left} of {voters} voting members respond, and the quorum is {voters // 2 + 1}, so "
-                f"{left - voters // 2 - 1} more may be lost"
-            )
-            yield Seen(
-                str(member.get("name")),
-                f"failed to get the status of endpoint {_url(member)} (context deadline exceeded)",
-                why,
-                _restart(facts, str(member.get("name"))),
-            )
+        name = member.get("name")
+        if member["ID"] in working or not name:
+            continue
+        what = f"failed to get the status of endpoint {_url(member)}: {etcd.unreached.get(_url(member), NO_RESPONSE)}"
+        if member["ID"] in statuses:
+            what = "etcdserver: no leader; this member runs, but is cut off from the others"
+        if left < quorum:
+            # The read has worked, so more members are there than have responded to the doctor.
+            why = "etcd has a quorum, and the doctor could not tell whether this member is part of it"
+            yield Seen(name, f"{why}: {what}", why, "run kubette doctor again", is_note=True)
+            continue
+        why = (
+            f"{left} of {len(voters)} voting members respond, and the quorum is {quorum}, so "
+            f"{left - quorum or 'no'} more may be lost"
+        )
+        remedy = f"{_restart(facts, name)}. If it is gone for good: etcdctl member remove {_id(member)}"
+        yield Seen(name, what, why, remedy)
 
 
 def unstarted(facts: Facts) -> Iterator[Seen]:
@@ -188,7 +249,7 @@ def near_quota(facts: Facts) -> Iterator[Seen]:
 
 def even(facts: Facts) -> Iterator[Seen]:
     etcd = _told(facts)
-    count = len(_voters(etcd)) if etcd else 0
+    count = len(_voters(etcd)) if etcd and not etcd.read_error else 0
     if count and count % 2 == 0:
         why = (
             f"{count} members need {count // 2 + 1} and survive the loss of {count // 2 - 1}, no more than "
@@ -200,8 +261,7 @@ def even(facts: Facts) -> Iterator[Seen]:
 def data_dir(facts: Facts) -> Iterator[Seen]:
     """Report an etcd data directory that is missing or empty on its machine, or has the wrong owner."""
     for machine in facts.powered:
-        flags = machine.flags("etcd")
-        path = _host_path(machine, flags.get("data-dir", ""))
+        path = _host_path(machine) or ""
         if not re.fullmatch(r"/(var/lib|opt)/etcd[^/]*", path):  # The facts have no other directories.
             continue
         folder = machine.folders.get(path)
@@ -211,7 +271,7 @@ def data_dir(facts: Facts) -> Iterator[Seen]:
             remedy = "put the directory back before etcd restarts"
             yield Seen(machine.name, what, "the directory was moved or removed", remedy, is_note=True)
         elif folder is None or (not answered and "member" not in folder.text.split()):
-            snapshot = f"etcdctl snapshot restore FILE --data-dir {path}"
+            snapshot = f"etcdutl snapshot restore FILE --data-dir {path}"
             why = (
                 "etcd is configured with this directory; if it is empty, etcd starts a new, empty cluster "
                 "and ignores what was restored elsewhere"
@@ -234,7 +294,7 @@ def data_dir(facts: Facts) -> Iterator[Seen]:
 
 def data_dir_open(facts: Facts) -> Iterator[Seen]:
     for machine in facts.powered:
-        path = _host_path(machine, machine.flags("etcd").get("data-dir", ""))
+        path = _host_path(machine) or ""
         folder = machine.folders.get(path)
         if folder is not None and folder.mode & 0o077:
             why = "whoever can read it has every Secret of the cluster"
@@ -246,23 +306,56 @@ def data_dir_open(facts: Facts) -> Iterator[Seen]:
             )
 
 
-def _host_path(machine: Machine, inside: str) -> str:
-    """Return where the machine keeps what the container calls `inside`."""
+def data_dir_not_mounted(facts: Facts) -> Iterator[Seen]:
+    """Report a --data-dir that was changed without the volume of etcd's pod, as often happens after a restore."""
+    for machine in facts.powered:
+        inside = _data_dir(machine)
+        on_machine = _host_path(machine)
+        is_unused = inside in _with_data(machine) and on_machine != inside
+        remedy = (
+            f"in {machine.file_to_edit('etcd', '')}, give the data volume the mountPath {inside}, and as its "
+            f"hostPath the machine's directory with the data ({' or '.join(_with_data(machine)) or inside})"
+        )
+        if on_machine is None:
+            what = f"--data-dir={inside}: no hostPath volume of etcd's pod is mounted there"
+            why = (
+                "etcd sees an empty directory in its container, and loses what it writes there; the data on the "
+                "machine is untouched"
+            )
+            yield Seen(machine.name, what, why, remedy)
+        elif is_unused and inside != _DEFAULT_DATA_DIR:  # After a correct restore, the old data stays in the default.
+            what = f"etcd does not use the data in {inside}, because its volume's hostPath leads to {on_machine}"
+            yield Seen(machine.name, what, "a restore into that directory has no effect", remedy, is_note=True)
+
+
+def _with_data(machine: Machine) -> list[str]:
+    return sorted(path for path, folder in machine.folders.items() if "member" in folder.text.split())
+
+
+def _data_dir(machine: Machine) -> str:
+    """Return the data directory as etcd sees it. A manifest's flag comes first, because its volumes go with it."""
+    configured = machine.flags("etcd").get("data-dir", "")
+    running = machine.etcd.data_dir if machine.etcd else ""
+    path = (configured or running) if machine.manifest("etcd") else (running or configured)
+    return posixpath.normpath(path) if path else ""
+
+
+def _host_path(machine: Machine) -> str | None:
+    """Return where the machine keeps etcd's data, or None if the data is only in its pod."""
+    inside = _data_dir(machine)
     manifest = machine.manifest("etcd")
-    if manifest is None or not manifest.document:
+    if not inside or manifest is None or manifest.error or not manifest.document:
         return inside
-    name = next(
-        (
-            m.get("name")
-            for m in manifest.container.get("volumeMounts") or []
-            if m.get("mountPath", "").rstrip("/") == inside.rstrip("/")
-        ),
-        None,
-    )
-    volumes = get_in(manifest.document, "spec", "volumes") or []
-    return next(
-        (str(get_in(v, "hostPath", "path", default="")).rstrip("/") for v in volumes if v.get("name") == name), inside
-    )
+    volumes = {volume.get("name"): volume for volume in get_in(manifest.document, "spec", "volumes") or []}
+    mounts = {mount.get("mountPath", "").rstrip("/"): mount for mount in manifest.container.get("volumeMounts") or []}
+    # A mount hides those above it, so the longest path counts.
+    for point in sorted(mounts, key=len, reverse=True):
+        if not f"{inside}/".startswith(f"{point}/"):
+            continue
+        source = get_in(volumes.get(mounts[point].get("name")) or {}, "hostPath", "path")
+        below = f"{mounts[point].get('subPath', '')}/{inside.removeprefix(point)}"
+        return posixpath.normpath(f"{source}/{below}") if source else None
+    return None
 
 
 def _id(member: dict[str, object]) -> str:
@@ -286,6 +379,9 @@ CONDITIONS = (
     Condition("etcd-unavailable", ERROR, "etcd does not respond, or has no quorum", down),
     Condition(
         "etcd-data-dir-wrong", ERROR, "etcd's data directory is missing or empty, or has the wrong owner", data_dir
+    ),
+    Condition(
+        "etcd-data-dir-not-mounted", ERROR, "no volume gives etcd's pod its data directory", data_dir_not_mounted
     ),
     Condition("etcd-emptied", ERROR, "etcd has lost the cluster's data", emptied),
     Condition("etcd-split", ERROR, "etcd's members belong to different clusters", split),

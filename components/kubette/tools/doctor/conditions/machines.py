@@ -200,6 +200,8 @@ def not_joined(facts: Facts) -> Iterator[Seen]:
             continue
         what = "open /etc/kubernetes/kubelet.conf: no such file or directory"
         node = facts.find(resources.NODES, machine.node_name)
+        if node is None and _serves_only_etcd(machine):
+            continue
         if node and meta.is_condition_true(node, "Ready") and _is_steady(machine) and not machine.is_reset:
             why = "the kubelet still works, but needs a kubeconfig for its next start"
             yield Seen(machine.name, f"{what}; {why}", why, "put the file back", is_note=True)
@@ -240,6 +242,12 @@ def not_joined(facts: Facts) -> Iterator[Seen]:
             yield Seen(machine.name, what, why, remedy, is_note=True, effects=effects)
         else:
             yield Seen(machine.name, what, why, remedy)
+
+
+def _serves_only_etcd(machine: Machine) -> bool:
+    """kubeadm's guide to an external etcd runs each member under a kubelet that joins no cluster."""
+    is_member = machine.etcd is not None and machine.etcd.is_local and "etcd" in machine.commands
+    return is_member and "kube-apiserver" not in machine.commands
 
 
 def _has_begun(machine: Machine) -> bool:

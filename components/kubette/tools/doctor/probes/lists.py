@@ -14,7 +14,7 @@ from kubette.client.kubeconfig import ClientConfig
 from kubette.client.resources import Discovered, Resource
 from kubette.client.transport import TransportError
 from kubette.stdx.mappings import get_in
-from kubette.tools.doctor.facts import Need, Outcome, Probe
+from kubette.tools.doctor.facts import NO_RESPONSE, Need, Outcome, Probe
 
 TIMEOUT_S = 5.0
 _ADMISSION = "admissionregistration.k8s.io"
@@ -181,4 +181,4 @@ async def fetch(api: rest.Client, patience: Patience, resource: Resource) -> lis
 
 
 def describe(error: Exception) -> str:
-    return "the request got no response in time" if isinstance(error, TimeoutError) else str(error)
+    return NO_RESPONSE if isinstance(error, TimeoutError) else str(error)

@@ -1,0 +1,54 @@
+"""Pure: trouble on the host that looks like a fault of the cluster."""
+
+from collections.abc import Iterator
+
+from kubette.tools.doctor.facts import NO_RESPONSE, Facts, Outcome
+from kubette.tools.doctor.finding import ERROR, NOTE, Condition, Match, Seen
+
+BUSY = "host-busy"
+# From this many threads that want a processor at once, healthy components miss the doctor's short timeouts.
+BUSY_THREADS_PER_CPU = 4
+_TIMEOUTS = (NO_RESPONSE, "i/o timeout", "context deadline exceeded")
+_OF_PROBES = (
+    "apiserver-unreachable|etcd-(unavailable|member-unreachable)|client-refused|(list|write|lookup)-failed|"
+    "logs-unavailable|service-unreachable"
+)
+
+
+def moved(facts: Facts) -> Iterator[Seen]:
+    if facts.moved_installation:
+        what = f"{facts.moved_installation}: no such file or directory"
+        why = (
+            "the cluster runs the kubette that was installed there, and that checkout or environment was moved or "
+            "deleted; programs that start on the machines can fail, and no machine can boot"
+        )
+        yield Seen("host", what, why, "stop the cluster and start it again: kubette down, and then kubette up")
+
+
+def busy(facts: Facts) -> Iterator[Seen]:
+    """Say that the doctor cannot tell, in place of the findings that rest on its own timeouts."""
+    if facts.threads_per_cpu < BUSY_THREADS_PER_CPU:
+        return
+    late = [subject for subject, error in _errors(facts) if any(words in error for words in _TIMEOUTS)]
+    if late:
+        why = f"this computer is busy, with {facts.threads_per_cpu:.0f} threads for each processor"
+        what = f"{why}, so these timeouts may be no fault: {', '.join(dict.fromkeys(late))}"
+        effects = tuple(Match(_OF_PROBES, words=words) for words in _TIMEOUTS)
+        yield Seen("host", what, why, "run kubette doctor again when the computer has less to do", effects=effects)
+
+
+def _errors(facts: Facts) -> Iterator[tuple[str, str]]:
+    yield "the API server", facts.api_error
+    for machine in facts.powered:
+        if etcd := machine.etcd:
+            for error in (etcd.error, etcd.read_error, *etcd.unreached.values()):
+                yield "etcd", error
+    for probe in facts.probes:
+        if probe.outcome is Outcome.FAILED:
+            yield probe.need, probe.detail
+
+
+CONDITIONS = (
+    Condition("installation-moved", ERROR, "kubette's checkout was moved while the cluster was running", moved),
+    Condition(BUSY, NOTE, "the computer is too busy to tell a timeout from a fault", busy),
+)

@@ -1,0 +1,81 @@
+"""Finds the etcd processes of a machine, with the settings that each really has. This runs on the machine.
+
+A manifest or a unit may have any name, may have changed since the start, and may give its settings in three ways. The
+process has the result.
+"""
+
+import os
+from collections.abc import Iterator, Mapping
+from dataclasses import dataclass
+
+from kubette.stdx import go_yaml, patience
+from kubette.tools.host_view import read_text
+from kubette.tools.snapshots import reading
+
+_DEFAULT_URL = "http://localhost:2379"
+_SECTIONS = {"client-transport-security": "", "peer-transport-security": "peer-"}
+
+
+@dataclass(frozen=True, slots=True)
+class Process:
+    """One etcd. The keys of `settings` are the names of its flags."""
+
+    pid: int
+    settings: Mapping[str, str]
+
+    def client_urls(self) -> list[str]:
+        """Return where it listens, and then what it advertises. Its certificate may name only one of them."""
+        listening = self.settings.get("listen-client-urls") or _DEFAULT_URL
+        listening = listening.replace("//0.0.0.0:", "//127.0.0.1:").replace("//[::]:", "//[::1]:")
+        urls = [*listening.split(","), *self.settings.get("advertise-client-urls", "").split(",")]
+        return [url.rstrip("/") for url in dict.fromkeys(urls) if url.startswith("http")]
+
+    def file(self, flag: str) -> str:
+        """Return the path at which we see the file that a flag names, or nothing if the flag is not set."""
+        path = self.settings.get(flag)
+        if not path:
+            return ""
+        return f"/proc/{self.pid}/root{path}" if os.path.isabs(path) else f"/proc/{self.pid}/cwd/{path}"
+
+
+def running() -> Iterator[Process]:
+    """Yield each etcd in the machine's own network. One in a pod's network is an application."""
+    for pid in patience.visible_processes():
+        words = read_text(f"/proc/{pid}/cmdline").replace("\0", " ").split()
+        if not words or os.path.basename(words[0]) != "etcd" or not _is_in_our_network(pid):
+            continue
+        process = Process(pid, _of_variables(pid) | reading.flags_of(words))
+        # With a configuration file, etcd ignores its flags and variables.
+        if configuration := process.file("config-file"):
+            process = Process(pid, _of_file(configuration))
+        yield process
+
+
+def _is_in_our_network(pid: int) -> bool:
+    try:
+        return os.path.samefile(f"/proc/{pid}/ns/net", "/proc/self/ns/net")
+    except OSError:
+        return False  # It has just exited.
+
+
+def _of_variables(pid: int) -> dict[str, str]:
+    settings = {}
+    for variable in read_text(f"/proc/{pid}/environ").split("\0"):
+        name, _, value = variable.partition("=")
+        if name.startswith("ETCD_"):
+            settings[name.removeprefix("ETCD_").lower().replace("_", "-")] = value
+    return settings
+
+
+def _of_file(path: str) -> dict[str, str]:
+    try:
+        document = go_yaml.load(read_text(path))
+    except go_yaml.YamlError:
+        return {}  # It was edited after the start.
+    settings = {}
+    for key, value in document.items() if isinstance(document, dict) else ():
+        if key in _SECTIONS and isinstance(value, dict):
+            settings |= {f"{_SECTIONS[key]}{name}": str(inner or "") for name, inner in value.items()}
+        else:
+            settings[key] = str(value or "")
+    return settings
