@@ -6,8 +6,7 @@ import pytest
 
 from harness.processes.eventually import eventually
 
-# Every test takes etcd or its data away under a running cluster, so any component may log any error.
-pytestmark = [pytest.mark.batch, pytest.mark.logs(".")]
+pytestmark = pytest.mark.batch
 
 FIRST = "controlplane"
 SECOND = "controlplane02"
