@@ -2,6 +2,7 @@
 start.
 """
 
+import base64
 import datetime
 import json
 import subprocess
@@ -14,9 +15,10 @@ from hypothesis import strategies as st
 
 from harness.images import debian_images
 from kubette.cli.__main__ import main
-from kubette.cluster.clock import certificates, spans
+from kubette.cluster.clock import certificates, spans, start
 from kubette.cluster.clock.api import Clock
 from kubette.cluster.errors import CommandError
+from kubette.cluster.progress import Progress
 from kubette.cluster.provision import hard_way, hard_way_certificates, hard_way_files, tree_writer
 from kubette.component_base import version
 from kubette.kubeadm.certificates import pki
@@ -175,3 +177,24 @@ def test_a_start_renews_what_has_ended_also_without_kubeadm(
         leaf.verify_directly_issued_by(authority)
         assert leaf.public_key() == x509.load_pem_x509_certificate(pairs[leaf_stem][0]).public_key()
         assert leaf.not_valid_before_utc < utc_now() < leaf.not_valid_after_utc - datetime.timedelta(days=365 * years)
+
+
+def test_a_start_renews_what_has_expired_in_real_time_with_its_copies(cluster_dir: layout.Layout) -> None:
+    long_ago = utc_now() - datetime.timedelta(days=400)
+    ca_key, key = pki.new_keys(2, "ECDSA-P256")
+    authority = pki.new_authority("kubernetes", ca_key, long_ago)
+    admin = pki.sign(pki.Leaf("admin", "ca", "admin", client=True), key, authority, long_ago)
+    copies = ("etc/kubernetes/admin.conf", "root/.kube/config", "home/jane/.kube/config")
+    tree = hard_way_files.Tree()
+    tree.add_pair("etc/kubernetes/pki/ca", (pki.pem(authority.certificate), pki.key_pem(ca_key)))
+    for path in copies:
+        tree.add(path, b"client-certificate-data: " + base64.b64encode(pki.pem(admin)))
+    root = cluster_dir.machine_root("controlplane")
+    tree_writer.write(root, tree)
+
+    start.renew_certificates(cluster_dir, cluster_dir.load(), Progress())
+
+    for path in copies:
+        renewed = x509.load_pem_x509_certificate(base64.b64decode((root / path).read_text().split()[1]))
+        renewed.verify_directly_issued_by(authority.certificate)
+        assert renewed.not_valid_after_utc > utc_now()

@@ -25,7 +25,7 @@ from kubette.component_base.crypto import private_keys
 from kubette.kubeadm.certificates import pki
 from kubette.machines import layout, spec
 from kubette.machines.disk import clocks
-from kubette.stdx import files
+from kubette.stdx import files, input_files
 
 PLACES = (
     "etc/kubernetes/*.conf",
@@ -34,6 +34,9 @@ PLACES = (
     "var/lib/kubernetes/*",
     "var/lib/kubelet/*",
     "var/lib/kube-proxy/*",
+    "etc/hollow-nodes/kubeconfig",
+    "root/.kube/config",
+    "home/*/.kube/config",
 )
 KUBELETS = "var/lib/kubelet/pki/kubelet-client-current.pem"
 _PEM = re.compile(rb"-----BEGIN CERTIFICATE-----[^-]+-----END CERTIFICATE-----\n?")
@@ -53,10 +56,14 @@ def renew(cluster_dir: layout.Layout, cluster: spec.Cluster) -> int:
     contents = _files(cluster_dir, cluster)
     now = _now(cluster_dir)
     found = _certificates(contents)
+    # One that ends before it begins has not aged. Somebody made it so, for example to practise the repair.
+    expired = {each for each in found if each.not_valid_before_utc <= each.not_valid_after_utc < now}
+    if not expired:
+        return 0
     anew: dict[Certificate, Certificate] = {}
     for authority in (each for each in found if is_issued_by(each, each)):
         family = [each for each in found if is_issued_by(each, authority)]
-        due = [each for each in family if each.not_valid_after_utc < now]
+        due = [each for each in family if each in expired]
         key = _key_of(authority, contents) if due else None
         if due and key is None and cluster.style == "systemd" and _is_of_hard_way(authority):
             # Its key was thrown away when it had signed: it gets another, and so all of its certificates have to be
@@ -89,7 +96,7 @@ def _files(cluster_dir: layout.Layout, cluster: spec.Cluster) -> dict[Path, byte
         for path in paths:
             with contextlib.suppress(OSError, RuntimeError):  # the latter: links in a circle
                 if path.resolve() == path and path.is_file():
-                    contents[path] = path.read_bytes()
+                    contents[path] = input_files.read(path)
     return contents
 
 
