@@ -7,6 +7,7 @@ content do not count.
 """
 
 import functools
+import itertools
 import json
 import math
 import re
@@ -28,6 +29,11 @@ _INTEGER = re.compile(r"([-+]?)(?:0[xX]([0-9a-fA-F]+)|0[bB]([01]+)|0[oO]?([0-7]+
 _FLOAT = re.compile(r"[-+]?(\.[0-9]+|[0-9]+(\.[0-9]*)?)([eE][-+]?[0-9]+)?")
 _DIGITS_MAX = 255  # beyond that not even a float holds it, and it is text
 _EXPANSION_MAX = 400_000  # how many values the aliases of a file may add
+# A value can be two bytes of text, but takes hundreds while it is parsed. So a limit on the text is not enough.
+VALUES_MAX = 1_000_000
+_DEPTH_MAX = 1000  # libyaml's binding recurses in C, where too deep a document would end the process.
+_TOO_MANY = "yaml: the input has more than the limit of {:,} keys and values"
+_JSON_VALUE = re.compile(r""""(?:[^"\\]++|\\.)*+"?|[\[{]|[^\s"\[\]{},:]++""")
 
 
 class YamlError(ValueError):
@@ -76,6 +82,7 @@ def documents(content: str | bytes) -> Iterator[Document]:
     except saved_text.TextError as error:
         raise YamlError(f"yaml: {error}") from None
     if text.lstrip()[:1] in ("{", "["):
+        _check_json_size(text)
         try:
             yield Document(_json(text), text[: len(text) - len(text.lstrip())].count("\n") + 1)
             return
@@ -83,7 +90,7 @@ def documents(content: str | bytes) -> Iterator[Document]:
             pass  # a flow mapping, several objects, or a mistake: YAML's reader says where
     try:
         loader = _loader()(text)
-        budget = _Budget(values=len(text) + _EXPANSION_MAX)
+        budget = _Budget(values=min(len(text), VALUES_MAX) + _EXPANSION_MAX)
         try:
             while loader.check_node():
                 node = loader.get_node()
@@ -97,6 +104,26 @@ def documents(content: str | bytes) -> Iterator[Document]:
         raise YamlError(_words(error, text)) from error
     except RecursionError:  # an anchor that contains itself
         raise YamlError("yaml: exceeded max depth") from None
+
+
+def first_mapping_node(content: bytes) -> Any:
+    """Return PyYAML's node of the first document that is a mapping, or None. Nodes know their lines."""
+    import yaml
+
+    try:
+        nodes = yaml.compose_all(saved_text.decode(content), _loader())
+        return next((node for node in nodes if isinstance(node, yaml.MappingNode)), None)
+    except (yaml.YAMLError, YamlError, saved_text.TextError):
+        return None
+
+
+def _check_json_size(text: str) -> None:
+    """Count the values without making them. Raises YamlError if there are too many."""
+    if len(text) <= VALUES_MAX:
+        return
+    beyond_limit = itertools.islice(_JSON_VALUE.finditer(text), VALUES_MAX, None)
+    if any(beyond_limit):
+        raise YamlError(_TOO_MANY.format(VALUES_MAX))
 
 
 def _json(text: str) -> object:
@@ -128,6 +155,21 @@ def _loader() -> Any:
     import yaml
 
     class Loader(getattr(yaml, "CSafeLoader", yaml.SafeLoader)):  # type: ignore[misc]
+        values = 0
+        depth = 0
+
+        def descend_resolver(self, parent: object, index: object) -> None:
+            """PyYAML calls this before it makes a node, and `ascend_resolver` afterwards."""
+            self.values += 1
+            self.depth += 1
+            if self.values > VALUES_MAX:
+                raise YamlError(_TOO_MANY.format(VALUES_MAX))
+            if self.depth > _DEPTH_MAX:
+                raise YamlError("yaml: exceeded max depth")
+
+        def ascend_resolver(self) -> None:
+            self.depth -= 1
+
         def resolve(self, kind: object, value: object, implicit: tuple[bool, bool]) -> str:
             if kind is yaml.ScalarNode:
                 return _PLAIN if implicit[0] else _TAG + "str"

@@ -136,3 +136,24 @@ def test_what_could_be_taken_for_something_else_stands_in_gos_quotes() -> None:
     assert text == 'a: "0"\nb: ""\nc:\n- x: 1\nd: "yes"\ne: \'a: b\'\nf: plain\ng: |\n  two\n  lines\n'
     assert go_yaml.load(text) == document
     assert go_yaml.dump([document["c"]] * 2) == "- - x: 1\n- - x: 1\n"  # no anchors
+
+
+@pytest.mark.parametrize(
+    ("head", "item", "tail"),
+    [("", "- a\n", ""), ("", "- !!str a\n", ""), ("", "---\na\n", ""), ("a: [", "{},", "]"), ("[", "[],", "1]")],
+)
+def test_too_many_values_are_refused_in_any_form(head: str, item: str, tail: str, monkeypatch) -> None:
+    monkeypatch.setattr(go_yaml, "VALUES_MAX", 100)
+    assert go_yaml.load_all(head + item * 90 + tail)
+    with pytest.raises(go_yaml.YamlError, match="more than the limit of 100 keys and values"):
+        go_yaml.load_all(head + item * 101 + tail)
+
+
+def test_a_long_string_is_one_value(monkeypatch) -> None:
+    monkeypatch.setattr(go_yaml, "VALUES_MAX", 100)
+    assert go_yaml.load('["' + '[1, \\"' * 200 + '"]') == ['[1, "' * 200]
+
+
+def test_deep_nesting_does_not_overflow_the_stack_of_c() -> None:
+    with pytest.raises(go_yaml.YamlError, match="exceeded max.* depth"):
+        go_yaml.load("- " * 200_000)

@@ -3,6 +3,7 @@
 Every error has upstream's message, followed by the file and the lines of the fields that it names.
 """
 
+import itertools
 import re
 from collections.abc import Collection, Iterable, Sequence
 from dataclasses import dataclass
@@ -12,13 +13,14 @@ from kubette.component_base.cli import flags
 from kubette.component_base.configuration import config_shape
 from kubette.component_base.configuration.config_shape import Between, Dialect, Flaw, Problem, ShapeError
 from kubette.component_base.configuration.config_shape import Struct as Struct
-from kubette.stdx import go_yaml, saved_text
+from kubette.stdx import go_yaml
 
 DURATION = flags.parse_duration  # This is the shape of a text such as `1m30s`, which is decoded to seconds.
 INT32 = Between(-(2**31), 2**31 - 1)
 INT64 = Between(-(2**63), 2**63 - 1)
 _GO_TYPES = {bool: "bool", float: "float64", INT32: "int32", INT64: "int64", dict: "struct"}
 _JSON_TYPES = {str: "string", bool: "bool", int: "number", float: "number", list: "array", dict: "object"}
+_LOCATED_MAX = 100  # Each field takes a search, and a wrong file may have a million.
 _PATH_STEP = re.compile(r"\[(\d+)\]|([^.\[\]]+)")
 
 
@@ -37,21 +39,19 @@ class Source:
         """Return the error, with the location of the given fields (such as `jwt[0].issuer.url`) appended."""
         if not self.path:
             return ConfigError(message)
-        lines = sorted({line for field in fields if (line := self._line_of(field))})
+        located = list(itertools.islice(fields, _LOCATED_MAX))
+        root = go_yaml.first_mapping_node(self.content) if located else None
+        lines = sorted({line for field in located if (line := self._line_of(root, field))})
         if not lines:
             return ConfigError(f"{message} ({self.path})")
         noun = "line" if len(lines) == 1 else "lines"
         return ConfigError(f"{message} ({self.path}, {noun} {', '.join(map(str, lines))})")
 
-    def _line_of(self, field: str) -> int:
+    @staticmethod
+    def _line_of(node: Any, field: str) -> int:
         """Return the line of a field. For a missing field it is the line of the closest parent, or else 0."""
         import yaml
 
-        try:
-            documents = yaml.compose_all(saved_text.decode(self.content), yaml.SafeLoader)
-            node: Any = next((one for one in documents if isinstance(one, yaml.MappingNode)), None)
-        except (yaml.YAMLError, saved_text.TextError):
-            return 0
         line = 0
         for index, name in _PATH_STEP.findall(field):
             if index and isinstance(node, yaml.SequenceNode) and int(index) < len(node.value):
