@@ -312,7 +312,8 @@ def test_u17_u18_the_kubelet_is_new_after_its_restart_and_the_unit_after_a_reloa
     lab.typed(
         "controlplane",
         (
-            r"printf '[Service]\nEnvironment=KUBELET_EXTRA_ARGS=--v=3\n"
+            r"printf '[Service]\nEnvironment="
+            r'"KUBELET_CONFIG_ARGS=--config=/var/lib/kubelet/config.yaml --v=3"\n'
             r"' > /etc/systemd/system/kubelet.service.d/20-more.conf"
         ),
     )

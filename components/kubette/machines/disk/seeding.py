@@ -149,6 +149,9 @@ def seed(root: Path, machine: spec.Machine, cluster: spec.Cluster) -> None:
             _copy_entry(f"/etc/{name}", str(path))
     _add_directories(disk, cluster, is_new=not was_booted)  # An existing directory would not have been copied.
     disk.add_files(first_files | server_files.files())
+    # The file overrides KUBELET_EXTRA_ARGS of a drop-in, so on an existing machine it could take the user's flags away.
+    if not was_booted and cluster.style == "kubeadm" and machine.role != "etcd":
+        disk.add_files(server_files.KUBELET_PACKAGE_FILES)
     if cluster.is_bare:
         disk.add_files(server_files.BARE_FILES)
     _add_cni_plugins(disk, cluster)

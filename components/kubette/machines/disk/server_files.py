@@ -70,6 +70,7 @@ ExecStop=ln -sf stopped /run/sshd_config
 WantedBy=multi-user.target
 Alias=sshd.service
 """
+KUBELET_PACKAGE_FILES = {"etc/default/kubelet": ("KUBELET_EXTRA_ARGS=\n", 0o644)}
 # "Kubernetes The Hard Way" begins with machines that have an SSH server, and nothing of kubeadm.
 BARE_FILES = {"etc/ssh/sshd_config": (_SSHD_CONFIG, 0o644), "etc/systemd/system/ssh.service": (_SSH_UNIT, 0o644)}
 BARE_LINKS = {

@@ -13,7 +13,7 @@ setup:
   kubeadm:
   - node01: |
       mkdir -p /etc/systemd/system/kubelet.service.d
-      printf '[Service]\nEnvironment=KUBELET_EXTRA_ARGS=--v=4\n' > /etc/systemd/system/kubelet.service.d/20-log.conf
+      printf '[Service]\nEnvironment="KUBELET_CONFIG_ARGS=--config=/var/lib/kubelet/config.yaml --v=4"\n' > /etc/systemd/system/kubelet.service.d/20-log.conf
   systemd:
   - node01: |
       keep /etc/systemd/system/kubelet.service
