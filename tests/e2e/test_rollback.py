@@ -116,6 +116,15 @@ def test_a_kind_that_comes_back_after_a_rollback_is_garbage_collected(own):
         assert "doesn't have a resource type" in own.kubectl.run("get", "widgets").stderr
 
 
+def test_looking_around_on_a_machine_needs_no_boot_and_leaves_no_cached_kinds(own):
+    own.apply(mischief.WIDGETS)
+    control_plane = own.machines["controlplane"]
+    control_plane.run("echo kubectl get widgets | bash -i && grep -rq widgets /root/.kube/cache")
+    own.machines["node01"].run("kubectl --kubeconfig=/etc/kubernetes/kubelet.conf get node node01")
+    assert own.rollback("installed") == ""
+    control_plane.run("kubectl get widgets 2>&1 | grep 'have a resource type'")
+
+
 def test_the_data_of_a_volume_comes_back_from_the_disks_with_the_flags_and_the_files(own):
     own.kubectl(*LEDGER, "echo 0 > /ledger/balance")
     assert "/balance has changed on" in own.rollback()

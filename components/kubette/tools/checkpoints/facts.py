@@ -19,6 +19,7 @@ POD_BRIDGE = "cni0"
 PODS = "/var/lib/kubelet/pods"
 VOLUMES = local_path.BASE
 SHARED_VOLUMES = spec.SHARED_VOLUMES
+HOME = r"(/root|/home/[^/]+)"
 _OWNERS = f"{PODS}|{VOLUMES}|{SHARED_VOLUMES}"  # Each entry of these directories is a pod or a volume.
 # The kubelet and the runtime make files here for each pod, and remove them with it.
 _OF_PODS = re.compile(
@@ -29,6 +30,7 @@ _KEPT = re.compile(
     rf"{FILE}(/var/lib/cni(/networks(/[^/]+)?)?|/run/netns|/var/log/pods|{PODS})$"
     rf"|{FILE}(/var/lib|/run)/containerd/(?!.*[0-9a-f]{{64}})"
     rf"|(interface|address \S+ dev|route \S+ table \d+ proto kernel dev) {POD_BRIDGE}$"
+    rf"|{FILE}{HOME}/\.kube$"  # kubectl makes it for its cache.
     # A sysctl appears with an interface, which has a fact of its own, or when the host loads a kernel module.
     rf"|{SYSCTL}"
 )

@@ -136,6 +136,7 @@ class _Rollback:
             if await self._maybe_undo_writes() or not self._timer.is_quiet():
                 continue
             if not leftovers:
+                self._remove_kubectl_caches()
                 self._live.maybe_make_forget()  # The rollback's own writes have left their traces too.
                 return
             if leftovers != earlier:
@@ -223,6 +224,21 @@ class _Rollback:
         present = os.listdir(shared) if shared.exists() else ()
         for volume in set(present) - facts.names_in(facts.SHARED_VOLUMES, self._wanted.facts[""]):
             folders.remove(shared, "", [volume])
+
+    def _remove_kubectl_caches(self) -> None:
+        """Make kubectl on the machines forget the kinds that the rollback may have removed."""
+        for name in self._live.init_pids:
+            disk = self._live.cluster_dir.machine_root(name)
+            homes = ["/root", *(f"/home/{user}" for user in self._entries_of(name, "/home"))]
+            for home in homes:
+                try:
+                    folders.remove(disk, home, [".kube", "cache"])
+                except NotADirectoryError:  # This is a file or a link. The survey compares what a link leads to.
+                    continue
+                except OSError as error:
+                    raise _ObstacleError(
+                        f"cannot remove kubectl's cache in {home} on {name}: {error.strerror}"
+                    ) from None
 
     async def _leftovers(self) -> list[str]:
         """Return the differences that may still pass."""

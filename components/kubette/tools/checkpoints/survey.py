@@ -30,7 +30,9 @@ _VOLATILE = re.compile(
     r"|pods/[^/]+/[^/]+(/\d+\.log[^/]*)?)"
     rf"|{store_protocol.RUNTIME_ROOT}/({store_protocol.IN_USE}|{re.escape(store_protocol.CATALOGUE_IMAGES)})"
     r"|/var/lib/cni/networks/[^/]+/(last_reserved_ip\.\d+|lock)"
-    r"|/run/xtables\.lock",
+    r"|/run/xtables\.lock"
+    # Merely looking around leaves these. A rollback deletes kubectl's cache, and the histories go on.
+    rf"|{facts.HOME}/\.(kube/cache|(bash|ash|python)_history|lesshst|viminfo)",
     re.DOTALL,
 )
 _OF_ETCD = ("/member/wal", "/member/snap")
