@@ -16,6 +16,7 @@ from typing import Any
 import pytest
 
 from kubette.component_base.node import init_client
+from kubette.init import control
 from kubette.init.commands import bus
 from kubette.machines.disk import programs
 
@@ -473,6 +474,24 @@ def test_systemd_itself_accepts_our_unit_files() -> None:
     assert [line for line in ours if "is not executable" not in line] == []
 
 
+@pytest.mark.parametrize("fault", [KeyError("name"), TypeError("no"), ValueError("no"), AttributeError("no")])
+async def test_a_fault_of_init_is_logged_and_not_blamed_on_the_caller(fault, monkeypatch, capfd) -> None:
+    async def broken(connection, params):
+        raise fault
+
+    monkeypatch.setitem(control.METHODS, "Reload", broken)
+    near, far = socket.socketpair()
+    connection = control.Connection(None, *await asyncio.open_unix_connection(sock=far))
+    reader, writer = await asyncio.open_unix_connection(sock=near)
+    async with asyncio.TaskGroup() as group:
+        group.create_task(connection.serve())
+        writer.write(b'{"id": 1, "method": "Reload"}\n')
+        answer = json.loads(await reader.readline())
+        writer.close()
+    assert answer["error"]["name"] == "org.freedesktop.DBus.Error.Failed"
+    assert type(fault).__name__ in capfd.readouterr().err
+
+
 async def test_pid_1_survives_malformed_requests(box: Box) -> None:
     box.boot()
     reader, writer = await asyncio.open_unix_connection(box.socket)
@@ -482,9 +501,12 @@ async def test_pid_1_survives_malformed_requests(box: Box) -> None:
         b'{"id": 1}',
         b'{"id": 2, "method": "StartUnit", "params": {"name": "../../etc/passwd"}}',
         b'{"id": 3, "method": "Nonsense"}',
+        b'{"id": 4, "method": "StartUnit"}',
+        b'{"id": 5, "method": "MaskUnitFiles", "params": {"names": [1]}}',
+        b'{"id": 6, "method": "SetEnvironment", "params": {"assignments": ["a"]}}',
     ):
         writer.write(line + b"\n")
-    names = [json.loads(await reader.readline())["error"]["name"] for _ in range(5)]
+    names = [json.loads(await reader.readline())["error"]["name"] for _ in range(8)]
     assert sorted(set(names)) == ["org.freedesktop.DBus.Error.InvalidArgs", "org.freedesktop.DBus.Error.UnknownMethod"]
     writer.close()
     assert box.state() == "running"

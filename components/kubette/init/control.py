@@ -25,9 +25,10 @@ import os
 import signal
 from collections.abc import Awaitable, Callable
 from pathlib import Path
-from typing import TypedDict, TypeVar
+from typing import NoReturn, TypedDict, TypeVar, cast
 
 from kubette.component_base import logs
+from kubette.component_base.configuration import config_shape
 from kubette.component_base.node.init_client import LINE_BYTES_MAX, SOCKET_PATH
 from kubette.init.execution import service_directories
 from kubette.init.manager import Inhibitor, Manager
@@ -78,6 +79,49 @@ class Params(TypedDict, total=False):
     height: int
 
 
+_PARAMS_SHAPE = {
+    **dict.fromkeys(("name", "mode", "whom", "who", "data"), str),
+    **{key: [str] for key in ("names", "patterns", "assignments", "mask")},
+    **dict.fromkeys(("wait", "force", "runtime", "eof"), bool),
+    **dict.fromkeys(("width", "height"), config_shape.Between(0, 0xFFFF)),
+    "properties": dict,
+    "pid": int,
+    "signal": object,
+    "delay": float,
+}
+_REQUEST_SHAPE = {"id": object, "method": config_shape.Required(str), "params": _PARAMS_SHAPE}
+
+
+class _GivenParams(dict[str, object]):
+    """Blames the caller for a missing parameter, so that a KeyError is always a fault of init."""
+
+    def __missing__(self, key: str) -> NoReturn:
+        raise _invalid(f"missing parameter '{key}'")
+
+
+def _invalid(cause: object) -> MethodError:
+    return MethodError(_INVALID_ARGS, f"Invalid arguments: {cause}")
+
+
+def _parse_request(line: bytes) -> dict[str, object]:
+    try:
+        request = json.loads(line)
+    except (ValueError, RecursionError):
+        raise _invalid("the request is not JSON") from None
+    if not isinstance(request, dict) or "id" not in request:
+        raise _invalid("the request has no id")
+    return request
+
+
+def _checked_call(request: dict[str, object]) -> tuple[str, Params]:
+    """Return a request's method and parameters. Unknown parameters pass, because a client may be newer than init."""
+    checked, problems = config_shape.check(request, _REQUEST_SHAPE)
+    for problem in problems:
+        if problem.flaw is not config_shape.Flaw.UNKNOWN:
+            raise _invalid(problem)
+    return checked["method"], cast(Params, _GivenParams(checked.get("params", {})))
+
+
 def _is_root(writer: asyncio.StreamWriter) -> bool:
     return peers.credentials(writer.get_extra_info("socket")).uid in (0, os.geteuid())
 
@@ -114,19 +158,17 @@ class Connection:
     async def _call(self, line: bytes) -> None:
         answer: dict[str, object] = {"id": None}
         try:
-            request = json.loads(line)
+            request = _parse_request(line)
             answer["id"] = request["id"]
-            method = METHODS.get(request["method"])
+            name, params = _checked_call(request)
+            method = METHODS.get(name)
             if method is None:
-                raise MethodError("org.freedesktop.DBus.Error.UnknownMethod", f"Unknown method {request['method']}.")
-            if not self._is_root and not request["method"].startswith(("Get", "List")):
+                raise MethodError("org.freedesktop.DBus.Error.UnknownMethod", f"Unknown method {name}.")
+            if not self._is_root and not name.startswith(("Get", "List")):
                 raise MethodError("org.freedesktop.DBus.Error.AccessDenied", "Access denied")
-            answer["result"] = await method(self, request.get("params") or Params())
+            answer["result"] = await method(self, params)
         except MethodError as error:
             answer["error"] = {"name": error.name, "message": error.message}
-        except (KeyError, TypeError, ValueError, AttributeError) as error:
-            text = f"missing parameter {error}" if isinstance(error, KeyError) else str(error)
-            answer["error"] = {"name": _INVALID_ARGS, "message": f"Invalid arguments: {text}"}
         except Exception as error:  # the top of a task of PID 1
             log.error("Method failed", err=error, line=line[:200].decode(errors="replace"))
             answer["error"] = {
@@ -426,6 +468,9 @@ async def _start_transient(connection: Connection, params: Params) -> object:
     name = _name(params)
     if manager.going_down:
         raise MethodError("ShuttingDown", f"Failed to start {name}: the machine is going down.")
+    for key, value in params["properties"].items():
+        if (key.startswith("Exec") or key == "Environment") and not isinstance(value, list):
+            raise _invalid(f"{key} must be a list")
     unit = manager.add_transient(name, params["properties"])
     outcome = await manager.run_job(name, START)
     if outcome not in ("done", "skipped"):
@@ -448,7 +493,11 @@ async def _write_input(connection: Connection, params: Params) -> object:
     if runner.streams.input is None:
         raise MethodError(_INVALID_ARGS, f"Unit {params['name']} has no standard input.")
     try:
-        await runner.streams.input.write(base64.b64decode(params["data"]))
+        data = base64.b64decode(params["data"])
+    except ValueError:
+        raise _invalid("the data is not base64") from None
+    try:
+        await runner.streams.input.write(data)
     except OSError as error:
         raise MethodError(
             "org.freedesktop.DBus.Error.IOError", f"Failed to write the input of {params['name']}: {error}"
@@ -490,6 +539,8 @@ async def _list_timers(connection: Connection, params: Params) -> object:
 
 
 async def _set_environment(connection: Connection, params: Params) -> object:
+    if not all("=" in each for each in params["assignments"]):
+        raise MethodError(_INVALID_ARGS, "Invalid environment assignments")
     connection.manager.base_environment |= dict(each.split("=", 1) for each in params["assignments"])
     return {}
 
