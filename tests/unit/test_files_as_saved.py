@@ -202,7 +202,7 @@ TEXT: dict[str, tuple[str, str, Callable[[Path], Any], Any]] = {
     "environment file": (
         "web.env",
         'NAME=Grüße\nWORDS="a b"\n',
-        lambda path: service_environment._read_environment_file(str(path)),
+        lambda path: service_environment._read_environment_file(str(path), print),
         {"NAME": "Grüße", "WORDS": "a b"},
     ),
     "token file": (

@@ -30,13 +30,13 @@ from typing import NoReturn, TypedDict, TypeVar, cast
 from kubette.component_base import logs
 from kubette.component_base.configuration import config_shape
 from kubette.component_base.node.init_client import LINE_BYTES_MAX, SOCKET_PATH
-from kubette.init.execution import service_directories
+from kubette.init.execution import processes, service_directories
 from kubette.init.manager import Inhibitor, Manager
 from kubette.init.method_error import MethodError
 from kubette.init.output.streams import CHUNK_BYTES
 from kubette.init.unit_files import install, settings_reader
 from kubette.init.unit_files.loader import CONFIG_DIRECTORY, NAME_PATTERN, RUNTIME_DIRECTORY
-from kubette.init.units import properties, unit_events
+from kubette.init.units import exit_status, properties, unit_events
 from kubette.init.units.service_runner import ServiceRunner
 from kubette.init.units.unit import Unit
 from kubette.init.units.unit_graph import ISOLATE, RELOAD, RESTART, START, STOP
@@ -288,8 +288,7 @@ async def _job(connection: Connection, params: Params, job_type: str) -> dict[st
     manager = connection.manager
     if "@." in name:
         raise MethodError(_INVALID_ARGS, f"Unit name {name} is missing the instance name.")
-    if job_type == STOP and name not in manager.units and manager.unit(name).loaded.load_state == "not-found":
-        raise MethodError("NoSuchUnit", f"Unit {name} not loaded.")
+    manager.refresh(name)
     unit = manager.unit(name)
     by_hand = {START: unit.loaded.unit.refuse_manual_start, STOP: unit.loaded.unit.refuse_manual_stop}
     if by_hand.get(job_type):
@@ -311,6 +310,10 @@ def _job_error(manager: Manager, name: str, outcome: str) -> MethodError:
         return MethodError("JobCanceled", f"Job for {name} canceled.")
     if outcome == "dependency":
         return MethodError("JobDependency", f"A dependency job for {name} failed. See 'journalctl -xe' for details.")
+    if outcome == "assert":
+        return MethodError("JobFailed", f"Assertion failed on job for {name}.")
+    if not name.endswith((".service", ".scope")):
+        return MethodError("JobFailed", 'Job failed. See "journalctl -xe" for details.')
     reason = {
         "resources": "of unavailable resources or another system error",
         "protocol": "the service did not take the steps required by its unit configuration",
@@ -365,6 +368,10 @@ async def _kill(connection: Connection, params: Params) -> object:
     if whom == "main" and not runner.main_pid:
         raise MethodError("NoSuchProcess", "No main process to kill")
     runner.streams.unblock_output()  # A shell runs no trap while it waits in a write.
+    if whom != "control" and runner.main_pid and runner.name.endswith(".service"):
+        sent = f"SIG{exit_status.SIGNAL_NAMES.get(number, number)}"
+        main = f"{runner.main_pid} ({processes.name_of(runner.main_pid)})"
+        runner.log(unit_events.INFO, f"Sent signal {sent} to main process {main} on client request.")
     if whom == "all":
         if not runner.signal(number, unit_events.ALL):
             raise MethodError("NoSuchProcess", f"Unit {runner.name} has no processes to kill")
@@ -452,6 +459,7 @@ async def _list_unit_files(connection: Connection, params: Params) -> object:
 
 async def _get_unit(connection: Connection, params: Params) -> object:
     """Return a unit's properties. As in `systemctl show`, a missing unit has the LoadState not-found."""
+    connection.manager.refresh(_name(params))
     return properties.details(connection.manager, connection.manager.unit(_name(params)))
 
 

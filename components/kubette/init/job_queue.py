@@ -20,7 +20,7 @@ if TYPE_CHECKING:
 
 @dataclass(slots=True, eq=False)
 class Job:
-    """A job changes one unit. Its `outcome` is done, failed, dependency, canceled, skipped or timeout."""
+    """A job changes one unit. Its `outcome` is done, failed, assert, dependency, canceled, skipped or timeout."""
 
     unit: str
     type: str
@@ -121,7 +121,7 @@ class JobQueue:
             unit.runner.handle(unit_events.StopRequested())
         elif unit.socket is not None and unit.is_up:
             unit.socket.stop()
-            self._journal.manager(unit_events.INFO, f"Closed {unit.name} - {unit.loaded.unit.description}.", unit.name)
+            self._journal.manager(unit_events.INFO, f"Closed {unit.loaded.unit.title}.", unit.name)
             self._manager.changed(unit.name)
         elif unit.reached:
             unit.reached = False
@@ -129,21 +129,25 @@ class JobQueue:
                 unit.timer.stop()
                 self._journal.manager(unit_events.INFO, f"{unit.name}: Deactivated successfully.", unit.name)
             kind = "target " if unit.name.endswith(".target") else ""
-            self._journal.manager(
-                unit_events.INFO, f"Stopped {kind}{unit.name} - {unit.loaded.unit.description}.", unit.name
-            )
+            self._journal.manager(unit_events.INFO, f"Stopped {kind}{unit.loaded.unit.title}.", unit.name)
             self._manager.changed(unit.name)
 
     def _start(self, unit: Unit, job: Job) -> None:
         machine = unit.runner.machine if unit.runner is not None else None
         if unit.is_up and not (machine is not None and machine.state is unit_state.SubState.AUTO_RESTART):
             return
+        if not job.automatic and not all(map(self._manager.is_up, unit.loaded.unit.of("Requisite"))):
+            self._fail_for_dependency(job)
+            return
         unmet = conditions.first_unmet(unit.loaded.unit.conditions)
         unit.condition_result = unmet is None
-        title = f"{unit.name} - {unit.loaded.unit.description}"
+        title = unit.loaded.unit.title
         if unmet is not None:
             if unmet.is_assert:
-                self._journal.manager(unit_events.WARNING, f"{title} failed an assertion check ({unmet}).", unit.name)
+                self._journal.manager(
+                    unit_events.NOTICE, f"{unit.name}: Starting requested but asserts failed.", unit.name
+                )
+                self._journal.manager(unit_events.WARNING, f"Assertion failed for {title}.", unit.name)
             else:
                 self._journal.manager(
                     unit_events.INFO, f"{title} was skipped because of an unmet condition check ({unmet}).", unit.name
@@ -151,11 +155,16 @@ class JobQueue:
             if machine is not None and machine.state is unit_state.SubState.AUTO_RESTART:
                 assert unit.runner is not None
                 unit.runner.handle(unit_events.StopRequested())
-            self._finish(job, "failed" if unmet.is_assert else "skipped")
+            self._finish(job, "assert" if unmet.is_assert else "skipped")
         elif unit.runner is not None:
             unit.runner.handle(unit_events.StartRequested(job.automatic))
         elif unit.socket is not None:
             self._listen(unit, unit.socket, job)
+        elif unit.timer is not None and self._manager.unit(unit.timer.spec.unit).loaded.load_state != "loaded":
+            refusal = f"Refusing to start, unit {unit.timer.spec.unit} to trigger not loaded."
+            self._journal.manager(unit_events.ERR, f"{unit.name}: {refusal}", unit.name)
+            self._journal.manager(unit_events.ERR, f"Failed to start {title}.", unit.name)
+            self._finish(job, "failed")
         else:
             unit.reached = True
             if unit.name.endswith(".target"):
@@ -166,7 +175,7 @@ class JobQueue:
             self._manager.changed(unit.name)
 
     def _listen(self, unit: Unit, socket: Socket, job: Job) -> None:
-        title = f"{unit.name} - {unit.loaded.unit.description}"
+        title = unit.loaded.unit.title
         if refusal := "" if socket.spec.accepts else self._socket_refusal(socket.spec.service):
             self._journal.manager(unit_events.ERR, f"{unit.name}: {refusal}", unit.name)
         else:
@@ -212,13 +221,17 @@ class JobQueue:
         if outcome not in ("done", "skipped") and job.type in (START, RESTART):
             for dependent in job.needed_by:
                 if not dependent.running and not dependent.outcome:
-                    unit = self._manager.units.get(dependent.unit)
-                    title = f"{unit.name} - {unit.loaded.unit.description}" if unit else dependent.unit
-                    self._journal.manager(unit_events.WARNING, f"Dependency failed for {title}.", dependent.unit)
-                    self._finish(dependent, "dependency")
+                    self._fail_for_dependency(dependent)
         for callback in job.finished:
             callback()
         self._schedule()
+
+    def _fail_for_dependency(self, job: Job) -> None:
+        name = job.unit
+        title = self._manager.unit(name).loaded.unit.title
+        self._journal.manager(unit_events.WARNING, f"Dependency failed for {title}.", name)
+        self._journal.manager(unit_events.NOTICE, f"{name}: Job {name}/start failed with result 'dependency'.", name)
+        self._finish(job, "dependency")
 
     @staticmethod
     def is_in_step(unit: Unit) -> bool:

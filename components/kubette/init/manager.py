@@ -8,7 +8,7 @@ import asyncio
 import os
 import signal
 from collections.abc import Callable, Collection, Mapping
-from dataclasses import dataclass, replace
+from dataclasses import dataclass
 from pathlib import Path
 
 from kubette.init.children import Children
@@ -18,7 +18,7 @@ from kubette.init.method_error import MethodError
 from kubette.init.output.journal import Journal
 from kubette.init.unit_files import install, transient_properties
 from kubette.init.unit_files.loader import LoadedUnit, Loader, specifiers
-from kubette.init.unit_files.service_spec import UnitSpec, service_spec
+from kubette.init.unit_files.service_spec import DEPENDENCY_KEYS, UnitSpec, service_spec
 from kubette.init.unit_files.timer_spec import TimerSpec
 from kubette.init.unit_files.unit_file import UnitFileError
 from kubette.init.units import unit_events, unit_graph
@@ -35,6 +35,7 @@ UNITS_MAX = 5000  # containers included; a machine runs 110 pods
 SHUTDOWN_S = 2.5
 # Of which the last part is for what SIGKILL must end.
 SHUTDOWN_KILL_S = 0.3
+_WITHOUT_FILE = ("not-found", "masked")
 
 
 @dataclass(frozen=True, slots=True, eq=False)
@@ -82,7 +83,7 @@ class Manager:
     def unit(self, name: str) -> Unit:
         """Return the unit, and load it if necessary. A missing unit has the load state not-found, and is not kept."""
         found = self.units.get(self._aliases.get(name, name))
-        if found is not None and not (found.loaded.load_state != "loaded" and not found.is_up):
+        if found is not None and not self._is_forgettable(found):
             return found
         true_name = self.loader.resolve(name)
         if true_name != name:
@@ -90,29 +91,51 @@ class Manager:
             return self.unit(true_name)
         unit = Unit(name, self.loader.load(name))
         # a template is no unit
-        if unit.loaded.load_state in ("loaded", "bad-setting") and len(self.units) < UNITS_MAX and "@." not in name:
+        if unit.loaded.load_state not in _WITHOUT_FILE and len(self.units) < UNITS_MAX and "@." not in name:
             self._set_loaded(unit, unit.loaded)
             self.units[name] = unit
+        elif unit.loaded.load_state == "not-found":
+            self._set_loaded(unit, unit.loaded)  # This logs a dangling link.
         return unit
+
+    def _is_idle(self, unit: Unit) -> bool:
+        return unit.active_state == "inactive" and self._jobs.of(unit.name) is None
+
+    def _is_forgettable(self, unit: Unit) -> bool:
+        return unit.loaded.load_state in _WITHOUT_FILE and self._is_idle(unit)
+
+    def refresh(self, name: str) -> None:
+        """Treat an unused unit as systemd does, which unloads it. It has no past, and needs no daemon-reload."""
+        unit = self.units.get(name)
+        if unit is None or unit.transient:
+            return
+        is_unused = self._is_idle(unit) and not self._is_referenced(name)
+        if is_unused and unit.runner is not None:
+            unit.runner.forget_last_run()
+        if (is_unused or unit.loaded.load_state == "not-found") and self.loader.changed_on_disk(unit.loaded):
+            self._set_loaded(unit, self.loader.load(name))
+
+    def _is_referenced(self, name: str) -> bool:
+        is_triggered = any(unit.timer and unit.timer.spec.unit == name for unit in self.units.values())
+        return is_triggered or bool(self.graph().that_name(name, DEPENDENCY_KEYS))
 
     def _set_loaded(self, unit: Unit, loaded: LoadedUnit) -> None:
         unit.loaded = loaded
-        own = loaded.service or loaded.timer or loaded.socket
-        warnings = [*loaded.unit.warnings, *(own.warnings if own else ())]
-        for warning in dict.fromkeys(warnings):
-            self.journal.manager(unit_events.WARNING, warning, unit.name)
-        if loaded.error:
-            self.journal.manager(unit_events.ERR, loaded.error, unit.name)
+        for priority, text in loaded.journal_lines():
+            self.journal.manager(priority, text, unit.name)
         if loaded.timer is not None:
             self._set_timer(unit, loaded.timer)
         if loaded.socket is not None:
             unit.socket = self.sockets.setdefault(unit.name, Socket(self, unit.name, loaded.socket))
             unit.socket.spec = loaded.socket
+        if unit.runner is not None:
+            unit.runner.machine.adopt(loaded.unit, unit.runner.spec)
         if loaded.service is None:
             return
         if unit.runner is None:
             unit.runner = ServiceRunner(self, unit.name, loaded, loaded.service)
-        else:
+        elif loaded.load_state == "loaded" or unit.active_state in ("inactive", "failed"):
+            # A running service with broken files keeps the settings with which it can stop.
             unit.runner.machine.adopt(loaded.unit, loaded.service)
             if unit.is_up:
                 unit.runner.apply_limits()
@@ -159,21 +182,20 @@ class Manager:
         for unit in list(self.units.values()):
             if unit.transient:
                 continue
-            loaded = self.loader.load(unit.name)
-            idle = unit.active_state in ("inactive", "failed") and self._jobs.of(unit.name) is None
-            if idle and unit.active_state == "inactive" and loaded.load_state != "loaded":
+            self._set_loaded(unit, self.loader.load(unit.name))
+            if self._is_forgettable(unit):
                 del self.units[unit.name]
-            elif loaded.load_state == "loaded" or idle:
-                self._set_loaded(unit, loaded)
-            else:
-                unit.loaded = replace(unit.loaded, load_state=loaded.load_state)
 
     def graph(self) -> unit_graph.Graph:
         def load(name: str) -> UnitSpec | None:
             unit = self.unit(name)
             return unit.loaded.unit if unit.loaded.load_state == "loaded" or unit.is_up else None
 
-        return unit_graph.Graph(load, lambda: {name: unit.loaded.unit for name, unit in self.units.items()})
+        return unit_graph.Graph(
+            load,
+            lambda: {name: unit.loaded.unit for name, unit in self.units.items()},
+            lambda name: self.unit(name).loaded.refusal,
+        )
 
     def is_up(self, name: str) -> bool:
         unit = self.units.get(self._aliases.get(name, name))
@@ -217,19 +239,15 @@ class Manager:
     @staticmethod
     def _refuse_unusable(unit: Unit, job_type: str) -> None:
         loaded = unit.loaded
-        if unit.is_up and job_type in (STOP, RELOAD):
-            if job_type == RELOAD and unit.runner is not None and not unit.runner.spec.commands.get("ExecReload"):
-                raise MethodError("JobTypeNotApplicable", f"Job type reload is not applicable for unit {unit.name}.")
+        if job_type == STOP:
+            if loaded.load_state == "not-found" and unit.active_state == "inactive":
+                raise MethodError("NoSuchUnit", f"Unit {unit.name} not loaded.")
             return
-        if loaded.load_state == "not-found":
-            text = f"Unit {unit.name} not found." if job_type != STOP else f"Unit {unit.name} not loaded."
-            raise MethodError("NoSuchUnit", text)
-        if loaded.load_state == "masked" and job_type != STOP:
-            raise MethodError("UnitMasked", f"Unit {unit.name} is masked.")
-        if loaded.load_state != "loaded" and job_type != STOP:
-            detail = " " + loaded.error.partition(": ")[2] if loaded.error else ""
-            raise MethodError("BadUnitSetting", f"Unit {unit.name} has a bad unit file setting.{detail}")
-        if job_type == RELOAD:
+        if loaded.load_state != "loaded":
+            raise MethodError(*loaded.refusal)
+        if job_type == RELOAD and unit.runner is not None and not unit.runner.spec.commands.get("ExecReload"):
+            raise MethodError("JobTypeNotApplicable", f"Job type reload is not applicable for unit {unit.name}.")
+        if job_type == RELOAD and not unit.is_up:
             raise MethodError("UnitInactive", f"{unit.name} is not active, cannot reload.")
 
     def changed(self, name: str) -> None:
@@ -249,10 +267,12 @@ class Manager:
             self._check_down()
 
     def _tell_sockets(self, unit: Unit, runner: ServiceRunner) -> None:
+        # The service's own result names its first failure, and not the limit that the failures have led to.
+        result = "start-limit-hit" if runner.machine.limit.is_hit else runner.machine.result
         for socket in list(self.sockets.values()):
             if unit.name in socket.connections and unit.active_state == "inactive":
                 del self.units[unit.name]  # Each connection has a unit of its own, which is never used again.
-            socket.service_changed(unit.name, runner.machine.result)
+            socket.service_changed(unit.name, result)
 
     def _after_end(self, unit: Unit) -> None:
         """Stop the units that are bound to an ended one, start its OnFailure=, and collect it if it is transient."""
@@ -301,16 +321,17 @@ class Manager:
         unit = self.units.get(name)
         if unit is None or unit.runner is None or self.going_down:
             return
+        try:
+            self.enqueue(name, START, automatic=True)
+        except MethodError as error:
+            unit.runner.handle(unit_events.SpawnFailed(unit_events.MAIN, f"Failed to schedule restart job: {error}"))
+            return
         machine = unit.runner.machine
         machine.n_restarts += 1
         self.journal.manager(
             unit_events.INFO, f"{name}: Scheduled restart job, restart counter is at {machine.n_restarts}.", name
         )
-        try:
-            self.enqueue(name, START, automatic=True)
-        except MethodError as error:
-            self.journal.manager(unit_events.WARNING, f"{name}: Failed to schedule restart job: {error}", name)
-            unit.runner.handle(unit_events.StopRequested())
+        self.journal.manager(unit_events.INFO, f"Stopped {unit.loaded.unit.title}.", name)
 
     def reap(self) -> None:
         """SIGCHLD: collect every dead child, orphans of the machine included, and tell those concerned."""

@@ -34,6 +34,10 @@ def decode(content: bytes) -> str:
         if encoding == "utf-8":
             raise TextError(f"line {line}: invalid UTF-8: byte 0x{content[error.start]:02x}") from None
         raise TextError(f"line {line}: invalid UTF-16: {error.reason}") from None
+    return _normalized(text)
+
+
+def _normalized(text: str) -> str:
     if "\r" in text:
         text = text.replace("\r\n", "\n").replace("\r", "\n")
     if _MARK in text:  # files that were put together have one in the middle, too
@@ -41,12 +45,12 @@ def decode(content: bytes) -> str:
     return text
 
 
-def decode_leniently(content: bytes) -> str:
+def decode_leniently(content: bytes, errors: str = "replace") -> str:
     """Decode like `decode`, but replace invalid bytes, which must not stop a machine's boot or the doctor."""
     try:
         return decode(content)
     except TextError:
-        return content.decode("utf-8", "replace")
+        return _normalized(content.decode("utf-8", errors))
 
 
 def _encoding(content: bytes) -> str:

@@ -20,7 +20,7 @@ def test_continuations_comments_lists_and_resets() -> None:
         "# c\n[Service]\nExecStart=/bin/a \\\n; a comment inside\n  --b\n[Unit]\nAfter=a.service\n"
         "After=b.service  a.service\n"
     )
-    assert unit.values("Service", "ExecStart") == ["/bin/a  --b"]
+    assert unit.values("Service", "ExecStart") == ["/bin/a    --b"]
     assert unit.words("Unit", "After") == ["a.service", "b.service"]
     unit.extend(parse("[Service]\nExecStart=\nExecStart=/bin/c\n"))
     assert unit.values("Service", "ExecStart") == ["/bin/c"]

@@ -149,7 +149,7 @@ def test_the_start_limit_is_a_window() -> None:
     story(service, StartRequested(), *die, StartRequested(automatic=True), *die)
     assert story(service, Timeout())[-1].endswith("RestartJob")
     story(service, StartRequested(automatic=True))
-    assert (service.state, service.result) == (SubState.FAILED, "start-limit-hit")
+    assert (service.state, service.result) == (SubState.FAILED, "exit-code")
     assert story(service, StartRequested(), now=10.0)[-1].startswith("running")
 
 

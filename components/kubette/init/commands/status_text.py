@@ -19,6 +19,7 @@ class Unit(TypedDict, total=False):
     Description: str
     Documentation: list[str]
     LoadState: str
+    LoadError: str
     ActiveState: str
     SubState: str
     Result: str
@@ -152,6 +153,9 @@ def _loaded(unit: Unit) -> str:
         return f"masked (Reason: Unit {unit['Id']} is masked.)"
     if state == "bad-setting":
         return f"bad-setting (Reason: Unit {unit['Id']} has a bad unit file setting.)"
+    if state == "error":
+        advice = "please adjust/correct and reload service manager"
+        return f"error (Reason: Unit {unit['Id']} failed to load properly, {advice}: {unit['LoadError']})"
     if unit["Transient"]:
         return "loaded (transient)"
     if not path:
@@ -198,20 +202,14 @@ def _active(unit: Unit, now: float, zone: datetime.tzinfo | None, color: str, co
 
 
 def _service_lines(unit: Unit, full: bool) -> list[str]:
-    lines: list[str] = []
+    lines = _ended_commands(unit)
     main = unit["MainPID"]
     processes = unit.get("Processes") or []
     commands = {entry["pid"]: entry["command"] for entry in processes}
     if main:
         lines.append(f"   Main PID: {main} ({_program(commands.get(main, ''))})")
     elif unit["ExecMainPID"] and unit["ExecMainCode"]:
-        ending = exit_status.describe_status(unit["ExecMainCode"], unit["ExecMainStatus"])
-        label = "status" if unit["ExecMainCode"] == "exited" else "signal"
-        ending = ending if label == "status" else ending.partition("/")[2]
-        lines.append(
-            f"    Process: {unit['ExecMainPID']} {_exec_start(unit)} (code={unit['ExecMainCode']}, {label}={ending})"
-        )
-        lines.append(f"   Main PID: {unit['ExecMainPID']} (code={unit['ExecMainCode']}, {label}={ending})")
+        lines.append(f"   Main PID: {unit['ExecMainPID']} ({_ending(unit['ExecMainCode'], unit['ExecMainStatus'])})")
     if unit["ControlPID"]:
         lines.append(f"Cntrl PID: {unit['ControlPID']} ({_program(commands.get(unit['ControlPID'], ''))})".rjust(12))
     if unit["StatusText"]:
@@ -234,9 +232,25 @@ def _program(command: str) -> str:
     return command.split(" ")[0].rpartition("/")[2][:15] if command else "n/a"
 
 
-def _exec_start(unit: Unit) -> str:
-    commands = unit.get("ExecStart") or []
-    return "ExecStart=" + " ".join(commands[0]["argv"]) if commands else ""
+def _ended_commands(unit: Mapping[str, Any]) -> list[str]:
+    lines = []
+    for key, commands in unit.items():
+        if not key.startswith("Exec") or not isinstance(commands, list):
+            continue
+        for command in commands:
+            if command.get("code"):
+                ending = _ending(command["code"], command["status"])
+                lines.append(f"    Process: {command['pid']} {key}={' '.join(command['argv'])} ({ending})")
+    return lines
+
+
+def _ending(code: str, status: int) -> str:
+    described = exit_status.describe_status(code, status)
+    if code == "exited" and 64 <= status <= 78:  # Only the journal has the names of sysexits.h.
+        return f"code={code}, status={status}"
+    if code == "exited":
+        return f"code={code}, status={described.removesuffix('/n/a')}"
+    return f"code={code}, signal={described.partition('/')[2]}"
 
 
 def table(rows: Sequence[Sequence[str]], headings: Sequence[str]) -> list[str]:

@@ -15,7 +15,7 @@ from kubette.stdx.clock import SYSTEM_CLOCK
 
 _NO_INSTALL = """The unit files have no installation config (WantedBy=, RequiredBy=, Also=,
 Alias= settings in the [Install] section, and DefaultInstance= for template
-units). This means they are not meant to be enabled or disabled using systemctl.
+units). This means they are not meant to be enabled using systemctl.
 
 Possible reasons for having this kind of units are:
 • A unit may be statically enabled by being symlinked from another unit's
@@ -27,6 +27,7 @@ Possible reasons for having this kind of units are:
 • In case of template units, the unit is meant to be enabled with some
   instance name specified."""
 _LOG_LINES = 10
+_JOB_EXIT_CODES = {"JobTypeNotApplicable": 3, "NoSuchUnit": 5}
 
 
 def main(argv: Sequence[str] | None = None) -> int:
@@ -100,22 +101,28 @@ def _job(method: str, verb: str, **more: str) -> Callable[[Bus, list[str], Optio
     def run(bus: Bus, names: list[str], options: Options) -> int:
         code = 0
         for name in _expand(bus, need(names)):
-            if verb != "stop" and bus.call("GetUnit", name=name)["NeedDaemonReload"]:
+            unit = bus.call("GetUnit", name=name)
+            if unit["NeedDaemonReload"]:
                 _warn_changed(name)
             try:
                 bus.call(method, name=name, wait=not options.has("no_block"), **more)
             except BusError as error:
-                if error.name in ("JobFailed", "JobTimeout", "JobCanceled", "JobDependency"):
-                    text = error.message
-                else:
-                    text = f"Failed to {verb} {name}: {error.message}"
-                print(text, file=sys.stderr)
-                code = 5 if error.name == "NoSuchUnit" else 1
+                print(_job_failure(error, verb, name), file=sys.stderr)
+                code = _JOB_EXIT_CODES.get(error.name, 1)
         if verb == "stop" and not code and not options.has("quiet"):
             _warn_of_sockets(bus, _expand(bus, need(names)))
         return code
 
     return run
+
+
+def _job_failure(error: BusError, verb: str, name: str) -> str:
+    if error.name in ("JobFailed", "JobTimeout", "JobCanceled", "JobDependency", "UnitInactive"):
+        return error.message
+    text = f"Failed to {verb} {name}: {error.message}"
+    if error.name in ("NoSuchUnit", "UnitMasked", "JobTypeNotApplicable"):
+        return text
+    return f"{text}\nSee system logs and 'systemctl status {name}' for details."
 
 
 def _warn_of_sockets(bus: Bus, stopped: list[str]) -> None:
@@ -174,6 +181,9 @@ def _reenable(bus: Bus, names: list[str], options: Options) -> int:
 
 def _mask(bus: Bus, names: list[str], options: Options) -> int:
     units = need(names)
+    for name in units:
+        if bus.call("GetUnit", name=name)["LoadState"] == "not-found":
+            print(f"Unit {name} does not exist, proceeding anyway.", file=sys.stderr)
     unit_file_commands.print_changes(
         bus.call("MaskUnitFiles", names=units, runtime=options.has("runtime"))["changes"], options.has("quiet")
     )
@@ -192,10 +202,8 @@ def _is_state(accepted: tuple[str, ...]) -> Callable[[Bus, list[str], Options], 
 
     def run(bus: Bus, names: list[str], options: Options) -> int:
         found = False
-        known = False
         for name in _expand(bus, need(names)):
             unit = bus.call("GetUnit", name=name)
-            known = known or unit["LoadState"] != "not-found"
             found = found or unit["ActiveState"] in accepted
             if not options.has("quiet"):
                 print(unit["ActiveState"])
@@ -203,7 +211,7 @@ def _is_state(accepted: tuple[str, ...]) -> Callable[[Bus, list[str], Options], 
             return 0
         if "failed" in accepted:
             return 1
-        return 3 if known else 4
+        return 3
 
     return run
 
@@ -302,7 +310,7 @@ def _cat(bus: Bus, names: list[str], options: Options) -> int:
             _warn_changed(name)
         for position, path in enumerate(paths):
             try:
-                with open(path) as file:
+                with open(path, "rb") as file:
                     content = file.read()
             except OSError as error:
                 print(f"Failed to cat {path}: {error.strerror}", file=sys.stderr)
@@ -310,7 +318,8 @@ def _cat(bus: Bus, names: list[str], options: Options) -> int:
                 continue
             if index or position:
                 print()
-            print(f"# {path}\n{content}", end="" if content.endswith("\n") else "\n")
+            print(f"# {path}", flush=True)
+            sys.stdout.buffer.write(content if content.endswith(b"\n") else content + b"\n")
     return code
 
 

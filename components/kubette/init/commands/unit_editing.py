@@ -47,16 +47,21 @@ def wanted(text: str) -> str:
     return f"{body}\n" if body else ""
 
 
+def _read(path: Path | str) -> str:
+    """Read a unit's file so that a comment in another encoding survives the edit."""
+    return saved_text.decode_leniently(input_files.read(path), "surrogateescape")
+
+
 def edit(command: Sequence[str], target: Path, text: str) -> str:
     """Open `text` in the editor, and return the result. Raises EditError."""
     with tempfile.TemporaryDirectory() as folder:
         path = Path(folder, target.name)
-        path.write_text(text)
+        path.write_text(text, errors="surrogateescape")
         if subprocess.run([*command, str(path)], check=False).returncode:
             raise EditError(f"Editing {target} failed: the editor {command[0]} ended with an error.")
         try:
-            return saved_text.decode(input_files.read(path))
-        except (OSError, saved_text.TextError) as error:
+            return _read(path)
+        except OSError as error:
             raise EditError(f"Editing {target} failed: {error}") from None
 
 
@@ -68,7 +73,7 @@ def change(name: str, paths: Sequence[str], full: bool, runtime: bool = False, d
         if full
         else directory / f"{name}.d" / (drop_in if drop_in.endswith(".conf") else f"{drop_in}.conf")
     )
-    texts = [(path, saved_text.decode(input_files.read(path))) for path in paths if Path(path).exists()]
+    texts = [(path, _read(path)) for path in paths if Path(path).exists()]
     present = dict(texts).get(str(target), "")
     if full:
         made = edit(editor(), target, present or (texts[0][1] if texts else "")).rstrip() + "\n"
@@ -81,7 +86,7 @@ def change(name: str, paths: Sequence[str], full: bool, runtime: bool = False, d
     target.parent.mkdir(parents=True, exist_ok=True)
     if target.is_symlink():
         target.unlink()  # an alias or a link to the vendor's file is not to be written through
-    files.write_atomic(target, made)
+    files.write_atomic(target, made.encode(errors="surrogateescape"))
     return target
 
 

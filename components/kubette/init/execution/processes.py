@@ -112,3 +112,12 @@ def members(marks: Marks, foreign: Collection[int]) -> list[int]:
         return environment_value(process.pid, "INVOCATION_ID") == marks.invocation_id
 
     return [pid for pid in sorted(everything) if pid != own_pid and belongs(pid)]
+
+
+def name_of(pid: int) -> str:
+    """Return a process's name for the journal, or `n/a` if it has ended."""
+    try:
+        with open(f"/proc/{pid}/comm", errors="replace") as file:
+            return file.read().strip()
+    except OSError:
+        return "n/a"

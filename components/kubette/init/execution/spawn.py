@@ -28,6 +28,7 @@ from kubette.kernel import process_title, syscalls
 from kubette.stdx import forking, interpreter_signals
 
 DEFAULT_PATH = "/usr/local/sbin:/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bin"
+OUTPUT_FILE_FLAGS = {"file": 0, "append": os.O_APPEND, "truncate": os.O_TRUNC}
 _TIOCSCTTY = 0x540E
 _FIRST_SOCKET = 3  # sd_listen_fds(3)
 
@@ -59,6 +60,9 @@ class Request:
     private_directory: str = ""
     cgroup_procs: tuple[str, ...] = ()
     sockets: tuple[tuple[int, str], ...] = ()  # descriptors to inherit, with their names
+    # If these settings name files, the files take the place of `stdout` and `stderr`.
+    standard_output: str = ""
+    standard_error: str = ""
 
 
 class _StepFailed(Exception):
@@ -136,6 +140,7 @@ def _prepare(request: Request, report: int) -> None:
     forking.close_all_but({*range(_FIRST_SOCKET + len(request.sockets)), report})
     signal.pthread_sigmask(signal.SIG_SETMASK, set())
     os.umask(request.umask)
+    _open_output_files(request)
     _set_limits(request)
     if request.sandbox != sandbox_settings.NONE:
         try:
@@ -153,6 +158,24 @@ def _prepare(request: Request, report: int) -> None:
                 "CHDIR", 200, f"Changing to the requested working directory failed: {error.strerror}"
             ) from None
         os.chdir("/")
+
+
+def _open_output_files(request: Request) -> None:
+    is_shared = request.standard_error in ("inherit", request.standard_output)
+    with _step("STDOUT", 209, "Failed to set up standard output"):
+        _redirect(request.standard_output, (1, 2) if is_shared else (1,))
+    if not is_shared:
+        with _step("STDERR", 222, "Failed to set up standard error output"):
+            _redirect(request.standard_error, (2,))
+
+
+def _redirect(setting: str, streams: tuple[int, ...]) -> None:
+    kind, _, path = setting.partition(":")
+    if kind in OUTPUT_FILE_FLAGS:
+        fd = os.open(path, os.O_WRONLY | os.O_CREAT | os.O_NOCTTY | OUTPUT_FILE_FLAGS[kind], 0o666)
+        for stream in streams:
+            os.dup2(fd, stream)
+        os.close(fd)
 
 
 def _copy_above_sockets(descriptor: int, request: Request) -> int:
@@ -236,10 +259,10 @@ def _become_user(request: Request) -> None:
 def _execute(request: Request) -> NoReturn:
     try:
         os.execve(request.program, list(request.argv), dict(request.environment))
-    except FileNotFoundError as error:
-        raise _StepFailed("EXEC", 203, f"Failed to locate executable {request.program}: {error.strerror}") from None
     except OSError as error:
-        raise _StepFailed("EXEC", 203, f"Failed to execute {request.program}: {error.strerror}") from None
+        # A script whose interpreter is missing has been located, although the error is the same.
+        verb = "execute" if os.access(request.program, os.X_OK) else "locate executable"
+        raise _StepFailed("EXEC", 203, f"Failed to {verb} {request.program}: {error.strerror}") from None
 
 
 def _run_warm(request: Request, report: int) -> int:

@@ -137,6 +137,8 @@ def state(loader: Loader, name: str, directory: str = CONFIG_DIRECTORY) -> str:
     if fragment.is_symlink() and os.path.basename(os.readlink(fragment)) not in (name, unit_file.template_of(name)):
         return "alias"
     loaded = loader.load(name)
+    if loaded.load_state == "masked":  # The file is empty.
+        return "masked"
     links = wanted_links(name, loaded.unit, loaded.fragment_path, directory)
     if any(os.path.islink(link) for link, _ in links) or list(Path(directory).glob(f"*.wants/{name}")):
         return "enabled"

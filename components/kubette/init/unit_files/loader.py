@@ -5,14 +5,15 @@ machine, where it holds our units (machines/disk/system_directories.py). Anywher
 """
 
 import os
-import re
 from collections.abc import Sequence
 from dataclasses import dataclass, replace
 from pathlib import Path
 
-from kubette.init.unit_files import builtin_units, service_spec, socket_spec, timer_spec, unit_file
+from kubette.init.unit_files import builtin_units, fatal_settings, service_spec, socket_spec, timer_spec, unit_file
 from kubette.init.unit_files.service_spec import ServiceSpec, UnitSpec
 from kubette.init.unit_files.timer_spec import TimerSpec
+from kubette.init.unit_files.unit_file import Remark
+from kubette.init.units.unit_events import ERR, NOTICE
 from kubette.stdx import boot_id, input_files, saved_text
 
 # of `systemctl set-property`, and with --runtime
@@ -22,9 +23,7 @@ VENDOR_DIRECTORY = "/usr/lib/systemd/system"
 # Where `systemctl enable` links to, and transient units would be.
 CONFIG_DIRECTORY, RUNTIME_DIRECTORY = SEARCH_PATH[:2]
 UNIT_SUFFIXES = ("service", "target", "scope", "slice", "timer", "socket")
-NAME_PATTERN = re.compile(
-    r"[A-Za-z0-9:_.\\@-]{1,250}\.(service|target|scope|slice|socket|timer|mount|path|device|swap|automount)"
-)
+NAME_PATTERN = unit_file.NAME_PATTERN
 UNIT_FILE_BYTES_MAX = 1 << 20
 
 
@@ -49,6 +48,30 @@ class LoadedUnit:
     # (path, mtime) of all files read: a later difference is "changed on disk".
     stamps: tuple[tuple[str, int], ...] = ()
     socket: socket_spec.SocketSpec | None = None
+
+    @property
+    def refusal(self) -> tuple[str, str]:
+        """Return the name and the text of the D-Bus error for a unit that has not been loaded."""
+        if self.load_state == "not-found":
+            return "NoSuchUnit", f"Unit {self.name} not found."
+        if self.load_state == "masked":
+            return "UnitMasked", f"Unit {self.name} is masked."
+        if self.load_state == "bad-setting":
+            return "BadUnitSetting", f"Unit {self.name} has a bad unit file setting."
+        advice = "please adjust/correct and reload service manager"
+        return "LoadFailed", f"Unit {self.name} failed to load properly, {advice}: {self.error}"
+
+    def journal_lines(self) -> list[tuple[int, str]]:
+        """Return what is wrong with the files, in the order of their lines and with priorities."""
+        own = self.service or self.timer or self.socket
+        texts = dict.fromkeys([*self.unit.warnings, *(own.warnings if own else ())])
+        remarks = [text if isinstance(text, Remark) else Remark(text) for text in texts]
+        ranks = {path: rank for rank, path in enumerate(self.drop_in_paths, 1)}
+        remarks.sort(key=lambda remark: (ranks.get(remark.path, 0), remark.line))
+        lines = [(remark.priority, str(remark)) for remark in remarks]
+        if self.load_state == "bad-setting":
+            lines.append((self.error.priority if isinstance(self.error, Remark) else ERR, str(self.error)))
+        return lines
 
 
 @dataclass(frozen=True, slots=True)
@@ -91,7 +114,7 @@ class Loader:
         chosen: dict[str, Path] = {}
         for folder in folders:
             for directory in self.search_path:
-                for path in sorted(Path(directory, folder).glob("*.conf")):
+                for path in sorted(Path(directory, folder).glob("[!.]*.conf")):
                     chosen.setdefault(path.name, path)
         return [path for _, path in sorted(chosen.items()) if os.path.realpath(path) != "/dev/null"]
 
@@ -121,29 +144,37 @@ class Loader:
             return LoadedUnit(name, "not-found", nothing)
         if fragment is not None and (os.path.realpath(fragment) == "/dev/null" or _is_empty(fragment)):
             return LoadedUnit(name, "masked", nothing, fragment_path=str(fragment))
-        paths = ([fragment] if fragment else []) + self.drop_ins(name)
-        parsed = unit_file.parse(builtin or "") if fragment is None else unit_file.UnitFile()
-        try:
-            for path in paths:
-                parsed.extend(unit_file.parse(_read(path), str(path)))
-        except OSError as error:
-            return LoadedUnit(
-                name, "error", nothing, fragment_path=str(fragment or ""), error=f"{error.strerror}: {error.filename}"
-            )
-        except saved_text.TextError as error:
-            return LoadedUnit(name, "error", nothing, fragment_path=str(fragment or ""), error=str(error))
-        stamps = tuple((str(path), path.stat().st_mtime_ns) for path in paths)
-        return self._interpret(name, parsed, fragment, tuple(str(p) for p in paths if p != fragment), stamps)
+        if fragment is not None and not os.path.exists(fragment):
+            warning = Remark.at("", 0, f"{name}: Failed to open {fragment}: No such file or directory", NOTICE)
+            return LoadedUnit(name, "not-found", replace(nothing, warnings=(warning,)))
+        return self._load_files(name, fragment, builtin or "")
+
+    def _load_files(self, name: str, fragment: Path | None, builtin: str) -> LoadedUnit:
+        values = specifiers(name)
+        drop_ins = self.drop_ins(name)
+        stamps = tuple((str(path), _stamp(path)) for path in (fragment, *drop_ins) if path)
+        own = _parse(fragment) if fragment else unit_file.parse(builtin)
+        parsed, is_fatal = fatal_settings.usable_part(own, values)
+        for path in drop_ins:
+            usable, _ = fatal_settings.usable_part(_parse(path), values)
+            parsed.extend(usable)
+        loaded = self._interpret(name, parsed, values, fragment, tuple(map(str, drop_ins)), stamps)
+        if is_fatal:
+            error = Remark.at("", 0, f"{name}: Unit configuration has fatal error, unit will not be started.", NOTICE)
+            return replace(loaded, load_state="bad-setting", error=error)
+        if own.syntax_error:
+            return replace(loaded, load_state="error", error=own.syntax_error)
+        return loaded
 
     def _interpret(
         self,
         name: str,
         parsed: unit_file.UnitFile,
+        values: dict[str, str],
         fragment: Path | None,
         drop_ins: tuple[str, ...],
         stamps: tuple[tuple[str, int], ...],
     ) -> LoadedUnit:
-        values = specifiers(name)
         for index, entry in enumerate(parsed.assignments):
             # Specifiers in [Unit] are expanded everywhere; in [Service] each setting says whether it takes them.
             if entry.section in ("Unit", "Install"):
@@ -161,27 +192,25 @@ class Loader:
         service = timer = socket = None
         try:
             if name.endswith(".service"):
-                service = service_spec.service_spec(parsed, values)
+                service = service_spec.read_unverified(parsed, values)
+                service_spec.verify(service)
             elif name.endswith(".timer"):
                 timer = timer_spec.read(name, parsed, values)
             elif name.endswith(".socket"):
                 socket = socket_spec.read(name, parsed, values)
                 spec = replace(spec, dependencies={**dependencies, "Before": (*spec.of("Before"), socket.service)})
         except ValueError as error:
-            return LoadedUnit(name, "bad-setting", spec, None, None, path, drop_ins, f"{name}: {error}", stamps)
+            spec = replace(spec, warnings=(*spec.warnings, *getattr(error, "warnings", ())))
+            return LoadedUnit(name, "bad-setting", spec, service, None, path, drop_ins, f"{name}: {error}", stamps)
         return LoadedUnit(name, "loaded", spec, service, timer, path, drop_ins, stamps=stamps, socket=socket)
 
     def changed_on_disk(self, loaded: LoadedUnit) -> bool:
         """Return whether reading the unit again could give something else."""
-        for path, stamp in loaded.stamps:
-            try:
-                if os.stat(path).st_mtime_ns != stamp:
-                    return True
-            except OSError:
-                return True
+        if any(_stamp(path) != stamp for path, stamp in loaded.stamps):
+            return True
         if loaded.load_state == "not-found":
-            return self.find_fragment(loaded.name) is not None
-        if loaded.load_state != "loaded" or (not loaded.stamps and not loaded.fragment_path):
+            return os.path.exists(self.find_fragment(loaded.name) or "")
+        if not loaded.stamps:
             return False
         fragment = self.find_fragment(loaded.name)
         return (
@@ -204,13 +233,23 @@ class Loader:
         return found
 
 
-def _read(path: Path) -> str:
-    """Return the text of a unit file. Raises OSError or TextError."""
-    content = input_files.read(path, UNIT_FILE_BYTES_MAX)
+def _parse(path: Path) -> unit_file.UnitFile:
+    """Read and parse one file. Invalid bytes are left to the parser, because they do no harm in a comment."""
     try:
-        return saved_text.decode(content)
-    except saved_text.TextError as error:
-        raise saved_text.TextError(f"{path}: {error}") from None
+        content = input_files.read(path, UNIT_FILE_BYTES_MAX)
+    except FileNotFoundError:  # systemd skips a drop-in that is a dangling link.
+        return unit_file.UnitFile()
+    except OSError as error:
+        cause = f"{error.strerror}: {path}"
+        return unit_file.UnitFile(warnings=[f"Failed to read a file of the unit: {cause}"], syntax_error=cause)
+    return unit_file.parse(saved_text.decode_leniently(content, "surrogateescape"), str(path))
+
+
+def _stamp(path: Path | str) -> int:
+    try:
+        return os.stat(path).st_mtime_ns
+    except OSError:
+        return 0
 
 
 def _is_empty(path: Path) -> bool:

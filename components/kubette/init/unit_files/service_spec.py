@@ -15,6 +15,7 @@ from kubette.init.unit_files.resource_settings import SETTINGS, Amount
 from kubette.init.unit_files.sandbox_settings import Sandbox
 from kubette.init.unit_files.settings_reader import NO_STATUS, ExitStatusSet, Reader
 from kubette.init.unit_files.unit_file import ExecCommand, UnitFileError
+from kubette.init.units.unit_events import NOTICE
 
 DEFAULT_TIMEOUT_START_S = 90.0
 DEFAULT_TIMEOUT_STOP_S = 90.0
@@ -152,6 +153,11 @@ class UnitSpec:
     ignore_on_isolate: bool = False
     warnings: tuple[str, ...] = ()
 
+    @property
+    def title(self) -> str:
+        """Return how the journal names the unit."""
+        return self.name if self.description == self.name else f"{self.name} - {self.description}"
+
     def of(self, key: str) -> tuple[str, ...]:
         """Return the units named by a dependency setting."""
         return self.dependencies.get(key, ())
@@ -213,7 +219,7 @@ def unit_spec(name: str, unit: unit_file.UnitFile) -> UnitSpec:
     """Read [Unit] and [Install]. Never raises: a bad value keeps its default and becomes a warning, as with systemd."""
     reader = Reader(unit, "Unit")
     suffix = name.rpartition(".")[2]
-    dependencies: dict[str, tuple[str, ...]] = {key: tuple(reader.words(key)) for key in DEPENDENCY_KEYS}
+    dependencies = _dependencies(reader)
     if reader.boolean("DefaultDependencies", True):
         _add_default_dependencies(name, suffix, dependencies)
     limit_section = (
@@ -256,11 +262,25 @@ def unit_spec(name: str, unit: unit_file.UnitFile) -> UnitSpec:
     )
 
 
+def _dependencies(reader: Reader) -> dict[str, tuple[str, ...]]:
+    """Read the dependencies. Unlike other lists, they cannot be reset by an empty assignment."""
+    found: dict[str, tuple[str, ...]] = dict.fromkeys(DEPENDENCY_KEYS, ())
+    for entry in reader.unit.assignments:
+        if entry.section != "Unit" or entry.key not in found:
+            continue
+        for name in entry.value.split():
+            if not unit_file.NAME_PATTERN.fullmatch(name):
+                reader.warn(entry, f"Failed to add dependency on {name}, ignoring: Invalid argument")
+            elif name not in found[entry.key]:
+                found[entry.key] += (name,)
+    return found
+
+
 def _unknown_sections(unit: unit_file.UnitFile, suffix: str) -> Iterator[str]:
     known = {"Unit", "Install", suffix.capitalize()}
     for path, line, name in unit.sections:
         if name not in known and not name.startswith("X-"):
-            yield f"{path}:{line}: Unknown section '{name}'. Ignoring."
+            yield unit_file.Remark.at(path, line, f"Unknown section '{name}'. Ignoring.")
 
 
 def _add_default_dependencies(name: str, suffix: str, dependencies: dict[str, tuple[str, ...]]) -> None:
@@ -304,8 +324,8 @@ def _conditions(unit: unit_file.UnitFile) -> list[Condition]:
     return found
 
 
-def _checked_type(reader: Reader, commands: Mapping[str, Sequence[object]]) -> str:
-    """Return the service's Type=. Raises UnitFileError if its commands do not fit that type."""
+def _type(reader: Reader, commands: Mapping[str, Sequence[object]]) -> str:
+    """Return the service's Type=."""
     default_type = "simple" if commands["ExecStart"] else "oneshot"
     kind = reader.choice("Type", (*SERVICE_TYPES, "dbus"), default_type, "service type")
     if kind == "dbus":
@@ -313,36 +333,41 @@ def _checked_type(reader: Reader, commands: Mapping[str, Sequence[object]]) -> s
             "Type=dbus: there is no message bus on this machine, the service counts as started when it runs."
         )
         kind = "simple"
-
-    if not commands["ExecStart"] and not commands["ExecStop"]:
-        raise UnitFileError("Service has no ExecStart=, ExecStop=, or SuccessAction=. Refusing.")
-    if kind != "oneshot" and not commands["ExecStart"]:
-        raise UnitFileError(
-            "Service has no ExecStart= setting, which is only allowed for Type=oneshot services. Refusing."
-        )
-    if kind != "oneshot" and len(commands["ExecStart"]) > 1:
-        raise UnitFileError(
-            "Service has more than one ExecStart= setting, which is only allowed for Type=oneshot services. Refusing."
-        )
     return kind
+
+
+def verify(spec: ServiceSpec) -> None:
+    """Raise UnitFileError if the settings do not fit together."""
+    starts = spec.commands["ExecStart"]
+    is_oneshot = spec.type == "oneshot"
+    if not starts and not spec.commands["ExecStop"]:
+        flaw = "no ExecStart=, ExecStop=, or SuccessAction="
+    elif not starts and not is_oneshot:
+        flaw = "no ExecStart= setting, which is only allowed for Type=oneshot services"
+    elif not starts and not spec.remain_after_exit:
+        flaw = "no ExecStart= and no SuccessAction= settings and does not have RemainAfterExit=yes set"
+    elif len(starts) > 1 and not is_oneshot:
+        flaw = "more than one ExecStart= setting, which is only allowed for Type=oneshot services"
+    elif is_oneshot and spec.restart in ("always", "on-success"):
+        flaw = "Restart= set to either always or on-success, which isn't allowed for Type=oneshot services"
+    else:
+        return
+    raise UnitFileError(f"Service has {flaw}. Refusing.")
 
 
 def _output(reader: Reader, specifiers: Mapping[str, str], key: str, default: str) -> str:
     return reader.value(key, _stream(_OUTPUTS, specifiers), default, "Failed to parse output specifier, ignoring: {}")
 
 
-def _checked_restart(reader: Reader, kind: str) -> str:
-    restart = reader.choice("Restart", RESTART_MODES, "no", "service restart specifier")
-    if kind == "oneshot" and restart in ("always", "on-success"):
-        raise UnitFileError(
-            "Service has Restart= set to either always or on-success, which isn't allowed for Type=oneshot "
-            "services. Refusing."
-        )
-    return restart
-
-
 def service_spec(unit: unit_file.UnitFile, specifiers: Mapping[str, str]) -> ServiceSpec:
     """Read [Service]. Raises UnitFileError when the unit cannot be run at all, for example without ExecStart=."""
+    spec = read_unverified(unit, specifiers)
+    verify(spec)
+    return spec
+
+
+def read_unverified(unit: unit_file.UnitFile, specifiers: Mapping[str, str]) -> ServiceSpec:
+    """Read [Service] even if `verify` will refuse it, because a warning often explains the refusal."""
 
     def expanded(key: str) -> str:
         return unit_file.expand_specifiers(unit.value("Service", key), specifiers)
@@ -353,13 +378,14 @@ def service_spec(unit: unit_file.UnitFile, specifiers: Mapping[str, str]) -> Ser
     reader = Reader(unit, "Service")
     commands = {key: _commands(reader, key, specifiers) for key in EXEC_KEYS}
     pid_file = expanded("PIDFile")
-    kind = _checked_type(reader, commands)
+    kind = _type(reader, commands)
     remain = reader.boolean("RemainAfterExit", False)
-    restart = _checked_restart(reader, kind)
+    restart = reader.choice("Restart", RESTART_MODES, "no", "service restart specifier")
     both = reader.span("TimeoutSec", -1.0, "Failed to parse TimeoutSec= parameter, ignoring: {}")
     start_default = unit_file.INFINITY if kind == "oneshot" else DEFAULT_TIMEOUT_START_S
     directories, modes = _directories(reader, specifiers)
     reader.note_unknown(_SERVICE_KEYS | set(LIMIT_KEYS) | sandbox_settings.KEYS, without_effect.SERVICE)
+    _note_outdated(reader)
     watchdog_s = reader.span("WatchdogSec", 0.0)
     access = reader.choice("NotifyAccess", ("none", "main", "exec", "all"), "none", "notify access specifier")
     stdin = reader.value(
@@ -424,6 +450,33 @@ def service_spec(unit: unit_file.UnitFile, specifiers: Mapping[str, str]) -> Ser
     )
 
 
+def _note_outdated(reader: Reader) -> None:
+    """Warn as systemd does of the settings that older guides still have."""
+    for entry in (*reader.entries("StandardOutput"), *reader.entries("StandardError")):
+        if entry.value in ("syslog", "syslog+console"):
+            successor = entry.value.replace("syslog", "journal")
+            text = (
+                f"Standard output type {entry.value} is obsolete, automatically updating to {successor}. "
+                "Please update your unit file, and consider removing the setting altogether."
+            )
+            reader.warn(entry, text, NOTICE)
+    for entry in reader.entries("PIDFile"):
+        if entry.value.startswith("/var/run/"):
+            text = (
+                f"PIDFile= references a path below legacy directory /var/run/, updating {entry.value} → "
+                f"{entry.value.removeprefix('/var')}; please update the unit file accordingly."
+            )
+            reader.warn(entry, text, NOTICE)
+    for entry in reader.entries("KillMode"):
+        if entry.value == "none":
+            text = (
+                "Unit uses KillMode=none. This is unsafe, as it disables systemd's process lifecycle management for "
+                "the service. Please update the service to use a safer KillMode=, such as 'mixed' or "
+                "'control-group'. Support for KillMode=none is deprecated and will eventually be removed."
+            )
+            reader.warn(entry, text)
+
+
 def _resources(reader: Reader) -> dict[str, Amount]:
     """Return the resource settings that set a limit."""
     read = {
@@ -479,16 +532,16 @@ def _environment(reader: Reader, specifiers: Mapping[str, str]) -> tuple[tuple[s
     found = {}
     for entry in reader.entries("Environment"):
         try:
-            words = unit_file.split_words(unit_file.expand_specifiers(entry.value, specifiers))
+            for word in unit_file.scan_words(entry.value):
+                name, separator, content = unit_file.expand_specifiers(word.text, specifiers).partition("=")
+                if unit_file.has_unknown_specifier(word.text):
+                    reader.warn(entry, f"Failed to resolve specifiers in {word.text}, ignoring: Invalid slot")
+                elif separator and unit_file.VARIABLE_NAME.fullmatch(name):
+                    found[name] = content
+                else:
+                    reader.warn(entry, f"Invalid environment assignment, ignoring: {word.text}")
         except UnitFileError:
             reader.warn(entry, f"Invalid syntax, ignoring: {entry.value}")
-            continue
-        for word in words:
-            name, separator, content = word.partition("=")
-            if separator and re.fullmatch("[A-Za-z_][A-Za-z0-9_]*", name):
-                found[name] = content
-            else:
-                reader.warn(entry, f"Invalid environment assignment, ignoring: {word}")
     return tuple(found.items())
 
 
@@ -514,6 +567,9 @@ def _commands(reader: Reader, key: str, specifiers: Mapping[str, str]) -> tuple[
         except UnitFileError as error:
             reader.warn(entry, f'{error}, ignoring: "{entry.value}"')
             continue
+        for word in unit_file.scan_words(entry.value):
+            if word.has_unknown_escape and word.written != "\\;":
+                reader.warn(entry, f'Ignoring unknown escape sequences: "{word.text}"')
         for command in commands:
             expanded = tuple(unit_file.expand_specifiers(word, specifiers) for word in command.argv)
             path = unit_file.expand_specifiers(command.path, specifiers)

@@ -8,6 +8,8 @@ from typing import TypeVar
 
 from kubette.init.unit_files import unit_file
 from kubette.init.unit_files.unit_file import Assignment, UnitFileError
+from kubette.init.units.exit_status import EXIT_STATUSES
+from kubette.init.units.unit_events import WARNING
 
 T = TypeVar("T")
 
@@ -35,8 +37,8 @@ class Reader:
     section: str
     warnings: list[str] = field(default_factory=list)
 
-    def warn(self, entry: Assignment, text: str) -> None:
-        self.warnings.append(f"{entry.path}:{entry.line}: {text}" if entry.path else text)
+    def warn(self, entry: Assignment, text: str, priority: int = WARNING) -> None:
+        self.warnings.append(unit_file.Remark.at(entry.path, entry.line, text, priority))
 
     def entries(self, key: str) -> list[Assignment]:
         """Return the assignments of a list setting since the last empty one, which resets it."""
@@ -123,15 +125,6 @@ class Reader:
                 self.warn(entry, f"{entry.key}= has no effect on this machine, ignoring.")
             else:
                 self.warn(entry, f"Unknown key '{entry.key}' in section [{self.section}], ignoring.")
-
-
-# systemd.exec(5), "Process Exit Codes", as far as they have names of their own: C's, sysexits.h's.
-EXIT_STATUSES = {
-    "SUCCESS": 0, "FAILURE": 1, "INVALIDARGUMENT": 2, "NOTIMPLEMENTED": 3, "NOPERMISSION": 4, "NOTINSTALLED": 5,
-    "NOTCONFIGURED": 6, "NOTRUNNING": 7, "USAGE": 64, "DATAERR": 65, "NOINPUT": 66, "NOUSER": 67, "NOHOST": 68,
-    "UNAVAILABLE": 69, "SOFTWARE": 70, "OSERR": 71, "OSFILE": 72, "CANTCREAT": 73, "IOERR": 74, "TEMPFAIL": 75,
-    "PROTOCOL": 76, "NOPERM": 77, "CONFIG": 78,
-}  # fmt: skip
 
 
 def signal_number(text: str) -> int | None:

@@ -75,7 +75,10 @@ def read(name: str, unit: unit_file.UnitFile, specifiers: Mapping[str, str]) -> 
     listens = _listens(reader, specifiers)
     accepts = reader.boolean("Accept", False)
     if not listens:
-        raise UnitFileError("Unit has no Listen setting (ListenStream=, ListenDatagram=, ListenFIFO=, ...). Refusing.")
+        raise UnitFileError(
+            "Unit has no Listen setting (ListenStream=, ListenDatagram=, ListenFIFO=, ...). Refusing.",
+            warnings=reader.warnings,
+        )
     if accepts and any(listen.kind in ("Datagram", "FIFO") for listen in listens):
         raise UnitFileError("Unit configured for accepting sockets, but sockets are non-accepting. Refusing.")
     if accepts and expanded("Service"):

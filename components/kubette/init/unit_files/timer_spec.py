@@ -53,7 +53,7 @@ def read(name: str, unit: unit_file.UnitFile, specifiers: Mapping[str, str]) -> 
             except UnitFileError:
                 reader.warn(entry, f"Failed to parse timer value, ignoring: {entry.value}")
     if not calendars and not spans:
-        raise UnitFileError("Timer unit lacks value setting. Refusing.")
+        raise UnitFileError("Timer unit lacks value setting. Refusing.", warnings=reader.warnings)
     known = {"OnCalendar", *SPANS, "Unit", "Persistent", "RandomizedDelaySec", "RemainAfterElapse", "AccuracySec"}
     reader.note_unknown(known, _WITHOUT_EFFECT)
     return TimerSpec(

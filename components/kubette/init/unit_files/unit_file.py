@@ -3,14 +3,22 @@
 A unit is read from one fragment and any number of drop-ins; assignments simply follow one another. `UnitFile` keeps
 them in order and answers two questions: the `value` of a setting that is given once (the last assignment wins) and the
 `values` of a list (assignments append, an empty one resets). What a key means is `service_spec`'s business, which file
-is read is `unit_load`'s.
+is read is `loader`'s.
 """
 
 import re
-from collections.abc import Iterable, Mapping
+from collections.abc import Iterable, Iterator, Mapping
 from dataclasses import dataclass, field
+from typing import NamedTuple
+
+from kubette.init.units.unit_events import ERR, WARNING
 
 WHITESPACE = " \t\n\r"
+INVALID_BYTE = re.compile(r"[\udc80-\udcff]")  # This is what `surrogateescape` makes of one.
+NAME_PATTERN = re.compile(
+    r"[A-Za-z0-9:_.\\@-]{1,250}\.(service|target|scope|slice|socket|timer|mount|path|device|swap|automount)"
+)
+_SPACE_AFTER_BACKSLASH = "A space follows the backslash. The real systemd would not continue this line."
 _ESCAPES = {
     "a": "\a",
     "b": "\b",
@@ -28,6 +36,26 @@ _ESCAPES = {
 
 class UnitFileError(ValueError):
     """A value cannot be read; the text is the part after `Failed to parse …: `."""
+
+    def __init__(self, *args: object, warnings: Iterable[str] = ()) -> None:
+        super().__init__(*args)
+        self.warnings = tuple(warnings)
+
+
+class Remark(str):
+    """A message for the journal about one line of a file. It keeps its place, so that remarks can be sorted."""
+
+    path = ""
+    line = 0
+    priority = WARNING
+
+    @classmethod
+    def at(cls, path: str, line: int, text: str, priority: int = WARNING) -> "Remark":
+        remark = cls(f"{path}:{line}: {text}" if path else text)
+        remark.path = path
+        remark.line = line
+        remark.priority = priority
+        return remark
 
 
 @dataclass(frozen=True, slots=True)
@@ -48,6 +76,7 @@ class UnitFile:
     assignments: list[Assignment] = field(default_factory=list)
     warnings: list[str] = field(default_factory=list)
     sections: list[tuple[str, int, str]] = field(default_factory=list)  # path, line, name
+    syntax_error: str = ""  # If the file could not be read to its end, this is the text of systemd's errno.
 
     def values(self, section: str, key: str) -> list[str]:
         """Return the assignments of a list setting since the last empty one, which resets it."""
@@ -76,44 +105,50 @@ class UnitFile:
         self.sections.extend(other.sections)
 
 
-def _logical_lines(text: str) -> Iterable[tuple[int, str]]:
-    """Lines with continuations joined by a space; a comment inside a continuation is skipped."""
+def _logical_lines(text: str, path: str, warnings: list[str]) -> Iterable[tuple[int, str]]:
+    """Yield the lines with their continuations joined, each with the number of its last part. Comments are skipped."""
     pending = ""
-    start = 0
+    number = 0
     for number, raw in enumerate(text.split("\n"), 1):
-        stripped = raw.strip(WHITESPACE)
-        if stripped[:1] in ("#", ";"):
+        if raw.lstrip(WHITESPACE)[:1] in ("#", ";"):
             continue
-        if not pending:
-            start = number
-        if stripped.endswith("\\"):
-            pending += stripped[:-1] + " "
+        line = raw.rstrip(WHITESPACE)
+        backslashes = len(line) - len(line.rstrip("\\"))
+        if backslashes % 2:  # In a pair, the first one escapes the second.
+            if line != raw.removesuffix("\r"):  # Units that earlier releases ran must go on working.
+                warnings.append(Remark.at(path, number, _SPACE_AFTER_BACKSLASH))
+            pending += line[:-1] + " "
             continue
-        yield start, (pending + stripped).strip(WHITESPACE)
+        yield number, (pending + raw).strip(WHITESPACE)
         pending = ""
     if pending:
-        yield start, pending.strip(WHITESPACE)
+        yield number, pending.strip(WHITESPACE)
 
 
 def parse(text: str, path: str = "") -> UnitFile:
-    """Parse one file. Never raises: a line that makes no sense becomes a warning, as with systemd."""
+    """Parse one file. As in systemd, most bad lines become warnings, but a bad header or encoding ends the file."""
     unit = UnitFile()
     section = ""
-    for number, line in _logical_lines(text):
+    for number, line in _logical_lines(text, path, unit.warnings):
         if not line:
             continue
-        if line.startswith("["):
-            if line.endswith("]"):
-                section = line[1:-1]
-                unit.sections.append((path, number, section))
-            else:
-                unit.warnings.append(f"{path}:{number}: Invalid section header '{line}'")
-            continue
+        if INVALID_BYTE.search(line):
+            shown = INVALID_BYTE.sub("\ufffd", line)
+            unit.warnings.append(Remark.at(path, number, f"String is not UTF-8 clean, ignoring assignment: {shown}"))
+            unit.syntax_error = "Invalid argument"
+            break
+        if line.startswith("[") and not line.endswith("]"):
+            unit.warnings.append(Remark.at(path, number, f"Invalid section header '{line}'", ERR))
+            unit.syntax_error = "Bad message"
+            break
         key, separator, value = line.partition("=")
-        if not section:
-            unit.warnings.append(f"{path}:{number}: Assignment outside of section. Ignoring.")
+        if line.startswith("["):
+            section = line[1:-1]
+            unit.sections.append((path, number, section))
+        elif not section:
+            unit.warnings.append(Remark.at(path, number, "Assignment outside of section. Ignoring."))
         elif not separator:
-            unit.warnings.append(f"{path}:{number}: Missing '=', ignoring line.")
+            unit.warnings.append(Remark.at(path, number, "Missing '=', ignoring line."))
         else:
             unit.assignments.append(Assignment(section, key.strip(WHITESPACE), value.strip(WHITESPACE), path, number))
     return unit
@@ -137,44 +172,51 @@ def _unescape(text: str, at: int) -> tuple[str, int]:
     return "\\" + letter, at + 1
 
 
+class Word(NamedTuple):
+    text: str
+    written: str
+    has_unknown_escape: bool
+
+
 def split_words(text: str) -> list[str]:
     """Split at white space; '…' and "…" quote, backslash sequences are C's. Raises UnitFileError for an open quote."""
-    words: list[str] = []
-    word = ""
-    started = False
-    quote = ""
+    return [word.text for word in scan_words(text)]
+
+
+def scan_words(text: str) -> Iterator[Word]:
+    """Yield the words one by one, so that those before an open quote count. Raises UnitFileError at that quote."""
     at = 0
     while at < len(text):
-        letter = text[at]
-        if letter == "\\":
-            if at + 1 == len(text):
-                raise UnitFileError("Trailing backslash")
-            piece, at = _unescape(text, at + 1)
-            word = word + piece
-            started = True
+        if text[at] in WHITESPACE:
+            at += 1
             continue
+        word = _word_at(text, at)
+        at += len(word.written)
+        yield word
+
+
+def _word_at(text: str, start: int) -> Word:
+    word = ""
+    quote = ""
+    has_unknown_escape = False
+    at = start
+    while at < len(text) and (quote or text[at] not in WHITESPACE):
+        letter = text[at]
         at += 1
-        if quote:
-            if letter == quote:
-                quote = ""
-            else:
-                word += letter
-        elif letter in "'\"":
+        if letter == "\\":
+            piece, end = _unescape(text, at)
+            has_unknown_escape |= piece == text[at - 1 : end]
+            word += piece
+            at = end
+        elif letter == quote:
+            quote = ""
+        elif not quote and letter in "'\"":
             quote = letter
-            started = True
-        elif letter in WHITESPACE:
-            if started:
-                words.append(word)
-            word = ""
-            started = False
         else:
-            word = word + letter
-            started = True
+            word += letter
     if quote:
         raise UnitFileError("Unbalanced quoting")
-    if started:
-        words.append(word)
-    return words
+    return Word(word, text[start:at], has_unknown_escape)
 
 
 @dataclass(frozen=True, slots=True)
@@ -191,11 +233,11 @@ class ExecCommand:
 def parse_exec(line: str) -> list[ExecCommand]:
     """Return the commands of an Exec line (`;` as a word of its own separates them). Raises UnitFileError."""
     groups: list[list[str]] = [[]]
-    for word in split_words(line.replace(" \\; ", " \x00 ")):
-        if word == ";":
+    for word in scan_words(line):
+        if word.written == ";":
             groups.append([])
         else:
-            groups[-1].append(";" if word == "\x00" else word)
+            groups[-1].append(";" if word.written == "\\;" else word.text)
     commands = []
     for words in filter(None, groups):
         first = words[0]
@@ -237,7 +279,8 @@ def expand_environment(words: Iterable[str], environment: Mapping[str, str]) -> 
 
     expanded: list[str] = []
     for word in words:
-        if re.fullmatch(r"\$[A-Za-z_][A-Za-z0-9_]*", word):
+        # All the rest of such a word is the name, so `$HOME/bin` becomes nothing.
+        if word.startswith("$") and word[1:2] not in ("{", "$"):
             expanded.extend(_split_relaxed(environment.get(word[1:], "")))
         else:
             expanded.append(_VARIABLE.sub(substitute, word))
@@ -255,6 +298,11 @@ def _split_relaxed(text: str) -> list[str]:
 def expand_specifiers(text: str, specifiers: Mapping[str, str]) -> str:
     """Replace `%x`; an unknown specifier stays as written."""
     return re.sub(r"%(.)", lambda match: "%" if match[1] == "%" else specifiers.get(match[1], match[0]), text)
+
+
+def has_unknown_specifier(text: str) -> bool:
+    """Return whether systemd would refuse a `%` in the text, as in `date +%F` or a URL's `%40`."""
+    return any(letter in "DFKOQXZekxz0123456789" for letter in re.findall(r"%(.)", text))
 
 
 def name_specifiers(unit: str) -> dict[str, str]:
@@ -324,44 +372,26 @@ def parse_boolean(text: str) -> bool:
     raise UnitFileError(f"invalid boolean: {text}")
 
 
+# Quotes count only at the beginning of a value, where they may span lines. An open one takes the rest of the file.
+_QUOTED = r"""[ \t]*+(?:'(?P<single>[^']*+)'?|"(?P<double>(?:[^"\\]|\\.)*+)"?)"""
+_ENVIRONMENT_LINE = re.compile(
+    rf"[#;](?:[^\\\n]|\\.)*+|(?P<name>\S[^=\n]*+)(?:=(?P<quoted>(?:{_QUOTED})*)(?P<rest>(?:[^\\\n]|\\.)*+))?", re.DOTALL
+)
+VARIABLE_NAME = re.compile("[A-Za-z_][A-Za-z0-9_]*")
+
+
 def parse_environment_file(text: str) -> dict[str, str]:
-    """Parse `A=b` lines with shell-like quotes, comments and continuations. Other lines are ignored."""
-    variables: dict[str, str] = {}
-    pending = ""
-    for raw in text.split("\n"):
-        line = pending + raw
-        pending = ""
-        if line.lstrip()[:1] in ("#", ";"):
-            continue
-        if line.endswith("\\"):
-            pending = line[:-1]
-            continue
-        name, separator, value = line.strip().partition("=")
-        name = name.strip()
-        if separator and re.fullmatch(r"[A-Za-z_][A-Za-z0-9_]*", name):
-            variables[name] = _unquote_shell(value.strip())
-    return variables
+    """Parse `A=b` lines with quotes, comments and continuations. Other lines are ignored."""
+    return {name: value for name, value in environment_assignments(text) if VARIABLE_NAME.fullmatch(name)}
 
 
-def _unquote_shell(value: str) -> str:
-    """Remove the quotes of an environment file's value; inside single quotes nothing is special."""
-    result = ""
-    quote = ""
-    at = 0
-    while at < len(value):
-        letter = value[at]
-        at += 1
-        if letter == "\\" and quote != "'" and at < len(value):
-            # Inside double quotes a backslash only protects the shell's own special characters.
-            result += value[at] if not quote or value[at] in '"\\`$' else "\\" + value[at]
-            at += 1
-        elif quote:
-            if letter == quote:
-                quote = ""
-            else:
-                result += letter
-        elif letter in "'\"":
-            quote = letter
-        else:
-            result += letter
-    return result
+def environment_assignments(text: str) -> Iterator[tuple[str, str]]:
+    """Yield the names and values of an environment file, also those with an invalid name such as `export A`."""
+    for line in _ENVIRONMENT_LINE.finditer(text):
+        if line["rest"] is None:
+            continue
+        value = ""
+        for single, double in re.findall(_QUOTED, line["quoted"], re.DOTALL):
+            value += single + re.sub(r'\\(?:\n|(["\\`$]))', r"\1", double)
+        value += re.sub(r"\\(?:\n|(.))", r"\1", line["rest"].strip(" \t"))
+        yield line["name"].rstrip(), value

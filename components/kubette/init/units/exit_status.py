@@ -1,12 +1,21 @@
 """Pure: the names that systemd gives exit codes and signals."""
 
+# systemd.exec(5), "Process Exit Codes", as far as they have names of their own: C's, sysexits.h's.
+EXIT_STATUSES = {
+    "SUCCESS": 0, "FAILURE": 1, "INVALIDARGUMENT": 2, "NOTIMPLEMENTED": 3, "NOPERMISSION": 4, "NOTINSTALLED": 5,
+    "NOTCONFIGURED": 6, "NOTRUNNING": 7, "USAGE": 64, "DATAERR": 65, "NOINPUT": 66, "NOUSER": 67, "NOHOST": 68,
+    "UNAVAILABLE": 69, "SOFTWARE": 70, "OSERR": 71, "OSFILE": 72, "CANTCREAT": 73, "IOERR": 74, "TEMPFAIL": 75,
+    "PROTOCOL": 76, "NOPERM": 77, "CONFIG": 78,
+}  # fmt: skip
+
 # sysexits-like names systemd gives exit codes (systemd.exec(5), "Process Exit Codes").
 EXIT_STATUS_NAMES = {
-    0: "SUCCESS", 1: "FAILURE", 2: "INVALIDARGUMENT", 3: "NOTIMPLEMENTED", 4: "NOPERMISSION", 5: "NOTINSTALLED",
-    6: "NOTCONFIGURED", 7: "NOTRUNNING", 200: "CHDIR", 201: "NICE", 202: "FDS", 203: "EXEC", 204: "MEMORY",
+    **{number: name for name, number in EXIT_STATUSES.items()},
+    200: "CHDIR", 201: "NICE", 202: "FDS", 203: "EXEC", 204: "MEMORY",
     205: "LIMITS", 206: "OOM_ADJUST", 207: "SIGNAL_MASK", 208: "STDIN", 209: "STDOUT", 210: "CHROOT",
     213: "SETSCHEDULER", 216: "GROUP", 217: "USER", 222: "STDERR", 233: "RUNTIME_DIRECTORY", 238: "STATE_DIRECTORY",
-    239: "CACHE_DIRECTORY", 240: "LOGS_DIRECTORY", 241: "CONFIGURATION_DIRECTORY",
+    239: "CACHE_DIRECTORY", 240: "LOGS_DIRECTORY", 241: "CONFIGURATION_DIRECTORY", 219: "CGROUP", 226: "NAMESPACE",
+    255: "EXCEPTION",
 }  # fmt: skip
 SIGNAL_NAMES = {
     1: "HUP", 2: "INT", 3: "QUIT", 4: "ILL", 5: "TRAP", 6: "ABRT", 7: "BUS", 8: "FPE", 9: "KILL", 10: "USR1",

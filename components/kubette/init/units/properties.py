@@ -7,6 +7,8 @@ import os
 
 from kubette.init.execution import cgroup
 from kubette.init.manager import Manager
+from kubette.init.unit_files.service_spec import DEPENDENCY_KEYS
+from kubette.init.units.service_runner import ExecInfo, ServiceRunner
 from kubette.init.units.unit import Unit
 
 # A status line shows the processes of a unit; a unit with more is cut there.
@@ -77,12 +79,14 @@ def details(manager: Manager, unit: Unit) -> dict[str, object]:
     """Return all properties for `GetUnit`, including dependencies, settings and processes."""
     properties = of_unit(manager, unit)
     spec = unit.loaded.unit
-    properties |= {key: list(names) for key, names in spec.dependencies.items()}
+    properties |= {key: list(spec.of(key)) for key in DEPENDENCY_KEYS}
     properties["UnitFileState"] = manager.unit_file_state(unit.name)
     properties["UnitFilePreset"] = "enabled"  # systemd's default without preset files
     properties["NeedDaemonReload"] = not unit.transient and manager.loader.changed_on_disk(unit.loaded)
     properties["Names"] = [unit.name]
     if unit.runner is None:
+        if unit.name.endswith(".service"):
+            properties |= {"Result": "success", "ExecMainStatus": 0, "NRestarts": 0}
         return properties
     service = unit.runner.spec
     limits = cgroup.limits(service.resources)
@@ -114,12 +118,19 @@ def details(manager: Manager, unit: Unit) -> dict[str, object]:
         "MemoryCurrent": sum(_memory(pid) for pid in pids),
         "CPUUsageNSec": int(sum(_cpu_s(pid) for pid in pids) * 1e9),
     }
-    for key, commands in service.commands.items():
-        properties[key] = [
-            {"path": command.path, "argv": list(command.argv), "ignore_errors": command.ignore_failure}
-            for command in commands
-        ]
+    for key in service.commands:
+        properties[key] = _commands(unit.runner, key)
     return properties
+
+
+def _commands(runner: ServiceRunner, key: str) -> list[dict[str, object]]:
+    """Return the commands of a setting, each with its end in the latest run."""
+    found: list[dict[str, object]] = []
+    for index, command in enumerate(runner.spec.commands[key]):
+        run = runner.command_runs.get((key, index), ExecInfo())
+        setting = {"path": command.path, "argv": list(command.argv), "ignore_errors": command.ignore_failure}
+        found.append({**setting, "pid": run.pid, "code": run.code, "status": run.status})
+    return found
 
 
 def _active_sockets(manager: Manager, service: str) -> list[str]:

@@ -1,13 +1,14 @@
 """The environment in which the commands of a service start (systemd.exec(5))."""
 
+import errno
 import os
-from collections.abc import Mapping
+from collections.abc import Callable, Mapping
 from typing import TYPE_CHECKING
 
 from kubette.init.execution import service_directories, spawn
 from kubette.init.unit_files import unit_file
 from kubette.init.units import exit_status
-from kubette.init.units.unit_events import CONTROL
+from kubette.init.units.unit_events import CONTROL, ERR
 from kubette.stdx import input_files, saved_text
 
 if TYPE_CHECKING:
@@ -43,7 +44,11 @@ def of_command(runner: "ServiceRunner", base: Mapping[str, str], which: str, key
             )
     environment |= dict(spec.environment)
     for path in spec.environment_files:
-        environment |= _read_environment_file(path)
+        for name, value in _read_environment_file(path, runner.log).items():
+            if unit_file.VARIABLE_NAME.fullmatch(name):
+                environment[name] = value
+            else:
+                runner.log(ERR, f"Ignoring invalid environment assignment '{name}={value}': {path.removeprefix('-')}")
     for name in spec.unset_environment:
         environment.pop(name.partition("=")[0], None)
     return environment
@@ -71,14 +76,21 @@ def home_of(user: str) -> dict[str, str]:
     return {"HOME": account.pw_dir, "SHELL": account.pw_shell}
 
 
-def _read_environment_file(path: str) -> dict[str, str]:
-    """Return a file's variables. Raises OSError if a required file is missing, and ValueError if it is no text."""
+def _read_environment_file(setting: str, log: Callable[[int, str], None]) -> dict[str, str]:
+    """Return a file's assignments. Raises ValueError if a required file is missing or is no text."""
+    path = setting.removeprefix("-")
     try:
-        content = saved_text.decode(input_files.read(path.removeprefix("-")))
-    except OSError:
-        if path.startswith("-"):
+        text = saved_text.decode_leniently(input_files.read(path), "surrogateescape")
+        assignments = dict(unit_file.environment_assignments(text))
+        for name, value in assignments.items():
+            if unit_file.INVALID_BYTE.search(name + value):
+                log(
+                    ERR, unit_file.INVALID_BYTE.sub("\ufffd", f"{path}: invalid UTF-8 value for key {name}: '{value}'.")
+                )
+                raise OSError(errno.EINVAL, os.strerror(errno.EINVAL))
+    except OSError as error:
+        if setting.startswith("-"):
             return {}
-        raise
-    except saved_text.TextError as error:
-        raise ValueError(f"{path.removeprefix('-')}: {error}") from None
-    return unit_file.parse_environment_file(content)
+        log(ERR, f"Failed to load environment files: {error.strerror}")
+        raise ValueError(error.strerror) from error
+    return assignments

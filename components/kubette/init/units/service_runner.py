@@ -19,7 +19,7 @@ from kubette.init.execution import cgroup, processes, programs, sandbox, service
 from kubette.init.output.journal import Journal
 from kubette.init.unit_files import sandbox_settings, unit_file
 from kubette.init.unit_files.loader import LoadedUnit
-from kubette.init.unit_files.service_spec import ServiceSpec
+from kubette.init.unit_files.service_spec import EXEC_KEYS, ServiceSpec
 from kubette.init.units import service_environment, unit_events, unit_state
 from kubette.init.units.service_streams import ServiceStreams
 from kubette.init.units.unit_events import ALL, CONTROL, MAIN
@@ -93,6 +93,7 @@ class ServiceRunner:
         self.name = name
         self.machine = unit_state.ServiceMachine(loaded.unit, spec)
         self.exec_info = ExecInfo()
+        self.command_runs: dict[tuple[str, int], ExecInfo] = {}  # by the command's setting and position
         self.main_pid = 0
         self.control_pid = 0
         self.status_text = ""
@@ -107,7 +108,7 @@ class ServiceRunner:
         self._awaiting = ""
         self._forked: set[int] = set()
         self._namespace = 0
-        self._reports: dict[int, tuple[str, str]] = {}
+        self._reports: dict[int, tuple[str, str, int]] = {}
         self._group: cgroup.Group | None = None
         self._limiter = cgroup.Limiter(host.controlled)
 
@@ -126,6 +127,8 @@ class ServiceRunner:
                 before = self.machine.state
                 for action in self.machine.step(self._events.popleft(), self._host.clock.monotonic()):
                     self._perform(action)
+                    if isinstance(action, unit_events.Spawn) and self._has_spawn_failed():
+                        break  # The other actions take the process for granted, and one would log "Started".
                 if self.machine.state is not before or not self._events:
                     self._host.changed(self.name)
         finally:
@@ -135,6 +138,12 @@ class ServiceRunner:
     def has_pending_events(self) -> bool:
         """The state may change again before this turn is over."""
         return bool(self._events)
+
+    def _has_spawn_failed(self) -> bool:
+        return any(isinstance(event, unit_events.SpawnFailed) for event in self._events)
+
+    def log(self, priority: int, text: str) -> None:
+        self._host.journal.manager(priority, f"{self.name}: {text}", self.name)
 
     def _perform(self, action: unit_events.Action) -> None:
         match action:
@@ -188,7 +197,8 @@ class ServiceRunner:
             request = self._request(key, program, tuple(words), environment, command.full_privileges, opened)
             pid, report = spawn.spawn(request)
         except (OSError, ValueError) as error:
-            self.handle(unit_events.SpawnFailed(which, f"Failed to spawn '{key[4:].lower()}' task: {error}"))
+            task = key.removeprefix("Exec").replace("P", "-P").lower()
+            self.handle(unit_events.SpawnFailed(which, f"Failed to run '{task}' task: {error}"))
             return
         finally:
             for fd in opened:
@@ -200,14 +210,14 @@ class ServiceRunner:
             self._set_main(pid)
         else:
             self.control_pid = pid
-        self._reports[report] = (which, command.path)
+        self._reports[report] = (which, command.path, pid)
+        self.command_runs[key, index] = ExecInfo(pid)
         asyncio.get_running_loop().add_reader(report, self._reported, report)
 
     def _begins_run(self, key: str, index: int) -> bool:
         """Return whether this is the first command of a run."""
-        return index == 0 and key == next(
-            each for each in ("ExecCondition", "ExecStartPre", "ExecStart") if self.spec.commands[each]
-        )
+        first = next(each for each in EXEC_KEYS if self.spec.commands[each])
+        return index == 0 and key == first
 
     def _begin_run(self) -> None:
         """Give a new run of the service its invocation ID, its directories and its cgroup."""
@@ -215,6 +225,7 @@ class ServiceRunner:
         self.status_text = ""
         self._namespace = 0
         self.exec_info = ExecInfo()
+        self.command_runs.clear()
         service_directories.prepare(self.spec)
         if self.spec.sandbox.private_tmp:
             for parent in sandbox.TEMPORARY:
@@ -233,7 +244,7 @@ class ServiceRunner:
 
     def apply_limits(self) -> None:
         for complaint in self._limiter.apply(self.control_group, self.spec.resources, self.members):
-            self._host.journal.manager(unit_events.WARNING, f"{self.name}: {complaint}", self.name)
+            self.log(unit_events.WARNING, complaint)
 
     def _request(
         self,
@@ -259,6 +270,8 @@ class ServiceRunner:
             stdin=stdin,
             stdout=stdout,
             stderr=stderr,
+            standard_output=spec.standard_output,
+            standard_error=spec.standard_error,
             terminal=self.streams.has_terminal,
             entry_point=programs.entry_point_of(program, self._host.known_programs),
             working_directory=directory or "/",
@@ -280,7 +293,7 @@ class ServiceRunner:
 
     def _reported(self, fd: int) -> None:
         """Read the report pipe. Its end means that the program runs, and any text says why it does not."""
-        which, path = self._reports[fd]
+        which, path, pid = self._reports[fd]
         try:
             content = os.read(fd, 4096)
         except BlockingIOError:
@@ -288,10 +301,11 @@ class ServiceRunner:
         self._close_report(fd)
         if content:
             report = json.loads(content)
-            self._host.journal.manager(unit_events.ERR, f"{self.name}: {report['text']}", self.name)
-            self._host.journal.manager(
-                unit_events.ERR, f"{self.name}: Failed at step {report['step']} spawning {path}", self.name
-            )
+            cause = report["text"].rpartition(": ")[2]
+            author = f"({os.path.basename(path)[-8:]})"  # systemd's child has this name until it executes the program.
+            for text in (report["text"], f"Failed at step {report['step']} spawning {path}: {cause}"):
+                priority = unit_events.INFO if text.startswith("Failed to locate") else unit_events.ERR
+                self._host.journal.write(self.name, author, pid, priority, f"{self.name}: {text}")
         elif which == MAIN and self.spec.type == "exec":
             self.handle(unit_events.Ready())
 
@@ -312,6 +326,10 @@ class ServiceRunner:
             if report in self._reports:
                 self._reported(report)
         self.streams.drain()  # Its last words must be in the log before its exit is.
+        for run in self.command_runs.values():
+            if run.pid == pid:
+                run.code = code
+                run.status = status
         if pid == self.main_pid:
             info = self.exec_info
             info.exited = self._host.clock.wall()
@@ -404,6 +422,9 @@ class ServiceRunner:
         return own if to == MAIN else list(dict.fromkeys([*own, *self.members()]))
 
     def _kill(self, number: int, to: str, until: str) -> None:
+        if number == signal.SIGKILL:
+            for pid in self._targets(to):
+                self.log(unit_events.NOTICE, f"Killing process {pid} ({processes.name_of(pid)}) with signal SIGKILL.")
         if number:
             self.signal(number, to)
         if until == "nothing":
@@ -452,6 +473,11 @@ class ServiceRunner:
         service_directories.remove(
             self.spec, self.machine.state is SubState.AUTO_RESTART or self._host.will_start_again(self.name)
         )
+
+    def forget_last_run(self) -> None:
+        self.machine.reset_failed()
+        self.exec_info = ExecInfo()
+        self.command_runs.clear()
 
     def close(self) -> None:
         """Stop reading the output of a unit that init forgets."""

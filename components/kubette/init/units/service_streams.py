@@ -5,6 +5,7 @@ import os
 from collections.abc import Callable
 from typing import TYPE_CHECKING
 
+from kubette.init.execution import spawn
 from kubette.init.output import blocking, streams
 
 if TYPE_CHECKING:
@@ -121,11 +122,8 @@ class ServiceStreams:
             return null
         if kind == "socket" or (kind == "inherit" and self._runner.spec.standard_input == "socket"):
             return self._only_socket()
-        for prefix, flags in (("file:", 0), ("append:", os.O_APPEND), ("truncate:", os.O_TRUNC)):
-            if kind.startswith(prefix):
-                fd = os.open(kind.removeprefix(prefix), os.O_WRONLY | os.O_CREAT | os.O_CLOEXEC | flags, 0o644)
-                opened.append(fd)
-                return fd
+        if kind.partition(":")[0] in spawn.OUTPUT_FILE_FLAGS:
+            return null  # The child opens the file.
         read_end, write_end = os.pipe2(os.O_CLOEXEC)
         opened.append(write_end)
         self._add_reader(read_end, stream, self._sink(kind, identifier))

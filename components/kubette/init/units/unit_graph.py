@@ -22,7 +22,7 @@ ISOLATE = "isolate"  # a request only: its jobs are starts and stops
 
 REQUIREMENTS = ("Requires", "Requisite", "BindsTo")
 # When one of these stops, who named it in the setting stops as well.
-STOP_FOLLOWS = ("Requires", "Requisite", "BindsTo", "PartOf")
+STOP_FOLLOWS = (*REQUIREMENTS, "PartOf")
 
 
 class TransactionError(Exception):
@@ -59,6 +59,8 @@ class Graph:
 
     load: Callable[[str], UnitSpec | None]
     loaded: Callable[[], Mapping[str, UnitSpec]]
+    # This gives the name and the text of the error for a unit that `load` does not return.
+    refusal: Callable[[str], tuple[str, str]] = lambda name: ("NoSuchUnit", f"Unit {name} not found.")
 
     def before_it(self, name: str) -> set[str]:
         """Units ordered before `name`: its After, and all that name it in Before."""
@@ -140,7 +142,7 @@ def _pull_start(graph: Graph, transaction: Transaction, anchor: str, job: str, a
         spec = graph.load(name)
         if spec is None:
             if required_by:
-                raise TransactionError("NoSuchUnit", f"Unit {name} not found.")
+                raise TransactionError(*graph.refusal(name))
             continue
         if transaction.jobs.get(name) == STOP:
             raise TransactionError(
@@ -152,7 +154,7 @@ def _pull_start(graph: Graph, transaction: Transaction, anchor: str, job: str, a
         if name in transaction.jobs or (active(name) and name != anchor):
             continue
         transaction.jobs[name] = wanted
-        for key in REQUIREMENTS:
+        for key in ("Requires", "BindsTo"):  # Requisite= starts nothing. The job checks it when it runs.
             pending.extend((other, START, name) for other in spec.of(key))
         pending.extend((other, START, "") for key in ("Wants", "Upholds") for other in spec.of(key))
         for other in dict.fromkeys((*spec.of("Conflicts"), *graph.that_name(name, ("Conflicts",)))):

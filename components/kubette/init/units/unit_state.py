@@ -125,6 +125,10 @@ class StartLimit:
         self.count += 1
         return self.count <= self.burst
 
+    @property
+    def is_hit(self) -> bool:
+        return self.count > self.burst > 0
+
     def reset(self) -> None:
         self.begin = -INFINITY
         self.count = 0
@@ -219,6 +223,10 @@ class ServiceMachine:
         what = "Main process" if event.which == MAIN else "Control process"
         if result == "success":
             return None
+        is_unmet_condition = self.state is SubState.CONDITION and event.code == "exited" and event.status < 255
+        was_told_to_end = self.state is SubState.STOP_SIGTERM and event.which == CONTROL
+        if is_unmet_condition or was_told_to_end:
+            return None
         priority = NOTICE if event.code == "exited" else WARNING
         return Log(
             priority,
@@ -244,28 +252,29 @@ class ServiceMachine:
         return [Spawn(which, key, index)]
 
     def _start(self, event: StartRequested, now: float) -> list[Action]:
-        if not event.automatic:
-            self.n_restarts = 0
         if not self.limit.allow(now):
-            self.result = "start-limit-hit"
+            self._note("start-limit-hit")
             self.state = SubState.FAILED
             return [
                 SetTimer(None),
                 Log(WARNING, f"{self.unit.name}: Start request repeated too quickly."),
-                Log(WARNING, f"{self.unit.name}: Failed with result 'start-limit-hit'."),
-                Log(ERR, f"Failed to start {self._title()}."),
+                Log(WARNING, f"{self.unit.name}: Failed with result '{self.result}'."),
+                Log(ERR, f"Failed to start {self.unit.title}."),
             ]
+        if not event.automatic:
+            self.n_restarts = 0
         self.result = "success"
         self._forbid_restart = self._started = False
         self._main_exit = None
         self.main_alive = False
         actions: list[Action] = [SetTimer(self.spec.timeout_start_s)]
         if (
-            self.spec.type in ("oneshot", "forking", "notify")
+            self.spec.type in ("oneshot", "forking", "notify", "exec")
+            or self.spec.commands.get("ExecStartPost")
             or self.spec.commands.get("ExecCondition")
             or self.spec.commands.get("ExecStartPre")
         ):
-            actions.append(Log(INFO, f"Starting {self._title()}..."))
+            actions.append(Log(INFO, f"Starting {self.unit.title}..."))
         spawn = self._run_next(CONTROL, "ExecCondition", 0)
         if spawn is not None:
             self.state = SubState.CONDITION
@@ -299,10 +308,8 @@ class ServiceMachine:
             return spawn
         return self._enter_running("success", started=True)
 
-    def _title(self) -> str:
-        return (
-            self.unit.name if self.unit.description == self.unit.name else f"{self.unit.name} - {self.unit.description}"
-        )
+    def _finishes_by_ending(self) -> bool:
+        return self.spec.type == "oneshot" and not self.spec.remain_after_exit
 
     def _enter_running(self, result: str, started: bool = False) -> list[Action]:
         self._note(result)
@@ -312,7 +319,8 @@ class ServiceMachine:
         if started:
             self._started = True
             verb = "Finished" if self.spec.type == "oneshot" else "Started"
-            log = [Log(INFO, f"{verb} {self._title()}.")]
+            if not self._finishes_by_ending():
+                log = [Log(INFO, f"{verb} {self.unit.title}.")]
         if self.main_alive:
             self.state = SubState.RUNNING
             return [*log, SetTimer(self.spec.runtime_max_s)]
@@ -402,10 +410,10 @@ class ServiceMachine:
     def _stop_waiting(self, event: StopRequested, now: float) -> list[Action]:
         self._forbid_restart = True
         self.state = SubState.DEAD
-        return [SetTimer(None), Log(INFO, f"Stopped {self._title()}.")]
+        return [SetTimer(None), Log(INFO, f"Stopped {self.unit.title}.")]
 
     def _stopping_log(self) -> Log:
-        return Log(INFO, f"Stopping {self._title()}...")
+        return Log(INFO, f"Stopping {self.unit.title}...")
 
     def _condition_exited(self, event: Exited, now: float) -> list[Action]:
         if event.which != CONTROL:
@@ -443,12 +451,13 @@ class ServiceMachine:
     def _spawn_failed(self, event: SpawnFailed, now: float) -> list[Action]:
         if event.which == MAIN:
             self.main_alive = False
+            self._started = False
         result = (
             "protocol"
             if self.state is SubState.START and self.spec.type == "forking" and "PID" in event.text
             else "resources"
         )
-        log = Log(WARNING, f"{self.unit.name}: {event.text}")
+        log = Log(INFO if result == "protocol" else WARNING, f"{self.unit.name}: {event.text}")
         if self.state in (SubState.STOP_POST, SubState.STOP):
             return [log, *self._enter_kill(SubState.FINAL_SIGTERM, result)]
         return [log, *self._enter_kill(SubState.STOP_SIGTERM, result)]
@@ -471,7 +480,7 @@ class ServiceMachine:
             return []  # judged when ExecStartPost is done
         result = self.judge(event, self._ignores_failure())
         if result != "success":
-            return self._enter_stop(result)
+            return self._enter_kill(SubState.STOP_SIGTERM, result)
         return self._run_next(CONTROL, "ExecStartPost", self._index + 1) or self._enter_running("success", started=True)
 
     def _running_exited(self, event: Exited, now: float) -> list[Action]:
@@ -499,7 +508,7 @@ class ServiceMachine:
             return []
         self._reload_result = "success"
         self.state = SubState.RELOAD
-        return [Log(INFO, f"Reloading {self._title()}..."), SetTimer(self.spec.timeout_start_s), *spawn]
+        return [Log(INFO, f"Reloading {self.unit.title}..."), SetTimer(self.spec.timeout_start_s), *spawn]
 
     def _reload_exited(self, event: Exited, now: float) -> list[Action]:
         if event.which == MAIN:
@@ -511,9 +520,9 @@ class ServiceMachine:
                 return more
         # A failing reload leaves the service running (systemd: only the reload job fails).
         log = (
-            Log(INFO, f"Reloaded {self._title()}.")
+            Log(INFO, f"Reloaded {self.unit.title}.")
             if self._reload_result == "success"
-            else Log(ERR, f"Reload failed for {self._title()}.")
+            else Log(ERR, f"Reload failed for {self.unit.title}.")
         )
         return [*self._enter_running("success"), log]
 
@@ -585,13 +594,28 @@ class ServiceMachine:
         ]
 
     def _all_gone(self, event: Gone, now: float) -> list[Action]:
-        stopped = [Log(INFO, f"Stopped {self._title()}.")] if self._forbid_restart else []
-        never_started = self.result != "success" and not self._forbid_restart and not self._started
-        failed_start = [Log(ERR, f"Failed to start {self._title()}.")] if never_started else []
-        return [*self._enter_dead(), *stopped, *failed_start]
+        return [*self._enter_dead(), *self._end_of_job()]
+
+    def _end_of_job(self) -> list[Action]:
+        """Return the last words of the job that has waited for the service to end, if there is one."""
+        title = self.unit.title
+        if self._forbid_restart:
+            return [Log(INFO, f"Stopped {title}.")]
+        if self.result == SKIPPED:
+            return [Log(INFO, f"Condition check resulted in {title} being skipped.")]
+        if self._started and not self._finishes_by_ending():
+            return []
+        if self.result == "success":
+            return [Log(INFO, f"Finished {title}.")]
+        return [Log(ERR, f"Failed to start {title}.")]
 
     def _restart_due(self, event: Timeout, now: float) -> list[Action]:
         return [RestartJob()]
+
+    def _restart_refused(self, event: SpawnFailed, now: float) -> list[Action]:
+        self._note("resources")
+        self._forbid_restart = True
+        return [Log(WARNING, f"{self.unit.name}: {event.text}"), *self._enter_dead()]
 
 
 # Each handler takes the one event type of its column.
@@ -608,7 +632,12 @@ _ACTIVATING: dict[type, Handler] = {
 HANDLERS: dict[SubState, dict[type, Handler]] = {
     SubState.DEAD: {StartRequested: _M._start},
     SubState.FAILED: {StartRequested: _M._start},
-    SubState.AUTO_RESTART: {StartRequested: _M._start, StopRequested: _M._stop_waiting, Timeout: _M._restart_due},
+    SubState.AUTO_RESTART: {
+        StartRequested: _M._start,
+        StopRequested: _M._stop_waiting,
+        Timeout: _M._restart_due,
+        SpawnFailed: _M._restart_refused,
+    },
     SubState.CONDITION: {**_ACTIVATING, Exited: _M._condition_exited},
     SubState.START_PRE: {**_ACTIVATING, Exited: _M._start_pre_exited},
     SubState.START: {**_ACTIVATING, Exited: _M._start_exited, Ready: _M._ready, MainFound: _M._main_found},
