@@ -22,6 +22,7 @@ from kubette.tools.host_view import read_text
 UNITS = ("kubelet", "containerd", "kube-proxy", *CONTROL_PLANE)
 PROPERTIES = (
     "Id,LoadState,ActiveState,SubState,Result,NRestarts,NeedDaemonReload,UnitFileState,ExecMainStatus,FragmentPath,User"
+    ",LoadError"
 )
 JOURNAL_LINES = 200
 LOG_LINES = 20

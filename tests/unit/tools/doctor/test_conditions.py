@@ -438,6 +438,11 @@ STORIES: list[tuple[str, Break, str]] = [
         unit(1, "kubelet", NeedDaemonReload="yes"),
         "systemctl daemon-reload && systemctl restart kubelet",
     ),
+    (
+        "unit-not-loaded",
+        unit(1, "kubelet", LoadState="bad-setting", LoadError="Service has more than one ExecStart= setting"),
+        "more than one ExecStart=",
+    ),
     ("unit-disabled", unit(1, "kubelet", UnitFileState="disabled"), "systemctl enable kubelet"),
     (
         "static-pod-path-wrong",

@@ -154,6 +154,19 @@ def unit_down(facts: Facts) -> Iterator[Seen]:
         yield _stopped(machine, name, unit, "on this machine it is a unit, and nothing else starts it")
 
 
+def unit_not_loaded(facts: Facts) -> Iterator[Seen]:
+    for machine in facts.powered:
+        for name, unit in machine.units.items():
+            if unit.get("LoadState") in ("bad-setting", "error"):
+                what = f"{name}.service: Loaded: {unit['LoadState']}"
+                why = f"systemd refuses its files, so it cannot be started or restarted: {unit.get('LoadError', '')}"
+                remedy = (
+                    f"journalctl -u {name} | grep systemd; repair the files that systemctl cat {name} shows, then: "
+                    f"systemctl daemon-reload && systemctl restart {name}"
+                )
+                yield Seen(machine.name, what, why, remedy)
+
+
 def unit_not_reloaded(facts: Facts) -> Iterator[Seen]:
     for machine in facts.powered:
         for name, unit in machine.units.items():
@@ -332,6 +345,7 @@ CONDITIONS = (
     Condition("cluster-stopped", ERROR, "the cluster is stopped", cluster_stopped),
     Condition("machine-off", ERROR, "a machine is off or paused", machine_off),
     Condition("node-not-joined", ERROR, "a machine never became a node, or was reset", not_joined),
+    Condition("unit-not-loaded", ERROR, "systemd cannot load a component's unit", unit_not_loaded),
     Condition("kubelet-config-invalid", ERROR, "the kubelet refuses its configuration file", kubelet_config),
     Condition("kubelet-flag-unknown", ERROR, "the kubelet is started with a flag it does not know", kubelet_flags),
     Condition("kubelet-not-running", ERROR, "the kubelet does not run", kubelet_down),
