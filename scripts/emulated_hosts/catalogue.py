@@ -68,6 +68,8 @@ def use_busybox(root: Path) -> None:
     shutil.rmtree(root / "usr/lib/systemd", ignore_errors=True)
 
 
+SYSTEMD = Host("systemd", "Debian 12 with systemd 252, which our init follows", systems.DEBIAN_12)
+
 # Emulation is slow, so each host combines several differences.
 HOSTS = (
     Host(
