@@ -80,8 +80,14 @@ class Unit:
 
     def log(self) -> list[str]:
         lines = journal.tail(self._root, self._component, LOG_LINES)
-        stops = [index for index, line in enumerate(lines) if " systemd[1]: Stopped " in line]
-        return lines[stops[-1] + 1 :] if stops else lines
+        start = 0
+        previous = ""
+        for number, line in enumerate(lines, 1):
+            # An automatic restart logs a stop too, but the lines before it say why the program has failed.
+            if " systemd[1]: Stopped " in line and "Scheduled restart job" not in previous:
+                start = number
+            previous = line
+        return lines[start:]
 
     def _is_stopped(self) -> bool:
         return self._properties()["ActiveState"] in ("inactive", "failed")
