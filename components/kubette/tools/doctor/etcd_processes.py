@@ -59,7 +59,7 @@ def _is_in_our_network(pid: int) -> bool:
 
 
 def _of_variables(pid: int) -> dict[str, str]:
-    settings = {}
+    settings: dict[str, str] = {}
     for variable in read_text(f"/proc/{pid}/environ").split("\0"):
         name, _, value = variable.partition("=")
         if name.startswith("ETCD_"):
@@ -72,7 +72,7 @@ def _of_file(path: str) -> dict[str, str]:
         document = go_yaml.load(read_text(path))
     except go_yaml.YamlError:
         return {}  # It was edited after the start.
-    settings = {}
+    settings: dict[str, str] = {}
     for key, value in document.items() if isinstance(document, dict) else ():
         if key in _SECTIONS and isinstance(value, dict):
             settings |= {f"{_SECTIONS[key]}{name}": str(inner or "") for name, inner in value.items()}

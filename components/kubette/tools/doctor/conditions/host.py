@@ -29,12 +29,16 @@ def busy(facts: Facts) -> Iterator[Seen]:
     """Say that the doctor cannot tell, in place of the findings that rest on its own timeouts."""
     if facts.threads_per_cpu < BUSY_THREADS_PER_CPU:
         return
-    late = [subject for subject, error in _errors(facts) if any(words in error for words in _TIMEOUTS)]
+    late = [subject for subject, error in _errors(facts) if _is_timeout(error)]
     if late:
         why = f"this computer is busy, with {facts.threads_per_cpu:.0f} threads for each processor"
         what = f"{why}, so these timeouts may be no fault: {', '.join(dict.fromkeys(late))}"
         effects = tuple(Match(_OF_PROBES, words=words) for words in _TIMEOUTS)
         yield Seen("host", what, why, "run kubette doctor again when the computer has less to do", effects=effects)
+
+
+def _is_timeout(error: str) -> bool:
+    return any(words in error for words in _TIMEOUTS)
 
 
 def _errors(facts: Facts) -> Iterator[tuple[str, str]]:

@@ -37,6 +37,10 @@ class _Way:
     certificate: str
     key: str
 
+    @property
+    def is_local(self) -> bool:
+        return any(host in self.url for host in _LOOPBACKS)
+
     def client(self, timeout_s: float = TIMEOUT_S) -> Client:
         return Client(
             [self.url],
@@ -57,7 +61,7 @@ def ask(style: str, has_member: bool) -> Etcd | None:
     origin = f"{prefix}/{_ORIGINS[style]}"
     if not has_member:
         return replace(asyncio.run(_ask(ways, origin)), is_local=False) if ways else None
-    local_ways = [way for way in ways if any(host in way.url for host in _LOOPBACKS)]
+    local_ways = [way for way in ways if way.is_local]
     process = _member(ways)
     if process is None:
         return asyncio.run(_ask(local_ways, origin))
