@@ -23,7 +23,7 @@ check:
   run: test "$(systemctl show kubelet -p NeedDaemonReload --value)" = no
   missing: systemd has not read the unit's files again
 - at: node01
-  run: ps -eo args | grep 'bin/kubelet' | grep -q -- --v=4
+  run: ps -eo args | grep '[b]in/kubelet' | grep -q -- --v=4
   missing: the kubelet of node01 runs without --v=4
 solve:
 - node01: |
