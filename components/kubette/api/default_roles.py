@@ -117,30 +117,33 @@ def _subject(text: str) -> Object:
 
 
 def reconciled(wanted: Object, current: Object | None) -> Object | None:
-    """Pure: what must be written so that `current` grants at least `wanted`; None when nothing must be."""
+    """Pure: return what to write so that `current` grants at least `wanted`, or None if it needs no change.
+
+    A binding to another role is replaced whole, because its subjects were not meant to get the default role.
+    """
     if current is None:
         return wanted
-    if get_in(current["metadata"], "annotations", AUTOUPDATE) != "true":
+    if get_in(current["metadata"], "annotations", AUTOUPDATE) == "false":
         return None
-    changed = {**current}
-    if "roleRef" in wanted:
-        have = current.get("subjects") or []
-        missing = [s for s in wanted.get("subjects") or [] if s not in have]
-        if not missing:
-            return None
-        changed["subjects"] = [*have, *missing]
-        return changed
+    if wanted.get("roleRef") != current.get("roleRef"):
+        return wanted
+    changed = {**current, "metadata": dict(current["metadata"])}
+    for field in ("labels", "annotations"):
+        changed["metadata"][field] = wanted["metadata"][field] | (current["metadata"].get(field) or {})
+    if "subjects" in wanted:
+        changed["subjects"] = _united(current, wanted, "subjects")
+    rules = current.get("rules") or []
+    absent = [rule for rule in wanted.get("rules", ()) if rule not in rules]
+    if missing := [rule for rule in absent if policy_rules.uncovered(rules, [rule])]:
+        changed["rules"] = [*rules, *missing]
     if "aggregationRule" in wanted:
-        # The rules of an aggregated role belong to the aggregation controller.
-        if current.get("aggregationRule"):
-            return None
-        return changed | {"aggregationRule": wanted["aggregationRule"]}
-    have = current.get("rules") or []
-    missing = [rule for rule in wanted["rules"] if rule not in have and policy_rules.uncovered(have, [rule])]
-    labels = current["metadata"].get("labels") or {}
-    missing_labels = {k: v for k, v in wanted["metadata"]["labels"].items() if k not in labels}
-    if not missing and not missing_labels:
-        return None
-    changed["metadata"] = {**current["metadata"], "labels": {**labels, **missing_labels}}
-    changed["rules"] = [*have, *missing]
-    return changed
+        selectors = _united(current.get("aggregationRule") or {}, wanted["aggregationRule"], "clusterRoleSelectors")
+        changed["aggregationRule"] = {"clusterRoleSelectors": selectors}
+    else:
+        changed.pop("aggregationRule", None)  # The aggregation controller would overwrite the repaired rules.
+    return None if changed == current else changed
+
+
+def _united(current: Object, wanted: Object, field: str) -> list[Object]:
+    present = current.get(field) or []
+    return [*present, *(one for one in wanted[field] if one not in present)]

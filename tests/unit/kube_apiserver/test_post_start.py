@@ -10,6 +10,7 @@ import pytest
 
 from harness.kube_api import api_in_process
 from harness.kube_api.api_in_process import Api
+from kubette.api.default_roles import AUTOUPDATE
 from kubette.kube_apiserver.bootstrap import hooks
 from kubette.stdx.tasks import Scope
 from unit.kube_apiserver.auth.test_tokens import ISSUER, key_files
@@ -86,3 +87,30 @@ async def test_the_use_of_a_legacy_token_is_written_on_its_secret(tmp_path: Path
         await api.app.core.identity.tokens.legacy._note_use(secret)
         labels = (await api("GET", f"{secrets}/held")).body["metadata"]["labels"]
     assert list(labels) == ["kubernetes.io/legacy-token-last-used"]
+
+
+async def test_a_start_repairs_overwritten_roles_and_bindings_unless_they_opt_out(tmp_path: Path, monkeypatch) -> None:
+    monkeypatch.setattr(hooks, "HOLD_S_MAX", 600.0)
+    roles = "/apis/rbac.authorization.k8s.io/v1/clusterroles"
+    bindings = "/apis/rbac.authorization.k8s.io/v1/clusterrolebindings"
+    aggregation = {"clusterRoleSelectors": [{"matchLabels": {"own": "true"}}]}
+    viewer = {"roleRef": {"kind": "ClusterRole", "name": "view"}, "subjects": [{"kind": "User", "name": "guest"}]}
+    async with api_in_process.serving(tmp_path) as api:
+        for name in ("system:discovery", "edit"):
+            await api("POST", roles, {"metadata": {"name": name}, "aggregationRule": aggregation})
+        await api("POST", bindings, {"metadata": {"name": "cluster-admin"}, **viewer})
+        opted_out = {"name": "system:discovery", "annotations": {AUTOUPDATE: "false"}}
+        await api("POST", bindings, {"metadata": opted_out, **viewer})
+        async with started(api):
+            discovery = (await api("GET", ROLE)).body
+            edit = (await api("GET", f"{roles}/edit")).body
+            admins = (await api("GET", f"{bindings}/cluster-admin")).body
+            kept = (await api("GET", f"{bindings}/system:discovery")).body
+    assert "/api" in discovery["rules"][0]["nonResourceURLs"]
+    assert discovery["metadata"]["annotations"] == {AUTOUPDATE: "true"}
+    assert "aggregationRule" not in discovery
+    assert len(edit["aggregationRule"]["clusterRoleSelectors"]) == 2
+    assert "rbac.authorization.k8s.io/aggregate-to-admin" in edit["metadata"]["labels"]
+    assert admins["roleRef"]["name"] == "cluster-admin"
+    assert [one["name"] for one in admins["subjects"]] == ["system:masters"]
+    assert kept["roleRef"]["name"] == "view"

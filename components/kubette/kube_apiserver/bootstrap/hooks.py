@@ -190,16 +190,21 @@ class PostStart:
             await together(self._reconcile(kind, defaults) for kind in kinds_of_step)
 
     async def _reconcile(self, kind: str, defaults: list[dict[str, Any]]) -> None:
-        """Write those default roles or bindings of one kind that are missing, or that grant too little."""
+        """Write those default roles or bindings of one kind that are missing or need a repair."""
         group = "rbac.authorization.k8s.io"
         resource = kind.lower() + "s"
         wanted = [one for one in defaults if one["kind"] == kind]
         stored = await self._loopback.get_all(group, resource, wanted)
 
         async def write(one: dict[str, Any], current: dict[str, Any] | None) -> None:
+            changed = default_roles.reconciled(one, current)
+            if changed is None:
+                return
             if current is None:
-                await self._loopback.create_unless_taken(group, resource, one)
-            elif changed := default_roles.reconciled(one, current):
+                await self._loopback.create_unless_taken(group, resource, changed)
+            elif changed.get("roleRef") != current.get("roleRef"):  # An update cannot change this field.
+                await self._loopback.recreate(group, resource, current, changed)
+            else:
                 await self._loopback.update(group, resource, changed)
 
         await together(write(one, current) for one, current in zip(wanted, stored, strict=True))

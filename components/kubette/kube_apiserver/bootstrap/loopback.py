@@ -98,6 +98,11 @@ class Loopback:
 
         return cast(Kind, (await persist.update(call, change, False)).object())
 
+    async def recreate(self, group: str, resource: str, old: Kind, new: Kind) -> None:
+        """Delete `old` and create `new` in its place, unless another server is faster."""
+        await self.delete_object(self._call("delete", group, resource, "", "").resource, old)
+        await self.create_unless_taken(group, resource, new)
+
     async def delete_object(self, definition: Definition, obj: Mapping[str, object]) -> None:
         """This very object, also of a version that is not served.
 
