@@ -35,6 +35,9 @@ class Runnable(Protocol):
 async def serve(options: Options) -> None:
     """Run the controller manager until it is cancelled."""
     chosen = config.validate(options)
+    for name in options.controllers:
+        if name in controllers.ABSENT:
+            log.warning("Skipped a controller that kubette does not have", controller=name)
     for entry in chosen:
         _maker(entry)  # imported while it waits for the API server or the lease, not when the cluster waits for it
 

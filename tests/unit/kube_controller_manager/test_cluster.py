@@ -36,6 +36,11 @@ def test_the_flag_that_chooses_controllers_knows_old_names_and_refuses_unknown_o
         controllers.selected(["nope"])
 
 
+def test_the_flag_takes_the_controllers_that_only_upstream_has_and_the_first_mention_decides() -> None:
+    flag = ["-service", "route", "-selinux-warning-controller", "-job", "job-controller", "ttl", "-ttl"]
+    assert [entry.name for entry in controllers.selected(flag)] == ["ttl-controller"]
+
+
 # Node IPAM
 
 

@@ -157,6 +157,17 @@ CONTROLLERS = (
     ),
 )
 
+# Upstream's other controllers, with their aliases. They serve cloud providers, SELinux, or APIs that are not served.
+ABSENT = (
+    *("cloud-node-lifecycle-controller", "cloud-node-lifecycle"),
+    *("node-route-controller", "route"),
+    *("service-lb-controller", "service"),
+    *("storageversion-garbage-collector-controller", "storage-version-gc"),
+    "podgroup-protection-controller",
+    "resourcepoolstatusrequest-controller",
+    "selinux-warning-controller",
+)
+
 
 class UnknownController(ValueError):
     """The flag `--controllers` names one that does not exist. The text is upstream's."""
@@ -165,15 +176,12 @@ class UnknownController(ValueError):
 def selected(flag: Sequence[str], table: Sequence[Entry] = CONTROLLERS) -> list[Entry]:
     """Apply `--controllers`: `*` is the defaults, `foo` adds one, and `-foo` removes one. Raises UnknownController."""
     names = {e.name: e.name for e in table} | {e.alias: e.name for e in table}
-    on: set[str] = set()
-    off: set[str] = set()
-    star = False
+    is_wanted: dict[str, bool] = {}
     for word in flag:
-        if word == "*":
-            star = True
+        name = word.removeprefix("-")
+        if word == "*" or name in ABSENT:
             continue
-        name = names.get(word.removeprefix("-"))
-        if name is None:
-            raise UnknownController(f'"{word.removeprefix("-")}" is not in the list of known controllers')
-        (off if word.startswith("-") else on).add(name)
-    return [e for e in table if e.name in on or (star and e.by_default and e.name not in off)]
+        if name not in names:
+            raise UnknownController(f'"{name}" is not in the list of known controllers')
+        is_wanted.setdefault(names[name], word == name)  # As upstream, the first mention decides.
+    return [e for e in table if is_wanted.get(e.name, e.by_default and "*" in flag)]
