@@ -2,6 +2,7 @@
 
 import asyncio
 import contextlib
+import socket
 from collections.abc import AsyncIterator
 from pathlib import Path
 from typing import Any
@@ -11,7 +12,9 @@ import pytest
 from harness.kube_api import api_in_process
 from harness.kube_api.api_in_process import Api
 from kubette.api.default_roles import AUTOUPDATE
-from kubette.kube_apiserver.bootstrap import hooks
+from kubette.kube_apiserver.bootstrap import hooks, identity_lease
+from kubette.kube_apiserver.server_id import api_server_id
+from kubette.stdx import polling
 from kubette.stdx.tasks import Scope
 from unit.kube_apiserver.auth.test_tokens import ISSUER, key_files
 
@@ -114,3 +117,25 @@ async def test_a_start_repairs_overwritten_roles_and_bindings_unless_they_opt_ou
     assert admins["roleRef"]["name"] == "cluster-admin"
     assert [one["name"] for one in admins["subjects"]] == ["system:masters"]
     assert kept["roleRef"]["name"] == "view"
+
+
+async def test_a_server_keeps_its_lease_and_collects_those_of_dead_servers(tmp_path: Path, monkeypatch) -> None:
+    monkeypatch.setattr(identity_lease, "RENEW_S", 0.02)
+    leases = "/apis/coordination.k8s.io/v1/namespaces/kube-system/leases"
+    of_a_server = {"apiserver.kubernetes.io/identity": "kube-apiserver"}
+    own = api_server_id(socket.gethostname())
+
+    async def wait_for_names(*names: str) -> None:
+        async for _ in polling.Attempts(pause=0.02):
+            if {one["metadata"]["name"] for one in (await api("GET", leases)).body["items"]} == set(names):
+                return
+
+    async with api_in_process.serving(tmp_path) as api, asyncio.timeout(60):
+        await api("POST", "/api/v1/namespaces", {"metadata": {"name": "kube-system"}})
+        for name, labels, year in (("dead", of_a_server, 2020), ("alive", of_a_server, 2200), ("other", {}, 2020)):
+            spec = {"leaseDurationSeconds": 3600, "renewTime": f"{year}-01-01T00:00:00.000000Z"}
+            await api("POST", leases, {"metadata": {"name": name, "labels": labels}, "spec": spec})
+        async with started(api):
+            await wait_for_names(own, "alive", "other")
+            assert (await api("DELETE", f"{leases}/{own}")).status == 200
+            await wait_for_names(own, "alive", "other")

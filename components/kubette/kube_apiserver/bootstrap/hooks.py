@@ -3,6 +3,7 @@ and its health check fails until then.
 """
 
 import asyncio
+import socket
 from collections.abc import Awaitable, Callable, Sequence
 from pathlib import Path
 from typing import Any
@@ -12,7 +13,7 @@ from kubette.apimachinery import k8s, meta
 from kubette.apimachinery.status import ApiError
 from kubette.component_base import logs
 from kubette.etcd_client import Client, EtcdError
-from kubette.kube_apiserver.bootstrap import dangling_flow_schemas, flow_control, objects
+from kubette.kube_apiserver.bootstrap import dangling_flow_schemas, flow_control, identity_lease, objects
 from kubette.kube_apiserver.bootstrap.default_service_cidr import DefaultServiceCIDR
 from kubette.kube_apiserver.bootstrap.kubernetes_service import KubernetesService
 from kubette.kube_apiserver.bootstrap.loopback import Loopback
@@ -91,6 +92,11 @@ class PostStart:
             self._hooks[SERVICE_CIDR_HOOK] = DefaultServiceCIDR(
                 core, config.service_range, config.secondary_service_range
             ).reconcile
+        self._lease: identity_lease.IdentityLease | None = None
+        leases = core.resources.by_group(identity_lease.GROUP, identity_lease.RESOURCE)
+        if leases is not None and core.features["APIServerIdentity"]:
+            self._lease = identity_lease.IdentityLease(core, leases, socket.gethostname())
+            self._hooks |= dict.fromkeys(identity_lease.HOOKS, _started)
         if core.identity.tokens is not None:
             core.identity.tokens.legacy.write = self._write_secret
         if config.options.endpoint_reconciler_type == "lease":
@@ -134,6 +140,8 @@ class PostStart:
             self._may_serve.set()
             if len(self._done) == len(self._hooks):
                 break
+        if self._lease is not None:
+            scope.start(self._lease.run(), "identity-lease")
         for resource in dangling_flow_schemas.RESOURCES:
             scope.start(dangling_flow_schemas.follow(self._core, resource), f"dangling-{resource}")
 

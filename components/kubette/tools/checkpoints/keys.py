@@ -59,7 +59,7 @@ class KeySpace:
 
     def differs(self, key: bytes, old: Entry | None, new: Entry | None) -> bool:
         """Return whether a key has changed in more than the heartbeats that running processes keep writing."""
-        if key == _COMPACTION_KEY or self.is_under(key, b"masterleases/"):
+        if key == _COMPACTION_KEY or self.is_under(key, b"masterleases/", b"leases/kube-system/apiserver-"):
             return False
         if old is None or new is None:
             return old is not new
