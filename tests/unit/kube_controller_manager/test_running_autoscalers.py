@@ -16,6 +16,7 @@ from kubette.client.resources import (
     SERVICEACCOUNTS,
     Resource,
 )
+from kubette.kube_controller_manager.horizontal.metrics import Metrics
 
 pytestmark = pytest.mark.slow
 
@@ -89,3 +90,40 @@ async def test_the_first_decision(
         await cluster.create(HORIZONTALPODAUTOSCALERS, named("w", spec=spec))
         await cluster.until(lambda: cluster.status(HORIZONTALPODAUTOSCALERS, "w").get("conditions"))
         assert cluster.status(HORIZONTALPODAUTOSCALERS, "w")["desiredReplicas"] == desired
+
+
+async def test_a_target_goes_to_zero_and_back_unless_a_user_has_stopped_it(tmp_path: Path, monkeypatch) -> None:
+    waiting_jobs = 0
+
+    async def external(*_: object) -> int:
+        return waiting_jobs * 1000
+
+    async def wait_for(replicas: int, reason: str) -> None:
+        def reasons() -> list[str]:
+            return [one["reason"] for one in cluster.status(HORIZONTALPODAUTOSCALERS, "w").get("conditions", ())]
+
+        await cluster.until(lambda: reason in reasons() and cluster.get(DEPLOYMENTS, "w"))
+        await cluster.until(lambda: cluster.get(DEPLOYMENTS, "w")["spec"]["replicas"] == replicas)
+
+    monkeypatch.setattr(Metrics, "external", external)
+    flags = ["--horizontal-pod-autoscaler-sync-period=50ms", "--horizontal-pod-autoscaler-downscale-stabilization=0s"]
+    async with running(tmp_path, "serviceaccount", "horizontalpodautoscaling", flags=flags) as cluster:
+        await prepare(cluster, "1", 1)
+        source = {"metric": {"name": "jobs"}, "target": {"type": "AverageValue", "averageValue": "1"}}
+        spec = {
+            "scaleTargetRef": {"apiVersion": "apps/v1", "kind": "Deployment", "name": "w"},
+            "minReplicas": 0,
+            "maxReplicas": 9,
+            "metrics": [{"type": "External", "external": source}],
+        }
+        await cluster.create(HORIZONTALPODAUTOSCALERS, named("w", spec=spec))
+        await wait_for(0, "ScaledToZero")
+        waiting_jobs = 3
+        await wait_for(3, "NotScaledToZero")
+        waiting_jobs = 0
+        await wait_for(0, "ScaledToZero")
+        await cluster.patch(HORIZONTALPODAUTOSCALERS, "w", {"spec": {"minReplicas": 6}})
+        await wait_for(6, "NotScaledToZero")
+        await cluster.patch(DEPLOYMENTS, "w", {"spec": {"replicas": 0}})
+        await wait_for(0, "ScalingDisabled")
+        assert cluster.status(HORIZONTALPODAUTOSCALERS, "w")["observedGeneration"] == 2

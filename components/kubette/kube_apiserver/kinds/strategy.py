@@ -83,6 +83,9 @@ class Strategy(Generic[Stored]):
         self.kind = kind
         self.struct = "" if kind.is_custom else go_structs.name_of(kind.group, kind.kind)
 
+    def has_feature(self, gate: str) -> bool:
+        return (self.features or FeatureGates(f"v1.{self.minor}.0"))[gate]
+
     def default(self, obj: Stored) -> None:
         """Fills in what the client left out, as upstream's defaulting functions do."""
 

@@ -23,6 +23,7 @@ from kubette.stdx import derived
 log = logs.logger(__name__)
 
 _SCALE_ATTEMPTS = 5
+_ZERO_CONDITION_SINCE = (1, 36)
 _HELD = {
     "ScaleUpStabilized": (
         "recent recommendations were lower than current one, applying the lowest recent recommendation"
@@ -57,6 +58,8 @@ class HorizontalController(QueueController):
         )
         self.default_tolerance: float = options.horizontal_pod_autoscaler_tolerance
         self.reads_tolerances = context.features["HPAConfigurableTolerance"]
+        self.notes_zero = context.features["HPAScaleToZero"] and version.major_minor() >= _ZERO_CONDITION_SINCE
+        self.notes_generation = context.features["HPAGeneration"]
         self.metrics = Metrics(self.client)
         self._autoscalers = context.informer(resources.HORIZONTALPODAUTOSCALERS)
         self.pods = context.informer(resources.PODS)
@@ -140,7 +143,9 @@ class _Round:
         why = ""
         low = self._spec.get("minReplicas", 1)
         high = self._spec["maxReplicas"]
-        if current == 0 and low != 0:
+        if not of.notes_zero:
+            self._conditions = objects.without_condition(self._conditions, "ScaledToZero")
+        if current == 0 and not self._may_leave_zero():
             self._set(
                 "ScalingActive",
                 "False",
@@ -150,7 +155,7 @@ class _Round:
         elif current > high:
             desired = high
             why = "Current number of replicas above Spec.MaxReplicas"
-        elif current < low:
+        elif 0 < current < low:
             desired = low
             why = "Current number of replicas below Spec.MinReplicas"
         else:
@@ -160,6 +165,9 @@ class _Round:
                 self._tell("Warning", "FailedComputeMetricsReplicas", str(failure))
                 await self._write(current, objects.status(self._autoscaler).get("desiredReplicas") or 0)
                 return
+            if current == 0 and low > 0:
+                desired = max(desired, low)
+                why = why or "Current number of replicas below Spec.MinReplicas"
         if desired != current:
             try:
                 await self._rescale(resource, scale, desired)
@@ -179,6 +187,8 @@ class _Round:
                 "SucceededRescale",
                 f"the HPA controller was able to update the target scale to {desired}",
             )
+            if of.notes_zero:
+                self._note_zero(desired == 0)
             self._tell("Normal", "SuccessfulRescale", f"New size: {desired}; reason: {why}")
             self._history.changes = [(at, n) for at, n in self._history.changes if at > self._now - 3600] + [
                 (self._now, desired - current)
@@ -187,6 +197,19 @@ class _Round:
                 "Successfully rescaled", HPA=self._key, currentReplicas=current, desiredReplicas=desired, reason=why
             )
         await self._write(current, desired, scaled=desired != current)
+
+    def _may_leave_zero(self) -> bool:
+        """Return whether a target without replicas is scaled. A user pauses the autoscaler by scaling to zero."""
+        if version.major_minor() < _ZERO_CONDITION_SINCE:
+            return self._spec.get("minReplicas") == 0
+        return self._of.notes_zero and meta.is_condition_true(self._autoscaler, "ScaledToZero")
+
+    def _note_zero(self, is_zero: bool) -> None:
+        if is_zero:
+            self._set("ScaledToZero", "True", "ScaledToZero", "the HPA controller scaled the workload to zero")
+        else:
+            message = "the HPA controller did not scale the workload to zero"
+            self._set("ScaledToZero", "False", "NotScaledToZero", message)
 
     async def _rescale(self, resource: Resource, scale: k8s.Scale, desired: int) -> None:
         """Write the new scale. Retry a conflict, since the target's controller may write its status at any time."""
@@ -381,13 +404,10 @@ class _Round:
                 existing, value, quantity.parse(target["averageValue"]).milli_value, self._settings.tolerance
             )
             return found, {"averageValue": _amount(found.average_milli)}
-        found = replicas.by_total(
-            current,
-            ready_count(self._pods),
-            value,
-            quantity.parse(target["value"]).milli_value,
-            self._settings.tolerance,
-        )
+        target_milli = quantity.parse(target["value"]).milli_value
+        found = replicas.by_total(current, ready_count(self._pods), value, target_milli, self._settings.tolerance)
+        if current and not self._pods and found.replicas != current:
+            raise NoMetrics(f"unable to calculate ready pods: {replicas.NO_PODS}")
         return found, {"value": _amount(value)}
 
     def _set(self, type: str, status: str, reason: str, message: str) -> None:
@@ -409,6 +429,8 @@ class _Round:
             "conditions": self._conditions,
             "currentMetrics": _shown(self._current_metrics),
         }
+        if self._of.notes_generation:
+            found["observedGeneration"] = meta.generation(self._autoscaler)
         if scaled:
             found["lastScaleTime"] = timestamps.format_time(self._now)
         await self._store(found)

@@ -4,10 +4,13 @@ import math
 from collections.abc import Mapping
 from typing import Any, cast
 
+from kubette.api.kinds import Kind
+from kubette.api.releases import NEWEST_MINOR
 from kubette.apimachinery import field_errors, k8s, names, quantity
 from kubette.apimachinery.field_errors import Errors, child
 from kubette.apimachinery.objects import Object
 from kubette.apimachinery.validation import copy
+from kubette.component_base.feature_gates import FeatureGates
 from kubette.kube_apiserver.kinds import cells
 from kubette.kube_apiserver.kinds.pod_spec import resource_validation
 from kubette.kube_apiserver.kinds.shared import field_checks
@@ -52,6 +55,11 @@ class HorizontalPodAutoscalerStrategy(Strategy[k8s.HorizontalPodAutoscaler]):
     initial_status = {"desiredReplicas": 0, "currentMetrics": None}
     printer_columns = cells.columns("Name", "Reference", "Targets", "MinPods", "MaxPods", "Replicas", "Age")
 
+    def __init__(self, kind: Kind, minor: int = NEWEST_MINOR, features: FeatureGates | None = None) -> None:
+        super().__init__(kind, minor, features)
+        self.has_generation = self.has_feature("HPAGeneration")
+        self._replicas_min = 0 if self.has_feature("HPAScaleToZero") else 1
+
     def default(self, obj: k8s.HorizontalPodAutoscaler) -> None:
         spec = obj.setdefault("spec", {})
         spec.setdefault("minReplicas", 1)
@@ -80,11 +88,20 @@ class HorizontalPodAutoscalerStrategy(Strategy[k8s.HorizontalPodAutoscaler]):
         super().prepare_for_update(obj, old, subresource, context)
 
     def validate_spec(self, obj: k8s.HorizontalPodAutoscaler) -> Errors:
+        return self._spec_errors(obj, self._replicas_min)
+
+    def validate_change(self, obj: k8s.HorizontalPodAutoscaler, old: k8s.HorizontalPodAutoscaler) -> Errors:
+        """An autoscaler that scales to zero stays valid when the feature is switched off."""
+        return self._spec_errors(obj, min(self._replicas_min, old["spec"].get("minReplicas", 1)))
+
+    def _spec_errors(self, obj: k8s.HorizontalPodAutoscaler, replicas_min: int) -> Errors:
         spec = Field(obj)["spec"]
         low = spec["minReplicas"]
         high = spec["maxReplicas"].otherwise(0)
         metrics = spec["metrics"]
-        errors = low.invalid("must be greater than or equal to 1") if low.is_set and low.value < 1 else []
+        errors: Errors = []
+        if low.is_set and low.value < replicas_min:
+            errors += low.invalid(f"must be greater than or equal to {replicas_min}")
         if high.value < 1:
             errors += high.invalid("must be greater than 0")
         if low.is_set and high.value < low.value:
