@@ -107,6 +107,12 @@ JOBS: Resource[k8s.Job] = Resource("batch", "v1", "jobs", "Job")
 CERTIFICATESIGNINGREQUESTS: Resource[k8s.CertificateSigningRequest] = Resource(
     "certificates.k8s.io", "v1", "certificatesigningrequests", "CertificateSigningRequest", namespaced=False
 )
+CLUSTERTRUSTBUNDLES: Resource[k8s.ClusterTrustBundle] = Resource(
+    "certificates.k8s.io", "v1", "clustertrustbundles", "ClusterTrustBundle", namespaced=False
+)
+PODCERTIFICATEREQUESTS: Resource[k8s.PodCertificateRequest] = Resource(
+    "certificates.k8s.io", "v1", "podcertificaterequests", "PodCertificateRequest"
+)
 LEASES: Resource[k8s.Lease] = Resource("coordination.k8s.io", "v1", "leases", "Lease")
 ENDPOINTSLICES: Resource[k8s.EndpointSlice] = Resource("discovery.k8s.io", "v1", "endpointslices", "EndpointSlice")
 IPADDRESSES: Resource[k8s.IPAddress] = Resource("networking.k8s.io", "v1", "ipaddresses", "IPAddress", namespaced=False)
@@ -155,6 +161,9 @@ VOLUMEATTRIBUTESCLASSES: Resource[k8s.VolumeAttributesClass] = Resource(
 )
 STORAGECLASSES: Resource[k8s.StorageClass] = Resource(
     "storage.k8s.io", "v1", "storageclasses", "StorageClass", namespaced=False
+)
+STORAGEVERSIONMIGRATIONS: Resource[k8s.StorageVersionMigration] = Resource(
+    "storagemigration.k8s.io", "v1", "storageversionmigrations", "StorageVersionMigration", namespaced=False
 )
 TOKENREVIEWS: Resource[k8s.TokenReview] = Resource(
     "authentication.k8s.io", "v1", "tokenreviews", "TokenReview", namespaced=False

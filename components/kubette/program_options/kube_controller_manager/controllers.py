@@ -155,6 +155,9 @@ CONTROLLERS = (
         "clusterrole_aggregation.controller",
         "ClusterRoleAggregationController",
     ),
+    _entry(
+        "storage-version-migrator-controller", "svm", "storage_migration.controller", "StorageVersionMigrator", since=37
+    ),
 )
 
 # Upstream's other controllers, with their aliases. They serve cloud providers, SELinux, or APIs that are not served.

@@ -147,7 +147,7 @@ async def test_a_migration_has_one_end(api: Api) -> None:
         await OF["StorageVersionMigration"].ask(api, "status", {"status": conditions("Succeeded", *more)})
         for more in ([], ["Failed"], ["Running"])
     ]
-    assert [answer.status for answer in answers] == [200, 422, 422]
+    assert [answer.status for answer in answers] == [200, 422, 200]
 
 
 async def test_a_resize_must_fit_the_node_and_remove_nothing(api: Api) -> None:

@@ -35,6 +35,7 @@ class CustomResourceDefinitionStrategy(Strategy[k8s.CustomResourceDefinition]):
     qualified_finalizers = False
     status_keeps = ("labels", "ownerReferences")
     initial_status = {"conditions": None, "acceptedNames": {"plural": "", "kind": ""}}
+    gated = {"CRDObservedGenerationTracking": ("status.observedGeneration", "status.conditions.observedGeneration")}
 
     def default(self, obj: k8s.CustomResourceDefinition) -> None:
         spec = obj.setdefault("spec", {})

@@ -33,6 +33,10 @@ class StorageVersionMigrationStrategy(Strategy[k8s.StorageVersionMigration]):
     def validate_spec(self, obj: k8s.StorageVersionMigration) -> Errors:
         return Field(obj)["spec"].check(struct(resource=struct(resource=required(text(names.dns1035_label)))))
 
+    def validate_ratcheted(self, obj: k8s.StorageVersionMigration) -> Errors:
+        group = Field(obj)["spec"]["resource"]["group"]
+        return group.text(names.dns1123_subdomain) if group else []
+
     def validate_transition(self, obj: k8s.StorageVersionMigration, old: k8s.StorageVersionMigration) -> Errors:
         return Field(obj)["spec"].same_as(Field(old)["spec"])
 
@@ -45,11 +49,6 @@ class StorageVersionMigrationStrategy(Strategy[k8s.StorageVersionMigration]):
         ends = [end for condition, end in _ENDS.items() if meta.is_condition_true(obj, condition)]
         ended = [end for condition, end in _ENDS.items() if meta.is_condition_true(old, condition)]
         problems = ["Both success and failed conditions cannot be true at the same time"] if len(ends) > 1 else []
-        problems += [
-            f"Running condition cannot be true when {end} condition is true"
-            for end in ends
-            if meta.is_condition_true(obj, "Running")
-        ]
         problems += [
             f"{end.title()} condition cannot be set to false once it is true" for end in ended if end not in ends
         ]
