@@ -42,6 +42,13 @@ CONTROLLERS = (
     _entry(
         "root-ca-certificate-publisher-controller", "root-ca-cert-publisher", "root_ca.controller", "RootCAPublisher"
     ),
+    _entry(
+        "kube-apiserver-serving-clustertrustbundle-publisher-controller",
+        "kube-apiserver-serving-clustertrustbundle-publisher-controller",
+        "root_ca.trust_bundle",
+        "TrustBundlePublisher",
+        since=37,
+    ),
     _entry("node-ipam-controller", "nodeipam", "node_ipam.controller", "NodeIPAMController"),
     _entry("node-lifecycle-controller", "nodelifecycle", "node_lifecycle.controller", "NodeLifecycleController"),
     _entry("ttl-controller", "ttl", "ttl.controller", "TTLController"),
@@ -51,6 +58,13 @@ CONTROLLERS = (
     _entry("certificatesigningrequest-approving-controller", "csrapproving", "certificates.approver", "CSRApprover"),
     _entry("certificatesigningrequest-signing-controller", "csrsigning", "certificates.signer", "CSRSigner"),
     _entry("certificatesigningrequest-cleaner-controller", "csrcleaner", "certificates.cleaner", "CSRCleaner"),
+    _entry(
+        "podcertificaterequest-cleaner-controller",
+        "podcertificaterequest-cleaner-controller",
+        "certificates.pod_request_cleaner",
+        "PodRequestCleaner",
+        since=37,
+    ),
     _entry("bootstrap-signer-controller", "bootstrapsigner", "bootstrap.signer", "BootstrapSigner", False),
     _entry("token-cleaner-controller", "tokencleaner", "bootstrap.cleaner", "TokenCleaner", False),
     _entry("endpoints-controller", "endpoint", "endpoints.controller", "EndpointsController"),
