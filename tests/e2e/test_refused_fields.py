@@ -43,8 +43,6 @@ STORAGE: dict[str, Object] = {
 PROBE = {"exec": {"command": ["true"]}}
 VALUES: Object = {
     "appArmorProfile": {"type": "RuntimeDefault"},
-    "clusterTrustBundle": {"name": "b", "path": "p"},
-    "podCertificate": {"signerName": "example.test/s", "keyType": "ED25519", "credentialBundlePath": "p"},
     "lifecycle": {"preStop": PROBE},
     "livenessProbe": PROBE,
     "readinessProbe": PROBE,
@@ -93,8 +91,6 @@ def example(kind: str, field: str, name: str) -> list[Object]:
             return [pod(name, {"securityContext": {field: VALUES[field]}})]
         case "Volume", _:
             return [mounting(name, {field: STORAGE[field]})]
-        case "VolumeProjection", _:
-            return [mounting(name, {"projected": {"sources": [{field: VALUES[field]}]}})]
         case "PersistentVolumeSpec", _:
             volume = {field: STORAGE[field], "accessModes": CLAIM["accessModes"], "capacity": {"storage": "1Mi"}}
             claim = {**CLAIM, "storageClassName": "", "volumeName": name}

@@ -114,7 +114,7 @@ def build(
         "LimitRanger": lambda: LimitRanger(lister),
         "ServiceAccount": lambda: ServiceAccount(lister, random.Random()),
         "NodeRestriction": lambda: NodeRestriction(
-            lister, authorizer if features["ServiceAccountNodeAudienceRestriction"] else None, release_minor
+            lister, authorizer if features["ServiceAccountNodeAudienceRestriction"] else None, release_minor, authorizer
         ),
         "TaintNodesByCondition": TaintNodesByCondition,
         "AlwaysPullImages": optional.AlwaysPullImages,

@@ -45,6 +45,7 @@ from kubette.kubelet.upkeep.eviction_manager import EvictionManager
 from kubette.kubelet.upkeep.garbage_collection import GarbageCollector
 from kubette.kubelet.upkeep.log_rotation import LogRotation
 from kubette.kubelet.upkeep.node_shutdown import NodeShutdown
+from kubette.kubelet.volumes.certificates import CertificateManager
 from kubette.kubelet.volumes.claims import ClaimReader
 from kubette.kubelet.volumes.manager import VolumeManager
 from kubette.kubelet.volumes.tokens import TokenManager
@@ -150,7 +151,15 @@ class _Kubelet:
         self.csi = self._csi(client, tokens, metrics) if client else None
         claims = ClaimReader(client)
         self.volumes = VolumeManager(
-            settings.root_dir, tokens, self.objects.of_pod, claims, self.node, metrics, self.recorder, self.csi
+            settings.root_dir,
+            tokens,
+            self.objects.of_pod,
+            claims,
+            self.node,
+            metrics,
+            self.recorder,
+            self.csi,
+            self._certificates(client, metrics) if client else None,
         )
         self.placer = self._placer(metrics)
         self.devices = self._devices(metrics)
@@ -181,6 +190,10 @@ class _Kubelet:
             updates_limits=self.settings.features["MutableCSINodeAllocatableCount"],
             registry=metrics,
         )
+
+    def _certificates(self, client: Client, metrics: Registry) -> CertificateManager:
+        features = self.settings.features
+        return CertificateManager(client, self.objects.watch, self.node, self.recorder, SYSTEM_CLOCK, metrics, features)
 
     def _placer(self, metrics: Registry) -> "Placer | None":
         if not self.settings.needs_topology:

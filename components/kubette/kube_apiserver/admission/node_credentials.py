@@ -95,7 +95,9 @@ async def _audiences_of(pod: k8s.Pod, volume: k8s.Volume, lister: Lister) -> lis
     return [request.get("audience", "") for request in get_in(driver, "spec", "tokenRequests") or ()]
 
 
-async def check_pod_certificate_request(attrs: AdmissionAttributes, node: str, lister: Lister) -> None:
+async def check_pod_certificate_request(
+    attrs: AdmissionAttributes, node: str, lister: Lister, authorizer: Authorizer | None = None
+) -> None:
     """Require that the request describes a pod of the node truthfully, because signers rely on that.
 
     A missing object or a wrong UID may be due to a stale cache. Those give a 500, so that the kubelet tries again.
@@ -135,6 +137,22 @@ async def check_pod_certificate_request(attrs: AdmissionAttributes, node: str, l
     if given("serviceAccountUID") != uid:
         why = f'"{given("serviceAccountUID")}", which differs from the running service account ("{uid}")'
         raise status.untyped(f"{request} names service account UID {why}")
+    await _check_signer(attrs, pod, given("signerName"), authorizer)
+
+
+async def _check_signer(attrs: AdmissionAttributes, pod: k8s.Pod, signer: str, authorizer: Authorizer | None) -> None:
+    """Require that the pod asks for a certificate of this signer, or that the node has a permission for it."""
+    for volume in pod["spec"].get("volumes") or ():
+        for source in get_in(volume, "projected", "sources") or ():
+            if get_in(source, "podCertificate", "signerName") == signer:
+                return
+    verb = "request-serviceaccounts-podcertificate-signer"
+    resource = signer.replace("/", ":")  # RBAC would take a slash for the start of a subresource.
+    account = pod["spec"].get("serviceAccountName", "")
+    question = AuthzAttributes(attrs.user, verb, attrs.group, "v1", resource, "", attrs.namespace, account)
+    if authorizer is None or not (await authorizer.authorize(question)).allowed:
+        why = f'pod "{meta.key(pod)}" does not mount a podCertificate projected volume for signer "{signer}"'
+        raise forbidden(attrs, why)
 
 
 async def _named(lister: Lister, noun: str, resource: str, namespace: str, name: str) -> Any:

@@ -88,13 +88,21 @@ class NodeRestriction(Plugin):
     name = "NodeRestriction"
     phase = Phase.among_mutations  # A kubelet is not blamed for what a webhook adds to its objects.
 
-    def __init__(self, lister: Lister, audience_authorizer: Authorizer | None = None, minor: int = 0) -> None:
+    def __init__(
+        self,
+        lister: Lister,
+        audience_authorizer: Authorizer | None = None,
+        minor: int = 0,
+        signer_authorizer: Authorizer | None = None,
+    ) -> None:
         """Set the plugin up.
 
         With `audience_authorizer`, a kubelet needs permission for a token audience that the pod does not name.
+        `signer_authorizer` can permit a certificate from a signer that the pod does not name.
         """
         self._lister = lister
         self._audience_authorizer = audience_authorizer
+        self._signer_authorizer = signer_authorizer
         self._minor = minor or int(version.major_minor()[1])
 
     def handles(self, attrs: AdmissionAttributes) -> bool:
@@ -126,7 +134,7 @@ class NodeRestriction(Plugin):
                 if self._minor >= _SIGNING_REQUESTS_SINCE_MINOR:
                     node_credentials.check_signing_request(attrs)
             case ("certificates.k8s.io", "podcertificaterequests", _):
-                await node_credentials.check_pod_certificate_request(attrs, node, self._lister)
+                await node_credentials.check_pod_certificate_request(attrs, node, self._lister, self._signer_authorizer)
             case ("coordination.k8s.io", "leases", _):
                 _lease(attrs, node)
             case ("storage.k8s.io", "csinodes", _) if attrs.name != node:

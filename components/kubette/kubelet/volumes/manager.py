@@ -35,6 +35,7 @@ from kubette.kubelet.volumes import (
     stats,
     usage,
 )
+from kubette.kubelet.volumes.certificates import CertificateManager
 from kubette.kubelet.volumes.claims import ClaimReader
 from kubette.kubelet.volumes.csi_volumes import AttachLimitError, CsiMounter, CsiVolumes
 from kubette.kubelet.volumes.expansion import Expander, GrowError
@@ -69,8 +70,10 @@ class VolumeManager:
         registry: Registry,
         recorder: EventRecorder | None = None,
         csi: CsiVolumes | None = None,
+        certificates: CertificateManager | None = None,
     ) -> None:
         self._csi = csi
+        self._certificates = certificates
         self._root = Path(root_dir) / "pods"
         self._tokens = tokens
         self._object_of = object_of
@@ -128,6 +131,8 @@ class VolumeManager:
             return path
         objects = {(k, n): await self._object_of(pod, k, n) for k, n in sorted(payloads.references(volume))}
         token_of = {source["path"]: await self._tokens.token(pod, source) for source in payloads.tokens(volume)}
+        if self._certificates is not None:
+            token_of |= await self._certificates.contents(pod, volume)
         payload = payloads.files(pod, volume, objects, token_of, self._node.allocatable())
         if not (path / atomic_writer.DATA).is_symlink():
             # The volume is new, or its memory was lost in a reboot of the machine.
@@ -343,6 +348,8 @@ class VolumeManager:
         self._measures.gone(uid)
         await asyncio.to_thread(self._remove, self._root / uid)
         self._tokens.forget(uid)
+        if self._certificates is not None:
+            self._certificates.forget(uid)
 
     def _remove(self, directory: Path) -> None:
         self._local.release(directory.name)

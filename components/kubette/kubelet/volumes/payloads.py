@@ -4,6 +4,7 @@ import base64
 from collections.abc import Mapping
 from typing import cast
 
+from kubette.api import pod_certificates
 from kubette.apimachinery import k8s
 from kubette.kubelet.decisions import environment
 from kubette.kubelet.pods import pod_spec
@@ -65,7 +66,7 @@ def tokens(volume: k8s.Volume) -> list[k8s.ServiceAccountTokenProjection]:
 def files(
     pod: k8s.Pod, volume: k8s.Volume, objects: Objects, token_of: Mapping[str, str], allocatable: Mapping[str, str]
 ) -> dict[str, File]:
-    """Return the volume's files. `token_of` maps a token source's path to the token. Raises VolumeError."""
+    """Return the volume's files. `token_of` has the tokens, keys and certificates by path. Raises VolumeError."""
     payload: dict[str, File] = {}
     for kind in ("configMap", "secret", "downwardAPI", "projected"):
         if kind not in volume:
@@ -98,13 +99,21 @@ def _part(
         return _keys("secrets", name, source, objects.get(("secrets", name)), mode)
     if "downwardAPI" in part:
         return _downward(pod, part["downwardAPI"] or {}, mode, allocatable)
-    if "serviceAccountToken" in part:
-        path = part["serviceAccountToken"]["path"]
-        owner = _common_user(pod)
-        has_group = get_in(pod["spec"], "securityContext", "fsGroup") is not None
-        # A token is readable by everybody only if there is no other way to let the containers read it.
-        return {path: File(token_of[path].encode(), 0o600 if has_group or owner is not None else mode, owner)}
-    raise VolumeError(f"unsupported projected volume source: {', '.join(sorted(part))}")
+    paths = _credential_paths(part)
+    if not all(path in token_of for path in paths):
+        raise VolumeError(f"unsupported projected volume source: {', '.join(sorted(part))}")
+    owner = _common_user(pod)
+    # A credential is readable by everybody only if there is no other way to let the containers read it.
+    if owner is not None or get_in(pod["spec"], "securityContext", "fsGroup") is not None:
+        mode = 0o600
+    return {path: File(token_of[path].encode(), mode, owner) for path in paths}
+
+
+def _credential_paths(part: k8s.VolumeProjection) -> list[str]:
+    """Return the source's paths. It has none if the API server has dropped its field, because the feature is off."""
+    paths = [get_in(part, kind, "path") for kind in ("serviceAccountToken", "clusterTrustBundle")]
+    paths += [get_in(part, "podCertificate", field) for field in pod_certificates.PATH_FIELDS]
+    return [path for path in paths if path]
 
 
 def _mode(given: int | None, default: int) -> int:

@@ -40,13 +40,17 @@ async def test_a_node_requests_certificates_only_for_its_own_pods_as_they_are(ap
     async def uid_of_new(kind: str, name: str, **fields: object) -> str:
         return (await create(api, kind, {"metadata": {"name": name}, **fields})).body["metadata"]["uid"]
 
+    source = {"podCertificate": {"signerName": "example.com/a", "keyType": "ED25519", "keyPath": "key"}}
+    volumes = [{"name": "identity", "projected": {"sources": [source]}}]
     true = {
         "nodeName": "a",
         "nodeUID": await uid_of_new("Node", "a"),
         "serviceAccountName": "web",
         "serviceAccountUID": await uid_of_new("ServiceAccount", "web"),
         "podName": "web",
-        "podUID": await uid_of_new("Pod", "web", spec={"nodeName": "a", "serviceAccountName": "web"}),
+        "podUID": await uid_of_new(
+            "Pod", "web", spec={"nodeName": "a", "serviceAccountName": "web", "volumes": volumes}
+        ),
     }
     foreign = {"podName": "foreign", "podUID": await uid_of_new("Pod", "foreign", spec={"nodeName": "b"})}
     for untrue, status, words in (
@@ -54,6 +58,7 @@ async def test_a_node_requests_certificates_only_for_its_own_pods_as_they_are(ap
         ({"nodeUID": "1"}, 500, "inconsistent with the running node"),
         ({"podName": "gone"}, 500, 'pod "gone" not found'),
         ({"podUID": "1"}, 500, "differs from running pod"),
+        ({"signerName": "example.com/b"}, 403, "does not mount a podCertificate"),
         (foreign, 403, "is not running on node"),
         ({"serviceAccountName": "default"}, 403, "contains serviceAccountName"),
         ({"serviceAccountUID": "1"}, 500, "differs from the running service account"),
@@ -62,3 +67,6 @@ async def test_a_node_requests_certificates_only_for_its_own_pods_as_they_are(ap
         assert refused.status == status
         assert words in refused.body["message"]
     assert (await create(api, "PodCertificateRequest", {"spec": true}, **NODE)).status == 201
+    await user_who_may(api, "system:node:a", ("request-serviceaccounts-podcertificate-signer", "example.com:b"))
+    permitted = {"metadata": {"name": "permitted"}, "spec": true | {"signerName": "example.com/b"}}
+    assert (await create(api, "PodCertificateRequest", permitted, **NODE)).status == 201

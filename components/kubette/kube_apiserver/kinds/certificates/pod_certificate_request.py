@@ -2,6 +2,7 @@
 
 import base64
 
+from kubette.api import pod_certificates
 from kubette.api.signing_requests import PEM
 from kubette.apimachinery import field_errors, k8s, meta, prefixed_paths, timestamps
 from kubette.apimachinery.field_errors import Errors
@@ -53,8 +54,7 @@ class PodCertificateRequestStrategy(Strategy[k8s.PodCertificateRequest]):
         obj.setdefault("spec", {}).setdefault("maxExpirationSeconds", _DAY_S)
 
     def validate(self, obj: k8s.PodCertificateRequest) -> Errors:
-        domain = obj["spec"].get("signerName", "").partition("/")[0]
-        longest = _DAY_S if f".{domain}".endswith(".kubernetes.io") else 91 * _DAY_S
+        longest = pod_certificates.life_s_max(obj["spec"].get("signerName", ""))
         life = holds(lambda seconds: _HOUR_S <= seconds <= longest, f"must be in the range [{_HOUR_S}, {longest}]")
         return super().validate(obj) + Field(obj)["spec"].check(
             all_of(_WHOSE, struct(maxExpirationSeconds=life, stubPKCS10Request=required(_request)))

@@ -8,7 +8,7 @@ from collections.abc import Mapping
 
 from kubette.apimachinery import field_errors, meta, names
 from kubette.apimachinery.field_errors import Errors
-from kubette.kube_apiserver.kinds.pod_spec import container_validation, label_keys, volume_sources
+from kubette.kube_apiserver.kinds.pod_spec import certificate_sources, container_validation, label_keys, volume_sources
 from kubette.kube_apiserver.kinds.shared import addresses
 from kubette.kube_apiserver.kinds.shared.walk import Field
 
@@ -51,6 +51,8 @@ def validate(obj: Mapping[str, object], spec: Field, minor: int) -> Errors:
         errors += _restarts_on_resize(spec["initContainers"])
     if minor < _RELAXED_SEARCHES_SINCE_MINOR:
         errors += _strict_searches(spec["dnsConfig"]["searches"])
+    for volume in spec["volumes"]:
+        errors += certificate_sources.validate(volume["projected"])
     errors += label_keys.validate(spec, minor)
     errors += _hostname_override(spec)
     return errors + addresses.ip_errors(ip_addresses(spec), minor)

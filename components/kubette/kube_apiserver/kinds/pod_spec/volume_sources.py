@@ -141,7 +141,7 @@ def descending_path(found: str, path: str) -> Errors:
     return errors + no_backsteps(found, path)
 
 
-def _file_path(found: str, path: str) -> Errors:
+def file_path(found: str, path: str) -> Errors:
     """Check the path of a file that the kubelet writes. Names that begin with two dots are reserved for it."""
     errors = descending_path(found, path)
     if found.startswith("..") and not found.startswith("../"):
@@ -163,7 +163,7 @@ def _items(found: k8s.SecretVolumeSource | k8s.ConfigMapVolumeSource, path: str)
     for index, item in enumerate(found.get("items") or []):
         where = child(child(path, "items"), index)
         errors += [field_errors.required(child(where, name)) for name in ("key", "path") if not item.get(name)]
-        errors += _file_path(item.get("path") or "", child(where, "path")) + _mode(item, "mode", where)
+        errors += file_path(item.get("path") or "", child(where, "path")) + _mode(item, "mode", where)
     return errors
 
 
@@ -173,7 +173,7 @@ def _files(found: k8s.DownwardAPIProjection, path: str) -> Errors:
     for item in found.get("items") or []:
         if not item.get("path"):
             errors.append(field_errors.required(child(path, "path")))
-        errors += _file_path(item.get("path") or "", child(path, "path"))
+        errors += file_path(item.get("path") or "", child(path, "path"))
         field = item.get("fieldRef")
         resource = item.get("resourceFieldRef")
         if field is not None:
@@ -460,7 +460,7 @@ def _token(token: k8s.ServiceAccountTokenProjection, path: str, projected: str) 
         errors.append(field_errors.invalid(where, seconds, "may not specify a duration larger than 2^32 seconds"))
     if not token.get("path"):
         return [*errors, field_errors.required(child(projected, "path"))]
-    return errors + _file_path(token["path"], child(projected, "path"))
+    return errors + file_path(token["path"], child(projected, "path"))
 
 
 def _trust_bundle(bundle: k8s.ClusterTrustBundleProjection, path: str) -> Errors:
@@ -488,7 +488,7 @@ def _trust_bundle(bundle: k8s.ClusterTrustBundleProjection, path: str) -> Errors
         errors += object_meta.label_selector(bundle.get("labelSelector"), child(path, "labelSelector"))
     if not bundle.get("path"):
         errors.append(field_errors.required(child(path, "path")))
-    return errors + _file_path(bundle.get("path") or "", child(path, "path"))
+    return errors + file_path(bundle.get("path") or "", child(path, "path"))
 
 
 _Check = Callable[[Any, str], Errors]  # Each takes the source that its key names.

@@ -1,0 +1,57 @@
+"""Pure: validates the `podCertificate` sources of a projected volume (part of upstream's validateProjectionSources)."""
+
+from kubette.api import pod_certificates
+from kubette.apimachinery import field_errors, prefixed_paths
+from kubette.apimachinery.field_errors import Errors
+from kubette.kube_apiserver.kinds.certificates.certificate_signing_request import signer_name
+from kubette.kube_apiserver.kinds.pod_spec import volume_sources
+from kubette.kube_apiserver.kinds.shared.walk import Field
+
+
+def validate(projected: Field) -> Errors:
+    sources = [source for source in projected["sources"] if source["podCertificate"].is_set]
+    if not sources:
+        return []
+    errors: Errors = []
+    taken = _paths_of_other_sources(projected)
+    for source in sources:
+        certificate = source["podCertificate"]
+        errors += _request(certificate)
+        paths = [certificate[field] for field in pod_certificates.PATH_FIELDS if certificate[field]]
+        for path in paths:
+            errors += path.check(volume_sources.file_path)
+            if path.value in taken:
+                errors.append(field_errors.invalid(projected.path, path.value, "conflicting duplicate paths"))
+            taken.add(path.value)
+        if not paths:
+            errors += certificate.required(
+                "specify at least one of credentialBundlePath, keyPath, and certificateChainPath"
+            )
+        if len(source.value) > 1:
+            errors += source.forbidden("may not specify more than 1 volume type per source")
+    return errors
+
+
+def _paths_of_other_sources(projected: Field) -> set[str]:
+    paths = set()
+    for source in projected["sources"]:
+        paths.add(source["clusterTrustBundle"]["path"].value)
+        for kind in ("secret", "configMap", "downwardAPI"):
+            paths.update(item["path"].value for item in source[kind]["items"])
+    return paths
+
+
+def _request(certificate: Field) -> Errors:
+    signer = certificate["signerName"].otherwise("")
+    errors = signer.check(signer_name)
+    annotations = certificate["userAnnotations"].otherwise({})
+    for key in annotations.value:
+        errors += prefixed_paths.domain_prefixed_path(key.lower(), annotations.path)
+    errors += certificate["keyType"].otherwise("").one_of(*pod_certificates.KEY_TYPES)
+    life = certificate["maxExpirationSeconds"]
+    longest = pod_certificates.life_s_max(signer.value)
+    if life.is_set and life.value < pod_certificates.LIFE_S_MIN:
+        errors += life.invalid(f"if provided, maxExpirationSeconds must be >= {pod_certificates.LIFE_S_MIN}")
+    if life.is_set and life.value > longest:
+        errors += life.invalid(f"if provided, maxExpirationSeconds must be <= {longest}")
+    return errors
