@@ -5,6 +5,7 @@ from kubette.client import resources
 from kubette.client.controller import DONE, Result
 from kubette.client.informer import Handler
 from kubette.client.store import by_namespace
+from kubette.component_base import version
 from kubette.kube_controller_manager import objects, owners, pod_control, revision_control, revisions
 from kubette.kube_controller_manager.context import Context, QueueController
 from kubette.kube_controller_manager.own_writes import OwnWrites
@@ -68,7 +69,15 @@ class StatefulSetController(QueueController):
         current_name = objects.status(stateful_set).get("currentRevision")
         current = next((revision for revision in known if meta.name(revision) == current_name), update)
         room = plan.max_unavailable(stateful_set) if self._features["MaxUnavailableStatefulSet"] else None
-        decided = plan.plan_set(stateful_set, owned, meta.name(current), meta.name(update), self._clock.wall(), room)
+        decided = plan.plan_set(
+            stateful_set,
+            owned,
+            meta.name(current),
+            meta.name(update),
+            self._clock.wall(),
+            room,
+            version.major_minor()[1],
+        )
         error = await self._run_stages(stateful_set, decided, current, update)
         await self._write_status(stateful_set, decided.status or {})
         live = {meta.name(current), meta.name(update), *map(pods_of.revision_of, owned)}

@@ -11,6 +11,7 @@ from collections.abc import Sequence
 from dataclasses import dataclass
 from typing import NamedTuple
 
+from kubette.api.releases import NEWEST_MINOR
 from kubette.apimachinery import k8s, meta
 from kubette.kube_controller_manager import objects, pods
 from kubette.kube_controller_manager.expectations import slow_start_batches
@@ -129,6 +130,7 @@ def plan_set(
     update: str,
     now: float,
     room: int | None = None,
+    minor: int = NEWEST_MINOR,
 ) -> Plan:
     """Plan one sync of a StatefulSet. `current` and `update` are the names of the two revisions.
 
@@ -136,7 +138,7 @@ def plan_set(
     """
     by_ordinal = {pods_of.ordinal(pod): pod for pod in owned if pods_of.is_member(stateful_set, pod)}
     members = _Members(stateful_set, by_ordinal, now)
-    plan = Plan(status=_status(members, current, update))
+    plan = Plan(status=_status(members, current, update, minor))
     plan.check_after_s = pods.next_available_in_s(owned, _min_ready_s(stateful_set), now)
     if meta.is_being_deleted(stateful_set):
         return plan
@@ -234,7 +236,7 @@ def _outdated_within(members: _Members, update: str, room: int) -> list[k8s.Pod]
     return outdated[: max(0, room - unavailable)]
 
 
-def _status(members: _Members, current: str, update: str) -> k8s.StatefulSetStatus:
+def _status(members: _Members, current: str, update: str, minor: int) -> k8s.StatefulSetStatus:
     stateful_set = members.stateful_set
     all_pods = list(members.by_ordinal.values())
     ready = [pod for pod in all_pods if pods.phase(pod) == "Running" and pods.is_ready(pod)]
@@ -253,7 +255,8 @@ def _status(members: _Members, current: str, update: str) -> k8s.StatefulSetStat
     if status(stateful_set).get("conditions"):
         found["conditions"] = status(stateful_set)["conditions"]
     is_complete = len(all_pods) == len(ready) == found["updatedReplicas"] == len(members.wanted)
-    if is_rolling(stateful_set) and is_complete:
+    # Before 1.37, an update with the strategy OnDelete never counts as complete.
+    if is_complete and (is_rolling(stateful_set) or minor >= 37):
         found["currentReplicas"] = found["updatedReplicas"]
         found["currentRevision"] = update
     return found

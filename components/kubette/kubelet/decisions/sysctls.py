@@ -23,6 +23,7 @@ SAFE = frozenset(
         "net.ipv4.tcp_wmem",
     ]
 )
+_SAFE_SINCE_1_37 = ("net.ipv4.tcp_slow_start_after_idle", "net.ipv4.tcp_notsent_lowat")
 _IPC = ("kernel.shm", "kernel.msg", "kernel.sem", "fs.mqueue.")
 
 
@@ -30,6 +31,11 @@ def dotted(name: str) -> str:
     """Return the name with dots. If its first separator is a slash, dots and slashes swap, as in sysctl.d(5)."""
     is_path = "/" in name.partition(".")[0]
     return name.translate(str.maketrans("./", "/.")) if is_path else name
+
+
+def added_in(release: tuple[int, int]) -> tuple[str, ...]:
+    """Return the parameters besides `SAFE` that every node of the release allows."""
+    return _SAFE_SINCE_1_37 if release >= (1, 37) else ()
 
 
 def refusal(pod: k8s.Pod, unsafe: Collection[str]) -> str:

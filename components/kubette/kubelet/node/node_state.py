@@ -11,9 +11,10 @@ from kubette.apimachinery import k8s, meta
 from kubette.client import resources
 from kubette.client.informer import Informer
 from kubette.client.rest import Client
+from kubette.component_base import version
 from kubette.kubelet.configuration.config import Config
 from kubette.kubelet.cri.runtime_state import Abilities
-from kubette.kubelet.decisions import admission, eviction
+from kubette.kubelet.decisions import admission, eviction, sysctls
 from kubette.kubelet.node import machine, node_addresses, node_status
 
 SHUTTING_DOWN = admission.Rejection("NodeShutdown", "Pod was rejected as the node is shutting down.")
@@ -74,4 +75,5 @@ class NodeState:
         if self.shutting_down:
             return SHUTTING_DOWN
         node = self.registered() or {"metadata": {"name": self.name, "labels": dict(self.labels())}}
-        return admission.admit(pod, others, node, self.allocatable(), self._config.unsafe_sysctls)
+        allowed_sysctls = [*self._config.unsafe_sysctls, *sysctls.added_in(version.major_minor())]
+        return admission.admit(pod, others, node, self.allocatable(), allowed_sysctls)

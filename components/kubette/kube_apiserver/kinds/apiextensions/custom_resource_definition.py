@@ -7,10 +7,14 @@ Errors name the fields of upstream's internal form, in which what all versions h
 import re
 from collections.abc import Iterator
 
+from kubette.api.kinds import Kind
+from kubette.api.releases import NEWEST_MINOR
 from kubette.apimachinery import k8s, meta, names, object_meta
 from kubette.apimachinery.field_errors import FieldError, show
+from kubette.component_base.feature_gates import FeatureGates
 from kubette.kube_apiserver.custom_schemas import formats, internal_form, keywords, markers, schema_checks
 from kubette.kube_apiserver.custom_schemas.keywords import Node
+from kubette.kube_apiserver.kinds import cells
 from kubette.kube_apiserver.kinds.apiextensions import authorities, conditions
 from kubette.kube_apiserver.kinds.shared import client_config, field_checks
 from kubette.kube_apiserver.kinds.shared.rules import required, struct
@@ -27,6 +31,12 @@ _SHAREABLE = ("schema", "subresources", "additionalPrinterColumns", "selectableF
 _NAMES_GIVEN = struct(plural=required(), singular=required(), kind=required(), listKind=required())
 _COLUMN_TYPES = ("boolean", "date", "integer", "number", "string")
 _COLUMN_FORMATS = ("byte", "date", "date-time", "double", "float", "int32", "int64", "password")
+_MORE_COLUMNS_SINCE_MINOR = 37
+_MORE_COLUMNS = (
+    *cells.columns("Name", "Scope", "Versions"),
+    cells.Column("Created At", "date"),
+    *cells.columns("Group*", "Kind*", "ShortNames*", "Established?*"),
+)
 
 
 class CustomResourceDefinitionStrategy(Strategy[k8s.CustomResourceDefinition]):
@@ -36,6 +46,11 @@ class CustomResourceDefinitionStrategy(Strategy[k8s.CustomResourceDefinition]):
     status_keeps = ("labels", "ownerReferences")
     initial_status = {"conditions": None, "acceptedNames": {"plural": "", "kind": ""}}
     gated = {"CRDObservedGenerationTracking": ("status.observedGeneration", "status.conditions.observedGeneration")}
+
+    def __init__(self, kind: Kind, minor: int = NEWEST_MINOR, features: FeatureGates | None = None) -> None:
+        super().__init__(kind, minor, features)
+        if minor >= _MORE_COLUMNS_SINCE_MINOR:
+            self.printer_columns = _MORE_COLUMNS
 
     def default(self, obj: k8s.CustomResourceDefinition) -> None:
         spec = obj.setdefault("spec", {})
@@ -104,6 +119,17 @@ class CustomResourceDefinitionStrategy(Strategy[k8s.CustomResourceDefinition]):
             for name in _string_formats(obj)
             if name not in before and not formats.check_of(name, self.minor)
         ]
+
+    def cells(self, obj: k8s.CustomResourceDefinition, now: float) -> list[object]:
+        name, created = super().cells(obj, now)
+        if self.minor < _MORE_COLUMNS_SINCE_MINOR:
+            return [name, created]
+        spec = obj["spec"]
+        served = [version for version in spec["versions"] if version.get("served")]
+        versions = sorted(one["name"] + ("(storage)" if one.get("storage") else "") for one in served)
+        short_names = ",".join(spec["names"].get("shortNames", ()))
+        wide = [spec["group"], spec["names"]["kind"], short_names, meta.is_condition_true(obj, "Established")]
+        return [name, spec["scope"], ",".join(versions), created, *wide]
 
 
 def _schemas(crd: k8s.CustomResourceDefinition) -> list[Node]:

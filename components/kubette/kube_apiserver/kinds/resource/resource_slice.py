@@ -2,8 +2,11 @@
 
 import re
 
+from kubette.api.kinds import Kind
+from kubette.api.releases import NEWEST_MINOR
 from kubette.apimachinery import field_errors, k8s, names
 from kubette.apimachinery.field_errors import Errors
+from kubette.component_base.feature_gates import FeatureGates
 from kubette.kube_apiserver.kinds import cells
 from kubette.kube_apiserver.kinds.pod_spec import scheduling_validation
 from kubette.kube_apiserver.kinds.resource import counters, devices, request_policy
@@ -39,7 +42,7 @@ _SEMVER = re.compile(
 class ResourceSliceStrategy(Strategy[k8s.ResourceSlice]):
     rechecks_name = False
     has_generation = True
-    selectable = ("spec.nodeName", "spec.driver")
+    selectable: tuple[str, ...] = ("spec.nodeName", "spec.driver")
     gated = {
         "DRAConsumableCapacity": ("spec.devices.allowMultipleAllocations", "spec.devices.capacity.*.requestPolicy"),
         "DRADeviceBindingConditions": (
@@ -62,6 +65,11 @@ class ResourceSliceStrategy(Strategy[k8s.ResourceSlice]):
         ),
     }
     printer_columns = cells.columns("Name", "Node", "Driver", "Pool", "Age")
+
+    def __init__(self, kind: Kind, minor: int = NEWEST_MINOR, features: FeatureGates | None = None) -> None:
+        super().__init__(kind, minor, features)
+        if minor >= 37:
+            self.selectable += ("spec.pool.name",)
 
     def default(self, obj: k8s.ResourceSlice) -> None:
         spec = obj.setdefault("spec", {})
