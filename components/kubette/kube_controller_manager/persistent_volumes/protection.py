@@ -1,7 +1,10 @@
-"""Keeps a finalizer on a claim while a pod uses it, and on a volume while it is bound (KEP-498, KEP-499)."""
+"""Keeps a finalizer on a claim while a pod uses it, and on a volume while it is bound (KEP-498, KEP-499).
+
+As upstream, the claims' controller also maintains their condition `Unused`.
+"""
 
 from kubette.api import volumes
-from kubette.apimachinery import k8s, meta
+from kubette.apimachinery import k8s, meta, timestamps
 from kubette.apimachinery.objects import Kind
 from kubette.client import resources
 from kubette.client.controller import DONE, Result
@@ -9,6 +12,7 @@ from kubette.client.informer import Handler
 from kubette.kube_controller_manager import objects
 from kubette.kube_controller_manager.context import Context, QueueController
 from kubette.kube_controller_manager.persistent_volumes.controller import by_claim
+from kubette.kube_controller_manager.pods import is_terminal
 
 CLAIM_FINALIZER = "kubernetes.io/pvc-protection"
 VOLUME_FINALIZER = "kubernetes.io/pv-protection"
@@ -38,6 +42,25 @@ def _has_shut_down(pod: k8s.Pod) -> bool:
     return meta.is_being_deleted(pod) and pod["metadata"].get("deletionGracePeriodSeconds") == 0
 
 
+def _needs(pod: k8s.Pod, claim: k8s.PersistentVolumeClaim) -> bool:
+    """Return whether a pod that names the claim may still use it. Here a pod counts before it is scheduled."""
+    if meta.name(claim) in volumes.ephemeral_claims(pod) and not meta.is_controlled_by(claim, pod):
+        return False
+    return not is_terminal(pod)
+
+
+def _unused_condition(is_needed: bool, now: float) -> k8s.PersistentVolumeClaimCondition:
+    condition: k8s.PersistentVolumeClaimCondition = {
+        "type": "Unused",
+        "lastTransitionTime": timestamps.format_time(now),
+    }
+    if is_needed:
+        message = "A pod is currently referencing this PVC"
+        return condition | {"status": "False", "reason": "PodUsingPVC", "message": message}
+    message = "No pods are currently referencing this PVC"
+    return condition | {"status": "True", "reason": "NoPodsUsingPVC", "message": message}
+
+
 class ClaimProtection(QueueController):
     def __init__(self, context: Context) -> None:
         self._client = context.client_of("pvc-protection-controller")
@@ -46,13 +69,17 @@ class ClaimProtection(QueueController):
         self._controller = context.controller("pvcprotection", self.reconcile, (self._claims, self._pods))
         enqueue = self._controller.enqueue
         self._claims.add_handler(Handler(enqueue, lambda _, new: enqueue(new)))
-        self._pods.add_handler(Handler(on_update=self._pod_updated, on_delete=self._pod_gone))
+        self._pods.add_handler(Handler(on_update=self._pod_updated, on_delete=self._enqueue_claims))
+        self._clock = context.clock
+        self._reports_use = context.features["PersistentVolumeClaimUnusedSinceTime"]
+        if self._reports_use:
+            self._pods.on_change(self._enqueue_claims)
 
     def _pod_updated(self, old: k8s.Pod, new: k8s.Pod) -> None:
         if _has_shut_down(new) or meta.uid(old) != meta.uid(new):
-            self._pod_gone(old)
+            self._enqueue_claims(old)
 
-    def _pod_gone(self, pod: k8s.Pod) -> None:
+    def _enqueue_claims(self, pod: k8s.Pod) -> None:
         for key in by_claim(pod):
             self._controller.enqueue_key(key)
 
@@ -68,7 +95,17 @@ class ClaimProtection(QueueController):
                 )
         elif not protected:
             await self._client.update(resources.PERSISTENTVOLUMECLAIMS, with_finalizer(claim, CLAIM_FINALIZER, True))
+        elif self._reports_use and objects.status(claim).get("phase") == "Bound":  # Earlier, the binder is writing.
+            await self._report_use(claim)
         return DONE
+
+    async def _report_use(self, claim: k8s.PersistentVolumeClaim) -> None:
+        is_needed = any(_needs(pod, claim) for pod in self._pods.store.by_index("claim", meta.key(claim)))
+        before = claim["status"].get("conditions") or []
+        conditions = objects.set_condition(before, _unused_condition(is_needed, self._clock.wall()))
+        if conditions != before:
+            changed = objects.with_status(claim, {**claim["status"], "conditions": conditions})
+            await self._client.update(resources.PERSISTENTVOLUMECLAIMS, changed, "status")
 
     async def _is_used(self, claim: k8s.PersistentVolumeClaim) -> bool:
         """Return whether a scheduled pod uses the claim. The cache may be stale, so the API server confirms a no.
