@@ -221,7 +221,11 @@ class Decider:
                 candidates = await _answer(
                     extender.preempt(pod, candidates, snapshot.nodes), extender.is_ignorable, candidates
                 )
-        return min(candidates, key=preemption.cost, default=None)
+        best = min(candidates, key=preemption.cost, default=None)
+        if best is not None and version.major_minor() >= (1, 37):
+            placement = f"found a potential placement for pod on node {best.node}"
+            failure.post_filter = f"preemption: {placement}, preempting {len(best.victims)} victims"
+        return best
 
 
 async def _answer(asking: Awaitable[T], is_ignorable: bool, otherwise: T) -> T:

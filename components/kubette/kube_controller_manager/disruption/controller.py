@@ -27,7 +27,9 @@ class DisruptionController:
         self._scales = Scales(context, self._client)
         self._stale_conditions = StaleConditions(context, self._client, self._pods)
         caches: list[Informer[Any]] = [self._budgets, self._pods, *self._scales.caches]
-        self._controller = context.controller("disruption", self.reconcile, caches, workers=2)
+        self._controller = context.controller(
+            "disruption", self.reconcile, caches, context.options.concurrent_disruption_syncs
+        )
         self._budgets.on_change(self._controller.enqueue)
         self._pods.on_change(self._pod_changed)
 

@@ -147,7 +147,12 @@ def plan_set(
     elif not _scale_in_order(plan, members, current == update):
         return plan
     if is_rolling(stateful_set):
-        outdated = _next_outdated(members, update) if room is None else _outdated_within(members, update, room)
+        if room is None:
+            outdated = _next_outdated(members, update)
+        elif minor >= 37 and spec(stateful_set).get("podManagementPolicy") == "Parallel":
+            outdated = _outdated_in_parallel(members, update, room)
+        else:
+            outdated = _outdated_within(members, update, room)
         # A finished pod is being deleted by an earlier stage.
         plan.stages += [[Delete(pod)] for pod in outdated if not pods.is_terminal(pod)]
     return plan
@@ -231,9 +236,24 @@ def _next_outdated(members: _Members, update: str) -> list[k8s.Pod]:
 
 
 def _outdated_within(members: _Members, update: str, room: int) -> list[k8s.Pod]:
+    return _all_outdated(members, update)[: _room_left(members, room)]
+
+
+def _outdated_in_parallel(members: _Members, update: str, room: int) -> list[k8s.Pod]:
+    """To replace a pod that is unavailable anyway takes no room. So a broken revision cannot block its own repair."""
+    outdated = _all_outdated(members, update)
+    broken = [pod for pod in outdated if not members.is_available(pod)]
+    working = [pod for pod in outdated if members.is_available(pod)]
+    return broken + working[: _room_left(members, room)]
+
+
+def _all_outdated(members: _Members, update: str) -> list[k8s.Pod]:
+    return [pod for pod in _updatable(members) if pod is not None and _is_outdated(pod, update)]
+
+
+def _room_left(members: _Members, room: int) -> int:
     unavailable = sum(not members.is_available(members.by_ordinal.get(number)) for number in members.wanted)
-    outdated = [pod for pod in _updatable(members) if pod is not None and _is_outdated(pod, update)]
-    return outdated[: max(0, room - unavailable)]
+    return max(0, room - unavailable)
 
 
 def _status(members: _Members, current: str, update: str, minor: int) -> k8s.StatefulSetStatus:

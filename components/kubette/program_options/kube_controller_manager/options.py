@@ -92,6 +92,7 @@ class Options(ElectedOptions):
     concurrent_replicaset_syncs: int = _workers(5, "replica sets")
     concurrent_rc_syncs: int = _workers(5, "replication controllers")
     concurrent_daemonset_syncs: int = _workers(2, "daemonset objects")
+    concurrent_disruption_syncs: int = _workers(1, "pod disruption budgets")
     concurrent_statefulset_syncs: int = _workers(5, "statefulset objects")
     concurrent_job_syncs: int = _workers(5, "job objects")
     concurrent_cron_job_syncs: int = _workers(5, "cron job objects")
