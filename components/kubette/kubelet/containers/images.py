@@ -130,21 +130,20 @@ class ImageManager:
     async def _pull_with_secrets(self, pod: k8s.Pod, image: str, sandbox: api_pb2.PodSandboxConfig) -> str:
         """Try every credential that fits the repository; the last error counts."""
         fitting: list[api_pb2.AuthConfig | None] = []
+        missing = []
         for entry in pod["spec"].get("imagePullSecrets") or []:
             secret = await self._secret(pod, entry["name"])
             if secret is None:
-                names = f"[{entry['name']}]"
-                text = (
-                    f"Unable to retrieve some image pull secrets ({entry['name']}); attempting to pull the image "
-                    "may not succeed."
-                )
-                self._recorder.pod(pod, WARNING, "FailedToRetrieveImagePullSecret", text)
-                log.warning("Image pull secret was not found", pod=pod_spec.key(pod), secrets=names)
+                missing.append(entry["name"])
+                log.warning("Image pull secret was not found", pod=pod_spec.key(pod), secrets=f"[{entry['name']}]")
                 continue
             fitting.extend(credentials_of(secret, reference.parse(image).repository))
         if self._provided is not None:
             provided = await self._provided(pod, reference.parse(image).repository)
             fitting += [api_pb2.AuthConfig(**asdict(one)) for one in provided]
+        reports_only_failures = self._release >= (1, 37)
+        if not reports_only_failures:
+            self._report_missing_secrets(pod, missing)
         failure: CriError | None = None
         for auth in fitting or [None]:
             try:
@@ -152,7 +151,15 @@ class ImageManager:
             except CriError as error:
                 failure = error
         assert failure is not None
+        if reports_only_failures:
+            self._report_missing_secrets(pod, missing)
         raise failure
+
+    def _report_missing_secrets(self, pod: k8s.Pod, names: list[str]) -> None:
+        if names:
+            problem = f"Unable to retrieve some image pull secrets ({', '.join(names)})"
+            text = f"{problem}; attempting to pull the image may not succeed."
+            self._recorder.pod(pod, WARNING, "FailedToRetrieveImagePullSecret", text)
 
     def forget(self, uid: str) -> None:
         self._backoff.forget(f"{uid}_")

@@ -16,6 +16,8 @@ from kubette.kubelet.pods import pod_spec
 
 _UNKNOWN = 'in "unknown" state, try killing it before restart'
 
+_OTHER_NETWORK = "network namespace mode changed and sandbox needs to be recreated"
+
 
 @dataclass(frozen=True, slots=True)
 class Kill:
@@ -74,19 +76,31 @@ class ProbeResults:
     startup: Mapping[str, Result] = field(default_factory=dict)
 
 
+def sandbox_problem(pod: k8s.Pod, runtime: PodRuntime) -> str:
+    """Return why the pod needs a new sandbox, or an empty string if it does not."""
+    if not runtime.sandboxes:
+        return "no pod sandbox exists"
+    latest = runtime.sandboxes[0]
+    # Several ready sandboxes are what an interrupted sync leaves. Then none of them can be trusted.
+    if sum(s.ready for s in runtime.sandboxes) > 1:
+        return "multiple pod sandboxes are ready and need to be reconciled"
+    if not latest.ready:
+        return "pod sandbox is not ready"
+    if latest.host_network != pod_spec.host_network(pod):
+        return _OTHER_NETWORK
+    # A sandbox without an address has lost its network, or never got one.
+    if not pod_spec.host_network(pod) and not latest.ips:
+        return "pod sandbox has no IP address"
+    return ""
+
+
 def sandbox_changed(pod: k8s.Pod, runtime: PodRuntime) -> tuple[bool, int, str]:
     """Return whether a new sandbox is needed, its attempt number, and the ID of the current sandbox."""
     if not runtime.sandboxes:
         return True, 0, ""
     latest = runtime.sandboxes[0]
-    # Several ready sandboxes are what an interrupted sync leaves. Then none of them can be trusted.
-    if sum(s.ready for s in runtime.sandboxes) > 1 or not latest.ready:
-        return True, latest.attempt + 1, latest.id
-    if latest.host_network != pod_spec.host_network(pod):
-        return True, latest.attempt + 1, ""
-    # A sandbox without an address has lost its network, or never got one.
-    if not pod_spec.host_network(pod) and not latest.ips:
-        return True, latest.attempt + 1, latest.id
+    if problem := sandbox_problem(pod, runtime):
+        return True, latest.attempt + 1, "" if problem == _OTHER_NETWORK else latest.id
     return False, latest.attempt, latest.id
 
 

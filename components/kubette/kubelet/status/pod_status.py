@@ -82,7 +82,12 @@ def rejected_status(pod: k8s.Pod, reason: str, message: str, inputs: Inputs) -> 
 def with_sandbox(status: Status, now: float) -> Status:
     """Return the status with PodReadyToStartContainers true."""
     ready: k8s.PodCondition = {"status": "True", "lastTransitionTime": timestamps.format_time(now)}
-    conditions = [c | ready if c["type"] == "PodReadyToStartContainers" else c for c in status.get("conditions") or ()]
+    conditions = [condition.copy() for condition in status.get("conditions") or ()]
+    for condition in conditions:
+        if condition["type"] == "PodReadyToStartContainers":
+            condition.update(ready)
+            condition.pop("reason", None)
+            condition.pop("message", None)
     return {**status, "conditions": conditions}
 
 
@@ -200,8 +205,10 @@ def conditions(
     """Compute the kubelet's conditions, and keep those of other components (readiness gates, DisruptionTarget)."""
     own: list[k8s.PodCondition] = []
     if inputs.release >= (1, 29):
-        has_changed = pod_actions.sandbox_changed(pod, runtime)[0]
-        own.append({"type": "PodReadyToStartContainers", "status": "False" if has_changed else "True"})
+        problem = pod_actions.sandbox_problem(pod, runtime)
+        own.append({"type": "PodReadyToStartContainers", "status": "False" if problem else "True"})
+        if problem and inputs.release >= (1, 37):
+            own[-1] |= {"reason": "PodSandboxNotReady", "message": problem}
     initialized = _initialized(pod, status)
     was_initialized = any(c["type"] == "Initialized" and c.get("status") == "True" for c in old)
     if initialized["status"] == "False" and was_initialized and inputs.release >= (1, 36):
