@@ -2,16 +2,24 @@
 
 from kubette.api.pod_containers import without_ephemeral
 from kubette.apimachinery import k8s, quantity
+from kubette.stdx.mappings import get_in
 
 GUARANTEED = "Guaranteed"
 BURSTABLE = "Burstable"
 BEST_EFFORT = "BestEffort"
 
 
-def qos_class(pod: k8s.Pod) -> str:
-    """Compute `status.qosClass` from the CPU and memory of the pod as a whole, or else of its containers."""
+def qos_class(pod: k8s.Pod, minor: int = 0) -> str:
+    """Compute `status.qosClass` from the CPU and memory of the pod as a whole, or else of its containers.
+
+    From 1.37 on, empty resources of the pod do not hide those of its containers. Only a new pod needs `minor`, because
+    a stored pod's class shows which rule it was created under.
+    """
     spec = pod.get("spec") or {}
     pod_level = spec.get("resources")
+    is_empty = pod_level is not None and not (pod_level.get("requests") or pod_level.get("limits"))
+    if is_empty and (minor >= 37 or get_in(pod, "status", "qosClass") in (GUARANTEED, BURSTABLE)):
+        pod_level = None
     sources = [pod_level] if pod_level is not None else [one.get("resources") or {} for one in without_ephemeral(spec)]
     requests: dict[str, quantity.Quantity] = {}
     limits: dict[str, quantity.Quantity] = {}

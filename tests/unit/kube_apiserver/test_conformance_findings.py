@@ -42,7 +42,10 @@ async def test_strict_decoding_errors_come_in_the_order_of_the_text(api):
 async def test_admission_refuses_before_the_resource_version_of_a_new_object_does(api):
     config_map = {"metadata": {"name": "a", "resourceVersion": "5"}}
     assert (await api("POST", "/api/v1/namespaces/missing/configmaps", config_map)).status == 404
-    assert "resourceVersion should not be set" in (await api("POST", f"{CORE}/configmaps", config_map)).body["message"]
+    refusal = await api("POST", f"{CORE}/configmaps", config_map)
+    assert refusal.status == 500
+    assert "resourceVersion should not be set" in refusal.body["message"]
+    assert (await api("POST", f"{CORE}/configmaps?dryRun=All", config_map)).status == 201
 
 
 async def test_health_checks_have_upstreams_names_and_are_counted(api):

@@ -112,15 +112,17 @@ async def _spend(call: Call, budget: k8s.PodDisruptionBudget, pod: k8s.Pod, dry_
                 f"Cannot evict pod as it would violate the pod's disruption budget: {name} is still being processed", 10
             )
         if current.get("disruptionsAllowed", 0) < 0:
-            raise status.forbidden("poddisruptionbudgets.policy", name, "pdb disruptions allowed is negative")
+            why = "pdb disruptions allowed is negative"
+            raise _invalid_budget(call, name, why, why)
         if current.get("disruptionsAllowed", 0) == 0:
             raise status.eviction_blocked(name, f"needs {desired} healthy pods and has {healthy} currently")
         disrupted = current.setdefault("disruptedPods", {})
         if len(disrupted) > DISRUPTED_PODS_MAX:
-            raise status.forbidden(
-                "poddisruptionbudgets.policy",
+            raise _invalid_budget(
+                call,
                 name,
                 "DisruptedPods map too big - too many evictions not confirmed by PDB controller",
+                "too many pending evictions not confirmed by PDB controller",
             )
         current["disruptionsAllowed"] -= 1
         disrupted[meta.name(pod)] = call.core.now()
@@ -131,3 +133,11 @@ async def _spend(call: Call, budget: k8s.PodDisruptionBudget, pod: k8s.Pod, dry_
         await change(found.object())
         return
     await store.update(meta.namespace(budget), meta.name(budget), change)
+
+
+def _invalid_budget(call: Call, name: str, why: str, cause: str) -> status.ApiError:
+    error = status.forbidden("poddisruptionbudgets.policy", name, why)
+    if call.resource.minor >= 37:
+        message = f"The disruption budget {name} does not allow evicting pods currently: {cause}"
+        error.details["causes"] = [{"reason": "DisruptionBudget", "message": message}]
+    return error

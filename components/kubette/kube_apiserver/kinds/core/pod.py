@@ -66,7 +66,7 @@ class PodStrategy(Strategy[k8s.Pod]):
         pod_defaults.default_pod_level_resources(obj["spec"])
         label_keys.merge(obj["spec"], meta.labels(obj), self.minor)
         app_armor.copy_to_fields(meta.annotations(obj), obj["spec"])
-        obj["status"]["qosClass"] = qos.qos_class(obj)
+        obj["status"]["qosClass"] = qos.qos_class(obj, self.minor)
         if context.minor >= _GENERATION_SINCE_MINOR:
             meta.metadata(obj)["generation"] = 1
         _mend_grace_period(obj["spec"])
@@ -118,9 +118,11 @@ class PodStrategy(Strategy[k8s.Pod]):
         pod_status.default(obj.get("status") or {})
         pod_status.drop_disabled(obj.get("status") or {}, self.minor)
         pod_status.keep_observed_generations(obj.get("status") or {}, old.get("status") or {})
-        quality = get_in(old, "status", "qosClass")
-        if quality:
-            obj.setdefault("status", {}).setdefault("qosClass", quality)
+        # An older client drops the fields that it does not know.
+        of_claims = ("resourceClaimStatuses", "extendedResourceClaimStatus") if self.minor >= 37 else ()
+        for field in ("qosClass", *of_claims):
+            if get_in(old, "status", field) and field not in obj.setdefault("status", {}):
+                restore(obj["status"], old["status"], field)
 
     def validate_spec(self, obj: k8s.Pod) -> list[FieldError]:
         pod = Field(obj)
@@ -129,7 +131,7 @@ class PodStrategy(Strategy[k8s.Pod]):
         errors = mirror_pod.validate(obj) + spec.check(pod_validation.pod_spec)
         if not spec.value.get("serviceAccountName"):
             errors += _tokens_without_account(spec["volumes"])
-        errors += _images_without_reference(spec["volumes"])
+        errors += release_rules.images_without_reference(spec["volumes"])
         errors += app_armor.validate(annotations.value or {}, spec.value, annotations.path, spec.path)
         return errors + spec.check(container_validation.untrimmed_images)
 
@@ -252,12 +254,6 @@ def _tokens_without_account(volumes: Field) -> list[FieldError]:
         if token.is_set
         for error in token.forbidden("must not be specified when serviceAccountName is not set")
     ]
-
-
-def _images_without_reference(volumes: Field) -> list[FieldError]:
-    """Report image volumes without a reference. Only a template may omit it, for admission to fill in."""
-    images = (volume["image"] for volume in volumes if volume["image"].is_set)
-    return [error for image in images if not image["reference"] for error in image["reference"].required()]
 
 
 def _deadline(wanted: Field, current: int | None) -> list[FieldError]:

@@ -56,7 +56,7 @@ def validate(pod: k8s.Pod, old: k8s.Pod, minor: int, features: FeatureGates | No
         return nowhere.forbidden("windows pods cannot be resized")
     spec = Field(pod)["spec"]
     errors: Errors = []
-    if qos.qos_class({"spec": spec.value}) != qos.qos_class(old):
+    if qos.qos_class({**old, "spec": spec.value}) != qos.qos_class(old):
         errors += spec.showing(qos.qos_class(old)).invalid("Pod QOS Class may not change as a result of resizing")
     if spec.value.get("resources") or old["spec"].get("resources"):
         if not _resizes_pods(minor, features):

@@ -17,6 +17,7 @@ _RELAXED_SEARCHES_SINCE_MINOR = 33
 _ZERO_SLEEP_SINCE_MINOR = 33
 _NO_DEVICES_WITHOUT_HOST_USERS_SINCE_MINOR = 34
 _NO_RESTART_OF_INIT_CONTAINERS_SINCE_MINOR = 36
+_IMAGE_REFERENCES_IN_TEMPLATES_SINCE_MINOR = 37
 
 _VARIABLE_NAME = "[-._a-zA-Z][-._a-zA-Z0-9]*"
 _VARIABLE_NAME_TEXT = (
@@ -51,11 +52,20 @@ def validate(obj: Mapping[str, object], spec: Field, minor: int) -> Errors:
         errors += _restarts_on_resize(spec["initContainers"])
     if minor < _RELAXED_SEARCHES_SINCE_MINOR:
         errors += _strict_searches(spec["dnsConfig"]["searches"])
+    is_template = spec.path != "spec"
+    if is_template and minor >= _IMAGE_REFERENCES_IN_TEMPLATES_SINCE_MINOR:
+        errors += images_without_reference(spec["volumes"])
     for volume in spec["volumes"]:
         errors += certificate_sources.validate(volume["projected"])
     errors += label_keys.validate(spec, minor)
     errors += _hostname_override(spec)
     return errors + addresses.ip_errors(ip_addresses(spec), minor)
+
+
+def images_without_reference(volumes: Field) -> Errors:
+    """Report image volumes without a reference. A pod needs one in every release."""
+    images = (volume["image"] for volume in volumes if volume["image"].is_set)
+    return [error for image in images if not image["reference"] for error in image["reference"].required()]
 
 
 def containers(spec: Field) -> list[Field]:

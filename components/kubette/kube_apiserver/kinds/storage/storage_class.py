@@ -1,11 +1,17 @@
 """Pure: storage classes: who makes volumes, and how."""
 
+from collections.abc import Sequence
+
 from kubette.apimachinery import field_errors, k8s, meta, names
 from kubette.apimachinery.field_errors import Errors
+from kubette.kube_apiserver.admission.defaults import newest_default
 from kubette.kube_apiserver.kinds import cells
+from kubette.kube_apiserver.kinds.cells import ColumnDefinition
 from kubette.kube_apiserver.kinds.shared.rules import unique
 from kubette.kube_apiserver.kinds.shared.walk import Field
-from kubette.kube_apiserver.kinds.strategy import Strategy
+from kubette.kube_apiserver.kinds.strategy import Row, Strategy
+
+_DEFAULT = "storageclass.kubernetes.io/is-default-class"
 
 
 class StorageClassStrategy(Strategy[k8s.StorageClass]):
@@ -34,9 +40,18 @@ class StorageClassStrategy(Strategy[k8s.StorageClass]):
         errors = fixed(obj, old, "parameters", "provisioner", "reclaimPolicy")
         return errors + Field(obj)["volumeBindingMode"].same_as(Field(old)["volumeBindingMode"])
 
+    def table(self, objects: Sequence[k8s.StorageClass], now: float) -> tuple[list[ColumnDefinition], list[Row]]:
+        """From 1.37 on, a list marks only the default class that new claims get."""
+        columns, rows = super().table(objects, now)
+        if self.minor >= 37 and (effective := newest_default(objects, _DEFAULT)):
+            for obj, row in zip(objects, rows, strict=True):
+                if meta.name(obj) != effective:
+                    row["cells"][0] = meta.name(obj)
+        return columns, rows
+
     def cells(self, obj: k8s.StorageClass, now: float) -> list[object]:
         annotations = meta.annotations(obj)
-        keys = ("storageclass.kubernetes.io/is-default-class", "storageclass.beta.kubernetes.io/is-default-class")
+        keys = (_DEFAULT, "storageclass.beta.kubernetes.io/is-default-class")
         default = any(annotations.get(key) == "true" for key in keys)
         return [
             cells.name(obj) + (" (default)" if default else ""),
