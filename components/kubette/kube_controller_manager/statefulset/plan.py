@@ -138,7 +138,8 @@ def plan_set(
     """
     by_ordinal = {pods_of.ordinal(pod): pod for pod in owned if pods_of.is_member(stateful_set, pod)}
     members = _Members(stateful_set, by_ordinal, now)
-    plan = Plan(status=_status(members, current, update, minor))
+    found = _status(members, current, update, minor)
+    plan = Plan(status=found)
     plan.check_after_s = pods.next_available_in_s(owned, _min_ready_s(stateful_set), now)
     if meta.is_being_deleted(stateful_set):
         return plan
@@ -151,6 +152,8 @@ def plan_set(
             outdated = _next_outdated(members, update)
         elif minor >= 37 and spec(stateful_set).get("podManagementPolicy") == "Parallel":
             outdated = _outdated_in_parallel(members, update, room)
+            # This count can decide the revision of the replacements, and an unscheduled pod is gone at once.
+            found["currentReplicas"] -= sum(pods_of.revision_of(pod) == current for pod in outdated)
         else:
             outdated = _outdated_within(members, update, room)
         # A finished pod is being deleted by an earlier stage.
@@ -243,6 +246,9 @@ def _outdated_in_parallel(members: _Members, update: str, room: int) -> list[k8s
     """To replace a pod that is unavailable anyway takes no room. So a broken revision cannot block its own repair."""
     outdated = _all_outdated(members, update)
     broken = [pod for pod in outdated if not members.is_available(pod)]
+    if _rolling_update(members.stateful_set) is None:
+        # Such a set gives the new revision only to its highest ordinals. A lower pod would be replaced without end.
+        broken = list(itertools.takewhile(lambda pod: not members.is_available(pod), outdated))
     working = [pod for pod in outdated if members.is_available(pod)]
     return broken + working[: _room_left(members, room)]
 
