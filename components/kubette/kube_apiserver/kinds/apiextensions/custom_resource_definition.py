@@ -124,12 +124,13 @@ class CustomResourceDefinitionStrategy(Strategy[k8s.CustomResourceDefinition]):
         name, created = super().cells(obj, now)
         if self.minor < _MORE_COLUMNS_SINCE_MINOR:
             return [name, created]
-        spec = obj["spec"]
-        served = [version for version in spec["versions"] if version.get("served")]
+        spec = obj.get("spec", {})
+        given = spec.get("names", {})
+        served = [version for version in spec.get("versions", ()) if version.get("served")]
         versions = sorted(one["name"] + ("(storage)" if one.get("storage") else "") for one in served)
-        short_names = ",".join(spec["names"].get("shortNames", ()))
-        wide = [spec["group"], spec["names"]["kind"], short_names, meta.is_condition_true(obj, "Established")]
-        return [name, spec["scope"], ",".join(versions), created, *wide]
+        short_names = ",".join(given.get("shortNames", ()))
+        wide = [spec.get("group"), given.get("kind"), short_names, meta.is_condition_true(obj, "Established")]
+        return [name, spec.get("scope"), ",".join(versions), created, *wide]
 
 
 def _schemas(crd: k8s.CustomResourceDefinition) -> list[Node]:
