@@ -43,8 +43,9 @@ which Kubernetes checks from 1.35 on, are not checked.
 An existing node must still start after an upgrade. So a kubelet only logs the refused fields and most refused gates
 in its configuration file. `kubette up` refuses both for a new cluster.
 
-The gates `ClusterTrustBundleProjection`, `CoordinatedLeaderElection` and `PodCertificateRequest` switch their fields of
-the API on and off. Nothing acts on those fields: see [FIELDS.md](../components/kubette/api/FIELDS.md#without-effect).
+The gate `CoordinatedLeaderElection` switches its fields of the API on and off, but
+[nothing acts on them](../components/kubette/api/FIELDS.md#without-effect). The volumes of
+`ClusterTrustBundleProjection` and `PodCertificateRequest` work only from 1.37 on, because beta APIs are not served.
 
 `--runtime-config` switches off any stable API, by `api/all`, `api/ga`, a group-version or a resource. Alpha and beta
 APIs are not served. Naming one with `true` is refused, and `api/all=true`, `api/beta=true` and `api/alpha=true` write
