@@ -19,6 +19,7 @@ AREAS = {
         component/test_judge_api component/test_output_templates component/test_service_cidrs
         component/test_service_repair e2e/test_admission e2e/test_broken_connections e2e/test_clients
         e2e/test_refused_fields e2e/test_security e2e/test_streams e2e/test_webhook_in_a_pod e2e/course/test_apiserver
+        e2e/test_newest_apis
     """,
     "controllers": """
         unit/client/* unit/kube_controller_manager/* component/test_client_transport component/test_controllers
