@@ -205,6 +205,9 @@ class VirtualDisk:
         self._called()
         return self._handle(self._files.get(str(path)) or self._new(path))
 
+    def is_named(self, fd: int, path: Path) -> bool:
+        return self._files.get(str(path)) is self._open[fd]
+
     def size(self, fd: int) -> int:
         return len(self._open[fd].content)
 

@@ -117,6 +117,7 @@ async def serve(config: Config, version: str) -> None:
         checker = Checker(server, peer_client)
         raft = RaftLoop(booted.node, booted.wal, server, peers.send, config.heartbeat_s)
         server.attach(raft)
+        server.snapshots.database.hold()
         server.on_members_changed.append(peers.update)
         for member in booted.seeds:
             peers.add(member)
@@ -142,6 +143,9 @@ async def serve(config: Config, version: str) -> None:
         finally:
             with announcements.closing(config):
                 await scope.cancel()
+                # The log's lock keeps other programs off the directory until the database is complete.
+                await server.snapshots.flush()
+                server.snapshots.database.close()
                 raft.close()
 
 

@@ -80,8 +80,7 @@ async def open_member(config: Config, peer_context: ssl.SSLContext | None, serve
         booted = open_files(config, fresh, seeds, SYSTEM_DISK, random.Random())
         _check_not_downgraded(booted, server_version)
         if not SYSTEM_DISK.exists(snap_directory / "db"):
-            # Empty until the first snapshot (the log has everything), but there from the first minute, where those who
-            # make backups look for it.
+            # Those who make backups look for the file, even before the member's first commit.
             snapshotter.write_database(snap_directory / "db", snapshotter.capture(booted.state, ConfState()))
         return booted
     except OSError as error:
@@ -300,8 +299,17 @@ def _open_held(
             snapshot, hard_state = forced.begin_at(state, entries, hard_state, log_file, snap_directory, disk)
             entries = []
         raft_log, hard_state = forced.alone(metadata.NodeID, state.membership, snapshot, entries, hard_state, log_file)
+    elif state.applied_index > raft_log.last_index and _is_alone(metadata.NodeID, state):
+        # A copy of a running member's directory has got the log before the database. No leader will send the rest.
+        log.warning("Continued from a database that is ahead of the log", index=state.applied_index)
+        snapshot, hard_state = forced.begin_at(state, contents.entries, hard_state, log_file, snap_directory, disk)
+        raft_log = RaftLog(snapshot, [])
     node = Node(options, raft_log, hard_state, snapshot.conf_state if snapshot.index else ConfState(), rng)
     return Booted(metadata.NodeID, metadata.ClusterID, state, node, log_file, snap_directory, fresh, seeds)
+
+
+def _is_alone(member_id: int, state: State) -> bool:
+    return list(state.membership.members) == [member_id]
 
 
 def _put_in_place(snap_directory: Path, snapshot: Snapshot, disk: Disk) -> None:

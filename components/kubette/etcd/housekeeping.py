@@ -1,5 +1,5 @@
-"""Runs the periodic work that needs no exact timing: request and read timeouts, delayed watch progress, and closing
-streams when there is no leader.
+"""Runs the periodic work that needs no exact timing: request and read timeouts, commits of the database, delayed
+watch progress, and closing streams when there is no leader.
 """
 
 import asyncio
@@ -20,6 +20,7 @@ async def run(server: Server, watch: Watch, election_s: float) -> None:
         server.leases.expire_v2()
         server.leases.follow_cluster_clock()
         server.snapshots.follow_downgrade()
+        server.snapshots.maybe_commit()
         watch.answer_progress()
         now = server.clock.monotonic()
         if server.lead:

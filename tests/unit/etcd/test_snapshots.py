@@ -55,9 +55,7 @@ async def test_a_snapshot_from_the_leader_is_not_replaced_by_an_older_one_of_our
     await asyncio.sleep(0)
     disk.go.set()
     await installing
-    own = server.snapshots._running
-    assert own is not None
-    await own
+    await server.snapshots.flush()
     found = empty_state(min_ttl=1)
     snapshotter.load_database(snap_directory / "db", found)
     assert found.applied_index == 9

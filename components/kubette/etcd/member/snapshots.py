@@ -1,8 +1,13 @@
-"""When a running member takes a snapshot, and how it takes over the leader's. The files are `snapshotter`'s."""
+"""When a running member writes its database or takes a snapshot, and how it takes over the leader's snapshot.
+
+The files are those of `database_file` and `snapshotter`.
+"""
 
 import asyncio
 import errno
+from collections.abc import Callable
 from pathlib import Path
+from typing import NamedTuple
 
 from kubette.component_base import logs
 from kubette.etcd.member.departure import Departure
@@ -12,6 +17,7 @@ from kubette.etcd.member.raft_loop import RaftLoop
 from kubette.etcd.state import v2_apply
 from kubette.etcd.state.apply import State, empty_state
 from kubette.etcd.storage import snapshotter
+from kubette.etcd.storage.database_file import DatabaseFile
 from kubette.etcd.storage.disk import Disk
 from kubette.raft.messages import Snapshot
 from kubette.stdx.clock import Clock
@@ -19,6 +25,20 @@ from kubette.stdx.clock import Clock
 log = logs.logger(__name__)
 
 FULL_DISK = (errno.ENOSPC, errno.EDQUOT)  # the log goes on in its segment, and the next snapshot may find room
+# These failures of a commit say nothing against the disk, and the log still has everything.
+_SURVIVABLE = (*FULL_DISK, errno.EMFILE, errno.ENFILE, errno.ENOENT, errno.ESTALE)
+COMMIT_PAUSE_S = 1.0  # Upstream's is a tenth of this, which would keep an idle cluster's disk busy.
+RETRY_PAUSE_S = 10.0
+# A commit that must write more old records or leases than this waits longer, to keep its share of the CPU small.
+REWRITTEN_PER_S = 20_000
+
+
+class _Position(NamedTuple):
+    """How far a state has come."""
+
+    applied_index: int
+    revision: int
+    compacted: int
 
 
 class ReplayingError(ValueError):
@@ -47,8 +67,13 @@ class Snapshots:
         self._clock = clock
         self._measures = measures
         self._departure = departure
+        self.database = DatabaseFile(directory / "db", disk)
+        self._written = self._position()  # of the database
+        self._written_at = clock.monotonic()
+        self._has_failed = False  # the last write of the database
+        self._is_broken = False  # the disk, which must not be tried again
         self._running: asyncio.Future[None] | None = None
-        self._snapshot_index = state.applied_index
+        self._snapshot_index = 0  # of the last snapshot that this process began
         self._passed_index = 0  # of the last entry that was applied, or replayed for what the database does not hold
         self._lowered_index = 0  # from where on the cluster works as the target of its downgrade
         self.installing = False  # a snapshot of the leader's
@@ -56,9 +81,102 @@ class Snapshots:
     def passed(self, index: int) -> None:
         """Record that the log has been processed up to `index`, and start a snapshot if one is due."""
         self._passed_index = index
-        if self._state.applied_index - self._snapshot_index >= self._limits.snapshot_count:
-            self._start(self._limits.catch_up_entries)
+        self._start_if_due()
         self.follow_downgrade()
+
+    def _start_if_due(self) -> None:
+        # Count from the log's snapshot and not from the database, or frequent restarts would let the log grow forever.
+        last_index = max(self._snapshot_index, self.raft.node.snapshot_index)
+        if self._state.applied_index - last_index >= self._limits.snapshot_count:
+            self._start(self._limits.catch_up_entries)
+
+    def _position(self) -> _Position:
+        return _Position(self._state.applied_index, self._state.store.current, self._state.store.compacted)
+
+    def maybe_commit(self) -> bool:
+        """Start to bring the database up to date, if that is due. This is called about once per tick."""
+        if not self._may_commit:
+            return False
+        rewritten = len(self._state.lessor.leases)
+        if not self._can_append:
+            rewritten += self._state.store.record_count
+        pause_s = RETRY_PAUSE_S if self._has_failed else COMMIT_PAUSE_S
+        if self._clock.monotonic() - self._written_at < max(pause_s, rewritten / REWRITTEN_PER_S):
+            return False
+        self._commit()
+        return True
+
+    async def flush(self) -> None:
+        """Bring the database up to date at once. A failure is logged."""
+        await self._wait_written()
+        if self._may_commit:
+            self._commit()
+            await self._wait_written()
+
+    async def _wait_written(self) -> None:
+        while self._running is not None:
+            await asyncio.wait([self._running])
+
+    @property
+    def _may_write(self) -> bool:
+        # Raft takes over the configuration of the leader's snapshot before the state is replaced.
+        is_outdated = self.installing or self.raft.node.snapshot_index > self._state.applied_index
+        return self._running is None and not self._is_broken and not is_outdated
+
+    @property
+    def _may_commit(self) -> bool:
+        return self._may_write and self._state.applied_index > self._written.applied_index
+
+    @property
+    def _can_append(self) -> bool:
+        if self._has_failed:
+            return False  # It is not known how far the file has come.
+        return self.database.can_append and self._written.compacted == self._state.store.compacted
+
+    def _commit(self) -> None:
+        conf_state = self.raft.node.conf_state
+        if self._can_append:
+            image = snapshotter.capture_database(self._state, conf_state, after=self._written.revision)
+            self._write(self.database.append, image, self._committed)
+        else:
+            self._write(self.database.rewrite, snapshotter.capture_database(self._state, conf_state), self._committed)
+
+    def _committed(self, error: BaseException | None) -> None:
+        if isinstance(error, OSError) and error.errno in _SURVIVABLE:
+            log.warning("failed to commit tx", err=error)
+        elif error is not None:
+            log.error("failed to commit tx", err=error)
+            self._fail(error)
+        self._start_if_due()  # It had to wait for this commit.
+
+    def _write(
+        self,
+        write: Callable[[snapshotter.Image], None],
+        image: snapshotter.Image,
+        ended: Callable[[BaseException | None], None],
+    ) -> None:
+        """Write an image of the current state in a thread, and then call `ended` with the error, if there is one."""
+        position = self._position()
+        began = self._clock.monotonic()
+
+        def finish(done: "asyncio.Future[None]") -> None:
+            error = done.exception()
+            self._running = None
+            self._written_at = self._clock.monotonic()
+            self._has_failed = error is not None
+            if error is None:
+                self._written = position
+                for short in ("commit", "commit_write"):
+                    self._measures.observe(short, self._written_at - began)
+            ended(error)
+
+        self._running = asyncio.get_running_loop().run_in_executor(None, write, image)
+        self._running.add_done_callback(finish)
+
+    def _fail(self, error: BaseException) -> None:
+        """End the member. What the disk has lost, a second attempt would not find."""
+        self._is_broken = True
+        self.raft.fail(error)
 
     def follow_downgrade(self) -> None:
         """Take the snapshot that a downgrade needs. This is called about once per tick.
@@ -92,27 +210,27 @@ class Snapshots:
         self._start(kept_entries=0)
 
     def _start(self, kept_entries: int) -> None:
-        if (self._running is not None and not self._running.done()) or self.installing or self.is_replaying:
+        if not self._may_write or self.is_replaying:
             return
         if self._departure.removed.is_set():
             return  # the entry that says so stays in the log, and Raft knows after a restart too how to vote
         self._snapshot_index = self._state.applied_index
         image = snapshotter.capture(self._state, self.raft.node.conf_state)
         began = self._clock.monotonic()
-        running = asyncio.get_running_loop().run_in_executor(None, snapshotter.save, self._directory, image, self._disk)
-        running.add_done_callback(lambda done: self._saved(image.snapshot, kept_entries, began, done))
-        self._running = running
+        self._write(self._save, image, lambda error: self._saved(image.snapshot, kept_entries, began, error))
 
-    def _saved(self, snapshot: Snapshot, kept_entries: int, began: float, done: "asyncio.Future[None]") -> None:
-        error = done.exception()
+    def _save(self, image: snapshotter.Image) -> None:
+        # The database comes first, because it must never be older than the newest snapshot.
+        self.database.rewrite(image)
+        snapshotter.save_snap(self._directory, image.snapshot, self._disk)
+
+    def _saved(self, snapshot: Snapshot, kept_entries: int, began: float, error: BaseException | None) -> None:
         if error is not None:
             log.error("Failed to save a snapshot", err=error, index=snapshot.index)
             if not (isinstance(error, OSError) and error.errno in FULL_DISK):
-                # What the disk has lost, a second attempt would not find.
-                self.raft.fail(error)
+                self._fail(error)
             return
-        # the database is written with each snapshot, and only then
-        for short in ("commit", "commit_write", "snap_save", "snap_marshal"):
+        for short in ("snap_save", "snap_marshal"):
             self._measures.observe(short, self._clock.monotonic() - began)
         log.info("Saved snapshot", index=snapshot.index, term=snapshot.term)
         compact_to = max(snapshot.index - kept_entries, 0)
@@ -139,9 +257,8 @@ class Snapshots:
         received = self.received_path(snapshot.index)
         self.installing = True
         try:
-            if self._running is not None:
-                # One writer of the database at a time, or the older could replace the newer.
-                await asyncio.wait([self._running])
+            # One writer of the database at a time, or the older could replace the newer.
+            await self._wait_written()
             fresh = await asyncio.get_running_loop().run_in_executor(None, self._load_received, received, snapshot)
         finally:
             self.installing = False
@@ -164,12 +281,14 @@ class Snapshots:
         state.membership = v2_apply.corrected(state.membership, state.v2)
         state.hub.replace_store(state.store)
         self._snapshot_index = self._passed_index = snapshot.index
+        self._written = self._position()
         log.info("Installed snapshot", index=snapshot.index, term=snapshot.term)
 
     def _load_received(self, received: Path, snapshot: Snapshot) -> State:
         fresh = empty_state(self._state.lessor.min_ttl)
         snapshotter.load_database(received, fresh, self._disk)
         assert fresh.applied_index == snapshot.index, f"database at {fresh.applied_index}, snapshot at {snapshot.index}"
-        self._disk.rename(received, self._directory / "db")
+        self._disk.rename(received, self.database.path)
+        self.database.hold()
         snapshotter.save_snap(self._directory, snapshot, self._disk)
         return fresh

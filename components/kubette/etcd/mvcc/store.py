@@ -280,9 +280,12 @@ class Store:
         for at in self._order:
             yield revision.to_key(at, at in self._tombstones), self._records[at]
 
-    def capture(self) -> tuple[list[int], dict[int, bytes], set[int]]:
-        """Copy the data that `items` needs, so that another thread can write it out."""
-        return list(self._order), dict(self._records), set(self._tombstones)
+    def capture(self, after: int = 0) -> tuple[list[int], dict[int, bytes], set[int]]:
+        """Copy the data that `items` needs of the revisions above `after`, so that another thread can write it out."""
+        if not after:
+            return list(self._order), dict(self._records), set(self._tombstones)
+        order = self._order[bisect_left(self._order, revision.end_of(after)) :]
+        return order, {at: self._records[at] for at in order}, self._tombstones.intersection(order)
 
     def restore(self, items: Iterable[tuple[bytes, bytes]], compacted: int) -> list[tuple[bytes, int]]:
         """Fill an empty store from a `key` bucket; returns (key, lease) of every live key that hangs on a lease."""

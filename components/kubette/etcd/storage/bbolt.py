@@ -1,4 +1,4 @@
-"""bbolt files: etcd's database format, written whole and read whole.
+"""bbolt files: etcd's database format, written whole or appended to, and read whole.
 
 A file is pages of 4096 bytes: two meta pages (the one with the higher transaction id and a good checksum counts), a
 free list, and B+ trees of buckets. This writes what bbolt's `Compact` would: every page full, nothing free, one
@@ -6,11 +6,17 @@ transaction. The real etcd and `etcdctl snapshot status` read it.
 
 bbolt's pages carry no checksums. Behind the entries of our free list, of which there are none, stand the CRCs of all
 pages, where bbolt does not look: a file that nobody else has written to since is read whole and right, or not at all.
+
+A later transaction appends its pages (`Layout.commit`). Like etcd's own, it has no free list, so bbolt finds the unused
+pages by itself. Its checksum is the sum of the CRCs of the pages in use. That stands at the end of its meta page's
+data, which bbolt clears when it writes there.
 """
 
+import io
 import os
 import struct
 from collections.abc import Iterable, Iterator, Mapping
+from dataclasses import dataclass, field
 from typing import BinaryIO
 
 import google_crc32c
@@ -34,7 +40,9 @@ _SEAL = struct.Struct("<16sII")  # magic, how many CRCs follow, CRC of them
 _SEAL_MAGIC = b"kubette page crc"
 _RUN_PAGES = 16  # with one CRC
 _MAX_DEPTH = 64
-_LAST_OWN_TRANSACTION = 1  # we write 0 and 1; whoever writes to the file afterwards counts on
+_LAST_OWN_TRANSACTION = 1  # a whole file has 0 and 1; whoever writes to the file afterwards counts on
+_NO_FREELIST = (1 << 64) - 1
+_PAGE_SUM = struct.Struct("<QQ")  # the sum of the pages' CRCs, and a hash that ties it to its meta page
 
 Buckets = Mapping[bytes, Iterable[tuple[bytes, bytes]]]
 
@@ -51,24 +59,34 @@ def fnv64a(data: bytes) -> int:
     return value
 
 
+@dataclass(slots=True)
+class _Tally:
+    """The size of some pages in bytes, and the sum of their CRCs."""
+
+    size: int = 0
+    crc_sum: int = 0
+
+
 class _Writer:
     """Appends pages to a file."""
 
-    def __init__(self, file: BinaryIO) -> None:
+    def __init__(self, file: BinaryIO, next_page: int = 0) -> None:
         self._file = file
-        self.next_page = 0
+        self.next_page = next_page
         self._crcs: list[int] = []  # of each run of pages from 2 on
         self._crc = 0
         self._run_left = _RUN_PAGES * PAGE_BYTES
 
-    def page(self, flags: int, count: int, body: bytes) -> int:
+    def page(self, flags: int, count: int, body: bytes, tally: _Tally | None = None) -> int:
         """Write one page (with overflow pages if need be); returns its id."""
         page_id = self.next_page
         pages = -(-(_PAGE.size + len(body)) // PAGE_BYTES)
         data = _PAGE.pack(page_id, flags, count, pages - 1) + body + bytes(pages * PAGE_BYTES - _PAGE.size - len(body))
         self._file.write(data)
-        if not flags & (META | FREELIST):
+        if tally is not None:
             self._sum(data)
+            tally.size += len(data)
+            tally.crc_sum += google_crc32c.value(data)
         self.next_page += pages
         return page_id
 
@@ -91,7 +109,7 @@ class _Writer:
         crcs = struct.pack(f"<{len(self._crcs)}I", *self._crcs)
         return self.page(FREELIST, 0, _SEAL.pack(_SEAL_MAGIC, len(self._crcs), google_crc32c.value(crcs)) + crcs)
 
-    def leaf(self, items: list[tuple[int, bytes, bytes]]) -> int:
+    def leaf(self, items: list[tuple[int, bytes, bytes]], tally: _Tally) -> int:
         heads: list[bytes] = []
         data: list[bytes] = []
         position = _LEAF.size * len(items)
@@ -99,9 +117,9 @@ class _Writer:
             heads.append(_LEAF.pack(flags, position, len(key), len(value)))
             data += (key, value)
             position += len(key) + len(value) - _LEAF.size
-        return self.page(LEAF, len(items), b"".join(heads + data))
+        return self.page(LEAF, len(items), b"".join(heads + data), tally)
 
-    def branch(self, children: list[tuple[bytes, int]]) -> int:
+    def branch(self, children: list[tuple[bytes, int]], tally: _Tally) -> int:
         heads: list[bytes] = []
         data: list[bytes] = []
         position = _BRANCH.size * len(children)
@@ -109,42 +127,131 @@ class _Writer:
             heads.append(_BRANCH.pack(position, len(key), page_id))
             data.append(key)
             position += len(key) - _BRANCH.size
-        return self.page(BRANCH, len(children), b"".join(heads + data))
+        return self.page(BRANCH, len(children), b"".join(heads + data), tally)
 
-    def tree(self, items: Iterable[tuple[int, bytes, bytes]]) -> int:
-        """Write the ascending items as a B+ tree, and return its root page."""
-        level: list[tuple[bytes, int]] = []
-        pending: list[tuple[int, bytes, bytes]] = []
-        size = _PAGE.size
-        for item in items:
-            weight = _LEAF.size + len(item[1]) + len(item[2])
-            if pending and size + weight > PAGE_BYTES:
-                level.append((pending[0][1], self.leaf(pending)))
-                pending = []
-                size = _PAGE.size
-            pending.append(item)
-            size += weight
-        if pending or not level:
-            level.append((pending[0][1] if pending else b"", self.leaf(pending)))
-        while len(level) > 1:
-            level = self._parents(level)
-        return level[0][1]
 
-    def _parents(self, level: list[tuple[bytes, int]]) -> list[tuple[bytes, int]]:
-        parents: list[tuple[bytes, int]] = []
-        pending: list[tuple[bytes, int]] = []
-        size = _PAGE.size
-        for child in level:
-            weight = _BRANCH.size + len(child[0])
-            # A branch has at least two children, however long the keys are.
-            if len(pending) >= 2 and size + weight > PAGE_BYTES:
-                parents.append((pending[0][0], self.branch(pending)))
-                pending = []
-                size = _PAGE.size
-            pending.append(child)
-            size += weight
-        parents.append((pending[0][0], self.branch(pending)))
-        return parents
+@dataclass(slots=True)
+class _Branch:
+    """A branch page that is not full yet."""
+
+    children: list[tuple[bytes, int]] = field(default_factory=list)  # first key and page
+    size: int = _PAGE.size
+
+
+class _Tree:
+    """A B+ tree that grows at its right edge. A full page is written once, and the edge after each extension."""
+
+    def __init__(self) -> None:
+        self.root = 0
+        self.full = _Tally()
+        self.edge = _Tally()
+        self._leaf: list[tuple[int, bytes, bytes]] = []
+        self._leaf_size = _PAGE.size
+        self._branches: list[_Branch] = []  # of the edge, from the leaf's parent upwards
+
+    def extend(self, writer: _Writer, items: Iterable[tuple[bytes, bytes]], flags: int = 0) -> None:
+        """Add ascending items whose keys follow all earlier ones."""
+        has_grown = False
+        for key, value in items:
+            weight = _LEAF.size + len(key) + len(value)
+            if self._leaf and self._leaf_size + weight > PAGE_BYTES:
+                self._link(writer, 0, self._leaf[0][1], writer.leaf(self._leaf, self.full))
+                self._leaf = []
+                self._leaf_size = _PAGE.size
+            self._leaf.append((flags, key, value))
+            self._leaf_size += weight
+            has_grown = True
+        if has_grown or not self.root:
+            self._write_edge(writer)
+
+    def _link(self, writer: _Writer, level: int, key: bytes, page: int) -> None:
+        """Enter a full page into the branch above it."""
+        if level == len(self._branches):
+            self._branches.append(_Branch())
+        branch = self._branches[level]
+        weight = _BRANCH.size + len(key)
+        # A branch has at least two children, however long the keys are. bbolt panics when it rebalances an only child.
+        if len(branch.children) >= 2 and branch.size + weight > PAGE_BYTES:
+            self._link(writer, level + 1, branch.children[0][0], writer.branch(branch.children, self.full))
+            branch = self._branches[level] = _Branch()
+        branch.children.append((key, page))
+        branch.size += weight
+
+    def _write_edge(self, writer: _Writer) -> None:
+        self.edge = _Tally()
+        page = writer.leaf(self._leaf, self.edge)
+        key = self._leaf[0][1] if self._leaf else b""
+        for branch in self._branches:
+            page = writer.branch([*branch.children, (key, page)], self.edge)
+            key = branch.children[0][0]
+        self.root = page
+
+
+class Layout:
+    """Writes a file, and remembers enough of its trees to append transactions to it."""
+
+    def __init__(self) -> None:
+        self.size = 0  # of all pages
+        self._transaction = _LAST_OWN_TRANSACTION
+        self._root = _Tree()
+        self._trees: dict[bytes, _Tree] = {}
+        self._committed: dict[bytes, list[tuple[bytes, bytes]]] = {}  # the items of the buckets that are replaced
+
+    @property
+    def size_in_use(self) -> int:
+        return sum(tree.full.size + tree.edge.size for tree in (self._root, *self._trees.values()))
+
+    def write(self, file: BinaryIO, buckets: Buckets) -> int:
+        """Write a whole database, as the function `write` does."""
+        writer = _Writer(file)
+        for _ in range(2):
+            writer.page(META, 0, bytes(_META.size + _U64.size))
+        for name in sorted(buckets):
+            self._replace(writer, name, buckets[name])
+        self._write_root(writer)
+        freelist = writer.freelist()
+        self.size = writer.next_page * PAGE_BYTES
+        for transaction in range(_LAST_OWN_TRANSACTION + 1):
+            file.seek(transaction * PAGE_BYTES)
+            file.write(self._meta_page(transaction, freelist))
+        file.seek(0, os.SEEK_END)
+        return self.size
+
+    def commit(self, buckets: Buckets, growing: bytes) -> list[tuple[int, bytes]]:
+        """Return the writes of a transaction, as offsets and data. Each must be durable before the next one begins.
+
+        The items of the bucket `growing` are added at its end. Those of any other bucket replace its content.
+        """
+        start = self.size
+        pages = io.BytesIO()
+        writer = _Writer(pages, start // PAGE_BYTES)
+        self._trees[growing].extend(writer, buckets[growing])
+        for name in sorted(buckets.keys() - {growing}):
+            items = list(buckets[name])
+            if items != self._committed.get(name):
+                self._replace(writer, name, items)
+                self._committed[name] = items
+        self._write_root(writer)
+        self.size = writer.next_page * PAGE_BYTES
+        self._transaction += 1
+        meta = self._meta_page(self._transaction, _NO_FREELIST)
+        crc_sum = sum(tree.full.crc_sum + tree.edge.crc_sum for tree in (self._root, *self._trees.values()))
+        meta += _PAGE_SUM.pack(crc_sum, fnv64a(meta + _U64.pack(crc_sum)))
+        return [(start, pages.getvalue()), (self._transaction % 2 * PAGE_BYTES, meta)]
+
+    def _replace(self, writer: _Writer, name: bytes, items: Iterable[tuple[bytes, bytes]]) -> None:
+        self._trees[name] = _Tree()
+        self._trees[name].extend(writer, items)
+
+    def _write_root(self, writer: _Writer) -> None:
+        headers = [(name, _BUCKET.pack(self._trees[name].root, 0)) for name in sorted(self._trees)]
+        self._root = _Tree()
+        self._root.extend(writer, headers, BUCKET_LEAF)
+
+    def _meta_page(self, transaction: int, freelist: int) -> bytes:
+        pages = self.size // PAGE_BYTES
+        meta = _META.pack(MAGIC, VERSION, PAGE_BYTES, 0, self._root.root, 0, freelist, pages, transaction)
+        return _PAGE.pack(transaction % 2, META, 0, 0) + meta + _U64.pack(fnv64a(meta))
 
 
 def write(file: BinaryIO, buckets: Buckets) -> int:
@@ -152,21 +259,7 @@ def write(file: BinaryIO, buckets: Buckets) -> int:
 
     Returns its size.
     """
-    writer = _Writer(file)
-    for _ in range(2):
-        writer.page(META, 0, bytes(_META.size + _U64.size))
-    roots = []
-    for name in sorted(buckets):
-        root = writer.tree((0, key, value) for key, value in buckets[name])
-        roots.append((BUCKET_LEAF, name, _BUCKET.pack(root, 0)))
-    root = writer.tree(roots)
-    freelist = writer.freelist()
-    for transaction in range(_LAST_OWN_TRANSACTION + 1):
-        meta = _META.pack(MAGIC, VERSION, PAGE_BYTES, 0, root, 0, freelist, writer.next_page, transaction)
-        file.seek(transaction * PAGE_BYTES)
-        file.write(_PAGE.pack(transaction, META, 0, 0) + meta + _U64.pack(fnv64a(meta)))
-    file.seek(0, os.SEEK_END)
-    return writer.next_page * PAGE_BYTES
+    return Layout().write(file, buckets)
 
 
 class Database:
@@ -175,7 +268,8 @@ class Database:
     def __init__(self, content: bytes) -> None:
         self._content = content
         # size: of all pages, what follows them does not count
-        _, self._page_bytes, self._root, self.size = self._meta()
+        transaction, self._page_bytes, self._root, self.size = self._meta()
+        self._check_page_sum(transaction % 2 * PAGE_BYTES)
 
     def _meta(self) -> tuple[int, int, int, int]:
         """Transaction, size of a page, root, and size of all pages."""
@@ -219,6 +313,24 @@ class Database:
             if google_crc32c.value(bytes(view[first : min(first + _RUN_PAGES * PAGE_BYTES, at)])) != expected:
                 raise BboltError(f"bbolt: crc mismatch in the pages from offset {first} on")
 
+    def _check_page_sum(self, meta_start: int) -> None:
+        """Compare the pages in use with the sum in the meta page, if it is that of a transaction which we appended."""
+        content = self._content
+        at = meta_start + _PAGE.size + _META.size + _U64.size
+        if at + _PAGE_SUM.size > len(content):
+            return
+        expected, tie = _PAGE_SUM.unpack_from(content, at)
+        if tie != fnv64a(content[meta_start : at + _U64.size]):
+            return
+        roots = [int.from_bytes(header[: _U64.size], "little") for _, _, header in self._elements(self._root)]
+        crc_sum = 0
+        for root in (self._root, *roots):
+            for start, _, _ in self._pages(root):
+                *_, overflow = _PAGE.unpack_from(content, start)
+                crc_sum += google_crc32c.value(content[start : start + (1 + overflow) * PAGE_BYTES])
+        if crc_sum != expected:
+            raise BboltError("bbolt: crc mismatch in the pages of the last transaction")
+
     def buckets(self) -> list[bytes]:
         """Return the names of the top-level buckets in ascending order."""
         return [name for flags, name, _ in self._elements(self._root) if flags & BUCKET_LEAF]
@@ -237,6 +349,12 @@ class Database:
 
     def _elements(self, root: int) -> Iterator[tuple[int, bytes, bytes]]:
         """Yield the flags, key and value of each element in the tree at `root`."""
+        for start, flags, count in self._pages(root):
+            if flags & LEAF:
+                yield from _leaf(self._content, start, flags, count)
+
+    def _pages(self, root: int) -> Iterator[tuple[int, int, int]]:
+        """Yield the offset, flags and element count of each page in the tree at `root`, in the order of its keys."""
         left = self.size // self._page_bytes + 1
         levels = [iter((root,))]  # the pages still to visit, from the root down
         while levels:
@@ -249,9 +367,10 @@ class Database:
                 raise BboltError(f"bbolt: page at {page_id * self._page_bytes} belongs to two trees")
             start = page_id * self._page_bytes
             flags, count = _page(self._content, start)
+            yield start, flags, count
             if flags & LEAF:
-                yield from _leaf(self._content, start, flags, count)
-            elif flags & BRANCH and len(levels) <= _MAX_DEPTH:
+                continue
+            if flags & BRANCH and len(levels) <= _MAX_DEPTH:
                 at = start + _PAGE.size
                 levels.append(
                     iter([child for _, _, child in _BRANCH.iter_unpack(self._content[at : at + count * _BRANCH.size])])

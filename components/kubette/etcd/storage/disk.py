@@ -51,6 +51,8 @@ class Disk(Protocol):
 
     def open_locked(self, path: Path) -> int: ...
 
+    def is_named(self, fd: int, path: Path) -> bool: ...
+
     def size(self, fd: int) -> int: ...
 
     def write_at(self, fd: int, data: Buffer, offset: int) -> int: ...
@@ -112,6 +114,7 @@ class SystemDisk:
     def create(self, path: Path) -> Iterator[BinaryIO]:
         """Create an empty file, and open it for reading and writing."""
         with path.open("w+b") as file:
+            os.fchmod(file.fileno(), 0o600)
             yield file
 
     def open_locked(self, path: Path) -> int:
@@ -123,6 +126,13 @@ class SystemDisk:
             os.close(fd)
             raise
         return fd
+
+    def is_named(self, fd: int, path: Path) -> bool:
+        """Return whether `path` still leads to the open file."""
+        try:
+            return os.path.samestat(os.fstat(fd), path.stat())
+        except FileNotFoundError:
+            return False
 
     def size(self, fd: int) -> int:
         return os.fstat(fd).st_size

@@ -27,7 +27,8 @@ def begin_at(
     """Begin the log anew with a snapshot of the state, durable, where the database is ahead of all that the log knows
     to be committed.
 
-    It was received right before a crash. Entries at the indexes that it has passed would not be applied.
+    It was received right before a crash, or copied later than the log. Entries at the indexes that it has passed would
+    not be applied.
     """
     for entry in entries:
         if entry.index <= hard_state.commit and entry.type is EntryType.NORMAL and entry.data:

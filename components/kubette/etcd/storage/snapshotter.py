@@ -57,7 +57,14 @@ class Image:
 
 def capture(state: State, conf_state: ConfState) -> Image:
     """Capture an image of the current state."""
-    order, records, tombstones = state.store.capture()
+    # The .snap file of etcd up to 3.5 carries the v2 store, the members in it: a real one can go on from our directory.
+    snapshot = Snapshot(state.applied_index, state.applied_term, conf_state, state.v2.save())
+    return replace(capture_database(state, conf_state), snapshot=snapshot)
+
+
+def capture_database(state: State, conf_state: ConfState, after: int = 0) -> Image:
+    """Capture an image without the v2 store, and with only the revisions above `after`."""
+    order, records, tombstones = state.store.capture(after)
     meta = [
         *(
             [(b"confState", json.dumps(_conf_state_json(conf_state), separators=(",", ":")).encode())]
@@ -92,8 +99,7 @@ def capture(state: State, conf_state: ConfState) -> Image:
         b"members_removed": sorted((b"%x" % member, b"removed") for member in state.membership.removed),
         b"meta": sorted(meta),
     }
-    # The .snap file of etcd up to 3.5 carries the v2 store, the members in it: a real one can go on from our directory.
-    snapshot = Snapshot(state.applied_index, state.applied_term, conf_state, state.v2.save())
+    snapshot = Snapshot(state.applied_index, state.applied_term, conf_state)
     return Image(snapshot, order, records, tombstones, small)
 
 
@@ -126,12 +132,12 @@ def _conf_state_json(state: ConfState) -> dict[str, object]:
     return {**document, "auto_leave": state.auto_leave}
 
 
-def write_database(path: Path, image: Image, disk: Disk = SYSTEM_DISK) -> int:
-    """Write the image as a bbolt file, durable when this returns; returns its size."""
+def write_database(path: Path, image: Image, disk: Disk = SYSTEM_DISK, layout: bbolt.Layout | None = None) -> int:
+    """Write the image as a bbolt file, durable when this returns; returns its size. An empty `layout` is filled."""
     temporary = path.with_name(path.name + ".tmp")
     try:
         with disk.create(temporary) as file:
-            size = bbolt.write(file, image.buckets())
+            size = (layout or bbolt.Layout()).write(file, image.buckets())
             file.flush()
             disk.sync(file.fileno())
         disk.rename(temporary, path)

@@ -1,0 +1,97 @@
+"""The file `member/snap/db` of a running member. Counterpart of upstream's backend.
+
+A member needs only its log and its last snapshot to restart. But the manuals of etcd and Kubernetes allow a copy of
+this file as a backup, so it must be recent and readable at every moment.
+
+Most commits append the new revisions, sync them, and then point the older meta page at them. No other page is ever
+overwritten. So whoever reads the file from its start, as `cp` does, gets the state of the meta page that they read
+first. A compaction cannot be appended. The file is then written anew under another name, and renamed.
+
+People move the data directory away and restore a backup in its place while the old member still runs. So the member
+holds its file open, and never writes over another one.
+"""
+
+import contextlib
+import errno
+from pathlib import Path
+
+from kubette.etcd.storage import bbolt, snapshotter
+from kubette.etcd.storage.disk import Disk
+
+# tar and scp note a file's size before they read it. With this room at its end, they also get a commit in between.
+SPARE_BYTES = 256 << 10
+# The file is written anew when its unused pages exceed both this and the pages in use.
+UNUSED_BYTES_MIN = 1 << 20
+
+
+class DatabaseFile:
+    """Writes images to the file at `path`. One thread at a time may use it."""
+
+    def __init__(self, path: Path, disk: Disk) -> None:
+        self.path = path
+        self._disk = disk
+        self._fd: int | None = None
+        self._size = 0  # as this member left the file
+        self._layout: bbolt.Layout | None = None  # known only for a file that this process has written
+
+    def hold(self) -> None:
+        """Take the file that is now at the path as this member's, and lock it against bbolt's other users."""
+        self.close()
+        # If a tool has the lock at this moment, the next commit writes a new file.
+        with contextlib.suppress(BlockingIOError):
+            self._fd = self._disk.open_locked(self.path)
+            self._size = self._disk.size(self._fd)
+
+    def close(self) -> None:
+        if self._fd is not None:
+            self._disk.close(self._fd)
+        self._fd = None
+        self._layout = None
+
+    @property
+    def can_append(self) -> bool:
+        layout = self._layout
+        return layout is not None and layout.size - layout.size_in_use <= max(layout.size_in_use, UNUSED_BYTES_MIN)
+
+    def rewrite(self, image: snapshotter.Image) -> None:
+        """Replace the file by a whole image, durably. Raises OSError, with ESTALE if the file is no longer ours."""
+        if self._fd is not None:
+            self._check_not_overwritten(self._fd)
+            if not self._disk.is_named(self._fd, self.path):
+                raise OSError(errno.ESTALE, "the file was moved, deleted or replaced while etcd ran", str(self.path))
+        self._layout = None
+        layout = bbolt.Layout()
+        snapshotter.write_database(self.path, image, self._disk, layout)
+        self.hold()
+        if self._fd is not None:
+            self._reserve(self._fd, layout.size)
+            self._layout = layout
+
+    def append(self, image: snapshotter.Image) -> None:
+        """Add an image that has only the revisions since the last one, durably. Raises OSError."""
+        fd = self._fd
+        layout = self._layout
+        assert fd is not None, self.path
+        assert layout is not None, self.path
+        self._layout = None  # After a failure, it would no longer describe the file.
+        self._check_not_overwritten(fd)
+        writes = layout.commit(image.buckets(), growing=b"key")
+        self._reserve(fd, layout.size)
+        for offset, data in writes:
+            written = 0
+            while written < len(data):
+                written += self._disk.write_at(fd, memoryview(data)[written:], offset + written)
+                self._size = max(self._size, offset + written)
+            self._disk.sync_data(fd)
+        self._layout = layout
+
+    def _check_not_overwritten(self, fd: int) -> None:
+        """Notice a backup that was copied over the file. One of exactly the same size goes unnoticed."""
+        if self._disk.size(fd) != self._size:
+            raise OSError(errno.ESTALE, "the file was overwritten while etcd ran", str(self.path))
+
+    def _reserve(self, fd: int, size: int) -> None:
+        try:
+            self._disk.allocate(fd, size + SPARE_BYTES)
+        finally:
+            self._size = self._disk.size(fd)  # A full disk may have granted a part.
