@@ -6,9 +6,11 @@ import asyncio
 import contextlib
 import os
 import random
+import re
 import shutil
 import subprocess
 import sys
+import urllib.request
 from pathlib import Path
 
 import pytest
@@ -50,6 +52,16 @@ async def value_of(url: str, key: bytes) -> bytes | None:
     return found[0].value if found else None
 
 
+def wait_idle(member: etcd.Member) -> None:
+    """Wait until the database's first commit has ended, so that a fault does not hit that instead."""
+
+    def metrics() -> bytes:
+        with urllib.request.urlopen(f"{member.url}/metrics", timeout=10) as response:
+            return response.read()
+
+    eventually(metrics, lambda text: bool(re.search(rb"backend_commit_duration_seconds_count [1-9]", text)))
+
+
 @pytest.mark.parametrize(("call", "number"), [("fdatasync", "EIO"), ("pwrite", "ENOSPC"), ("pwrite", "EIO")])
 async def test_a_log_that_cannot_be_written_ends_the_process_at_once(call: str, number: str, tmp_path: Path) -> None:
     """The call works again afterwards, and must not be made."""
@@ -58,6 +70,7 @@ async def test_a_log_that_cannot_be_written_ends_the_process_at_once(call: str, 
     try:
         member.wait_serving()
         assert await put(member.url, b"before", b"1")
+        wait_idle(member)
         (tmp_path / "arm").touch()
         assert not await put(member.url, b"after", b"2")
         assert member.wait_exit() == 1
@@ -77,6 +90,7 @@ async def test_a_snapshot_that_cannot_be_synced_ends_the_process(tmp_path: Path)
     member = faulty(tmp_path, ports, "error:fsync:EIO", more=("--snapshot-count=10",))
     try:
         member.wait_serving()
+        wait_idle(member)
         (tmp_path / "arm").touch()
         acked = [key for key in (b"%d" % n for n in range(40)) if await put(member.url, key, key)]
         assert member.wait_exit() == 1

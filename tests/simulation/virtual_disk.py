@@ -209,6 +209,8 @@ class VirtualDisk:
         return self._files.get(str(path)) is self._open[fd]
 
     def size(self, fd: int) -> int:
+        if not self.alive:
+            raise PowerCut
         return len(self._open[fd].content)
 
     def write_at(self, fd: int, data: Buffer, offset: int) -> int:

@@ -12,7 +12,9 @@ from dataclasses import dataclass
 from pathlib import Path
 
 from harness.processes import warm_programs
+from harness.processes.eventually import eventually
 from harness.session import judges
+from kubette.etcd.storage import snapshot_files
 
 OURS, REAL = "ours", "real"
 START_S = 60.0
@@ -163,6 +165,11 @@ class Member:
             except subprocess.TimeoutExpired:
                 self._process.kill()
                 self._process.wait()
+
+
+def wait_committed(data_dir: Path, revision: int) -> None:
+    """Wait until a running member's database file has the revision."""
+    eventually(lambda: snapshot_files.status(data_dir / "member/snap/db").revision, lambda found: found >= revision)
 
 
 def with_faults(*faults: str) -> list[str]:
