@@ -5,6 +5,9 @@ Options, as upstream's: `sign-method` (needed), `pub-key` (a file; the secret fo
 `ttl`.
 """
 
+import functools
+from typing import Any
+
 from kubette.component_base.cli.flags import FlagError, parse_duration
 from kubette.etcd.state.auth import Caller
 from kubette.etcd_api import errors
@@ -40,14 +43,22 @@ class JwtTokens:
         self._ttl_s = ttl_s
         self._clock = clock
 
+    @functools.cached_property
+    def _signing_key(self) -> Any:
+        """The parsed private key. Checking an RSA key takes far longer than signing, and it blocks the member."""
+        import jwt
+
+        return jwt.get_algorithm_by_name(self._method).prepare_key(self._private_key)
+
     def sign(self, caller: Caller) -> str:
         """Return a new token for a user. Raises RpcError when this member can only verify."""
         if not self._private_key:
             raise errors.error(errors.AUTH_FAILED)
         import jwt
 
+        key = self._signing_key  # This comes first, so that it does not shorten the token's life.
         claims = {"username": caller.name, "revision": caller.revision, "exp": int(self._clock.wall() + self._ttl_s)}
-        return jwt.encode(claims, self._private_key, algorithm=self._method)
+        return jwt.encode(claims, key, algorithm=self._method)
 
     def caller_of(self, token: str) -> Caller:
         """Return whose token this is. Raises RpcError for a token that is invalid or has expired."""
