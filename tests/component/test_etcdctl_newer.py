@@ -194,3 +194,26 @@ def test_a_watch_survives_its_server(tmp_path: Path) -> None:
                 assert ctl(second, "put", "k", "3").code == 0
                 assert [process.stdout.readline() for _ in range(3)] == ["PUT\n", "k\n", "3\n"]
                 process.terminate()
+
+
+def test_a_transaction_prints_json_with_the_names_of_its_fields(server: Member) -> None:
+    done = etcd.run(OURS, ["--endpoints", server.url, "txn", "-w", "json"], stdin=b"\nput t 1\nget t\n\n\n", more=AS_36)
+    responses = json.loads(done.stdout)["responses"]
+    assert [list(each["Response"]) for each in responses] == [["response_put"], ["response_range"]]
+
+
+def test_an_administrator_maintains_a_cluster_with_authentication(tmp_path: Path) -> None:
+    data = tmp_path / "data"
+    with etcd.serving(OURS, data, free_ports(2), "--bcrypt-cost=4", variables=AS_36) as member:
+        assert ctl(member, "user", "add", "root:secret").code == 0
+        assert ctl(member, "auth", "enable").code == 0
+        root = "--user=root:secret"
+        for command in ("health", "status", "hashkv"):
+            assert member.url in ctl(member, root, "endpoint", command, "--cluster").stdout
+        assert f"member[{member.url}]. took " in ctl(member, root, "defrag", "--cluster").stdout
+        urls = f"--peer-urls=http://127.0.0.1:{free_ports(1)[0]}"
+        assert " added as learner to cluster " in ctl(member, root, "member", "add", "m1", "--learner", urls).stdout
+    done = etcd.run(OURS, ["defrag", f"--data-dir={data}"], name="etcdutl", more=AS_36)
+    assert '\tfinished defragmenting directory\t{"path": ' in done.stderr
+    done = etcd.run(OURS, ["snapshot", "restore", "any.db", f"--data-dir={data}"], name="etcdutl", more=AS_36)
+    assert done.stderr == f'Error: data-dir "{data}" not empty or could not be read\n'

@@ -377,7 +377,7 @@ def all_endpoints(settings: Settings, cluster: bool) -> Sequence[str]:
     """Return the endpoints that were given, or, with `--cluster`, the client URLs of all members."""
     if not cluster:
         return settings.endpoints
-    with Connection(replace(settings, user="", password="")) as connection:
+    with Connection(settings) as connection:
         try:
             found = connection.call(
                 "Cluster/MemberList", pb.MemberListRequest(linearizable=True), pb.MemberListResponse

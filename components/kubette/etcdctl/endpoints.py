@@ -9,11 +9,12 @@ from typing import Any
 
 from kubette.component_base.cli.flags import FlagSet, format_duration
 from kubette.etcd_api import rpc_pb2 as pb
-from kubette.etcdctl import versions
+from kubette.etcdctl import golang, versions
 from kubette.etcdctl.cobra import Command
 from kubette.etcdctl.connection import Connection, Response, RpcFailure, all_endpoints
 from kubette.etcdctl.context import Context
 from kubette.etcdctl.errors import CommandError, bad_args
+from kubette.etcdctl.snapshots import log_offline
 from kubette.stdx import polling, system_errors
 
 _AT_ONCE = 16  # endpoints asked in parallel
@@ -127,30 +128,47 @@ def _defrag(context: Context) -> None:
     connection = context.connect()
     failed = False
     for endpoint in all_endpoints(context.settings, context.options.cluster):
+        began = time.monotonic()
         try:
             connection.call("Maintenance/Defragment", pb.DefragmentRequest(), pb.DefragmentResponse, endpoint=endpoint)
-            print(f"Finished defragmenting etcd member[{endpoint}]")
+            print(f"Finished defragmenting etcd member[{endpoint}]{_took(began)}")
         except CommandError as error:
             failed = True
-            print(f"Failed to defragment etcd member[{endpoint}] ({error})", file=sys.stderr)
+            print(f"Failed to defragment etcd member[{endpoint}]{_took(began, '.')} ({error})", file=sys.stderr)
     if failed:
         raise CommandError("")
+
+
+def _took(began: float, end: str = "") -> str:
+    """Return the duration that etcdctl adds to the result of a defragmentation since 3.6."""
+    return f". took {format_duration(time.monotonic() - began)}{end}" if versions.since("3.6") else ""
+
+
+def _log_defragmented(path: Path, began: float) -> None:
+    size = path.stat().st_size
+    sizes: dict[str, object] = {"current-db-size-bytes": size, "current-db-size": golang.humanize_bytes(size)}
+    took = format_duration(time.monotonic() - began)
+    log_offline("finished defragmenting directory", "info", path=str(path), **sizes, took=took)
 
 
 def defragment_offline(data_dir: str) -> None:
     """Defragment the database of a stopped member. If the member still holds the lock, wait for it to exit."""
     from kubette.etcd.storage import snapshot_files
 
+    path = Path(data_dir) / "member" / "snap" / "db"
+    advice = "use `etcdctl defrag` instead" if versions.since("3.6") else "omit --data-dir"
     for attempt in polling.Attempts(pause=0.2):
+        began = time.monotonic()
         try:
             snapshot_files.defragment(Path(data_dir))
+            if versions.since("3.6"):
+                _log_defragmented(path, began)
             return
         except BlockingIOError:
             if not attempt:
-                path = Path(data_dir) / "member" / "snap" / "db"
                 text = (
                     f'waiting for etcd to close and release its lock on "{path}". To defrag a running etcd instance, '
-                    "omit --data-dir."
+                    f"{advice}."
                 )
                 print(text, file=sys.stderr, flush=True)
         except (snapshot_files.SnapshotFileError, OSError) as error:

@@ -38,7 +38,7 @@ def _add(context: Context) -> None:
         raise bad_args("member peer urls not provided")
     request = pb.MemberAddRequest(peerURLs=_urls(peer_urls), isLearner=context.options.learner)
     answer = context.call("Cluster/MemberAdd", request, pb.MemberAddResponse)
-    context.show("MemberAdd", answer, id=answer.member.ID)
+    context.show("MemberAdd", answer, id=answer.member.ID, as_learner=answer.member.isLearner and versions.since("3.6"))
     if context.style.format == "simple":
         names = {member.ID: args[0] if member.ID == answer.member.ID else member.name for member in answer.members}
         initial = ",".join(f"{names[member.ID]}={url}" for member in answer.members for url in member.peerURLs)

@@ -5,11 +5,13 @@ A kind that a format cannot show is an error, as upstream ("table not supported 
 
 import base64
 import json
+import os
 import string
 from collections.abc import Callable, Sequence
 from dataclasses import dataclass, field
 from typing import Any
 
+from kubette.etcd import version
 from kubette.etcd_api import auth_pb2, kv_pb2
 from kubette.etcd_api import rpc_pb2 as pb
 from kubette.etcdctl import golang
@@ -279,6 +281,11 @@ def _member_changed(text: str) -> Callable[[Answer, Style], list[str | bytes]]:
     return lines
 
 
+def _member_added(answer: Answer, style: Style) -> list[str | bytes]:
+    text = "added as learner to" if answer.more.get("as_learner") else "added to"
+    return _member_changed(text)(answer, style)
+
+
 def _said(text: str) -> Callable[[Answer, Style], list[str | bytes]]:
     return lambda answer, style: [text.format(**answer.more)]
 
@@ -303,7 +310,7 @@ _SIMPLE: dict[str, Callable[[Answer, Style], list[str | bytes]]] = {
         *(lease_id(each.ID) for each in answer.message.leases),
     ],
     "Alarm": _simple_alarm,
-    "MemberAdd": _member_changed("added to"),
+    "MemberAdd": _member_added,
     "MemberRemove": _member_changed("removed from"),
     "MemberUpdate": _member_changed("updated in"),
     "MemberPromote": _member_changed("promoted in"),
@@ -537,7 +544,7 @@ def message_json(message: Any, newer: bool = False) -> dict[str, Any]:
         if each.containing_oneof is not None:
             if message.HasField(each.name):
                 wrapper = each.containing_oneof.name.capitalize()
-                document[wrapper] = {string.capwords(each.name, "_").replace("_", ""): message_json(value)}
+                document[wrapper] = {_oneof_name(each.name): message_json(value)}
         elif each.is_repeated:
             if len(value):
                 document[each.name] = [_plain(item) for item in value]
@@ -547,6 +554,13 @@ def message_json(message: Any, newer: bool = False) -> dict[str, Any]:
         elif value:
             document[each.name] = _plain(value)
     return document
+
+
+def _oneof_name(name: str) -> str:
+    """Return the JSON name of a member of a oneof. Up to 3.4, it had no tag, and so it got its name in Go."""
+    if version.is_before(version.server_version(dict(os.environ)), "3.5"):
+        return string.capwords(name, "_").replace("_", "")
+    return name
 
 
 def _plain(value: object) -> object:

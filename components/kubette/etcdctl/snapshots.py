@@ -5,6 +5,7 @@ import os
 import sys
 import time
 from collections.abc import Callable
+from datetime import datetime
 from pathlib import Path
 
 from kubette.component_base.cli.flags import FlagSet
@@ -31,6 +32,20 @@ def log_line(message: str, level: str = "info", **values: object) -> None:
         ),
         file=sys.stderr,
     )
+
+
+def log_offline(message: str, level: str = "info", **values: object) -> None:
+    """Print a log line of a command that works on files. Since etcdutl exists, these have zap's console format."""
+    if not versions.since("3.5"):
+        log_line(message, level, **values)
+        return
+    stamp = datetime.fromtimestamp(SYSTEM_CLOCK.wall()).astimezone().isoformat(timespec="seconds")
+    frame = sys._getframe(1)
+    caller = f"etcdutl/{Path(frame.f_code.co_filename).name}:{frame.f_lineno}"
+    columns = [stamp.replace("+00:00", "Z"), level, caller, message]
+    if values:
+        columns.append(json.dumps(values))
+    print("\t".join(columns), file=sys.stderr)
 
 
 def _save(context: Context) -> None:
@@ -128,13 +143,15 @@ def restore(context: Context) -> None:
     target = snapshot_files.Target(
         options.name, data_dir, wal_dir, peers, options.initial_cluster, options.initial_cluster_token
     )
+    if versions.since("3.5") and _is_occupied(data_dir):
+        raise CommandError(f'data-dir "{data_dir}" not empty or could not be read')
     where = {
         "path": context.args[0],
         "wal-dir": str(wal_dir),
         "data-dir": str(data_dir),
         "snap-dir": str(data_dir / "member" / "snap"),
     }
-    log_line("restoring snapshot", **where)
+    log_offline("restoring snapshot", **where)
     try:
         snapshot_files.restore(
             Path(context.args[0]),
@@ -147,12 +164,21 @@ def restore(context: Context) -> None:
         raise CommandError(str(error)) from error
     except OSError as error:
         raise CommandError(f"{error.filename or data_dir}: {system_errors.cause(error)}") from error
-    log_line("restored snapshot", **where)
+    log_offline("restored snapshot", **where)
+
+
+def _is_occupied(directory: Path) -> bool:
+    try:
+        return bool(os.listdir(directory))
+    except FileNotFoundError:
+        return False
+    except OSError:
+        return True
 
 
 def _log_member(peers: list[str]) -> Callable[[int, int], None]:
     def added(cluster_id: int, member_id: int) -> None:
-        log_line(
+        log_offline(
             "added member",
             **{"cluster-id": f"{cluster_id:x}", "local-member-id": "0", "added-peer-id": f"{member_id:x}"},
         )

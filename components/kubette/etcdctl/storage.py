@@ -9,7 +9,7 @@ from kubette.etcdctl import versions
 from kubette.etcdctl.cobra import Command
 from kubette.etcdctl.context import Context
 from kubette.etcdctl.errors import CommandError, bad_args
-from kubette.etcdctl.snapshots import log_line
+from kubette.etcdctl.snapshots import log_offline
 
 
 def _migrate(context: Context) -> None:
@@ -46,28 +46,28 @@ def _change(data_dir: Path, target: tuple[int, int], force: bool) -> None:
     try:
         current = storage_version.of(meta)
     except storage_version.StorageVersionError as error:
-        log_line(
+        log_offline(
             "failed to detect storage version. Please make sure you are using data dir from etcd v3.5 and older",
             "error",
         )
         raise CommandError(str(error)) from None
     if current == target:
-        log_line("storage version up-to-date", **{"storage-version": storage_version.text(target)})
+        log_offline("storage version up-to-date", **{"storage-version": storage_version.text(target)})
         return
     # a log that cannot be read would not go on in another release either
     offline.read(data_dir, data_dir / "member" / "wal")
     major, minor = map(int, versions.release()[1].split("."))
     try:
         storage_version.check(current, target, (major, minor))
-        log_line("updated storage version", **{"new-storage-version": storage_version.mark(target).decode()})
+        log_offline("updated storage version", **{"new-storage-version": storage_version.mark(target).decode()})
     except storage_version.StorageVersionError as error:
         if not force:
             raise CommandError(str(error)) from None
-        log_line("normal migrate failed, trying with force", error=str(error))
+        log_offline("normal migrate failed, trying with force", error=str(error))
         if target < storage_version.FIRST_MARKED:
-            log_line("forcefully cleared storage version", "warn")
+            log_offline("forcefully cleared storage version", "warn")
         else:
-            log_line("forcefully set storage version", "warn", **{"storage-version": storage_version.text(target)})
+            log_offline("forcefully set storage version", "warn", **{"storage-version": storage_version.text(target)})
     offline.write_meta(data_dir, buckets, storage_version.marked(meta, target))
 
 

@@ -41,4 +41,6 @@ def masked(text: str) -> str:
 
 def said(text: str) -> str:
     """Standard error without the client library's own log lines."""
-    return "\n".join(line for line in text.splitlines() if not line.startswith("{") and line.strip())
+    return "\n".join(
+        line for line in text.splitlines() if not re.match(r"\{|\S+\t(info|warn|error)\t", line) and line.strip()
+    )
