@@ -83,9 +83,10 @@ class Member:
         self, program: list[str], directory: Path, name: str, urls: tuple[str, str], cluster: str, *more: str
     ) -> None:
         self.url, peer = urls
+        self.data_dir = directory / name
         self._log = directory / f"{name}.log"
         self._command = [
-            *program, f"--name={name}", f"--data-dir={directory / name}", f"--listen-client-urls={self.url}",
+            *program, f"--name={name}", f"--data-dir={self.data_dir}", f"--listen-client-urls={self.url}",
             f"--advertise-client-urls={self.url}", f"--listen-peer-urls={peer}",
             f"--initial-advertise-peer-urls={peer}", f"--initial-cluster={cluster}", "--log-level=error", *more,
         ]  # fmt: skip

@@ -51,6 +51,15 @@ def test_bench_etcd_prints_ours_beside_the_real_one_with_ratios() -> None:
 
 
 @pytest.mark.long
+def test_bench_backend_prints_the_costs_of_the_database_file() -> None:
+    done = subprocess.run(
+        [sys.executable, ROOT / "scripts" / "bench", "backend", "--quick"], capture_output=True, text=True, timeout=300
+    )
+    assert done.returncode == 0, done.stdout + done.stderr
+    assert re.search(r"CPU for a put +\| [\d,.]+ µs", done.stdout), done.stdout
+
+
+@pytest.mark.long
 def test_bench_processes_prints_one_beside_several() -> None:
     done = subprocess.run(
         [sys.executable, ROOT / "scripts" / "bench", "processes", "--quick"],
