@@ -68,3 +68,32 @@ def test_starting_and_ending_are_told_in_the_real_ones_words(tmp_path: Path) -> 
         assert any(message.endswith("became leader at term 2") for message in found)
     for message in LINES:
         assert fields[OURS][message] <= fields[REAL][message], message
+
+
+OF_A_LOST_QUORUM = {
+    "lost TCP streaming connection with remote peer",
+    "peer became inactive (message send to peer failed)",
+    "prober detected unhealthy status",
+    "timed out waiting for read index response (local node might have slow network)",
+}
+
+
+def _warnings(member: etcd.Member) -> dict[str, dict[str, str]]:
+    lines = [json.loads(line) for line in member.log.splitlines() if line.startswith('{"level":"warn"')]
+    return {line["msg"]: line for line in lines}
+
+
+@pytest.mark.parametrize("kind", [OURS, pytest.param(REAL, marks=[pytest.mark.needs("etcd"), pytest.mark.long])])
+def test_a_member_warns_of_a_peer_that_it_cannot_reach(kind: str, tmp_path: Path) -> None:
+    ports = free_ports(4)
+    flags = (f"--initial-cluster=m0=http://127.0.0.1:{ports[1]},m1=http://127.0.0.1:{ports[3]}", "--logger=zap")
+    other = etcd.Member(kind, tmp_path / "m1", ports[2], ports[3], *flags, name="m1")
+    try:
+        with etcd.serving(kind, tmp_path / "m0", ports, *flags) as member:
+            other.kill()
+            etcd.run(OURS, ["--endpoints", member.url, "--command-timeout=9s", "get", "key"])
+            found = eventually(lambda: _warnings(member), lambda found: found.keys() >= OF_A_LOST_QUORUM)
+    finally:
+        other.stop()
+    cause = found["prober detected unhealthy status"]["error"]
+    assert cause == f"dial tcp 127.0.0.1:{ports[3]}: connect: connection refused"

@@ -14,7 +14,7 @@ from dataclasses import dataclass
 from pathlib import Path
 from urllib.parse import urlsplit
 
-from kubette.component_base import error_text, logs
+from kubette.component_base import logs
 from kubette.component_base.run import StartupError
 from kubette.etcd import version
 from kubette.etcd.options.config import Config
@@ -252,7 +252,9 @@ async def _ask(url: str, context: ssl.SSLContext | None, timeout_s: float) -> tu
         members = [membership.from_json(json.dumps(each).encode()) for each in json.loads(body)]
         return members, int(headers["x-etcd-cluster-id"], 16)
     except (OSError, TimeoutError, ValueError, KeyError) as error:
-        log.warning("Could not get the cluster's members", url=url, err=error_text.of_document(error))
+        address = f"{url}/members"
+        cause = f'Get "{address}": {peer_http.failure(url, error)}'
+        log.warning("failed to get cluster response", address=address, err=cause)
         return None
 
 
@@ -352,7 +354,9 @@ def load_state(
         snapshotter.load_database(database, state, disk)
     if state.applied_index < snapshot.index:
         raise StartupError(
-            f"snap: database {database} is at index {state.applied_index}, older than its snapshot at {snapshot.index}"
+            "failed to recover v3 backend from snapshot: "
+            "failed to find database snapshot file (snap: snapshot file doesn't exist): "
+            f"database {database} is at index {state.applied_index}, older than its snapshot at {snapshot.index}"
         )
     raft_log = RaftLog(snapshot, contents.entries)
     if not state.applied_term and state.applied_index <= max(contents.hard_state.commit, snapshot.index):

@@ -28,6 +28,7 @@ class Departure:
         if members and node not in members:
             return
         log.warning("server error", err="the member has been permanently removed from the cluster", peer=f"{node:x}")
+        log.warning("data-dir used by this member must be removed")
         self.removed.set()
         # The last voter may not know yet what a learner knows. Who joins knows of no member before the first entry.
         if not members or not members[node].is_learner:

@@ -4,6 +4,7 @@ import asyncio
 import heapq
 from collections.abc import Callable, Sequence
 
+from kubette.component_base import logs
 from kubette.etcd.member import futures
 from kubette.etcd.member.measures import Measures
 from kubette.etcd.state.apply import State
@@ -11,6 +12,7 @@ from kubette.etcd_api import errors
 from kubette.raft.messages import ReadState
 from kubette.stdx.clock import Clock
 
+log = logs.logger(__name__)
 RETRY_S = 0.5
 
 _Read = tuple[float, "asyncio.Future[None]"]  # when it came, and who waits for it
@@ -76,10 +78,20 @@ class LinearizableReads:
         overdue = [future for came, future in reads + self._queue if now - came > self._timeout_s and not future.done()]
         for future in overdue:
             futures.fail(future, errors.error(errors.TIMEOUT if has_leader else errors.NO_LEADER))
-        self.failed += bool(overdue)
+        if overdue:
+            self.failed += 1
+            timeout = f"{self._timeout_s:g}s"
+            log.warning(
+                "timed out waiting for read index response (local node might have slow network)", timeout=timeout
+            )
         if all(future.done() for _, future in reads):
             self._begin()
             return
+        log.warning(
+            "waiting for ReadIndex response took too long, retrying",
+            sent_request_id=int.from_bytes(context, "big"),
+            retry_timeout=f"{RETRY_S * 1000:g}ms",
+        )
         # The same question again: where members are far apart, the response to the first one is still on its way.
         self._flight = (context, now, reads)
         self._ask(context)

@@ -7,6 +7,7 @@ from collections.abc import Callable, Sequence
 
 from google.protobuf.message import Message
 
+from kubette.component_base import logs
 from kubette.etcd.member import futures
 from kubette.etcd.member.callers import Callers
 from kubette.etcd.member.limits import Limits
@@ -19,6 +20,8 @@ from kubette.etcd_api.errors import RpcError
 from kubette.etcd_api.rpc_pb2 import AlarmRequest
 from kubette.raft.messages import EntryType, ProposalDropped
 from kubette.stdx.clock import Clock
+
+log = logs.logger(__name__)
 
 # entries waiting to be applied, beyond which requests are refused (upstream's maxGapBetweenApplyAndCommitIndex)
 MAX_GAP = 5000
@@ -91,6 +94,7 @@ class Proposals:
         if quota <= 0 or state.size <= quota:
             return
         if (NOSPACE, self._member_id) not in state.alarms:
+            log.warning("message exceeded backend quota; raising alarm", quota_size_bytes=quota)
             alarm = AlarmRequest(action=AlarmRequest.ACTIVATE, memberID=self._member_id, alarm=NOSPACE)
             self.propose(10, alarm.SerializeToString(), as_root=True)
         raise errors.error(errors.NO_SPACE)

@@ -12,6 +12,7 @@ from itertools import takewhile
 from typing import Any, Protocol, TypeVar
 
 from kubette.component_base import logs
+from kubette.component_base.cli.flags import format_duration
 from kubette.etcd.member.disk_thread import DiskThread, DiskWorker
 from kubette.etcd.storage.wal import Wal
 from kubette.raft.member import Role
@@ -29,6 +30,7 @@ from kubette.raft.node import Node
 
 log = logs.logger(__name__)
 Result = TypeVar("Result")
+SLOW_SYNC_S = 1.0  # upstream's warnSyncDuration
 MAX_BATCH_BYTES = 4 << 20  # of proposals in one step: bounds the size of a single write
 
 
@@ -165,12 +167,23 @@ class RaftLoop:
             await asyncio.sleep(following - loop.time())
             if loop.time() - following > self._tick_s and self.node.is_leader:
                 self.late_heartbeats += 1
+                self._log_late_heartbeat(loop.time() - following - self._tick_s)
             self.node.tick()
             self._watch_disk()
             self._held = False
             self._after_input()
             if self._proposals or self._deferred_state is not None:
                 self._wake.set()
+
+    def _log_late_heartbeat(self, exceeded_s: float) -> None:
+        if not self.node.has_one_voter:
+            log.warning(
+                "leader failed to send out heartbeat on time; took too long, "
+                "leader is overloaded likely from slow disk",
+                heartbeat_interval=format_duration(self._tick_s),
+                expected_duration=format_duration(2 * self._tick_s),
+                exceeded_duration=format_duration(exceeded_s),
+            )
 
     def _watch_disk(self) -> None:
         """Once a tick: a leader that waits for its disk for two election timeouts makes room for another.
@@ -333,7 +346,10 @@ class RaftLoop:
         self._wal.flush()
         written = now()
         self._wal.sync()
-        return written - began, now() - written
+        sync_s = now() - written
+        if sync_s > SLOW_SYNC_S:
+            log.warning("slow fdatasync", took=format_duration(sync_s), expected_duration=format_duration(SLOW_SYNC_S))
+        return written - began, sync_s
 
     async def _record_snapshot(self) -> None:
         assert self._finished_snapshot is not None

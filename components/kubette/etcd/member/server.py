@@ -33,7 +33,7 @@ from kubette.etcd_api.membership_pb2 import DowngradeInfoSetRequest
 from kubette.etcd_api.metadata_pb2 import Request as V2Request
 from kubette.etcd_api.raft_internal_pb2 import InternalRaftRequest
 from kubette.raft.confchange import ConfChangeError
-from kubette.raft.messages import NO_NODE, Entry, EntryType, ReadState, Snapshot
+from kubette.raft.messages import NO_NODE, ConfChangeType, Entry, EntryType, ReadState, Snapshot
 from kubette.raft.node import Node
 from kubette.stdx import polling
 from kubette.stdx.clock import Clock
@@ -184,6 +184,9 @@ class Server:
         if operation == "Compaction":
             self.measures.compacted(took)
             self.measures.counts["last_compaction"] = int(self.clock.wall())
+            if not isinstance(result, RpcError):
+                revision = request.compaction.revision
+                log.info("finished scheduled compaction", compact_revision=revision, took=f"{took * 1000:.3f}ms")
         # Every member applies the entry, but only the one that proposed it has a client waiting.
         self.proposals.answer(request.header.ID, result)
         if operation == "DowngradeInfoSet":
@@ -207,8 +210,18 @@ class Server:
         else:
             members.apply_change(change, context)
             v2_apply.record_change(self.state.v2, change, members.members.get)
+            for kind, node in change.changes:
+                self._log_change(kind, node)
             self._members_changed()
         self.proposals.answer(change_id, result)
+
+    def _log_change(self, kind: ConfChangeType, node: int) -> None:
+        who = {"cluster_id": f"{self.cluster_id:x}", "local_member_id": f"{self.member_id:x}"}
+        if kind is ConfChangeType.REMOVE_NODE:
+            log.info("removed member", **who, removed_remote_peer_id=f"{node:x}")
+        elif kind is not ConfChangeType.UPDATE_NODE:
+            is_learner = kind is ConfChangeType.ADD_LEARNER_NODE
+            log.info("added member", **who, added_peer_id=f"{node:x}", added_peer_is_learner=is_learner)
 
     async def install_snapshot(self, snapshot: Snapshot) -> None:
         await self.snapshots.install(snapshot)
@@ -265,19 +278,22 @@ class Server:
         """Propose this member's name and client URLs until that succeeds, in a form that etcd 3.4 understands."""
         value = json.dumps({"name": name, "clientURLs": list(client_urls)}, separators=(",", ":"))
         request = V2Request(Method="PUT", Path=f"/0/members/{self.member_id:x}/attributes", Val=value)
+        attributes = f"{{Name:{name} ClientURLs:[{' '.join(client_urls)}]}}"
+        who = {"local_member_id": f"{self.member_id:x}", "local_member_attributes": attributes}
+        timeout = f"{self.limits.request_timeout_s:g}s"
         async for _ in polling.Attempts(pause=self._election_s):
             try:
                 await self.proposals.propose(2, request.SerializeToString())
-                attributes = f"{{Name:{name} ClientURLs:[{' '.join(client_urls)}]}}"
-                log.info(
-                    "published local member to cluster through raft",
-                    local_member_id=f"{self.member_id:x}",
-                    local_member_attributes=attributes,
-                )
+                log.info("published local member to cluster through raft", **who)
                 self.published.set()
                 return
             except RpcError as error:
-                log.v(1, "Could not publish the member's attributes yet", err=error)
+                log.warning(
+                    "failed to publish local member to cluster through raft",
+                    **who,
+                    publish_timeout=timeout,
+                    err=error.message,
+                )
 
     async def set_downgrade(self, target: str) -> None:
         """Begin the way down to that version; without one, end it. Raises RpcError."""

@@ -232,7 +232,7 @@ class Snapshots:
             return
         for short in ("snap_save", "snap_marshal"):
             self._measures.observe(short, self._clock.monotonic() - began)
-        log.info("Saved snapshot", index=snapshot.index, term=snapshot.term)
+        log.info("saved snapshot to disk", snapshot_index=snapshot.index)
         compact_to = max(snapshot.index - kept_entries, 0)
         self.raft.snapshot_saved(
             snapshot, compact_to, lambda: snapshotter.purge(self._directory, self._limits.max_snapshots, self._disk)

@@ -40,6 +40,7 @@ class Peer:
     has_called: asyncio.Event = field(default_factory=asyncio.Event)  # it has opened a stream since our last dial
     inlets: int = 0  # streams of its messages that are open
     active_since: float = 0.0
+    round_trip_s: float = 0.0  # of the last probe that it responded to
     at: int = 0  # which of its URLs is in use
     counts: Counter[str] = field(default_factory=Counter)  # bytes and mishaps, for /metrics
 
@@ -62,14 +63,13 @@ class Peer:
         self.inlets += 1
         if self.inlets == 1:
             self.active_since = now
-            log.info("Peer became active", peer=f"{self.id:x}")
+            log.info("peer became active", peer_id=f"{self.id:x}")
         try:
             yield
         finally:
             self.inlets -= 1
             if not self.inlets:
                 self.counts["disconnects"] += 1
-                log.info("Peer became inactive", peer=f"{self.id:x}")
 
     def turn_from(self, at: int) -> None:
         """Switch to the peer's next URL, because the one at position `at` has failed.

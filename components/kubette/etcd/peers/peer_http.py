@@ -5,16 +5,20 @@ CPU time, and etcd would have to import aiohttp, which takes a third of a second
 """
 
 import asyncio
+import errno
+import socket
 import ssl
 from collections.abc import AsyncIterator, Mapping
 from urllib.parse import urlsplit
 
+from kubette.component_base import error_text
 from kubette.etcd.serving import http1, tcp
 
 DIAL_TIMEOUT_S = 2.0  # upstream's: a second, and the election timeout, which is one by default
 HANDSHAKE_TIMEOUT_S = 10.0
 QUESTION_TIMEOUT_S = 5.0
 _PIECE_BYTES = 1 << 20
+_OF_CONNECT = (errno.ECONNREFUSED, errno.EHOSTUNREACH, errno.ENETUNREACH)
 
 Connection = tuple[asyncio.StreamReader, asyncio.StreamWriter]
 Answer = tuple[int, dict[str, str], bytes]
@@ -42,6 +46,21 @@ async def dial(url: str, context: ssl.SSLContext | None, timeout_s: float = DIAL
             writer.close()
             raise
     return reader, writer
+
+
+def failure(url: str, error: BaseException) -> str:
+    """Describe in Go's words why a request to a peer URL has failed."""
+    parts = urlsplit(url)
+    if isinstance(error, socket.gaierror):
+        cause = "no such host" if error.errno == socket.EAI_NONAME else error_text.describe(error)
+        return f"dial tcp: lookup {parts.hostname}: {cause}"
+    if isinstance(error, TimeoutError):
+        return f"dial tcp {parts.netloc}: i/o timeout"
+    if isinstance(error, OSError) and error.errno in _OF_CONNECT:
+        return f"dial tcp {parts.netloc}: connect: {error_text.describe(error)}"
+    if isinstance(error.__cause__, asyncio.IncompleteReadError):
+        return "EOF"
+    return error_text.of_document(error)
 
 
 def head(method: str, path: str, headers: Mapping[str, str]) -> bytes:

@@ -18,11 +18,11 @@ import json
 import ssl
 from collections.abc import AsyncIterator, Sequence
 
-from kubette.component_base import logs
+from kubette.component_base import error_text, logs
 from kubette.component_base.monitoring.metrics import Histogram
 from kubette.etcd import version
 from kubette.etcd.member.server import Server
-from kubette.etcd.peers import peer_errors, peer_http, peer_snapshots, peer_streams
+from kubette.etcd.peers import peer_errors, peer_http, peer_snapshots, peer_streams, prober
 from kubette.etcd.peers.append_traffic import AppendTraffic
 from kubette.etcd.peers.peer import Caller, Outlet, Peer
 from kubette.etcd.peers.peer_snapshots import PeerSnapshots
@@ -40,13 +40,14 @@ log = logs.logger(__name__)
 
 STREAM_PATH = "/raft/stream/"
 PIPELINE_PATH = "/raft"
-PROBING_PATH = "/raft/probing"
+PROBING_PATH = prober.PATH
 PROBE_S = 5.0
 MAX_STRANGERS = 8  # called back at one time
 MAX_QUEUED_BYTES = 64 << 20  # for one member that does not read; then its stream is cut
 # without a frame, a link counts as broken (upstream's ConnReadTimeout, and its default)
 READ_TIMEOUT_S = WRITE_TIMEOUT_S = 5.0
 LINK_HEARTBEAT_S = READ_TIMEOUT_S / 3  # whatever the other member's timeout is: it is not below the default
+_STREAM_NAMES = {peer_streams.MESSAGE: "stream Message", peer_streams.APPENDS: "stream MsgApp v2"}  # in the log
 _REDIAL = Backoff(base_s=0.1, cap_s=1.0)
 
 
@@ -229,24 +230,15 @@ class Transport:
                         outlet.idle = True
 
     async def probe(self) -> None:
-        """Probe every peer periodically, to measure the round-trip time for /metrics (upstream's prober)."""
+        """Probe every peer periodically. One that hangs does not hold up the others' probes of that round."""
         while True:
             await asyncio.sleep(PROBE_S)
-            for peer in list(self._peers.values()):
-                try:
-                    await self._probe(peer)
-                except OSError as error:
-                    log.v(
-                        2,
-                        "prober detected unhealthy status",
-                        remote_peer_id=f"{peer.id:x}",
-                        err=str(error) or type(error).__name__,
-                    )
+            await asyncio.gather(*(self._probe(peer) for peer in self._peers.values()))
 
     async def _probe(self, peer: Peer) -> None:
-        began = asyncio.get_running_loop().time()
-        await self._caller.ask(peer, "GET", PROBING_PATH)
-        self.round_trip.observe(asyncio.get_running_loop().time() - began, f"{peer.id:x}")
+        round_trip_s = await prober.probe(peer, self._caller, self._server.clock)
+        if round_trip_s is not None:
+            self.round_trip.observe(round_trip_s, f"{peer.id:x}")
 
     async def _receive_from(self, peer: Peer, kind: str) -> None:
         """Keep a stream of the peer's messages open."""
@@ -254,13 +246,19 @@ class Transport:
         while True:
             at = peer.at
             peer.has_called.clear()
+            was_open = False
+            cause = "EOF"
             try:
                 async with self._open(peer, kind) as pieces:
                     failures = 0
+                    was_open = True
                     await self._receive(peer, peer_streams.reader(kind, peer.id, self._server.member_id), pieces)
             except (OSError, TimeoutError, asyncio.IncompleteReadError, BadRequest, ValueError) as error:
                 peer.counts["receive_failures"] += 1
-                log.v(2, "Lost a peer", peer=f"{peer.id:x}", stream=kind, err=str(error) or type(error).__name__)
+                cause = "i/o timeout" if isinstance(error, TimeoutError) else error_text.describe(error)
+                log.v(2, "Lost a peer", peer=f"{peer.id:x}", stream=kind, err=cause)
+            if was_open:
+                self._log_lost(peer, _STREAM_NAMES[kind], cause)
             if self._forget_stranger(peer):
                 return
             peer.turn_from(at)
@@ -270,6 +268,16 @@ class Transport:
                     await asyncio.sleep(_REDIAL.base_s)
                     await peer.has_called.wait()
             failures += 1
+
+    def _between(self, peer: Peer) -> dict[str, str]:
+        return {"local_member_id": f"{self._server.member_id:x}", "remote_peer_id": f"{peer.id:x}"}
+
+    def _log_lost(self, peer: Peer, stream: str, cause: str) -> None:
+        who = self._between(peer)
+        log.warning("lost TCP streaming connection with remote peer", stream_reader_type=stream, **who, err=cause)
+        if not peer.active:
+            failure = f"failed to read {peer.id:x} on {stream} ({cause})"
+            log.warning("peer became inactive (message send to peer failed)", peer_id=f"{peer.id:x}", err=failure)
 
     @contextlib.asynccontextmanager
     async def _open(self, peer: Peer, kind: str) -> AsyncIterator[AsyncIterator[bytes]]:
@@ -281,6 +289,15 @@ class Transport:
                 status, headers = await peer_http.read_head(reader)
             if status == 410:
                 self._server.departure.refused_by(peer.id)
+            own_cluster = f"{self._server.cluster_id:x}"
+            if status == 412 and headers.get("x-etcd-cluster-id", own_cluster) != own_cluster:
+                log.warning(
+                    "request sent was ignored by remote peer due to cluster ID mismatch",
+                    **self._between(peer),
+                    remote_peer_cluster_id=headers["x-etcd-cluster-id"],
+                    local_member_cluster_id=own_cluster,
+                    err="cluster ID mismatch",
+                )
             if status != 200:
                 raise ValueError(f"peer answered {status}")
             with peer.heard(self._server.clock.monotonic()):
@@ -357,6 +374,11 @@ class Transport:
         except ValueError:
             raise BadRequest(400, "invalid sender") from None
         if sender in self._server.state.membership.removed:
+            log.warning(
+                "rejected stream from remote peer because it was removed",
+                local_member_id=own,
+                remote_peer_id_from=f"{sender:x}",
+            )
             raise BadRequest(410, "the member has been permanently removed from the cluster")
         return sender
 

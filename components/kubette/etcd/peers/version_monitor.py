@@ -12,7 +12,7 @@ import json
 import ssl
 from collections.abc import Awaitable, Callable
 
-from kubette.component_base import error_text, logs
+from kubette.component_base import logs
 from kubette.etcd import version
 from kubette.etcd.member.server import Server
 from kubette.etcd.peers import peer_http
@@ -136,5 +136,8 @@ async def ask(member: Member, context: ssl.SSLContext | None) -> str:
             if version.is_version(said):
                 return str(said)
         except (OSError, TimeoutError, ValueError, KeyError, TypeError) as error:
-            log.v(2, "failed to get version", remote_member_id=f"{member.id:x}", err=error_text.of_document(error))
+            address = f"{url}/version"
+            cause = f'Get "{address}": {peer_http.failure(url, error)}'
+            log.warning("failed to reach the peer URL", address=address, remote_member_id=f"{member.id:x}", err=cause)
+            log.warning("failed to get version", remote_member_id=f"{member.id:x}", err=cause)
     return ""

@@ -3,6 +3,7 @@
 import math
 from collections.abc import Awaitable, Callable, Sequence
 
+from kubette.component_base import logs
 from kubette.etcd.member.server import Server
 from kubette.etcd.serving.grpc import Method
 from kubette.etcd.state import membership, reconfiguration
@@ -14,6 +15,15 @@ from kubette.program_options.etcd import url_rules
 from kubette.raft.messages import ConfChangeType
 from kubette.stdx import polling
 
+log = logs.logger(__name__)
+_UNHEALTHY_ADD = (
+    "rejecting member add request; local member has not been connected to majority peers, "
+    "reconfigure breaks active quorum"
+)
+_UNHEALTHY_REMOVE = (
+    "rejecting member remove request; local member has not been connected to all peers, "
+    "reconfigure breaks active quorum"
+)
 LEARNER_READY = 0.9  # of the leader's log must have arrived (upstream's readyPercentThreshold)
 
 
@@ -71,7 +81,10 @@ class Cluster:
         member = Member(membership.member_id(urls, self._token, now), urls, is_learner=request.isLearner)
         members = self._server.state.membership
         if self._strict:
-            _checked(lambda: reconfiguration.check_add(members.voters(), member.is_learner, self._connected_s))
+            _checked(
+                lambda: reconfiguration.check_add(members.voters(), member.is_learner, self._connected_s),
+                _UNHEALTHY_ADD,
+            )
         _checked(lambda: members.check_add(member))
         kind = ConfChangeType.ADD_LEARNER_NODE if member.is_learner else ConfChangeType.ADD_NODE
         await self._change(kind, member.id, membership.to_json(member))
@@ -85,7 +98,10 @@ class Cluster:
         known = members.members.get(node)
         if self._strict and not (known is not None and known.is_learner):
             is_self = node == self._server.member_id
-            _checked(lambda: reconfiguration.check_remove(members.voters(), node, is_self, self._connected_s))
+            _checked(
+                lambda: reconfiguration.check_remove(members.voters(), node, is_self, self._connected_s),
+                _UNHEALTHY_REMOVE,
+            )
         _checked(lambda: members.check_remove(node))
         await self._change(ConfChangeType.REMOVE_NODE, node, b"")
         return self._with_members()
@@ -167,8 +183,10 @@ def _checked_urls(urls: Sequence[str]) -> tuple[str, ...]:
         raise errors.error(errors.MEMBER_BAD_URLS) from None
 
 
-def _checked(check: Callable[[], None]) -> None:
+def _checked(check: Callable[[], None], unhealthy_warning: str = "") -> None:
     try:
         check()
     except MembershipError as error:
+        if error.kind == "UNHEALTHY":
+            log.warning(unhealthy_warning, err=errors.UNHEALTHY[1])
         raise errors.error(getattr(errors, error.kind)) from None

@@ -8,6 +8,7 @@ from urllib.parse import parse_qs
 
 from google.protobuf.message import DecodeError
 
+from kubette.component_base import logs
 from kubette.component_base.monitoring.metrics import Registry
 from kubette.etcd import version
 from kubette.etcd.member.server import Server
@@ -25,6 +26,7 @@ from kubette.etcd_api import rpc_pb2 as pb
 from kubette.etcd_api.errors import Code, RpcError
 from kubette.etcd_api.lease_pb2 import LeaseInternalRequest
 
+log = logs.logger(__name__)
 _JSON = {"Content-Type": "application/json"}
 _PROTOBUF = {"Content-Type": "application/protobuf"}
 _METRICS = {"Content-Type": "text/plain; version=0.0.4; charset=utf-8"}
@@ -115,17 +117,25 @@ class Health:
     async def _health(self, query: dict[str, list[str]]) -> Response:
         excluded = query.get("exclude", [])
         reason = ""
-        for kind, _ in self._server.state.alarms:
+        for kind, member in self._server.state.alarms:
             name = pb.AlarmType.Name(kind)  # type: ignore[arg-type]
             if name not in excluded:
                 reason = f"ALARM {name}"
+                log.warning("serving /health false due to an alarm", alarm=f"memberID:{member} alarm:{name} ")
         serializable = query.get("serializable", [""])[0] == "true"
         if not reason and not serializable:
-            failure = await self._read_failure() if self._server.lead else ""
-            reason = (failure and f"RANGE ERROR:{failure}") if self._server.lead else "RAFT NO LEADER"
+            if not self._server.lead:
+                reason = "RAFT NO LEADER"
+                log.warning("serving /health false; no leader")
+            elif failure := await self._read_failure():
+                reason = f"RANGE ERROR:{failure}"
+                log.warning("serving /health false; Range fails", err=failure)
         (self._failed if reason else self._succeeded).inc()
         body = json.dumps({"health": "false" if reason else "true", "reason": reason}, separators=(",", ":")).encode()
-        return Response(503, body + b"\n", dict(_TEXT)) if reason else Response(body=body)
+        if reason:
+            log.warning("/health error", output=body.decode(), status_code=503)
+            return Response(503, body + b"\n", dict(_TEXT))
+        return Response(body=body)
 
     async def _read_failure(self) -> str:
         """Try a linearizable read, and return its error message, or an empty string if it succeeds."""
@@ -154,6 +164,7 @@ class Health:
             self._result.set(0.0 if reason else 1.0, endpoint, name)
             self._results.inc(endpoint, name, "error" if reason else "success")
         if failed:
+            log.warning("Health check error", path=f"/{endpoint}", reason=lines, status_code=503)
             return Response(503, f"{lines}\n".encode(), dict(_TEXT))
         return Response(body=((lines if verbose else "") + "ok\n").encode(), headers=dict(_TEXT))
 
