@@ -21,6 +21,7 @@ from typing import Any
 import grpc.aio
 import pytest
 
+from harness.documents.flags_page import other_defaults
 from harness.etcd import etcd_processes as etcd
 from harness.etcd.etcd_calls import CallError, Calls, insist
 from harness.etcd.etcd_cluster import LOOK_S, WAIT_S, Cluster
@@ -187,7 +188,6 @@ _OTHER_DEFAULTS = {
     "snapshot-count",
     "max-concurrent-streams",
     "pre-vote",
-    "enable-v2",
     "logger",
     "grpc-keepalive-interval",
 }
@@ -207,7 +207,7 @@ def test_help_is_laid_out_as_the_real_ones() -> None:
     theirs, their_commands = shown("etcd")
     both = ours.keys() & theirs.keys() - _OTHER_DEFAULTS
     assert len(both) > 50
-    assert {name: ours[name] for name in both} == {name: theirs[name] for name in both}
+    assert {f"--{name}" for name in both if ours[name] != theirs[name]} == other_defaults("etcd")
     assert commands.startswith(their_commands[: their_commands.index("  etcd --config-file")])
 
 
@@ -735,9 +735,9 @@ async def test_members_are_added_when_that_is_safe_and_one_alone_begins_anew(tmp
             await insist(calls.put, b"before", b"1")
             await cluster.wait_equal()
             # Without the check a change may cost the majority, and does here.
-            await _wait_logged(cluster, "Peer became active", times=2)
+            await _wait_logged(cluster, "peer became active", times=2)
             cluster.kill(2)
-            await _wait_logged(cluster, "Peer became inactive")
+            await _wait_logged(cluster, "peer became inactive")
             assert await _add(calls, "http://127.0.0.1:1") == "etcdserver: unhealthy cluster"
             for index in (0, 1):
                 await cluster.restart(index, "--strict-reconfig-check=false")

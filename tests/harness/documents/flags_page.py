@@ -57,7 +57,7 @@ Names without dashes are feature gates, or fields of a configuration file. This 
 ## Defaults that differ
 A test compares the default of each flag and each field with that of upstream's programs of 1.34, and finds these
 differences. The defaults of other releases are not compared, nor are those of the settings that have no effect.
-etcd's flags are compared with 3.4, except for six that etcd has changed or reworded since.
+etcd's flags are compared with 3.4, except for five that etcd has changed or reworded since.
 
 | program | setting | upstream | kubette | reason |
 |---|---|---|---|---|"""
@@ -77,6 +77,13 @@ class OtherDefault:
 
 
 OTHER_DEFAULTS = (
+    OtherDefault(
+        ("etcd",),
+        ("--enable-v2",),
+        "false, and 3.6 has no v2 API",
+        "true",
+        "Courses still show `ETCDCTL_API=2`. The users and roles of the v3 API do not protect the v2 API.",
+    ),
     OtherDefault(
         ("kube-apiserver", "kube-controller-manager", "kube-scheduler"),
         ("--profiling",),
