@@ -32,7 +32,8 @@ _NEVER_SENT = (
     "empty address list",
 )
 _SERVER_TEXTS = ("etcdserver: ", "auth: ")
-_STALE_TOKEN = ("etcdserver: invalid auth token", "etcdserver: revision of auth store is old")
+_INVALID_TOKEN = "etcdserver: invalid auth token"
+_OLD_AUTH_REVISION = "etcdserver: revision of auth store is old"
 _AUTHENTICATE = "Auth/Authenticate"
 _NO_LEADER = "etcdserver: no leader"
 _BRACKETED_IPV4 = re.compile(r"\[([0-9.]+)\]")
@@ -170,7 +171,8 @@ class Connection:
             try:
                 return self._unary(at, method, request, response, left)
             except RpcFailure as failure:
-                if failure.details in _STALE_TOKEN and self._token:
+                # A change of users or roles can also overtake a caller who has a certificate and no token.
+                if failure.details == _OLD_AUTH_REVISION or (failure.details == _INVALID_TOKEN and self._token):
                     self._token = None
                     continue
                 if not failure.unavailable or not (failure.never_sent or _reads(method)):

@@ -9,7 +9,7 @@ import pytest
 from kubette.etcd_api import kv_pb2
 from kubette.etcd_api import rpc_pb2 as pb
 from kubette.etcdctl import leases, watch, watches
-from kubette.etcdctl.connection import RpcFailure, deadline_exceeded
+from kubette.etcdctl.connection import Connection, RpcFailure, Settings, deadline_exceeded
 from kubette.etcdctl.errors import CommandError, Exit
 
 BROKEN = RpcFailure("Unavailable", "Socket closed")
@@ -160,3 +160,16 @@ def test_a_lease_is_given_up_when_nobody_renewed_it_for_its_whole_time(clock: Cl
 def test_a_lease_of_which_nothing_is_known_must_be_renewed_at_once(clock: Clock) -> None:
     with pytest.raises(RpcFailure):
         renewals(clock, [BROKEN])
+
+
+def test_a_call_without_a_token_is_repeated_after_a_change_of_the_users(monkeypatch: pytest.MonkeyPatch) -> None:
+    failures = [RpcFailure("InvalidArgument", "etcdserver: revision of auth store is old")]
+
+    def respond(*_: object) -> pb.PutResponse:
+        if failures:
+            raise failures.pop()
+        return pb.PutResponse(header=pb.ResponseHeader(revision=7))
+
+    connection = Connection(Settings(endpoints=("127.0.0.1:1",)))
+    monkeypatch.setattr(connection, "_unary", respond)
+    assert connection.call("KV/Put", pb.PutRequest(key=b"a"), pb.PutResponse).header.revision == 7
