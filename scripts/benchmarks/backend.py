@@ -17,6 +17,7 @@ from benchmarks.table import Row
 
 COMPACT = "/etcdserverpb.KV/Compact"
 KILOBYTE = b"x" * 1024
+TXN_PUTS = 25  # A request must fit into a new stream's window.
 TRICKLE_PAUSE_S = 0.2
 META_BYTES = 8192  # Every commit changes one of the two pages at the start of the file.
 CHANGED_KEYS = 500
@@ -88,7 +89,8 @@ def _measure_costs(sides: list[Side], keys: int, sizes: Sizes) -> None:
     with contextlib.ExitStack() as stack:
         members = [stack.enter_context(etcd.cluster(side.program, 1))[0] for side in sides]
         for member in members:
-            grpc_load.load([member.url], etcd.TXN, etcd.txn_messages(b"/full/", KILOBYTE), keys // etcd.TXN_PUTS, 1, 2)
+            messages = etcd.txn_messages(b"/full/", KILOBYTE, TXN_PUTS)
+            grpc_load.load([member.url], etcd.TXN, messages, keys // TXN_PUTS, 1, 4)
         time.sleep(sizes.watched_s / 2)  # The load's last commit does not count.
 
         usages = [Usage(member) for member in members]

@@ -182,11 +182,11 @@ def get_messages(prefix: bytes, count: int) -> Callable[[int, int], Iterator[byt
     )
 
 
-def txn_messages(prefix: bytes, value: bytes) -> Callable[[int, int], Iterator[bytes]]:
-    """Transactions of TXN_PUTS puts."""
+def txn_messages(prefix: bytes, value: bytes, size: int = TXN_PUTS) -> Callable[[int, int], Iterator[bytes]]:
+    """Transactions of `size` puts."""
 
     def txn(number: int) -> bytes:
-        puts = (put_message(prefix, each, value) for each in range(number * TXN_PUTS, (number + 1) * TXN_PUTS))
+        puts = (put_message(prefix, each, value) for each in range(number * size, (number + 1) * size))
         return b"".join(grpc_load.field(2, grpc_load.field(2, put)) for put in puts)
 
     return lambda first, step: (txn(number) for number in range(first, sys.maxsize, step))
