@@ -20,6 +20,9 @@ would not understand. Upstream's clusters never downgrade by themselves.
 Unlike upstream, a member refuses a database whose log is missing, for example because of a wrong `--wal-dir`.
 Upstream's member starts, and its writes time out.
 
+Unlike upstream, the only member of a cluster continues from a database that is ahead of its whole log. A copy of a
+running member's directory can be like that.
+
 Unlike upstream, a member serves `/debug/entries`, with the times at which entries were appended, synced, committed and
 applied. It records them only while a client asks.
 
