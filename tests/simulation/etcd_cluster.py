@@ -8,6 +8,7 @@ cluster must make progress, every member must end with the same keys, and every 
 import contextlib
 import gc
 import hashlib
+import math
 import random
 from collections.abc import Callable, Iterator, Sequence
 from dataclasses import dataclass, fields
@@ -43,6 +44,7 @@ PROGRESS_S = 15.0  # once all is well, something commits, and everybody has it
 MOST_LEASE_STEPS = 200  # ends and elections until all leases are gone
 HEARTBEAT_S, ELECTION_TICKS = 0.2, 5  # elections as usual, half of the idle talk
 STEP_DOWN_S = 2.4  # two election timeouts, and two ticks
+FIRST_SEED_WITH_COMMITS = 1000  # Below it, only snapshots write the database, so a restart replays much of the log.
 GARBAGE = 100_000  # objects between two collections
 TAIL = 60  # lines of the trace that a violation shows
 
@@ -92,7 +94,10 @@ class EtcdCluster:
             names, heartbeat_s=HEARTBEAT_S, election_ticks=ELECTION_TICKS, progress_notify_s=rng.choice((0.3, 2.0))
         )
         self._limits = Limits(
-            snapshot_count=rng.choice((8, 40, 1000)), catch_up_entries=rng.choice((0, 5, 40)), max_snapshots=2
+            snapshot_count=rng.choice((8, 40, 1000)),
+            catch_up_entries=rng.choice((0, 5, 40)),
+            max_snapshots=2,
+            commit_pause_s=0.2 if seed >= FIRST_SEED_WITH_COMMITS else math.inf,
         )
         self.machines = [self._new_machine(name) for name in names]
         self._by_id: dict[int, Machine] = {}

@@ -9,11 +9,11 @@ from pathlib import Path
 
 import pytest
 
-from simulation.etcd_cluster import simulate_etcd
+from simulation.etcd_cluster import FIRST_SEED_WITH_COMMITS, simulate_etcd
 
 ROOT = Path(__file__).parents[2]
 SCHEDULES = 2000  # scripts/simulate runs more, and replays one.
-FEW = 10
+FEW = 5
 BLOCKS = [range(start, start + 100) for start in range(0, SCHEDULES, 100)]
 
 
@@ -21,6 +21,7 @@ BLOCKS = [range(start, start + 100) for start in range(0, SCHEDULES, 100)]
 def test_the_first_schedules_break_no_invariant() -> None:
     for seed in range(FEW):
         simulate_etcd(seed)
+        simulate_etcd(FIRST_SEED_WITH_COMMITS + seed)
 
 
 @pytest.mark.slow

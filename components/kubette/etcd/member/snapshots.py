@@ -27,8 +27,7 @@ log = logs.logger(__name__)
 FULL_DISK = (errno.ENOSPC, errno.EDQUOT)  # the log goes on in its segment, and the next snapshot may find room
 # These failures of a commit say nothing against the disk, and the log still has everything.
 _SURVIVABLE = (*FULL_DISK, errno.EMFILE, errno.ENFILE, errno.ENOENT, errno.ESTALE)
-COMMIT_PAUSE_S = 1.0  # Upstream's is a tenth of this, which would keep an idle cluster's disk busy.
-RETRY_PAUSE_S = 10.0
+RETRY_PAUSES = 10  # The pause after a failed commit is this many times as long.
 # A commit that must write more old records or leases than this waits longer, to keep its share of the CPU small.
 REWRITTEN_PER_S = 20_000
 
@@ -100,7 +99,7 @@ class Snapshots:
         rewritten = len(self._state.lessor.leases)
         if not self._can_append:
             rewritten += self._state.store.record_count
-        pause_s = RETRY_PAUSE_S if self._has_failed else COMMIT_PAUSE_S
+        pause_s = self._limits.commit_pause_s * (RETRY_PAUSES if self._has_failed else 1)
         if self._clock.monotonic() - self._written_at < max(pause_s, rewritten / REWRITTEN_PER_S):
             return False
         self._commit()
