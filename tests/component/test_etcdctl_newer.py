@@ -217,3 +217,14 @@ def test_an_administrator_maintains_a_cluster_with_authentication(tmp_path: Path
     assert '\tfinished defragmenting directory\t{"path": ' in done.stderr
     done = etcd.run(OURS, ["snapshot", "restore", "any.db", f"--data-dir={data}"], name="etcdutl", more=AS_36)
     assert done.stderr == f'Error: data-dir "{data}" not empty or could not be read\n'
+
+
+@pytest.mark.needs("openssl")
+def test_a_certificate_serves_as_the_public_key_for_tokens(tmp_path: Path) -> None:
+    create = "openssl req -x509 -newkey rsa:2048 -nodes -subj /CN=tokens -keyout key -out cert"
+    subprocess.run(create.split(), cwd=tmp_path, check=True, capture_output=True)
+    tokens = f"--auth-token=jwt,pub-key={tmp_path}/cert,priv-key={tmp_path}/key,sign-method=RS256"
+    with etcd.serving(OURS, tmp_path / "data", free_ports(2), "--bcrypt-cost=4", tokens, variables=AS_36) as member:
+        assert ctl(member, "user", "add", "root:secret").code == 0
+        assert ctl(member, "auth", "enable").code == 0
+        assert ctl(member, "--user=root:secret", "--command-timeout=30s", "put", "a", "b").stdout == "OK\n"

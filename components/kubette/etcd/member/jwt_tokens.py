@@ -1,8 +1,8 @@
 """`--auth-token=jwt,…`: tokens that carry their user and auth revision, signed; any member that has the public key
 believes them.
 
-Options, as upstream's: `sign-method` (needed), `pub-key` (a file; the secret for HMAC is `priv-key`), `priv-key`,
-`ttl`.
+Options, as upstream's: `sign-method` (needed), `pub-key` (a file with a key or a certificate), `priv-key` (which is
+also the secret for HMAC), `ttl`.
 """
 
 import functools
@@ -76,6 +76,17 @@ class JwtTokens:
             raise errors.error(errors.INVALID_AUTH_TOKEN) from None
 
 
+def _public_key_in(pem: bytes) -> bytes:
+    """Return the public key of a file that holds either the key or a certificate for it. Raises ValueError."""
+    if b"BEGIN CERTIFICATE" not in pem:
+        return pem
+    from cryptography import x509
+    from cryptography.hazmat.primitives.serialization import Encoding, PublicFormat
+
+    key = x509.load_pem_x509_certificate(pem).public_key()
+    return key.public_bytes(Encoding.PEM, PublicFormat.SubjectPublicKeyInfo)
+
+
 def parse(text: str, clock: Clock) -> JwtTokens | None:
     """Parse the value of --auth-token. Return None for simple tokens. Raises FlagError."""
     kind, *options = text.split(",")
@@ -89,7 +100,7 @@ def parse(text: str, clock: Clock) -> JwtTokens | None:
         raise FlagError(f'invalid auth-token options "{text}"')
     try:
         private_key = input_files.read(given["priv-key"]) if given.get("priv-key") else b""
-        public_key = input_files.read(given["pub-key"]) if given.get("pub-key") else b""
+        public_key = _public_key_in(input_files.read(given["pub-key"])) if given.get("pub-key") else b""
         ttl_s = parse_duration(given["ttl"]) if given.get("ttl") else _TTL_S
     except (OSError, ValueError) as error:
         raise FlagError(f'invalid auth-token options "{text}": {error}') from None
