@@ -5,13 +5,11 @@ A kind that a format cannot show is an error, as upstream ("table not supported 
 
 import base64
 import json
-import os
 import string
 from collections.abc import Callable, Sequence
 from dataclasses import dataclass, field
 from typing import Any
 
-from kubette.etcd import version
 from kubette.etcd_api import auth_pb2, kv_pb2
 from kubette.etcd_api import rpc_pb2 as pb
 from kubette.etcdctl import golang
@@ -544,23 +542,20 @@ def message_json(message: Any, newer: bool = False) -> dict[str, Any]:
         if each.containing_oneof is not None:
             if message.HasField(each.name):
                 wrapper = each.containing_oneof.name.capitalize()
-                document[wrapper] = {_oneof_name(each.name): message_json(value)}
+                # Up to 3.4, the members of a oneof had no JSON tags, and so they got their names in Go.
+                name = each.name if newer else string.capwords(each.name, "_").replace("_", "")
+                document[wrapper] = {name: message_json(value, newer)}
         elif each.is_repeated:
             if len(value):
-                document[each.name] = [_plain(item) for item in value]
+                document[each.name] = [
+                    message_json(item, newer) if each.message_type else _plain(item) for item in value
+                ]
         elif each.message_type is not None:
             if message.HasField(each.name):
                 document[each.name] = message_json(value)
         elif value:
             document[each.name] = _plain(value)
     return document
-
-
-def _oneof_name(name: str) -> str:
-    """Return the JSON name of a member of a oneof. Up to 3.4, it had no tag, and so it got its name in Go."""
-    if version.is_before(version.server_version(dict(os.environ)), "3.5"):
-        return string.capwords(name, "_").replace("_", "")
-    return name
 
 
 def _plain(value: object) -> object:
@@ -592,6 +587,7 @@ def _watch_json(answer: Answer) -> dict[str, object]:
 
 _JSON: dict[str, Callable[[Answer], Any]] = {
     "Watch": _watch_json,
+    "Txn": lambda answer: message_json(answer.message, answer.more["newer"]),
     "Grant": _with_header(ID=lambda lease: lease.ID, TTL=lambda lease: lease.TTL, Error=lambda lease: lease.error),
     "KeepAlive": _with_header(ID=lambda lease: lease.ID, TTL=lambda lease: lease.TTL),
     "TimeToLive": _with_header(

@@ -7,7 +7,7 @@ from typing import Any
 
 from kubette.component_base.cli.flags import FlagError, FlagSet
 from kubette.etcd_api import rpc_pb2 as pb
-from kubette.etcdctl import golang, keys
+from kubette.etcdctl import golang, keys, versions
 from kubette.etcdctl.cobra import Command
 from kubette.etcdctl.context import Context
 from kubette.etcdctl.errors import CommandError, Exit
@@ -105,7 +105,7 @@ def _txn(context: Context) -> None:
         if context.options.interactive:
             print(prompt, flush=True)
         part.extend(parse(line) for line in _part())  # type: ignore[misc]
-    context.show("Txn", context.call("KV/Txn", request, pb.TxnResponse))
+    context.show("Txn", context.call("KV/Txn", request, pb.TxnResponse), newer=versions.since("3.5"))
 
 
 def _flags(flags: FlagSet) -> None:
