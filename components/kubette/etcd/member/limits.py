@@ -15,7 +15,7 @@ class Limits:
     snapshot_count: int = 10000
     catch_up_entries: int = 5000  # kept behind a snapshot for slow members
     max_snapshots: int = 5
-    commit_pause_s: float = 1.0  # between writes of the database; upstream's 0.1 would keep an idle cluster's disk busy
     token_ttl_s: float = 300.0  # of a token that is not used
     request_timeout_s: float = 7.0  # 5 s for the disk, and two election timeouts
     slow_apply_s: float = 0.1  # entries that take longer to apply are told of
+    commit_pause_s: float = 1.0  # between writes of the database; upstream's 0.1 would keep an idle cluster's disk busy

@@ -40,9 +40,9 @@ class Peer:
     has_called: asyncio.Event = field(default_factory=asyncio.Event)  # it has opened a stream since our last dial
     inlets: int = 0  # streams of its messages that are open
     active_since: float = 0.0
-    round_trip_s: float = 0.0  # of the last probe that it responded to
     at: int = 0  # which of its URLs is in use
     counts: Counter[str] = field(default_factory=Counter)  # bytes and mishaps, for /metrics
+    round_trip_s: float = 0.0  # of the last probe that it responded to
 
     @property
     def active(self) -> bool:
