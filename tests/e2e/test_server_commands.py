@@ -107,7 +107,10 @@ def test_an_account_may_do_what_sudoers_allows(server: Cluster) -> None:
     assert "new user: name=ann" in server.typed(MACHINE, "journalctl -t useradd")
     assert server.typed(MACHINE, "sudo -u ann whoami") == "ann\n"
     said = server.refused(MACHINE, as_ann("systemctl is-active containerd && systemctl stop containerd"))
-    assert said == "active\nFailed to stop containerd.service: Access denied\n"
+    assert (
+        said == "active\nFailed to stop containerd.service: Access denied\n"
+        "See system logs and 'systemctl status containerd.service' for details.\n"
+    )
     assert "ann is not in the sudoers file." in server.refused(MACHINE, as_ann("echo secret | sudo -S true"))
     server.typed(MACHINE, "usermod -aG sudo ann")
     assert "3 incorrect password attempts" in server.refused(MACHINE, as_ann("yes | sudo -S true"))

@@ -291,7 +291,7 @@ def test_b07_b08_b09_b10_b15_restore_as_a_unit(cluster: Cluster, style: str) -> 
         f"--initial-advertise-peer-urls {PEER}"
     )
     assert "added member" in cluster.typed(on, restore)
-    assert 'data-dir "/var/lib/etcd-from-backup" not empty' in cluster.refused(on, restore)
+    assert 'data-dir "/var/lib/etcd-from-backup" exists' in cluster.refused(on, restore)
     script = "s/etcd-cluster-0/etcd-cluster-1/;s#--data-dir=/var/lib/etcd#--data-dir=/var/lib/etcd-from-backup#"
     cluster.typed(on, f"sed -i '{script}' /etc/systemd/system/etcd.service")
     cluster.typed(on, "systemctl daemon-reload && service etcd restart")
