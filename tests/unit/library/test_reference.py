@@ -11,6 +11,7 @@ import kubette
 from kubette.cli import up
 
 PAGE = Path(__file__).parents[3] / "docs/python-reference.md"
+SIGNATURE_WIDTH_MAX = 80
 HEAD = """\
 # The Python API
 
@@ -29,13 +30,19 @@ with kubette.Cluster.create(control_planes=3, workers=2) as cluster:
     print(cluster.kubectl("get", "pods"))
 ```
 
-Without a `with` block, or if your program is killed, the cluster keeps running. A half-made cluster is removed.
-kubette never forks your process and sets no signal handlers in it. Its short-lived workers use `sys.executable`, so
-kubette must be installed there or be on `PYTHONPATH`. `api_port=0` asks for any free port.
+The `with` block removes the cluster at its end. Without the block, or if your program is killed, the cluster keeps
+running. A cluster whose creation was interrupted is removed. Pass `api_port=0` to put the API on any free port.
 
-The rest of this page is generated from the docstrings. A parameter without a type has the one that it had last in its
-class, or else that of its default. One whose default is `None` also accepts `None`.
-A `StrPath` is a string or a path, and a `Word` may also be an integer. An `Amount` is a number or a string."""
+kubette never forks your process and sets no signal handlers in it. It starts helper processes with `sys.executable`, so
+kubette must be installed for that interpreter or be on `PYTHONPATH`.
+
+The rest of this page is generated from the docstrings. The signatures use these types:
+
+- `StrPath` is a string or a path.
+- `Word` is one argument of a command. It is a string, a path or an integer.
+- `Amount` is a number, or a string with a unit.
+- `Object` is an API object as a dict.
+- `Unpack[Settings]` stands for the fields of [`ClusterConfig`](#kubetteclusterconfig), given as keywords."""
 
 
 def prose(owner: ast.ClassDef | ast.FunctionDef) -> str:
@@ -45,47 +52,49 @@ def prose(owner: ast.ClassDef | ast.FunctionDef) -> str:
     return "\n\n".join(" ".join(paragraph.split()) for paragraph in text.split("\n\n"))
 
 
-def parameter(node: ast.arg, default: ast.expr | None, types: dict[str, str]) -> str:
-    """Return a parameter with its default, and with its type unless the reader knows that.
-
-    `types` has the last type that was shown for each name in this class.
-    """
-    annotation = ast.unparse(node.annotation).strip("'")
-    value = ast.unparse(default) if default else ""
-    if value == "None":
-        annotation = annotation.removesuffix(" | None")
-    implied = type(default.value).__name__ if isinstance(default, ast.Constant) else None
-    if types.get(node.arg, implied) == annotation:
-        return f"{node.arg}={value}" if value else node.arg
-    types[node.arg] = annotation
-    return f"{node.arg}: {annotation} = {value}" if value else f"{node.arg}: {annotation}"
+def type_text(annotation: ast.expr) -> str:
+    return ast.unparse(annotation).strip("'").replace("builtins.", "")
 
 
-def parameters(arguments: ast.arguments, types: dict[str, str]) -> Iterator[str]:
+def parameter(node: ast.arg, default: ast.expr | None = None) -> str:
+    text = f"{node.arg}: {type_text(node.annotation)}"
+    return f"{text} = {ast.unparse(default)}" if default else text
+
+
+def parameters(arguments: ast.arguments) -> Iterator[str]:
     positional = arguments.posonlyargs + arguments.args
     defaults = [None] * (len(positional) - len(arguments.defaults)) + arguments.defaults
     for node, default in zip(positional, defaults, strict=True):
         if node.arg in ("self", "cls"):
             continue
-        yield parameter(node, default, types)
+        yield parameter(node, default)
         if node in arguments.posonlyargs[-1:]:
             yield "/"
     if arguments.vararg and arguments.vararg.arg != "self":
-        yield f"*{parameter(arguments.vararg, None, types)}"
+        yield f"*{parameter(arguments.vararg)}"
     elif arguments.kwonlyargs:
         yield "*"
     for node, default in zip(arguments.kwonlyargs, arguments.kw_defaults, strict=True):
-        yield parameter(node, default, types)
+        yield parameter(node, default)
     if arguments.kwarg:
-        yield f"**{parameter(arguments.kwarg, None, types)}"
+        yield f"**{parameter(arguments.kwarg)}"
 
 
-def signature(method: ast.FunctionDef, types: dict[str, str]) -> str:
-    returns = ast.unparse(method.returns).strip("'").replace("builtins.", "")
-    if any("property" in ast.unparse(decorator) for decorator in method.decorator_list):
+def signature(method: ast.FunctionDef) -> str:
+    """Return the whole signature. A long one gets a line for each parameter, because a code block does not wrap."""
+    returns = type_text(method.returns)
+    decorators = [ast.unparse(decorator) for decorator in method.decorator_list]
+    if any("property" in decorator for decorator in decorators):
         return f"{method.name}: {returns}"
-    call = f"{method.name}({', '.join(parameters(method.args, types))})"
-    return call if returns == "None" else f"{call} -> {returns}"
+    lines = [f"@{decorator}" for decorator in decorators if decorator in ("classmethod", "staticmethod")]
+    one_line = f"{method.name}({', '.join(parameters(method.args))}) -> {returns}"
+    if len(one_line) <= SIGNATURE_WIDTH_MAX:
+        lines.append(one_line)
+    else:
+        lines.append(f"{method.name}(")
+        lines += [f"    {text}," for text in parameters(method.args)]
+        lines.append(f") -> {returns}")
+    return "\n".join(lines)
 
 
 def resolve_defaults(arguments: ast.arguments, public: type) -> None:
@@ -97,18 +106,19 @@ def resolve_defaults(arguments: ast.arguments, public: type) -> None:
                 defaults[index] = ast.Constant(operator.attrgetter(ast.unparse(default))(module))
 
 
-def members(source: ast.ClassDef, public: type, types: dict[str, str]) -> Iterator[str]:
+def members(source: ast.ClassDef, public: type) -> Iterator[str]:
     overloads = []
     for method in source.body:
         if not isinstance(method, ast.FunctionDef) or (method.name.startswith("_") and method.name != "__call__"):
             continue
         resolve_defaults(method.args, public)
         if "overload" in map(ast.unparse, method.decorator_list):
-            overloads.append(signature(method, types))
+            overloads.append(signature(method))
             continue
-        signatures = [f"**`{source.name}.{text}`**<br>" for text in overloads or [signature(method, types)]]
+        signatures = overloads or [signature(method)]
         overloads = []
-        yield "\n".join([*signatures, prose(method)])
+        yield "\n".join([f"### `{source.name}.{method.name}`", "```python", *signatures, "```"])
+        yield prose(method)
 
 
 def settings(public: type) -> str:
@@ -139,14 +149,13 @@ def section(public: type) -> Iterator[str]:
     yield f"## kubette.{public.__name__}\n{prose(source)}"
     if public in (kubette.ClusterConfig, kubette.MachineConfig):
         yield settings(public)
-    types: dict[str, str] = {}
     if not issubclass(public, Exception):
-        yield from members(source, public, types)
+        yield from members(source, public)
     if public is kubette.Cluster:
         for base in public.__mro__[1:-1]:
             (inherited,) = ast.parse(inspect.getsource(base)).body
             inherited.name = source.name
-            yield from members(inherited, base, types)
+            yield from members(inherited, base)
 
 
 def test_the_reference_has_every_public_name(request):
