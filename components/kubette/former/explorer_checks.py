@@ -1,8 +1,10 @@
 """Retired code of the explorer's mode without tests."""
 
+from kubette.explorer.generated.agenda import Batch
 from kubette.explorer.generated.checks import Expectation
+from kubette.explorer.generated.examination import Examiner
 from kubette.explorer.generated.ledger import Ledger
-from kubette.explorer.generated.scenario import Version
+from kubette.explorer.generated.scenario import Scenario, Version
 from kubette.explorer.generated.stops import Stop
 
 REFUSED = "the API refuses them or they change nothing"
@@ -28,3 +30,27 @@ def skip(self: Ledger, reason: str, count: int = 1) -> None:
 
 def skip_beyond(self: Ledger, version: Version, count: int) -> None:
     skip(self, UNUSABLE, count)
+
+
+def examine(self: Examiner, batch: Batch) -> bool:
+    """Give each change of the batch a result. Return whether one was suspect."""
+    is_suspect = self.screen(batch)
+    _confirm_all(self)
+    return is_suspect
+
+
+def check(self: Examiner, scenario: Scenario) -> None:
+    """Give a result to a scenario that only creates and deletes the sample."""
+    self.screen_deletion(scenario)
+    _confirm_all(self)
+
+
+def _confirm_all(examiner: Examiner) -> None:
+    ledger = examiner._ledger
+    while suspicion := ledger.take_suspicion():
+        try:
+            examiner.confirm(suspicion)
+        finally:
+            ledger.release(suspicion)
+        if examiner._is_over():  # From now on, `confirm` may put its suspicion back on the list.
+            return

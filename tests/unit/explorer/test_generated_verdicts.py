@@ -67,14 +67,14 @@ class FakeWorker:
         return {}
 
 
-def searched(reconcile, changes, worker=FakeWorker, confirms=True):
+def searched(reconcile, changes, worker=FakeWorker, confirms=True, screen=Examiner.screen):
     wanted = settings.read({})
     report = results.Report("test", str)
     ledger = Ledger(wanted, report, lambda *_: None, is_replay=False)
     examiner = Examiner(worker(reconcile), ledger, wanted, lambda: False, lambda _: None)
     examiner.assess_sample(lambda trouble: report.warnings.append(str(trouble)))
     examiner.create(SAMPLE)
-    examiner.examine(Batch(tuple(Proposal(SAMPLE, edit) for edit in scenario.parse(changes).scenario.steps[0])))
+    screen(examiner, Batch(tuple(Proposal(SAMPLE, edit) for edit in scenario.parse(changes).scenario.steps[0])))
     while confirms and (suspicion := ledger.take_suspicion()):
         examiner.confirm(suspicion)
         ledger.release(suspicion)
@@ -236,3 +236,23 @@ def test_the_faults_get_few_scenarios_that_have_all_writes():
 def test_confirmations_and_faults_get_their_turn_beside_the_screening(spent, busy, before_screening):
     order = turns.preferences(spent, busy, workers=4, has_named_faults=False)
     assert order[: order.index(Work.SCREENING)] == before_screening
+
+
+def test_the_former_method_examine_confirms_its_own_suspicions():
+    report = searched(only_creates, 'spec.title="new"', confirms=False, screen=Examiner.examine)
+    assert [result.verdict for result in report.results] == [results.FOUND]
+
+
+def test_the_former_method_check_confirms_its_own_suspicions():
+    class Leaky(FakeWorker):
+        def _store(self, kind, name, content):
+            if content or kind == "Shop":
+                super()._store(kind, name, content)
+
+    def check(examiner, _):
+        examiner.check(scenario.Scenario((SAMPLE, None)))
+
+    report = searched(
+        lambda spec, maps: maps.update({"books-front": spec}), 'spec.title="new"', Leaky, confirms=False, screen=check
+    )
+    assert [result.verdict for result in report.results] == [results.FOUND]

@@ -108,11 +108,11 @@ class Examiner:
         metadata = {key: stored["metadata"].get(key) for key in ("labels", "annotations")}
         return {**stored, "metadata": metadata, "status": None}
 
-    def examine(self, batch: Batch) -> bool:
+    def screen(self, batch: Batch) -> bool:
         """Screen a batch, as far as the budget reaches. Return whether a change is suspect."""
         return Screening(self.site, self._ledger, batch, self._is_over, self._give_up).run()
 
-    def check(self, scenario: Scenario) -> None:
+    def screen_deletion(self, scenario: Scenario) -> None:
         """Screen a scenario that only creates and deletes the sample."""
         sample = self._judge.sample
         with self.site.walk() as way:

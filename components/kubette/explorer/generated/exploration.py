@@ -278,13 +278,13 @@ class Exploration:
         with self._agenda_lock:
             if self._unchecked:
                 self._show(str(self._unchecked[-1]))
-                return functools.partial(examiner.check, self._unchecked.pop())
+                return functools.partial(examiner.screen_deletion, self._unchecked.pop())
             if not self._is_vetting and (unvetted := self._agenda.take_unvetted()):
                 self._is_vetting = True
                 return functools.partial(self._vet, examiner, unvetted)
             if batch := self._agenda.take():
                 self._show(" ".join(str(each.edit) for each in batch.proposals))
-                return functools.partial(examiner.examine, batch)
+                return functools.partial(examiner.screen, batch)
         return None
 
     def _vet(self, examiner: Examiner, unvetted: Sequence[Proposal]) -> None:
