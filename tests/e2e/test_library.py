@@ -38,9 +38,9 @@ def home(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Iterator[Path]:
         monkeypatch.setenv("KUBECONFIG", str(tmp_path / "untouched"))
         with log_check.no_faults_in(Path(directory)):
             yield Path(directory)
-            left = kubette.Cluster.list()
+            left = kubette.Cluster.open_all()
             for cluster in left:
-                cluster.delete()
+                cluster.destroy()
         assert left == []
         assert not (tmp_path / "untouched").exists()
 

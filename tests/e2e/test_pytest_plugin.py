@@ -28,7 +28,7 @@ import pathlib, signal
 
 def test_it(kubette_cluster, chaos):
     cluster = kubette_cluster()
-    cluster.start("sleep", "600")
+    cluster.spawn("sleep", "600")
     chaos.pause("kube-scheduler")
     pathlib.Path("ready").write_text(cluster.name)
     signal.pause()
@@ -51,7 +51,7 @@ import pathlib, sys
 
 def test_fails(kubette_cluster, kubectl, chaos):
     cluster = kubette_cluster(scope="session")
-    cluster.start("sh", "-c", "echo on the $0; exit 3", "host").process.wait()
+    cluster.spawn("sh", "-c", "echo on the $0; exit 3", "host").process.wait()
     gadget = {"apiVersion": "example.com/v1", "kind": "Gadget", "metadata": {"name": "one"}, "spec": {"size": 3}}
     cluster.apply("gadgets.yaml", gadget)
     cluster.spawn(sys.executable, "gadget_operator.py").process.wait()

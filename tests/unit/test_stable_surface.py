@@ -1,8 +1,10 @@
 """Compares what docs/upgrading.md promises with a committed list. `--rewrite` adds to the list, and never removes."""
 
 import dataclasses
+import functools
 import importlib
 import inspect
+import pkgutil
 import re
 from collections.abc import Callable, Iterator
 from pathlib import Path
@@ -17,6 +19,7 @@ from kubette.cli.kind import __main__ as kind
 from kubette.cluster import config_file
 from kubette.component_base.cli.flags import FlagSet
 from kubette.component_base.installation import shipped_files
+from kubette.former import table
 from kubette.machines import layout
 from kubette.machines.host import cluster_contents
 from kubette.stdx import package
@@ -56,7 +59,7 @@ def commands() -> Iterator[str]:
 
 def parameters(name: str, function: Callable[..., object]) -> Iterator[str]:
     """Yield a line for each way to pass a parameter, so that moving it or making it required is a removal."""
-    given = [one for one in inspect.signature(function).parameters.values() if one.name != "self"]
+    given = [one for one in inspect.signature(function).parameters.values() if one.name not in ("self", "former")]
     for position, one in enumerate(given, 1):
         stars = {one.VAR_POSITIONAL: "*", one.VAR_KEYWORD: "**"}.get(one.kind, "")
         yield f"{name}({stars}{one.name})"
@@ -84,6 +87,13 @@ def python_names() -> Iterator[str]:
             value = getattr(public, member, None)
             if (inspect.isfunction(value) or inspect.ismethod(value)) and member != "__exit__":
                 yield from parameters(f"python {name}.{member}", value)
+
+
+def former_python_forms() -> Iterator[str]:
+    for old, adapter in table.ROWS.items():
+        if adapter.startswith("kubette.former.python_api:"):
+            method = old.partition(":")[2].removesuffix("()")
+            yield from parameters(f"python {method}", functools.partial(pkgutil.resolve_name(adapter), None))
 
 
 def pytest_names(config: pytest.Config) -> Iterator[str]:
@@ -150,5 +160,5 @@ def test_nothing_stable_is_removed_and_everything_new_is_listed(pytestconfig: py
     if pytestconfig.getoption("--rewrite"):
         listed |= surface
         LIST.write_text("".join(f"{line}\n" for line in sorted(listed)))
-    assert sorted(listed - surface) == [], "users rely on these; see docs/upgrading.md"
+    assert sorted(listed.difference(surface, former_python_forms())) == [], "users rely on these; see docs/upgrading.md"
     assert sorted(surface - listed) == [], "scripts/test tests/unit/test_stable_surface.py --rewrite"

@@ -25,7 +25,7 @@ def flags() -> FlagSet:
 def run(options: Options) -> int:
     common_flags.check_output(options.output)
     unreadable = causes.unreadable_clusters(layout.home())
-    clusters = [_description(cluster) for cluster in Cluster.list()]
+    clusters = [_description(cluster) for cluster in Cluster.open_all()]
     if options.output:
         print(json.dumps(clusters, indent=2))
     elif clusters:

@@ -64,12 +64,24 @@ def adapt(owner: object, name: str, adapter_name: str) -> None:
     adapter = _resolve(adapter_name)
 
     def adapted(*args: object, **kwargs: object) -> object:
+        __tracebackhide__ = True
         return adapter(present, *args, **kwargs)
 
-    # functools.wraps would also claim the present signature, although the former one is accepted too.
     for attribute in ("__module__", "__name__", "__qualname__", "__doc__"):
         setattr(adapted, attribute, getattr(present, attribute))
+    vars(adapted)["__signature__"] = _open_signature(present)
     setattr(owner, name, adapted)
+
+
+def _open_signature(present: "Any") -> object:
+    """Return what `help` shows: the present parameters, and `**former` as a sign that others are accepted too."""
+    import inspect
+
+    signature = inspect.signature(present)
+    parameters = list(signature.parameters.values())
+    if not any(each.kind is each.VAR_KEYWORD for each in parameters):
+        parameters.append(inspect.Parameter("former", inspect.Parameter.VAR_KEYWORD))
+    return signature.replace(parameters=parameters)
 
 
 def _resolve(name: str) -> "Any":

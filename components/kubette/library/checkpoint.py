@@ -16,7 +16,8 @@ if TYPE_CHECKING:
 class Checkpoint:
     """A state to which `Cluster.rollback` can return. Get one from `Cluster.checkpoint` or `Cluster.checkpoints`.
 
-    `name` is what the commands call it, and `created` is its Unix time. It lasts until it or its cluster is deleted.
+    `name` is its name on the command line, and `created` is the Unix time at which it was made.
+    A checkpoint lasts until you delete it or destroy its cluster.
     """
 
     name: str

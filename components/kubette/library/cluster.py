@@ -11,7 +11,7 @@ import os
 import secrets
 from collections.abc import Mapping
 from pathlib import Path
-from typing import TYPE_CHECKING, Any, Self, TextIO, Unpack, overload
+from typing import TYPE_CHECKING, Any, Self, TextIO, Unpack
 
 from kubette.cluster import causes, status
 from kubette.cluster import config as cluster_config
@@ -27,11 +27,9 @@ from kubette.machines.spec import DEFAULT_NAME
 from kubette.machines.supervision.power import DRAIN_TIMEOUT_S, SWAP_TIMEOUT_S
 
 if TYPE_CHECKING:
-    from kubette.apimachinery.objects import Object
     from kubette.cluster.clock.api import Clock
     from kubette.library.machine import Machine
-    from kubette.library.objects import Cascade
-    from kubette.library.programs import Started, Word
+    from kubette.library.programs import Started
     from kubette.tools.chaos.api import Chaos
 
 
@@ -39,7 +37,8 @@ class Cluster(ClusterObjects):
     """A cluster on this computer. Get one from `Cluster.create` or `Cluster.open`.
 
     All methods block, and may be called from any thread and inside a running event loop.
-    As a context manager, a cluster from `create` or `fork` is deleted at the end of the block. One from `open` stays.
+    As a context manager, a cluster from `create` or `fork` is destroyed at the end of the block. A cluster from `open`
+    keeps running.
     """
 
     def __init__(self, place: layout.Layout, output: TextIO | None = None) -> None:
@@ -58,7 +57,7 @@ class Cluster(ClusterObjects):
 
     def __exit__(self, *_: object) -> None:
         if self._is_owned:
-            self.delete()
+            self.destroy()
         else:
             self.close()
 
@@ -75,10 +74,10 @@ class Cluster(ClusterObjects):
     ) -> Cluster:
         """Create a cluster, and return when its nodes are Ready and its controllers, kube-proxy and DNS work.
 
-        Pass a `ClusterConfig`, its fields as keywords, or a `config_file` of kubette or kind. The keywords win over
-        both, and the object over the file. Without a `name`, the cluster is temporary:
-        it gets a unique name and a free API port, and the images loaded into it are deleted with it.
-        The user's kubeconfig is not changed.
+        Give the settings as keywords, as a `ClusterConfig`, or in a `config_file` of kubette or kind. If they disagree,
+        the keywords come first and the file comes last. Without a `name`, the cluster is temporary. It gets a unique
+        name and a free API port, and the images that you load into it are deleted with it.
+        Your kubeconfig is not changed.
 
         `home` is the directory of all clusters, by default `$KUBETTE_HOME` or `~/.kubette`. Progress is written to
         `output`, such as `sys.stderr`. A cluster that fails to start raises `PhaseError`, and is removed unless
@@ -110,55 +109,27 @@ class Cluster(ClusterObjects):
         report.load(cluster_dir)
         return Cluster(cluster_dir, output)
 
-    # The star lets mypy accept this form both on the class and on a cluster.
-    @overload
-    def list(*self: Cluster, home: StrPath | None = None) -> builtins.list[Cluster]: ...
-
-    @overload
-    def list(self, /, resource: str, *, namespace: str = "default", selector: str = "") -> builtins.list[Object]: ...
-
-    def list(*args: Any, home: StrPath | None = None, **keywords: Any) -> Any:
-        """Return the objects of a resource as dicts. `namespace=""` means all, and `selector` is a label selector.
-
-        Without a resource, as in `Cluster.list()`, return all clusters, running or stopped, sorted by name.
-        """
-        cluster = args[0] if args else None
-        if args[1:] or keywords or not isinstance(cluster, Cluster | None):
-            from kubette.library import objects
-
-            if not isinstance(cluster, Cluster) or home is not None:
-                raise TypeError('expected Cluster.list(home=...) for clusters, or cluster.list("pods") for objects')
-            return objects.listed(cluster._api, *args[1:], **keywords)
+    @staticmethod
+    def open_all(*, home: StrPath | None = None) -> builtins.list[Cluster]:
+        """Return all clusters, running or stopped, sorted by name. `home` is as for `create`."""
         causes.check_readable(_home(home))
         return [Cluster(cluster_dir) for cluster_dir in layout.usable(_home(home))]
 
-    @overload
-    def start(self, **changes: Unpack[Settings]) -> None: ...
-
-    @overload
-    def start(self, program: Word, /, *args: Word, env: Mapping[str, str] | None = None) -> Started: ...
-
-    def start(self, *command: Word, env: Mapping[str, str] | None = None, **changes: Any) -> Started | None:
+    def start(self, **changes: Unpack[Settings]) -> None:
         """Boot a stopped cluster, and return when its nodes are Ready.
 
         Keywords change those fields of `ClusterConfig` that are not fixed, and the cluster remembers them.
         A cluster that does not become ready stays on, and this raises `NotReadyError` with the doctor's diagnosis.
-        With a command as its arguments, this method is another name for `spawn`.
         """
         __tracebackhide__ = True
         from kubette.library import jobs, worker
 
-        if command and not changes:
-            return self.spawn(*command, env=env)
-        if command or env is not None:
-            raise TypeError("start() takes either a command or settings of the cluster")
         try:
             worker.call(functools.partial(jobs.start, self.cluster_dir, changes), self._home, self._output)
         except NotReadyError:
             self._reconnect()
             raise
         self._reconnect()
-        return None
 
     def _reconnect(self) -> None:
         self._forget_clients()
@@ -173,34 +144,11 @@ class Cluster(ClusterObjects):
         self.cluster_dir.load()
         worker.call(functools.partial(jobs.stop, self.cluster_dir), self._home, self._output)
 
-    @overload
-    def delete(self) -> None: ...
+    def destroy(self) -> None:
+        """Cut the power of all machines, and delete the cluster with its data. A second call does nothing.
 
-    @overload
-    def delete(
-        self,
-        resource: str,
-        name: str,
-        namespace: str = "default",
-        *,
-        missing_ok: bool = False,
-        cascade: Cascade = "background",
-        grace_period: int | None = None,
-    ) -> None: ...
-
-    def delete(self, *args: Any, **keywords: Any) -> None:
-        """Delete one object, and do not wait until it is gone. A missing one raises `ApiError` unless `missing_ok`.
-
-        As in kubectl, `cascade` is `background`, `foreground` or `orphan`, and `grace_period` is in seconds.
-
-        Without any argument, cut the power of all machines and remove the cluster's data. Deleting it again does
-        nothing. If `kubette up` added a context for it to the user's kubeconfig, that is removed too.
+        If `kubette up` added a context for the cluster to your kubeconfig, that context is removed too.
         """
-        if args or keywords:  # Their values must not matter, or a name that is None by mistake would cost the cluster.
-            from kubette.library import objects
-
-            objects.delete(self._api, *args, **keywords)
-            return
         from kubette.library import jobs, worker
 
         self.close()
@@ -251,12 +199,12 @@ class Cluster(ClusterObjects):
     def rollback(self, checkpoint: Checkpoint | str | None = None, *, reboot: bool = False) -> str:
         """Discard everything that has happened since a checkpoint, by default the newest one.
 
-        The cluster's processes keep running, and the result is an empty string. If something has changed that cannot
-        be undone that way, or with `reboot`, the checkpoint's disks are booted. The result then says why.
-        If that cluster does not become ready, it stays on, and this raises `NotReadyError`.
+        Usually the cluster's processes keep running, and this returns an empty string. Some changes can be undone only
+        by booting the checkpoint's disks, and this then returns the reason for the boot. `reboot` always boots.
+        If the booted cluster does not become ready, it stays on, and this raises `NotReadyError`.
 
-        Programs that `spawn` has started since the checkpoint are stopped. Those that ran at the checkpoint run
-        afterwards, and are restarted if the cluster is. `env` gets back its variables, and open watches go on.
+        Programs that `spawn` has started since the checkpoint are stopped. Programs that ran at the checkpoint also run
+        afterwards, and are restarted after a boot. `env` gets back its earlier variables, and open watches continue.
         """
         __tracebackhide__ = True
         from kubette.library import jobs, worker
@@ -338,32 +286,32 @@ class Cluster(ClusterObjects):
         name = worker.call(job, self._home, self._output)
         return self.machines[name]
 
-    def remove_machine(self, name: str, *, timeout_s: float = DRAIN_TIMEOUT_S, force: bool = False) -> None:
+    def remove_machine(self, name: str, *, timeout: float = DRAIN_TIMEOUT_S, force: bool = False) -> None:
         """Drain a machine, take it out of etcd, and delete it with its disk.
 
-        `timeout_s` limits the drain. Local volumes, pods without a controller and disruption budgets make this raise
-        `ClusterError`, unless you `force` it.
+        The drain may take `timeout` seconds. If it would lose a local volume or a pod without a controller, or if a
+        disruption budget blocks it, this raises `ClusterError`. With `force`, the machine is removed anyway.
         """
         __tracebackhide__ = True
         from kubette.library import jobs, worker
 
         name = self.cluster_dir.load().full_name(name)
-        job = functools.partial(jobs.remove_machine, self.cluster_dir, name, timeout_s, force)
+        job = functools.partial(jobs.remove_machine, self.cluster_dir, name, timeout, force)
         worker.call(job, self._home, self._output)
 
-    def swap(self, component: str, program: StrPath, *, timeout_s: float = SWAP_TIMEOUT_S) -> None:
+    def swap(self, component: str, program: StrPath, *, timeout: float = SWAP_TIMEOUT_S) -> None:
         """Run an executable file as one component, such as `kube-scheduler`, on one machine after another.
 
-        The cluster keeps a copy of the file. If the program is not healthy within `timeout_s` on any machine, the
-        previous one is started again, and this raises `PhaseError` with the program's last log lines as its `tail`.
+        The cluster keeps a copy of the file. On each machine, the program must become healthy within `timeout` seconds.
+        Otherwise the previous program is started again, and this raises `PhaseError` with the last log lines.
         """
         __tracebackhide__ = True
-        self._swap(component, Path(self._path(program)).expanduser().absolute(), timeout_s)
+        self._swap(component, Path(self._path(program)).expanduser().absolute(), timeout)
 
-    def swap_back(self, component: str, *, timeout_s: float = SWAP_TIMEOUT_S) -> None:
+    def swap_back(self, component: str, *, timeout: float = SWAP_TIMEOUT_S) -> None:
         """Undo `swap`: run the program that the component had when the cluster was created."""
         __tracebackhide__ = True
-        self._swap(component, None, timeout_s)
+        self._swap(component, None, timeout)
 
     def _swap(self, component: str, path: Path | None, timeout_s: float) -> None:
         __tracebackhide__ = True

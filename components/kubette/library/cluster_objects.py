@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import builtins
 import contextlib
 import functools
 import importlib
@@ -19,7 +20,7 @@ if TYPE_CHECKING:
     from kubette.apimachinery.objects import Object
     from kubette.library.api import Api
     from kubette.library.events import Events
-    from kubette.library.objects import Condition
+    from kubette.library.objects import Cascade, Condition
 
 Manifest = StrPath | Mapping[str, Any]
 
@@ -64,6 +65,36 @@ class ClusterObjects(ClusterPrograms):
         from kubette.library import objects
 
         return objects.get(self._api, resource, name, namespace)
+
+    def list(self, resource: str, *, namespace: str = "default", selector: str = "") -> builtins.list[Object]:
+        """Return the objects of a resource as dicts.
+
+        `namespace=""` means all namespaces, and `selector` is a label selector.
+        """
+        from kubette.library import objects
+
+        return objects.listed(self._api, resource, namespace=namespace, selector=selector)
+
+    def delete(
+        self,
+        resource: str,
+        name: str,
+        namespace: str = "default",
+        *,
+        missing_ok: bool = False,
+        cascade: Cascade = "background",
+        grace_period: int | None = None,
+    ) -> None:
+        """Delete one object, and do not wait until it is gone.
+
+        A missing object raises `ApiError`, unless `missing_ok` is set.
+        As in kubectl, `cascade` is `background`, `foreground` or `orphan`, and `grace_period` is in seconds.
+        """
+        from kubette.library import objects
+
+        objects.delete(
+            self._api, resource, name, namespace, missing_ok=missing_ok, cascade=cascade, grace_period=grace_period
+        )
 
     def exists(self, resource: str, name: str, namespace: str = "default") -> bool:
         """Return whether `get` would find the object. An unknown resource type raises `ClusterError`."""

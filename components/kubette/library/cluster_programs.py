@@ -103,15 +103,16 @@ class ClusterPrograms:
     ) -> Started:
         """Start a program on the host in the background, set up for this cluster.
 
-        `env` adds variables, and `cwd` is its working directory. It is the administrator, or the `service_account`
-        (`NAME` or `NAMESPACE/NAME`). With that or a `name`, faults can target its requests.
-        It is stopped when the cluster is closed or deleted, or when this process ends.
+        `env` adds variables to the program's environment, and `cwd` is its working directory. The program has the
+        administrator's rights, or those of a `service_account`, which is `NAME` or `NAMESPACE/NAME`. If you give it a
+        service account or a `name`, faults can target its requests.
+        The program is stopped when the cluster is closed or destroyed, or when this process ends.
 
-        `webhooks` are files or directories with its webhook configurations, such as `config/webhook`. The program then
-        gets a certificate, and this returns when it listens on `webhook_port`. It also converts those of the cluster's
-        CRDs that it can.
+        `webhooks` are files or directories with the program's webhook configurations, such as `config/webhook`.
+        The program then gets a serving certificate, and this returns when it listens on `webhook_port`.
+        It also becomes the conversion webhook of each CRD in the cluster that it can convert.
 
-        With `cluster_network`, it can connect to pods and Services, by their addresses and by their DNS names.
+        With `cluster_network`, the program can connect to pods and Services by their addresses and their DNS names.
         """
         __tracebackhide__ = True
         from kubette.library.identity import Identity

@@ -291,10 +291,10 @@ class Started:
             self._own_variables = self._renewed_variables()
             self._start()
 
-    def stop(self, grace_s: float = GRACE_S) -> None:
-        """Send SIGTERM, and SIGKILL after `grace_s` at most. Its children are killed too."""
+    def stop(self, timeout: float = GRACE_S) -> None:
+        """Send the program SIGTERM, and SIGKILL if it still runs after `timeout` seconds. Its children are killed."""
         with self._lock:
-            self._end(grace_s)
+            self._end(timeout)
             self._release_endpoint()
 
     def _end(self, grace_s: float) -> None:

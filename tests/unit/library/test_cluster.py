@@ -1,8 +1,10 @@
 """What `kubette.Cluster` does without a running cluster: its environment, its errors, and temporary images."""
 
 import dataclasses
+import inspect
 import os
 import pickle
+import signal
 import subprocess
 import sys
 from pathlib import Path
@@ -92,7 +94,7 @@ def test_every_refusal_is_a_cluster_error_that_names_its_cause():
     for message, attempt in refusals.items():
         with pytest.raises(kubette.ClusterError, match=message):
             attempt()
-    assert [each.name for each in kubette.Cluster.list()] == ["a"]
+    assert [each.name for each in kubette.Cluster.open_all()] == ["a"]
     assert cluster.machines["controlplane"].state == "off"
     assert cluster.config.workers == 0
 
@@ -101,15 +103,39 @@ def test_no_mistaken_call_of_delete_or_list_is_taken_for_the_cluster(tmp_path):
     cluster = stopped("a")
     for method in (cluster.delete, cluster.list):
         for args in ([None], [""], [None, None], ["", ""], ["pods"]):
-            with pytest.raises(kubette.ClusterError):
+            with pytest.raises((kubette.ClusterError, TypeError)):
                 method(*args)
         for keywords in ({"resource": None}, {"name": ""}, {"namespace": "default"}, {"missing_ok": False}):
-            with pytest.raises(kubette.ClusterError):
+            with pytest.raises((kubette.ClusterError, TypeError)):
                 method(**keywords)
     with pytest.raises(TypeError, match="for objects"):
         kubette.Cluster.list("pods")
     assert [each.name for each in cluster.list()] == ["a"]
     assert cluster.list(home=tmp_path / "other") == kubette.Cluster.list(home=tmp_path / "other") == []
+
+
+def test_the_former_forms_of_list_start_stop_and_delete_work():
+    cluster = stopped("a")
+    stopped("b")
+    (cluster.cluster_dir.root / "logs").mkdir()
+    assert cluster.start("sh", "-c", "exit $CODE", env={"CODE": "3"}).process.wait() == 3
+    sleeper = cluster.spawn("sleep", "600")
+    sleeper.stop(grace_s=60)
+    assert sleeper.process.returncode == -signal.SIGTERM
+    cluster.delete()
+    assert [each.name for each in kubette.Cluster.list()] == ["b"]
+
+
+@pytest.mark.parametrize("keyword", ["timeout", "timeout_s"])
+def test_a_timeout_reaches_its_job_by_the_present_and_the_former_keyword(keyword, monkeypatch):
+    cluster = stopped("a")
+    jobs = []
+    monkeypatch.setattr(worker, "call", lambda job, *_: jobs.append(inspect.signature(job.func).bind(*job.args, None)))
+    cluster.remove_machine("cp1", **{keyword: 0})
+    cluster.swap("etcd", "/bin/true", **{keyword: 1})
+    cluster.swap_back("etcd", **{keyword: 2})
+    assert [job.arguments["timeout_s"] for job in jobs] == [0, 1, 2]
+    assert "timeout" in inspect.signature(cluster.swap).parameters
 
 
 def test_a_short_name_finds_a_machine_but_the_name_of_a_removed_one_does_not():
@@ -138,15 +164,14 @@ def test_errors_cross_the_boundary_of_the_worker_whole(tmp_path):
         worker.call(sys.exit, tmp_path)
 
 
-def test_delete_removes_the_context_only_if_it_leads_to_this_cluster(tmp_path):
+def test_destroy_removes_the_context_only_if_it_leads_to_this_cluster(tmp_path):
     for port, remaining in ((7443, 1), (6443, 0)):
         kubeconfig_file.add(tmp_path / "kubeconfig", admin("a", port))
-        stopped("a").delete()
+        stopped("a").destroy()
         assert len(kubeconfig_file.read(tmp_path / "kubeconfig")["contexts"]) == remaining
-    assert kubette.Cluster.list() == []
+    assert kubette.Cluster.open_all() == []
 
 
-@pytest.mark.more
 def meant(cluster: kubette.Cluster, name: str) -> str | None:
     return stored().meant_by(f"docker.io/library/{name}", [cluster.name])
 
@@ -179,7 +204,7 @@ def test_a_rollback_takes_back_a_loaded_name_unless_another_cluster_has_it_too(t
 def test_images_of_temporary_clusters_go_with_the_last_of_them_and_the_users_stay(tmp_path):
     own = stopped("own")
     own.load(image(tmp_path, "old"), tag="app:1")
-    own.delete()
+    own.destroy()
     before = stored()
     layers = list(layout.image_store().glob("layers/*"))
     first = stopped("first", is_temporary=True)
@@ -187,8 +212,8 @@ def test_images_of_temporary_clusters_go_with_the_last_of_them_and_the_users_sta
     first.load(tmp_path / "old", tag="app:1")
     first.load(image(tmp_path, "new"), tag="app:1")
     second.load(tmp_path / "new", tag="app:1")
-    first.delete()
+    first.destroy()
     assert len(stored().images) == 2
-    second.delete()
+    second.destroy()
     assert (stored().images, stored().names) == (before.images, before.names)
     assert list(layout.image_store().glob("layers/*")) == layers

@@ -36,7 +36,7 @@ class Baseline:
         started = self._cluster.started
         started[:] = [program for program in started if program not in self._servers]
         for program in started:
-            program.stop(grace_s=0)
+            program.stop(timeout=0)
         self._cluster.rollback(self._checkpoint)
         started += [*self._servers, *self._programs]
 

@@ -54,7 +54,7 @@ class Script:
                     break
             code = command.process.poll()
         finally:
-            command.stop(grace_s=0)
+            command.stop(timeout=0)
         run.files[OUTPUT] = text = logs.tail(output)
         run.finish(f"exit code {code}: {last_lines(text)}" if code else "")
 
