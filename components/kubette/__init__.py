@@ -26,6 +26,7 @@ _EXPORTS = {
     "Started": "kubette.library.programs",
     "Events": "kubette.library.events",
     "Event": "kubette.library.events",
+    "KubetteError": "kubette.stdx.errors",
     "ClusterError": "kubette.cluster.errors",
     "ConfigError": "kubette.cluster.errors",
     "NotReadyError": "kubette.cluster.errors",
@@ -33,6 +34,8 @@ _EXPORTS = {
     "ProgramError": "kubette.cluster.errors",
     "ChaosError": "kubette.tools.chaos.names",
     "ApiError": "kubette.apimachinery.status",
+    "WaitTimeoutError": "kubette.library.timeouts",
+    "ProgramTimeoutError": "kubette.library.timeouts",
 }
 __all__ = [
     "ApiError",
@@ -48,13 +51,16 @@ __all__ = [
     "Events",
     "Fault",
     "Kubectl",
+    "KubetteError",
     "Machine",
     "MachineConfig",
     "NotReadyError",
     "PhaseError",
     "Program",
     "ProgramError",
+    "ProgramTimeoutError",
     "Started",
+    "WaitTimeoutError",
 ]
 
 TYPE_CHECKING = False  # Type checkers treat this name as true, and importing `typing` would slow every start.
@@ -69,6 +75,8 @@ if TYPE_CHECKING:
     from kubette.library.events import Event, Events
     from kubette.library.machine import Machine
     from kubette.library.programs import Kubectl, Program, Started
+    from kubette.library.timeouts import ProgramTimeoutError, WaitTimeoutError
+    from kubette.stdx.errors import KubetteError
     from kubette.tools.chaos.api import Chaos, Fault
     from kubette.tools.chaos.names import ChaosError
 

@@ -88,9 +88,9 @@ def check_objects(cluster: kubette.Cluster) -> None:
     assert cluster.list("deploy") == []
     assert cluster.list("deploy", namespace="")[0]["kind"] == "Deployment"
     assert cluster.wait("node", "controlplane", "Ready")["kind"] == "Node"
-    with pytest.raises(TimeoutError, match='condition "PIDPressure"'):
+    with pytest.raises(kubette.WaitTimeoutError, match='condition "PIDPressure"'):
         cluster.wait("node", "controlplane", "PIDPressure", timeout=0)
-    with pytest.raises(TimeoutError, match=r"KeyError\('status'\).*safe"):
+    with pytest.raises(kubette.WaitTimeoutError, match=r"KeyError\('status'\).*safe"):
         cluster.wait("cm", "held", lambda one: one["status"], timeout=0)
     for mistake in (["cm", ""], ["cm", None], [None, "held"], ["cm", "held", ""]):
         with pytest.raises(kubette.ClusterError, match="expected"):
@@ -120,7 +120,7 @@ def check_commands(machine: kubette.Machine) -> None:
     assert (done.returncode, done.stdout, done.stderr) == (3, "given", "controlplane\n")
     with pytest.raises(kubette.ProgramError, match="on controlplane: exit code 127"):
         machine.run("absent", "--flag")
-    with pytest.raises(subprocess.TimeoutExpired):
+    with pytest.raises(kubette.ProgramTimeoutError):
         machine.run("trap '' TERM HUP; sleep 600", timeout=0.2)
     with pytest.raises(kubette.ClusterError, match="etcd would lose its quorum"):
         machine.pause()

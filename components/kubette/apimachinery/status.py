@@ -10,6 +10,7 @@ from typing import Any
 
 from kubette.apimachinery.field_errors import FieldError
 from kubette.apimachinery.go_values import quoted
+from kubette.stdx.errors import KubetteError
 
 OPTIMISTIC_LOCK = "the object has been modified; please apply your changes to the latest version and try again"
 
@@ -18,7 +19,7 @@ OPTIMISTIC_LOCK = "the object has been modified; please apply your changes to th
 _DETAILED = frozenset({"Invalid", "MethodNotAllowed", "NotAcceptable", "NotFound", "UnsupportedMediaType"})
 
 
-class ApiError(Exception):
+class ApiError(KubetteError):
     """An error response of the API. `code` is the HTTP status, and `reason` a word such as `NotFound`."""
 
     def __init__(

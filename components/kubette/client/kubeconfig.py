@@ -18,6 +18,7 @@ from kubette.apimachinery import field_errors, go_values
 from kubette.component_base.configuration import config_file
 from kubette.component_base.configuration.config_file import ConfigFileError
 from kubette.stdx import ip_family
+from kubette.stdx.errors import KubetteError
 
 SERVICE_ACCOUNT_DIRECTORY = "/var/run/secrets/kubernetes.io/serviceaccount"
 NO_CONFIGURATION = "no configuration has been provided, try setting KUBERNETES_MASTER environment variable"
@@ -29,7 +30,7 @@ _FILE_NAMES = {
 }
 
 
-class KubeconfigError(Exception):
+class KubeconfigError(KubetteError):
     """The configuration cannot be used; the text says why."""
 
 

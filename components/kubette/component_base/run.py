@@ -19,6 +19,7 @@ from kubette.component_base import logs, version
 from kubette.component_base.cli import flags
 from kubette.stdx import bell, cluster_time, derived, files
 from kubette.stdx.clock import FORGET_BELL, SYSTEM_CLOCK
+from kubette.stdx.errors import KubetteError
 
 log = logs.logger(__name__)
 
@@ -29,7 +30,7 @@ _LATE_FLAG_PREFIXES = {
 }
 
 
-class StartupError(Exception):
+class StartupError(KubetteError):
     """The program cannot run: the text says why, in the user's words."""
 
     def report(self) -> int:

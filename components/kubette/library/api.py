@@ -17,6 +17,7 @@ from kubette.client.resources import Resource
 from kubette.client.transport import Transport
 from kubette.cluster.errors import ClusterError
 from kubette.component_base.http import http_client
+from kubette.library.timeouts import WaitTimeoutError
 from kubette.stdx import polling
 from kubette.stdx.mappings import get_in
 
@@ -105,7 +106,7 @@ class Api:
                 if not is_passing(error):
                     raise
                 cause = str(error)
-        raise TimeoutError(f"no response to GET {path} within {timeout_s:g} s: {cause}")
+        raise WaitTimeoutError(f"no response to GET {path} within {timeout_s:g} s: {cause}")
 
     def open(self, path: str, params: Mapping[str, str], silence_s: float, accept: str = _JSON) -> Answer:
         """Send a request once. The caller closes the response. Raises ApiError, or one of LOST."""

@@ -60,7 +60,7 @@ class ClusterObjects(ClusterPrograms):
         """Return one object as a dict. It is looked up in the `default` namespace unless you name another.
 
         `resource` is any name that kubectl accepts, such as `pods`, `deploy` or `Widget`. A missing object raises
-        `ApiError`. If the API is unavailable, this retries for a minute and then raises `TimeoutError`.
+        `ApiError`. If the API is unavailable, this retries for a minute and then raises `WaitTimeoutError`.
         """
         from kubette.library import objects
 
@@ -132,7 +132,7 @@ class ClusterObjects(ClusterPrograms):
         """Wait until an object exists and meets the condition, and return it. With `deleted`, wait until it is gone.
 
         `condition` is a condition type such as `"Ready"`, or a function that gets the object after each change.
-        A `KeyError` or `IndexError` in the function means "not yet". After `timeout` seconds, a `TimeoutError` says
+        A `KeyError` or `IndexError` in the function means "not yet". After `timeout` seconds, a `WaitTimeoutError` says
         what was last seen.
         """
         __tracebackhide__ = True

@@ -118,6 +118,8 @@ class ClusterPrograms:
         from kubette.library.identity import Identity
         from kubette.library.programs import Kubectl, Started
 
+        if not command:
+            raise ClusterError("cannot start a program: none was given")
         logs = (self.cluster_dir.root / "logs" / f"program-{number}.log" for number in itertools.count(1))
         log = next(log for log in logs if not log.exists())
         variables = {**self._variables, **(env or {})}

@@ -10,6 +10,7 @@ from typing import NamedTuple, Self
 from kubette.apimachinery import status
 from kubette.apimachinery.objects import Object
 from kubette.library.api import LOST, PAUSE_S, SILENCE_S, TIMEOUT_S, Answer, Api, is_passing, items_of
+from kubette.library.timeouts import WaitTimeoutError
 from kubette.stdx.clock import SYSTEM_CLOCK
 
 SHOWN_MAX = 10
@@ -100,12 +101,12 @@ class Events:
         self._hang_up()
 
     def __iter__(self) -> Iterator[Event]:
-        """Yield events forever. A minute without an event raises `TimeoutError`."""
+        """Yield events forever. A minute without an event raises `WaitTimeoutError`."""
         while True:
             yield self.until(lambda _: True)
 
     def until(self, wanted: Callable[[Event], object], timeout: float = TIMEOUT_S) -> Event:
-        """Return the next event for which `wanted` is true. After `timeout` seconds, raise `TimeoutError`."""
+        """Return the next event for which `wanted` is true. After `timeout` seconds, raise `WaitTimeoutError`."""
         __tracebackhide__ = True
         deadline = SYSTEM_CLOCK.monotonic() + timeout
         while True:
@@ -114,7 +115,7 @@ class Events:
                 if wanted(event):
                     return event
             if (left_s := deadline - SYSTEM_CLOCK.monotonic()) <= 0:
-                raise TimeoutError(
+                raise WaitTimeoutError(
                     f"no such event of {self._path} within {timeout:g} s; the last were {self.seen[-SHOWN_MAX:]}"
                 )
             self._read(left_s)

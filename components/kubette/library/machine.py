@@ -11,6 +11,7 @@ from kubette.cluster.access import journal
 from kubette.cluster.errors import ClusterError, ProgramError
 from kubette.library import jobs, worker
 from kubette.library.programs import TIMEOUT_S, Word
+from kubette.library.timeouts import ProgramTimeoutError
 from kubette.machines import layout, spec
 from kubette.machines.supervision import power
 
@@ -48,8 +49,10 @@ class Machine:
     @property
     def state(self) -> str:
         """The current power state: `off`, `starting`, `running`, `paused` or `stopping`."""
-        machines = status.read(self._cluster_dir)["machines"]
-        return str(next(machine["state"] for machine in machines if machine["name"] == self.name))
+        for machine in status.read(self._cluster_dir)["machines"]:
+            if machine["name"] == self.name:
+                return str(machine["state"])
+        raise ClusterError(f'machine "{self.name}" has been removed from its cluster')
 
     def run(
         self,
@@ -62,14 +65,17 @@ class Machine:
 
         As with ssh, a single argument is a shell command line. Several arguments are passed on unchanged.
         An exit code other than 0 raises `ProgramError` unless `check` is false. After `timeout` seconds the command
-        is killed and `subprocess.TimeoutExpired` is raised.
+        is killed and `ProgramTimeoutError` is raised.
         """
         __tracebackhide__ = True
         if not command:
             raise ClusterError(f"cannot run a command on {self.name}: none was given")
         words = [str(word) for word in command]
         job = functools.partial(jobs.run, self._cluster_dir.root.name, self.name, words, stdin, timeout)
-        done = worker.call(job, self._cluster_dir.root.parent)
+        try:
+            done = worker.call(job, self._cluster_dir.root.parent)
+        except subprocess.TimeoutExpired as error:
+            raise ProgramTimeoutError(error.cmd, error.timeout) from None
         if check and done.returncode:
             raise ProgramError(f"{shlex.join(words)} on {self.name}", done.returncode, done.stdout, done.stderr)
         return done

@@ -10,6 +10,7 @@ from kubette.client.resources import Resource
 from kubette.cluster.errors import ClusterError
 from kubette.library.api import LOST, PAUSE_S, TIMEOUT_S, Api, is_passing, items_of
 from kubette.library.events import Event, Events
+from kubette.library.timeouts import WaitTimeoutError
 from kubette.stdx import polling
 from kubette.stdx.clock import SYSTEM_CLOCK
 
@@ -76,7 +77,7 @@ def delete(
             if not is_passing(error):
                 raise
             cause = str(error)
-    raise TimeoutError(f"no response to DELETE {path} within {TIMEOUT_S:g} s: {cause}")
+    raise WaitTimeoutError(f"no response to DELETE {path} within {TIMEOUT_S:g} s: {cause}")
 
 
 def wait(
@@ -101,7 +102,7 @@ def wait(
                 raise
             where = f' in the namespace "{namespace}"' if found.namespaced else ""
             last = _describe(next(iter(events.objects.values()), None))
-            raise TimeoutError(
+            raise WaitTimeoutError(
                 f'waited {timeout_s:g} s for {found.kind} "{name}"{where} to {goal}; {last}'
             ) from goal.lookup_error
     return None if deleted else event.object

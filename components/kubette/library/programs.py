@@ -15,9 +15,11 @@ from typing import TYPE_CHECKING, Any
 from kubette.cluster.access.machine_commands import tail
 from kubette.cluster.errors import ClusterError, ProgramError
 from kubette.library import followed_process, socket_calls
+from kubette.library.timeouts import ProgramTimeoutError
 from kubette.library.webhooks.bind_trap import BindTrap
 from kubette.machines.host import official_kubectl
 from kubette.stdx import polling
+from kubette.stdx.errors import KubetteError
 
 if TYPE_CHECKING:
     from kubette.library.identity import Identity
@@ -53,7 +55,7 @@ class Program:
     def run(self, *args: Word, stdin: str = "", timeout: float = TIMEOUT_S) -> subprocess.CompletedProcess[str]:
         """Run the program and return its exit code and output, even if it fails.
 
-        After `timeout` seconds it is killed and `subprocess.TimeoutExpired` is raised.
+        After `timeout` seconds it is killed and `ProgramTimeoutError` is raised.
         """
         command = [str(word) for word in (*self._command, *args)]
         with Group() as group:
@@ -68,6 +70,8 @@ class Program:
                     process_group=group.id,
                     check=False,
                 )
+            except subprocess.TimeoutExpired as error:
+                raise ProgramTimeoutError(error.cmd, error.timeout, error.output, error.stderr) from None
             except FileNotFoundError:
                 raise ClusterError(f"cannot run {self._name}: it is not installed, or not on the PATH") from None
             except OSError as error:
@@ -91,7 +95,15 @@ class Kubectl(Program):
     def json(self, *args: Word) -> Any:
         """Run kubectl with `--output=json` and return the parsed result."""
         __tracebackhide__ = True
-        return json.loads(self("--output=json", *args))
+        output = self("--output=json", *args)
+        try:
+            return json.loads(output)
+        except json.JSONDecodeError as error:
+            raise _NotJsonError(f"kubectl did not print one JSON document: {error.msg}", output, error.pos) from None
+
+
+class _NotJsonError(KubetteError, json.JSONDecodeError):
+    """Callers may catch this as either of its bases."""
 
 
 @functools.cache

@@ -1,10 +1,12 @@
 """Pure: the base of the errors that reach the user of a cluster."""
 
+from kubette.stdx.errors import KubetteError
 
-class ClusterError(Exception):
+
+class ClusterError(KubetteError):
     """An operation on a cluster has failed. The message names the cause.
 
-    This is the base class of all of kubette's errors except `ApiError`.
+    `ConfigError`, `PhaseError`, `NotReadyError`, `ProgramError` and `ChaosError` are its subclasses.
     """
 
 

@@ -152,7 +152,7 @@ class Layout:
     def _read_record(self) -> spec.Cluster:
         try:
             return spec.from_json(json.loads(self.cluster_file.read_text()))
-        except FileNotFoundError:
+        except (FileNotFoundError, NotADirectoryError):
             raise spec.SpecError(f'no cluster "{self.root.name}" found; start one with: kubette up') from None
         except ValueError as error:
             raise spec.SpecError(f"cannot read {self.cluster_file}: {error}") from error

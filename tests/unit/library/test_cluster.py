@@ -2,6 +2,7 @@
 
 import dataclasses
 import inspect
+import json
 import os
 import pickle
 import signal
@@ -97,6 +98,22 @@ def test_every_refusal_is_a_cluster_error_that_names_its_cause():
     assert [each.name for each in kubette.Cluster.open_all()] == ["a"]
     assert cluster.machines["controlplane"].state == "off"
     assert cluster.config.workers == 0
+
+
+def test_one_class_catches_every_error_and_the_former_classes_still_do():
+    for name in kubette.__all__:
+        assert issubclass(getattr(kubette, name), kubette.KubetteError) == name.endswith("Error"), name
+    cluster = stopped("a")
+    failures = {
+        subprocess.TimeoutExpired: lambda: cluster.program("sleep")(600, timeout=0.01),
+        json.JSONDecodeError: lambda: cluster.kubectl.json("version", "--help"),
+        kubette.ClusterError: lambda: kubette.Cluster.open(home=cluster.kubeconfig),
+    }
+    for former_class, attempt in failures.items():
+        with pytest.raises(kubette.KubetteError) as failure:
+            attempt()
+        assert isinstance(failure.value, former_class)
+        assert str(pickle.loads(pickle.dumps(failure.value))) == str(failure.value)
 
 
 def test_no_mistaken_call_of_delete_or_list_is_taken_for_the_cluster(tmp_path):
