@@ -61,8 +61,8 @@ class Events:
     """A watch from `Cluster.watch`, to be used as a context manager.
 
     The objects that exist when the block is entered come first, as `ADDED`. Every change follows, even across the
-    death of an API server. If the server no longer has the changes, or the cluster has booted, they are derived from
-    a new list.
+    death of an API server. If the server no longer has the changes, or the cluster has booted, the watch lists the
+    objects again and reports how they differ.
 
     `seen` holds the events read so far, `objects` the latest state of each object by uid, and `relists` counts the
     new lists.

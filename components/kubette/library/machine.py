@@ -28,7 +28,7 @@ class Machine:
 
     @property
     def name(self) -> str:
-        """The machine's name. Its host name and its node's name are the same, unless you have changed them."""
+        """The machine's name. It is also its host name and the name of its node, unless you have changed those."""
         return self._machine.name
 
     @property

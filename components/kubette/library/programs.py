@@ -167,7 +167,7 @@ class Started:
 
     @property
     def target(self) -> str:
-        """What faults call the program, such as `program/operator`. The methods of `Chaos` also take this object."""
+        """The program's name as the target of a fault, such as `program/operator`. `Chaos` also takes this object."""
         return self._identity.target if self._identity else ""
 
     def _renewed_variables(self) -> dict[str, str]:

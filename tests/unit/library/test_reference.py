@@ -30,7 +30,7 @@ with kubette.Cluster.create(control_planes=3, workers=2) as cluster:
     print(cluster.kubectl("get", "pods"))
 ```
 
-The `with` block removes the cluster at its end. Without the block, or if your program is killed, the cluster keeps
+The `with` block destroys the cluster at its end. Without the block, or if your program is killed, the cluster keeps
 running. A cluster whose creation was interrupted is removed. Pass `api_port=0` to put the API on any free port.
 
 kubette never forks your process and sets no signal handlers in it. It starts helper processes with `sys.executable`, so

@@ -82,9 +82,11 @@ class Fault:
 class Chaos:
     """Injects faults into one running cluster. Use `Cluster.chaos`, or `Chaos("NAME")` with the cluster's name.
 
-    A method returns when its fault has hit, and raises `ChaosError` otherwise. Any thread may call it.
-    A fault on the requests of a client returns when it is armed. A client is `serviceaccount/NAME` or `pod/NAME` in
-    `namespace`, or a program that `spawn` has started with a name.
+    Each method returns when its fault has taken effect, which we call a hit. If the fault cannot hit, the method raises
+    `ChaosError`. The methods may be called from any thread.
+
+    A fault on the API requests of a client must wait for a request, so its method returns as soon as it is armed.
+    A client is `serviceaccount/NAME` or `pod/NAME` in `namespace`, or a program that `spawn` has started with a name.
 
     Times are seconds or strings such as `"500ms"`. Shares are numbers up to 1 or strings such as `"30%"`. Sizes are
     bytes or strings such as `"64Mi"`. Machines are a name, a list of names, or names separated by commas.
@@ -209,8 +211,8 @@ class Chaos:
     ) -> Fault:
         """Fail one request of a client with 409, 429, 500, `"timeout"` or `"lost-response"`.
 
-        It is the next write, or the `nth` request that matches `verb`, `resource` and `object`. A timeout comes after
-        `delay`. Only a request whose response is lost is carried out.
+        The fault hits the client's next write, or the `nth` request that matches `verb`, `resource` and `object`.
+        With `"timeout"`, the request fails after `delay`. The server carries it out only with `"lost-response"`.
         """
         filters = _flags(namespace=namespace, nth=nth, verb=verb, resource=resource, object=object)
         return self._at("fail", client, None, [str(failure), *filters, *_flags(delay=_time(delay))])
@@ -225,7 +227,7 @@ class Chaos:
         object: str | None = None,
         for_: Amount = None,
     ) -> Fault:
-        """Delay each watch event of a client by `delay`, or else until the fault is healed. Their order stays."""
+        """Delay each watch event of a client by `delay`, or else until the fault is healed. The order is kept."""
         filters = _flags(namespace=namespace, resource=resource, object=object)
         return self._at("delay", client, None, filters + _flags(delay=_time(delay), for_=_time(for_)))
 
@@ -254,7 +256,8 @@ class Chaos:
     ) -> Fault:
         """Restart a client against a watch cache that stands at an earlier `Cluster.revision`.
 
-        Only reads that allow an old state get one. The cache catches up when the fault is healed.
+        The client sees the old state only in reads that allow a cached result, such as an informer's first list.
+        The cache catches up when the fault is healed.
         """
         flags = _flags(namespace=namespace, resource=resource, for_=_time(for_))
         return self._at("stale", client, None, [str(revision), *flags])
@@ -270,7 +273,7 @@ class Chaos:
     ) -> Fault:
         """Drop all packets between the sides `a` and `b`, or between `a` and everything else.
 
-        A side is machines or pods. With `one_way`, only the packets that `a` sends are dropped.
+        Each side is a set of machines or of pods. With `one_way`, only the packets that `a` sends are dropped.
         """
         return self.inject(
             ["partition", *_sides(a, b), *_flags(one_way=one_way, namespace=namespace, for_=_time(for_))]
