@@ -75,6 +75,7 @@ BANS = {
     r"\bkubette\.__(version|file)__": ("stdx.package", r"^$"),
     r"strerror.*\.lower\(\)": ("stdx.system_errors", r"kernel/.*"),
     r"^\s*(from|import) pyroute2": ("stdx.netlink", r"former/.*"),
+    r"\bAF_NETLINK\b": ("stdx.netlink_messages", r"stdx/netlink_messages\.py"),
     r"\bFIXME\b|\bXXX\b": ("an issue, and its number", r"^$"),
     r"^\s*except Exception:\s*(pass|\.\.\.)": ("handle it, or say why not", r"^$"),
 }

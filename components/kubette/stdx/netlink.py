@@ -12,8 +12,19 @@ import struct
 from collections.abc import Iterator
 from types import TracebackType
 
-from kubette.stdx import ip_family, system_errors
+from kubette.stdx import ip_family, netlink_messages, system_errors
 from kubette.stdx.ip_family import IPV6
+from kubette.stdx.netlink_messages import (
+    ACK,
+    CREATE,
+    DUMP,
+    EXCL,
+    REPLACE,
+    attribute,
+    attributes,
+    nested,
+    text_attribute,
+)
 
 _RTM_NEWLINK = 16
 _RTM_DELLINK = 17
@@ -32,12 +43,6 @@ _RTM_DELTFILTER = 45
 _RTM_GETTFILTER = 46
 _RTM_NEWRULE = 32
 _RTM_DELRULE = 33
-_REQUEST = 1
-_ACK = 4
-_DUMP = 0x300
-_CREATE = 0x400
-_EXCL = 0x200
-_REPLACE = 0x100
 _IFF_UP = 1
 _IFF_NOARP = 0x80
 _IFLA_ADDRESS = 1
@@ -48,7 +53,6 @@ _IFLA_NET_NS_FD = 28
 _IFLA_STATS64 = 23
 _IFLA_PROTINFO = 12
 _IFLA_BRPORT_MODE = 4
-_NLA_NESTED = 0x8000
 _INFO_KIND = 1
 _INFO_DATA = 2
 _VETH_INFO_PEER = 1
@@ -61,8 +65,6 @@ _RTA_DST = 1
 _RTA_OIF = 4
 _RTA_GATEWAY = 5
 _RTA_TABLE = 15
-_NLMSG_ERROR = 2
-_NLMSG_DONE = 3
 _AF_BRIDGE = 7
 _TABLE_MAIN = 254
 TABLE_LOCAL = 255
@@ -105,17 +107,12 @@ _TIMEOUT_S = 5.0
 LOOPBACK = 1  # The index of `lo` is the same in every network namespace.
 
 
-def _attribute(kind: int, value: bytes) -> bytes:
-    length = 4 + len(value)
-    return struct.pack("=HH", length, kind) + value + b"\0" * (-length % 4)
-
-
 def _name(name: str) -> bytes:
-    return _attribute(_IFLA_IFNAME, name.encode() + b"\0")
+    return text_attribute(_IFLA_IFNAME, name)
 
 
 def _link(index: int = 0, flags: int = 0, change: int = 0, family: int = socket.AF_UNSPEC) -> bytes:
-    return struct.pack("=BxHiII", family, 0, index, flags, change)
+    return _LINK_HEADER.pack(family, 0, index, flags, change)
 
 
 def split_network(network: str) -> tuple[str, int]:
@@ -128,43 +125,30 @@ def _address(index: int, address: str, prefix_length: int) -> bytes:
     packed = ip_family.packed(address)
     family = ip_family.of(address)
     header = struct.pack("=BBBBI", family.number, prefix_length, _IFA_F_NODAD if family == IPV6 else 0, 0, index)
-    return header + _attribute(_IFA_LOCAL, packed) + _attribute(_IFA_ADDRESS, packed)
+    return header + attribute(_IFA_LOCAL, packed) + attribute(_IFA_ADDRESS, packed)
 
 
 def _mark_rule(family: ip_family.Family, mark: int, table: int, priority: int) -> bytes:
     body = struct.pack("=BBBBBBBBI", family.number, 0, 0, 0, 0, 0, 0, _RULE_LOOKUP, 0)
     for kind, value in ((_FRA_TABLE, table), (_FRA_PRIORITY, priority), (_FRA_FWMARK, mark), (_FRA_FWMASK, mark)):
-        body += _attribute(kind, struct.pack("=I", value))
+        body += attribute(kind, struct.pack("=I", value))
     return body
 
 
 def _route(destination: str, prefix_length: int, table: int, scope: int, kind: int, flags: int = 0) -> bytes:
     family = ip_family.of(destination).number
     body = struct.pack("=BBBBBBBBI", family, prefix_length, 0, 0, 0, _PROTOCOL_STATIC, scope, kind, flags)
-    body += _attribute(_RTA_TABLE, struct.pack("=I", table))  # The header's own field has only one byte.
+    body += attribute(_RTA_TABLE, struct.pack("=I", table))  # The header's own field has only one byte.
     if prefix_length:
-        body += _attribute(_RTA_DST, ip_family.packed(destination))
+        body += attribute(_RTA_DST, ip_family.packed(destination))
     return body
 
 
-def attributes(data: bytes) -> dict[int, bytes]:
-    """Parse the attributes at the end of a message, and return them by type."""
-    found: dict[int, bytes] = {}
-    while len(data) >= 4:
-        length, kind = struct.unpack_from("=HH", data)
-        if length < 4:
-            break
-        found[kind & 0x7FFF] = data[4:length]
-        data = data[(length + 3) & ~3 :]
-    return found
-
-
 class Netlink:
-    """A socket of the current network namespace; a context manager."""
+    """Configures the network namespace in which it was created. Use it as a context manager."""
 
     def __init__(self) -> None:
-        self._socket = socket.socket(socket.AF_NETLINK, socket.SOCK_RAW | socket.SOCK_CLOEXEC, socket.NETLINK_ROUTE)
-        self._socket.settimeout(_TIMEOUT_S)
+        self._socket = netlink_messages.open_socket(socket.NETLINK_ROUTE, _TIMEOUT_S)
         self._sequence = 0
 
     def __enter__(self) -> "Netlink":
@@ -181,28 +165,20 @@ class Netlink:
     def _exchange(self, kind: int, flags: int, body: bytes, what: str) -> Iterator[bytes]:
         """Send a request, and yield the messages of its response."""
         self._sequence += 1
-        header = struct.pack("=IHHII", 16 + len(body), kind, _REQUEST | flags, self._sequence, 0)
-        self._socket.send(header + body)
-        while True:
-            data = self._socket.recv(1 << 16)
-            while len(data) >= 16:
-                length, message, _, sequence, _ = struct.unpack_from("=IHHII", data)
-                if sequence == self._sequence:
-                    if message in (_NLMSG_ERROR, _NLMSG_DONE):
-                        code = -struct.unpack_from("=i", data, 16)[0]
-                        if code:
-                            raise OSError(code, f"cannot {what}: {system_errors.of_number(code)}")
-                        return
-                    yield data[16:length]
-                data = data[(length + 3) & ~3 :]
+        try:
+            yield from netlink_messages.exchange(self._socket, kind, flags, body, self._sequence)
+        except OSError as error:
+            if error.errno is None:  # The socket has timed out.
+                raise
+            raise OSError(error.errno, f"cannot {what}: {system_errors.of_number(error.errno)}") from None
 
     def _call(self, kind: int, flags: int, body: bytes, what: str) -> bytes:
-        messages = list(self._exchange(kind, _ACK | flags, body, what))
+        messages = list(self._exchange(kind, ACK | flags, body, what))
         return messages[-1] if messages else b""
 
     def dump(self, kind: int, header: struct.Struct) -> list[tuple[tuple[int, ...], dict[int, bytes]]]:
         """Return the header and the attributes of each entry in one of the kernel's tables, for all families."""
-        messages = self._exchange(kind, _DUMP, bytes(header.size), "read the network's configuration")
+        messages = self._exchange(kind, DUMP, bytes(header.size), "read the network's configuration")
         return [(header.unpack_from(message), attributes(message[header.size :])) for message in messages]
 
     def index(self, name: str) -> int | None:
@@ -243,7 +219,7 @@ class Netlink:
     def statistics(self, name: str) -> dict[str, int]:
         """Return rtnl_link_stats64's first eight counters of a link."""
         answer = self._call(_RTM_GETLINK, 0, _link() + _name(name), f"find link {name}")
-        stats = attributes(answer[16:]).get(_IFLA_STATS64, b"\0" * 64)
+        stats = attributes(answer[_LINK_HEADER.size :]).get(_IFLA_STATS64, b"\0" * 64)
         names = (
             "rx_packets",
             "tx_packets",
@@ -257,20 +233,20 @@ class Netlink:
         return dict(zip(names, struct.unpack_from("=8Q", stats), strict=True))
 
     def add_bridge(self, name: str) -> None:
-        info = _attribute(_IFLA_LINKINFO, _attribute(_INFO_KIND, b"bridge"))
-        self._call(_RTM_NEWLINK, _CREATE | _EXCL, _link() + _name(name) + info, f"add bridge {name}")
+        info = attribute(_IFLA_LINKINFO, attribute(_INFO_KIND, b"bridge"))
+        self._call(_RTM_NEWLINK, CREATE | EXCL, _link() + _name(name) + info, f"add bridge {name}")
 
     def add_veth(self, name: str, peer: str, peer_namespace: str = "/proc/thread-self/ns/net") -> None:
         """Create a veth pair, with `name` in this namespace and `peer` in the one at that path or in the caller's."""
         with open(peer_namespace, "rb") as namespace:
-            other = _link() + _name(peer) + _attribute(_IFLA_NET_NS_FD, struct.pack("=I", namespace.fileno()))
-            data = _attribute(_INFO_DATA, _attribute(_VETH_INFO_PEER, other))
-            info = _attribute(_IFLA_LINKINFO, _attribute(_INFO_KIND, b"veth") + data)
-            self._call(_RTM_NEWLINK, _CREATE | _EXCL, _link() + _name(name) + info, f"add veth {name}")
+            other = _link() + _name(peer) + attribute(_IFLA_NET_NS_FD, struct.pack("=I", namespace.fileno()))
+            data = attribute(_INFO_DATA, attribute(_VETH_INFO_PEER, other))
+            info = attribute(_IFLA_LINKINFO, attribute(_INFO_KIND, b"veth") + data)
+            self._call(_RTM_NEWLINK, CREATE | EXCL, _link() + _name(name) + info, f"add veth {name}")
 
     def set_up(self, index: int, master: int | None = None) -> None:
         """Bring a link up, enslaved to a bridge when one is given."""
-        body = _attribute(_IFLA_MASTER, struct.pack("=I", master)) if master else b""
+        body = attribute(_IFLA_MASTER, struct.pack("=I", master)) if master else b""
         self._call(_RTM_NEWLINK, 0, _link(index, _IFF_UP, _IFF_UP) + body, "set link up")
 
     def disable_arp(self, index: int) -> None:
@@ -278,14 +254,14 @@ class Netlink:
 
     def set_hairpin(self, index: int) -> None:
         """Let a port of a bridge get back what it sent."""
-        mode = _attribute(_IFLA_PROTINFO | _NLA_NESTED, _attribute(_IFLA_BRPORT_MODE, b"\1"))
+        mode = nested(_IFLA_PROTINFO, attribute(_IFLA_BRPORT_MODE, b"\1"))
         self._call(_RTM_SETLINK, 0, _link(index, family=_AF_BRIDGE) + mode, "set hairpin mode")
 
     def set_hardware_address(self, index: int, address: bytes) -> None:
-        self._call(_RTM_NEWLINK, 0, _link(index) + _attribute(_IFLA_ADDRESS, address), "set hardware address")
+        self._call(_RTM_NEWLINK, 0, _link(index) + attribute(_IFLA_ADDRESS, address), "set hardware address")
 
     def delete(self, name: str) -> None:
-        """Delete a link; no link is no error."""
+        """Delete a link, if it exists."""
         index = self.index(name)
         if index is not None:
             self._call(_RTM_DELLINK, 0, _link(index), f"delete link {name}")
@@ -297,11 +273,11 @@ class Netlink:
         body = _address(index, address, prefix_length)
         if ip_family.of(address) == IPV6 and not is_source:
             # The kernel avoids a source address whose preferred lifetime is over.
-            body += _attribute(_IFA_CACHEINFO, struct.pack("=IIII", 0, 0xFFFFFFFF, 0, 0))
+            body += attribute(_IFA_CACHEINFO, struct.pack("=IIII", 0, 0xFFFFFFFF, 0, 0))
         if broadcast:
-            body += _attribute(_IFA_BROADCAST, ip_family.packed(broadcast))
+            body += attribute(_IFA_BROADCAST, ip_family.packed(broadcast))
         try:
-            self._call(_RTM_NEWADDR, _CREATE | _EXCL, body, f"add address {address}")
+            self._call(_RTM_NEWADDR, CREATE | EXCL, body, f"add address {address}")
         except OSError as error:
             if error.errno != errno.EEXIST:
                 raise
@@ -331,19 +307,19 @@ class Netlink:
         scope = _SCOPE_UNIVERSE if gateway else _SCOPE_LINK
         body = _route(destination, prefix_length, table, scope, _UNICAST, _ON_LINK if is_on_link else 0)
         if gateway:
-            body += _attribute(_RTA_GATEWAY, ip_family.packed(gateway))
-        body += _attribute(_RTA_OIF, struct.pack("=I", index))
-        self._call(_RTM_NEWROUTE, _CREATE | _REPLACE, body, f"add route {destination}/{prefix_length}")
+            body += attribute(_RTA_GATEWAY, ip_family.packed(gateway))
+        body += attribute(_RTA_OIF, struct.pack("=I", index))
+        self._call(_RTM_NEWROUTE, CREATE | REPLACE, body, f"add route {destination}/{prefix_length}")
 
     def add_local_route(self, destination: str, prefix_length: int, table: int = TABLE_LOCAL) -> None:
         """Make the kernel take a network's addresses for its own."""
         body = _route(destination, prefix_length, table, _SCOPE_HOST, _LOCAL)
-        body += _attribute(_RTA_OIF, struct.pack("=I", LOOPBACK))
-        self._call(_RTM_NEWROUTE, _CREATE | _REPLACE, body, f"add route {destination}/{prefix_length}")
+        body += attribute(_RTA_OIF, struct.pack("=I", LOOPBACK))
+        self._call(_RTM_NEWROUTE, CREATE | REPLACE, body, f"add route {destination}/{prefix_length}")
 
     def add_unreachable_route(self, destination: str, prefix_length: int) -> None:
         body = _route(destination, prefix_length, _TABLE_MAIN, _SCOPE_UNIVERSE, _UNREACHABLE)
-        self._call(_RTM_NEWROUTE, _CREATE | _REPLACE, body, f"add route {destination}/{prefix_length}")
+        self._call(_RTM_NEWROUTE, CREATE | REPLACE, body, f"add route {destination}/{prefix_length}")
 
     def delete_route(self, destination: str, prefix_length: int) -> None:
         body = _route(destination, prefix_length, _TABLE_MAIN, _SCOPE_ANY, _UNICAST)
@@ -352,16 +328,16 @@ class Netlink:
     def route_by_table(self, interface: str, table: int, priority: int) -> None:
         """Look up the packets that arrive on an interface in another table; having the rule already is no error."""
         body = struct.pack("=BBBBBBBBI", socket.AF_INET, 0, 0, 0, table, 0, 0, _RULE_LOOKUP, 0)
-        body += _attribute(_FRA_PRIORITY, struct.pack("=I", priority))
-        body += _attribute(_FRA_IIFNAME, interface.encode() + b"\0")
+        body += attribute(_FRA_PRIORITY, struct.pack("=I", priority))
+        body += text_attribute(_FRA_IIFNAME, interface)
         with contextlib.suppress(FileExistsError):
-            self._call(_RTM_NEWRULE, _CREATE | _EXCL, body, "add routing rule")
+            self._call(_RTM_NEWRULE, CREATE | EXCL, body, "add routing rule")
 
     def deliver_marked(self, family: ip_family.Family, mark: int, table: int, priority: int) -> None:
         """Deliver the packets that have this mark locally, whatever their address. This takes a table of its own."""
         self.add_local_route(family.any_address, 0, table)
         with contextlib.suppress(FileExistsError):
-            self._call(_RTM_NEWRULE, _CREATE | _EXCL, _mark_rule(family, mark, table, priority), "add routing rule")
+            self._call(_RTM_NEWRULE, CREATE | EXCL, _mark_rule(family, mark, table, priority), "add routing rule")
 
     def stop_delivering_marked(self, family: ip_family.Family, mark: int, table: int, priority: int) -> None:
         """Undo `deliver_marked`, as far as it was done."""
@@ -372,33 +348,33 @@ class Netlink:
 
     def block_loopback_from(self, interface: str) -> None:
         """Drop the packets for 127.0.0.0/8 that arrive on an interface, even if it has `route_localnet`."""
-        first = _attribute(_FRA_PRIORITY, struct.pack("=I", 0))
+        first = attribute(_FRA_PRIORITY, struct.pack("=I", 0))
         block = struct.pack("=BBBBBBBBI", socket.AF_INET, 8, 0, 0, 0, 0, 0, _RULE_BLACKHOLE, 0) + first
-        block += _attribute(_FRA_DST, ip_family.packed("127.0.0.0"))
-        block += _attribute(_FRA_IIFNAME, interface.encode() + b"\0")
-        self._call(_RTM_NEWRULE, _CREATE, block, "add routing rule")
+        block += attribute(_FRA_DST, ip_family.packed("127.0.0.0"))
+        block += text_attribute(_FRA_IIFNAME, interface)
+        self._call(_RTM_NEWRULE, CREATE, block, "add routing rule")
         # Rules of one priority apply in the order of their creation, so the kernel's own rule is moved behind ours.
         local = struct.pack("=BBBBBBBBI", socket.AF_INET, 0, 0, 0, TABLE_LOCAL, 0, 0, _RULE_LOOKUP, 0) + first
-        self._call(_RTM_NEWRULE, _CREATE, local, "add routing rule")
+        self._call(_RTM_NEWRULE, CREATE, local, "add routing rule")
         self._call(_RTM_DELRULE, 0, local, "delete routing rule")
 
     def redirect_marked(self, index: int, mark: int, target: int, priority: int) -> None:
         """Send the frames that leave a link with this mark through the link `target` instead, as tc's mirred does."""
-        queue = _TRAFFIC_HEADER.pack(index, _CLSACT_HANDLE, _CLSACT, 0) + _attribute(_TCA_KIND, b"clsact\0")
+        queue = _TRAFFIC_HEADER.pack(index, _CLSACT_HANDLE, _CLSACT, 0) + attribute(_TCA_KIND, b"clsact\0")
         with contextlib.suppress(FileExistsError):
-            self._call(_RTM_NEWQDISC, _CREATE | _EXCL, queue, "add the queueing discipline clsact")
+            self._call(_RTM_NEWQDISC, CREATE | EXCL, queue, "add the queueing discipline clsact")
         # Classic BPF: load the mark, compare it, and return "match" or "no match".
         program = [(0x20, 0, 0, 0xFFFFF014), (0x15, 0, 1, mark), (0x06, 0, 0, 0xFFFFFFFF), (0x06, 0, 0, 0)]
         redirect = struct.pack("=IIiiiiI", 0, 0, _TC_ACT_STOLEN, 0, 0, _TCA_EGRESS_REDIR, target)
-        action = _attribute(_TCA_KIND, b"mirred\0")
-        action += _attribute(_TCA_OPTIONS | _NLA_NESTED, _attribute(_TCA_MIRRED_PARMS, redirect))
-        options = _attribute(_TCA_BPF_OPS_LEN, struct.pack("=H", len(program)))
-        options += _attribute(_TCA_BPF_OPS, b"".join(struct.pack("=HBBI", *line) for line in program))
-        options += _attribute(_TCA_BPF_ACT, _attribute(1, action))
+        action = attribute(_TCA_KIND, b"mirred\0")
+        action += nested(_TCA_OPTIONS, attribute(_TCA_MIRRED_PARMS, redirect))
+        options = attribute(_TCA_BPF_OPS_LEN, struct.pack("=H", len(program)))
+        options += attribute(_TCA_BPF_OPS, b"".join(struct.pack("=HBBI", *line) for line in program))
+        options += attribute(_TCA_BPF_ACT, attribute(1, action))
         body = _TRAFFIC_HEADER.pack(index, 1, _CLSACT_EGRESS, priority << 16 | _EVERY_PROTOCOL)
-        body += _attribute(_TCA_KIND, b"bpf\0") + _attribute(_TCA_OPTIONS, options)
+        body += attribute(_TCA_KIND, b"bpf\0") + attribute(_TCA_OPTIONS, options)
         with contextlib.suppress(FileExistsError):
-            self._call(_RTM_NEWTFILTER, _CREATE | _EXCL, body, "add a traffic filter")
+            self._call(_RTM_NEWTFILTER, CREATE | EXCL, body, "add a traffic filter")
 
     def stop_redirecting_marked(self, index: int, priority: int) -> None:
         """Undo `redirect_marked`, if it was done. The queueing discipline goes with its last filter."""
@@ -412,5 +388,5 @@ class Netlink:
 
     def _filter_priorities(self, index: int, parent: int) -> set[int]:
         asked = _TRAFFIC_HEADER.pack(index, 0, parent, 0)
-        messages = self._exchange(_RTM_GETTFILTER, _DUMP, asked, "list the traffic filters")
+        messages = self._exchange(_RTM_GETTFILTER, DUMP, asked, "list the traffic filters")
         return {_TRAFFIC_HEADER.unpack_from(message)[3] >> 16 for message in messages}

@@ -8,23 +8,33 @@ processes that live as long as their machine. It works in every network namespac
 user too.
 """
 
+import contextlib
 import errno
 import hashlib
-import os
 import socket
 import struct
 from collections.abc import Callable, Iterable, Iterator, Sequence
 from typing import NamedTuple
 
-from kubette.stdx import ip_family, system_errors
+from kubette.stdx import ip_family, netlink_messages, system_errors
 from kubette.stdx.ip_family import IPV4, IPV6, Family
+from kubette.stdx.netlink_messages import (
+    ACK,
+    APPEND,
+    CREATE,
+    DUMP,
+    NETFILTER,
+    NETFILTER_HEADER,
+    attribute,
+    attribute_list,
+    attributes,
+    nested,
+    text_attribute,
+)
 
-_NETLINK_NETFILTER = 12
 _NFNL_SUBSYS_NFTABLES = 10
 _BATCH_BEGIN = 16
 _BATCH_END = 17
-_NLMSG_ERROR = 2
-_NLMSG_DONE = 3
 _NEWTABLE = 0
 _DELTABLE = 2
 _NEWCHAIN = 3
@@ -40,12 +50,6 @@ _GETCHAIN = 4
 _GETRULE = 7
 _GETSET = 10
 _GETSETELEM = 13
-_REQUEST = 1
-_ACK = 4
-_DUMP = 0x300
-_CREATE = 0x400
-_APPEND = 0x800
-_NESTED = 0x8000
 _SET_INTERVAL = 4
 _SET_MAP = 8
 _SET_TIMEOUT = 16
@@ -114,25 +118,12 @@ Expression = bytes  # one or several, one after the other
 Range = tuple[int, int]  # of addresses as numbers, both ends included
 
 
-def _attribute(kind: int, value: bytes) -> bytes:
-    length = 4 + len(value)
-    return struct.pack("=HH", length, kind) + value + b"\0" * (-length % 4)
-
-
-def _nest(kind: int, *values: bytes) -> bytes:
-    return _attribute(kind | _NESTED, b"".join(values))
-
-
 def _number(kind: int, value: int) -> bytes:
-    return _attribute(kind, struct.pack("!I", value & 0xFFFFFFFF))
-
-
-def _text(kind: int, value: str) -> bytes:
-    return _attribute(kind, value.encode() + b"\0")
+    return attribute(kind, struct.pack("!I", value & 0xFFFFFFFF))
 
 
 def _expression(name: str, *attributes: bytes) -> Expression:
-    return _nest(1, _text(1, name), _nest(2, *attributes))
+    return nested(1, text_attribute(1, name), nested(2, *attributes))
 
 
 def _after(size: int) -> int:
@@ -236,7 +227,7 @@ def server(family: Family) -> Expression:
 
 def _sender(family: Family, is_of_replies: bool) -> Expression:
     key = _number(2, _CONNECTION_SOURCE[family])
-    return _expression("ct", key, _number(1, _REGISTER), _attribute(3, bytes([is_of_replies])))
+    return _expression("ct", key, _number(1, _REGISTER), attribute(3, bytes([is_of_replies])))
 
 
 def connection_mark() -> Expression:
@@ -254,8 +245,8 @@ def source_kind() -> Expression:
 
 def masked(bits: int, toggled: int = 0) -> Expression:
     """Keep these bits of a number of the kernel's own (a state, a mark), then toggle others."""
-    kept = _nest(4, _attribute(1, struct.pack("=I", bits)))
-    changed = _nest(5, _attribute(1, struct.pack("=I", toggled)))
+    kept = nested(4, attribute(1, struct.pack("=I", bits)))
+    changed = nested(5, attribute(1, struct.pack("=I", toggled)))
     return _expression("bitwise", _number(1, _REGISTER), _number(2, _REGISTER), _number(3, 4), kept, changed)
 
 
@@ -266,16 +257,16 @@ def add_mark(bits: int) -> Expression:
 
 def remember_in(name: str) -> Expression:
     """Put the register's value into a set with a timeout, or begin its time anew."""
-    return _expression("dynset", _text(1, name), _number(3, 1), _number(4, _REGISTER))
+    return _expression("dynset", text_attribute(1, name), _number(3, 1), _number(4, _REGISTER))
 
 
 def refuse(family: Family = IPV4) -> Expression:
     """Drop, and tell the sender: port unreachable."""
-    return _expression("reject", _number(1, 0), _attribute(2, _PORT_UNREACHABLE[family]))
+    return _expression("reject", _number(1, 0), attribute(2, _PORT_UNREACHABLE[family]))
 
 
 def _compare(operator: int, value: bytes) -> Expression:
-    return _expression("cmp", _number(1, _REGISTER), _number(2, operator), _nest(3, _attribute(1, value)))
+    return _expression("cmp", _number(1, _REGISTER), _number(2, operator), nested(3, attribute(1, value)))
 
 
 def equals(value: bytes) -> Expression:
@@ -294,18 +285,18 @@ def between(first: bytes, last: bytes) -> Expression:
 
 def outside(first: bytes, last: bytes) -> Expression:
     """Go on only before `first` or after `last`."""
-    ends = (_nest(kind, _attribute(1, value)) for kind, value in ((3, first), (4, last)))
+    ends = (nested(kind, attribute(1, value)) for kind, value in ((3, first), (4, last)))
     return _expression("range", _number(1, _REGISTER), _number(2, 1), *ends)
 
 
 def is_in(name: str) -> Expression:
     """Go on only if the set has the register's value."""
-    return _expression("lookup", _text(1, name), _number(2, _REGISTER))
+    return _expression("lookup", text_attribute(1, name), _number(2, _REGISTER))
 
 
 def look_up_verdict(name: str) -> Expression:
     """Do what the map says for the register's value; go on if it says nothing."""
-    return _expression("lookup", _text(1, name), _number(2, _REGISTER), _number(3, _VERDICT))
+    return _expression("lookup", text_attribute(1, name), _number(2, _REGISTER), _number(3, _VERDICT))
 
 
 def number(value: int) -> Expression:
@@ -323,16 +314,16 @@ def set_connection_mark() -> Expression:
 
 
 def _verdict(code: int, chain: str = "") -> bytes:
-    return _nest(2, _number(1, code), *([_text(2, chain)] if chain else []))
+    return nested(2, _number(1, code), *([text_attribute(2, chain)] if chain else []))
 
 
 def verdict(code: int) -> Expression:
     """Accept, drop, or return to the chain that jumped here."""
-    return _expression("immediate", _number(1, _VERDICT), _nest(2, _verdict(code)))
+    return _expression("immediate", _number(1, _VERDICT), nested(2, _verdict(code)))
 
 
 def jump(chain: str) -> Expression:
-    return _expression("immediate", _number(1, _VERDICT), _nest(2, _verdict(_JUMP, chain)))
+    return _expression("immediate", _number(1, _VERDICT), nested(2, _verdict(_JUMP, chain)))
 
 
 def lead_to(address: str, port: int) -> Expression:
@@ -359,7 +350,7 @@ def masquerade() -> Expression:
 
 
 def _value(register: int, value: bytes) -> Expression:
-    return _expression("immediate", _number(1, register), _nest(2, _attribute(1, value)))
+    return _expression("immediate", _number(1, register), nested(2, attribute(1, value)))
 
 
 def comes_by(device: str) -> Expression:
@@ -427,43 +418,56 @@ class Batch:
     def replace_table(self) -> None:
         """Begin with an empty table, whether there is one or not."""
         self.delete_table()
-        self._add(_NEWTABLE, _CREATE, _text(1, self._table))
+        self._add(_NEWTABLE, CREATE, text_attribute(1, self._table))
 
     def delete_table(self) -> None:
         """Delete the table. It is created first, so that a missing table is no error."""
-        self._add(_NEWTABLE, _CREATE, _text(1, self._table))
-        self._add(_DELTABLE, 0, _text(1, self._table))
+        self._add(_NEWTABLE, CREATE, text_attribute(1, self._table))
+        self._add(_DELTABLE, 0, text_attribute(1, self._table))
 
     def chain(self, name: str) -> None:
         """Add a regular chain that rules can jump to."""
-        self._add(_NEWCHAIN, _CREATE, _text(1, self._table), _text(3, name))
+        self._add(_NEWCHAIN, CREATE, text_attribute(1, self._table), text_attribute(3, name))
 
     def hooked_chain(self, name: str, hook: int, priority: int, kind: str = "filter", device: str = "") -> None:
         """Add a base chain that every packet passes at a hook, and that accepts by default. NETDEV needs a `device`."""
-        where = _nest(4, _number(1, hook), _number(2, priority), _text(3, device) if device else b"")
-        self._add(_NEWCHAIN, _CREATE, _text(1, self._table), _text(3, name), where, _number(5, ACCEPT), _text(7, kind))
+        where = nested(4, _number(1, hook), _number(2, priority), text_attribute(3, device) if device else b"")
+        self._add(
+            _NEWCHAIN,
+            CREATE,
+            text_attribute(1, self._table),
+            text_attribute(3, name),
+            where,
+            _number(5, ACCEPT),
+            text_attribute(7, kind),
+        )
 
     def rule(self, chain: str, *expressions: Expression, comment: str = "") -> None:
-        note = (
-            [_attribute(7, b"\0" + bytes([len(text) + 1]) + text + b"\0")] if (text := comment.encode()[:120]) else []
+        note = [attribute(7, b"\0" + bytes([len(text) + 1]) + text + b"\0")] if (text := comment.encode()[:120]) else []
+        self._add(
+            _NEWRULE,
+            CREATE | APPEND,
+            text_attribute(1, self._table),
+            text_attribute(2, chain),
+            nested(4, *expressions),
+            *note,
         )
-        self._add(_NEWRULE, _CREATE | _APPEND, _text(1, self._table), _text(2, chain), _nest(4, *expressions), *note)
 
     def empty(self, maps: Iterable[str]) -> None:
         """Take every rule of the table away, and the elements of these maps.
 
         Chains stay, and sets with what they remember.
         """
-        self._add(_DELRULE, 0, _text(1, self._table))
+        self._add(_DELRULE, 0, text_attribute(1, self._table))
         for name in maps:
-            self._add(_DELSETELEM, 0, _text(1, self._table), _text(2, name))
+            self._add(_DELSETELEM, 0, text_attribute(1, self._table), text_attribute(2, name))
 
     def delete_chain(self, name: str) -> None:
         """Delete a chain. Nothing may still jump to it."""
-        self._add(_DELCHAIN, 0, _text(1, self._table), _text(3, name))
+        self._add(_DELCHAIN, 0, text_attribute(1, self._table), text_attribute(3, name))
 
     def delete_set(self, name: str) -> None:
-        self._add(_DELSET, 0, _text(1, self._table), _text(2, name))
+        self._add(_DELSET, 0, text_attribute(1, self._table), text_attribute(2, name))
 
     def addresses_for(self, name: str, seconds: int) -> None:
         """Add a set that rules fill with addresses. Each address expires after `seconds`."""
@@ -471,21 +475,27 @@ class Batch:
             name,
             _SET_TIMEOUT | _SET_FROM_PACKETS,
             *address_kind(self._addresses),
-            _attribute(11, struct.pack("!Q", seconds * 1000)),
+            attribute(11, struct.pack("!Q", seconds * 1000)),
         )
 
     def _set(self, name: str, flags: int, key_type: int, key_length: int, *more: bytes) -> None:
-        kind = (_text(1, self._table), _text(2, name), _number(3, flags), _number(4, key_type), _number(5, key_length))
-        self._add(_NEWSET, _CREATE, *kind, *more, _number(10, len(self._messages)))
+        kind = (
+            text_attribute(1, self._table),
+            text_attribute(2, name),
+            _number(3, flags),
+            _number(4, key_type),
+            _number(5, key_length),
+        )
+        self._add(_NEWSET, CREATE, *kind, *more, _number(10, len(self._messages)))
 
     def _elements(self, name: str, elements: Sequence[bytes]) -> None:
         for start in range(0, len(elements), _ELEMENTS_MAX):
             self._add(
                 _NEWSETELEM,
-                _CREATE,
-                _text(1, self._table),
-                _text(2, name),
-                _nest(3, *elements[start : start + _ELEMENTS_MAX]),
+                CREATE,
+                text_attribute(1, self._table),
+                text_attribute(2, name),
+                nested(3, *elements[start : start + _ELEMENTS_MAX]),
             )
 
     def address_ranges(self, name: str, ranges: Iterable[Range], family: Family | None = None) -> None:
@@ -494,10 +504,10 @@ class Batch:
         self._set(name, _SET_INTERVAL, kind, size)
         elements = []
         for first, last in ranges:
-            elements.append(_nest(1, _nest(1, _attribute(1, first.to_bytes(size)))))
+            elements.append(nested(1, nested(1, attribute(1, first.to_bytes(size)))))
             if last + 1 < 1 << 8 * size:
                 elements.append(
-                    _nest(1, _nest(1, _attribute(1, (last + 1).to_bytes(size))), _number(3, _ELEMENT_IS_END))
+                    nested(1, nested(1, attribute(1, (last + 1).to_bytes(size))), _number(3, _ELEMENT_IS_END))
                 )
         self._elements(name, elements)
 
@@ -506,7 +516,7 @@ class Batch:
         kind, size = address_kind(self._addresses)
         self._set(name, 0, kind << 6 | kind, 2 * size)
         self._elements(
-            name, [_nest(1, _nest(1, _attribute(1, ip_family.packed(a) + ip_family.packed(b)))) for a, b in pairs]
+            name, [nested(1, nested(1, attribute(1, ip_family.packed(a) + ip_family.packed(b)))) for a, b in pairs]
         )
 
     def verdict_map(self, name: str, key: tuple[int, int]) -> None:
@@ -516,7 +526,7 @@ class Batch:
     def add_jumps(self, name: str, jumps: Iterable[tuple[bytes, str]]) -> None:
         """Add entries to a verdict map. Each makes its key jump to a chain."""
         self._elements(
-            name, [_nest(1, _nest(1, _attribute(1, key)), _nest(2, _verdict(_JUMP, chain))) for key, chain in jumps]
+            name, [nested(1, nested(1, attribute(1, key)), nested(2, _verdict(_JUMP, chain))) for key, chain in jumps]
         )
 
     def commit(self) -> None:
@@ -540,47 +550,31 @@ class Batch:
                 waiting += [messages[half:], messages[:half]]
 
     def _commit(self, messages: Sequence[tuple[int, int, bytes]]) -> None:
-        parts = [_message(_BATCH_BEGIN, _REQUEST, 0, b"", resource=_NFNL_SUBSYS_NFTABLES)]
-        for number, (kind, flags, body) in enumerate(messages, 1):
-            acknowledge = _ACK if number == len(messages) else 0
-            parts.append(
-                _message(
-                    _NFNL_SUBSYS_NFTABLES << 8 | kind, _REQUEST | flags | acknowledge, number, body, family=self._family
-                )
-            )
-        parts.append(_message(_BATCH_END, _REQUEST, len(parts), b"", resource=_NFNL_SUBSYS_NFTABLES))
+        # A transaction must reach the kernel in one datagram, between two messages that name the subsystem.
+        boundary = NETFILTER_HEADER.pack(socket.AF_UNSPEC, _NFNL_SUBSYS_NFTABLES)
+        header = NETFILTER_HEADER.pack(self._family, 0)
+        parts = [netlink_messages.request(_BATCH_BEGIN, 0, 0, boundary)]
+        for sequence, (kind, flags, body) in enumerate(messages, 1):
+            if sequence == len(messages):
+                flags |= ACK  # Errors come unasked, and an acknowledgement of every message could overflow the socket.
+            parts.append(netlink_messages.request(_NFNL_SUBSYS_NFTABLES << 8 | kind, flags, sequence, header + body))
+        parts.append(netlink_messages.request(_BATCH_END, 0, len(parts), boundary))
         _exchange(b"".join(parts), len(messages), f"write the packet filter's table {self._table}")
-
-
-def _message(
-    kind: int, flags: int, sequence: int, body: bytes, resource: int = 0, family: int = socket.AF_UNSPEC
-) -> bytes:
-    return (
-        struct.pack("=IHHII", 20 + len(body), kind, flags, sequence, 0)
-        + struct.pack("!BBH", family, 0, resource)
-        + body
-    )
 
 
 def _exchange(data: bytes, last: int, what: str) -> None:
     """Send, and wait until the last message is answered or any is refused."""
-    with socket.socket(socket.AF_NETLINK, socket.SOCK_RAW | socket.SOCK_CLOEXEC, _NETLINK_NETFILTER) as netlink:
-        netlink.settimeout(_TIMEOUT_S)
+    with netlink_messages.open_socket(NETFILTER, _TIMEOUT_S) as netlink:
         try:
             netlink.setsockopt(socket.SOL_SOCKET, _SO_SNDBUFFORCE, _SEND_BYTES)
         except PermissionError:  # Only the host's root may exceed net.core.wmem_max.
             netlink.setsockopt(socket.SOL_SOCKET, socket.SO_SNDBUF, _SEND_BYTES)
         try:
             netlink.send(data)
-            while True:
-                answer = netlink.recv(1 << 16)
-                while len(answer) >= 20:
-                    length, kind, _, sequence, _, code = struct.unpack_from("=IHHIIi", answer)
-                    if kind == _NLMSG_ERROR and code:
-                        raise OSError(-code, os.strerror(-code))
-                    if sequence == last:
-                        return
-                    answer = answer[(length + 3) & ~3 :]
+            for message in netlink_messages.receive(netlink):
+                message.raise_for_error()
+                if message.sequence == last:
+                    return
         except OSError as error:
             raise OSError(error.errno, f"cannot {what}: {system_errors.cause(error)}") from None
 
@@ -601,14 +595,14 @@ def has_table(table: str, family: Family = IPV4) -> bool:
 def read_chains(table: str, family: Family = IPV4) -> dict[str, Leads]:
     """Return the targets of each chain that has rules, or nothing if the table does not exist. Raises OSError."""
     chains: dict[str, Leads] = {}
-    for rule in map(dict, _dump(_GETRULE, _text(1, table), family.number)):
+    for rule in map(dict, _dump(_GETRULE, text_attribute(1, table), family.number)):
         leads = chains.setdefault(_name(rule[2]), Leads(set(), set(), set()))
         registers: dict[bytes, bytes] = {}
-        for expression in (dict(_parts(each)) for _, each in _parts(rule.get(4, b""))):
+        for expression in (dict(attribute_list(each)) for _, each in attribute_list(rule.get(4, b""))):
             kind = _name(expression[1])
-            fields = dict(_parts(expression.get(2, b"")))
+            fields = dict(attribute_list(expression.get(2, b"")))
             if kind == "immediate":
-                registers[fields[1]] = dict(_parts(fields[2])).get(1, b"")
+                registers[fields[1]] = dict(attribute_list(fields[2])).get(1, b"")
                 leads.chains.update(_jumps(fields[2]))
             elif kind == "lookup" and 3 in fields:
                 leads.maps.add(_name(fields[1]))
@@ -621,25 +615,25 @@ def read_chains(table: str, family: Family = IPV4) -> dict[str, Leads]:
 
 def count_rules(table: str, family: int) -> int:
     """Return how many rules a table has, which is 0 if it does not exist. Raises OSError."""
-    return len(list(_dump(_GETRULE, _text(1, table), family)))
+    return len(list(_dump(_GETRULE, text_attribute(1, table), family)))
 
 
 def read_packets(table: str, family: int) -> int:
     """Return the sum of the packets that a table's counters have counted. Raises OSError."""
     packets = 0
-    for rule in map(dict, _dump(_GETRULE, _text(1, table), family)):
-        for _, content in _parts(rule.get(4, b"")):
-            expression = dict(_parts(content))
+    for rule in map(dict, _dump(_GETRULE, text_attribute(1, table), family)):
+        for _, content in attribute_list(rule.get(4, b"")):
+            expression = dict(attribute_list(content))
             if _name(expression[1]) == "counter":
-                packets += int.from_bytes(dict(_parts(expression[2]))[2])
+                packets += int.from_bytes(dict(attribute_list(expression[2]))[2])
     return packets
 
 
 def read_jumps(table: str, name: str, family: Family = IPV4) -> dict[bytes, str]:
     """Read a verdict map, and return the chain that each key jumps to. Raises OSError."""
-    messages = map(dict, _dump(_GETSETELEM, _text(1, table) + _text(2, name), family.number))
-    elements = (dict(_parts(each)) for message in messages for _, each in _parts(message.get(3, b"")))
-    return {dict(_parts(element[1]))[1]: chain for element in elements for chain in _jumps(element.get(2, b""))}
+    messages = map(dict, _dump(_GETSETELEM, text_attribute(1, table) + text_attribute(2, name), family.number))
+    elements = (dict(attribute_list(each)) for message in messages for _, each in attribute_list(message.get(3, b"")))
+    return {dict(attribute_list(element[1]))[1]: chain for element in elements for chain in _jumps(element.get(2, b""))}
 
 
 def read_digests(is_ordered: Callable[[str, str], bool] = lambda table, chain: False) -> dict[tuple[str, str], str]:
@@ -652,7 +646,7 @@ def read_digests(is_ordered: Callable[[str, str], bool] = lambda table, chain: F
     for chain in map(dict, _dump(_GETCHAIN, b"", socket.AF_UNSPEC)):
         contents.setdefault((_name(chain[1]), _name(chain[3])), []).append(chain[_FAMILY] + chain.get(5, b""))
     for rule in map(dict, _dump(_GETRULE, b"", socket.AF_UNSPEC)):
-        expressions = (dict(_parts(each)) for _, each in _parts(rule.get(4, b"")))
+        expressions = (dict(attribute_list(each)) for _, each in attribute_list(rule.get(4, b"")))
         stable = [each[1] + (b"" if _name(each[1]) in _RENEWED else each.get(2, b"")) for each in expressions]
         contents.setdefault((_name(rule[1]), _name(rule[2])), []).append(rule[_FAMILY] + b"".join(stable))
     return {chain: _digest(parts if is_ordered(*chain) else sorted(parts)) for chain, parts in contents.items()}
@@ -666,9 +660,11 @@ def read_set_digests(is_wanted: Callable[[str], bool]) -> Iterator[tuple[str, st
         if flags & _FILLED_BY_PACKETS or not is_wanted(table):
             continue
         elements = []
-        for message in map(dict, _dump(_GETSETELEM, _text(1, table) + _text(2, _name(found[2])), found[_FAMILY][0])):
-            for _, element in _parts(message.get(3, b"")):
-                elements.append(b"".join(value for kind, value in _parts(element) if kind in _OF_ELEMENT))
+        for message in map(
+            dict, _dump(_GETSETELEM, text_attribute(1, table) + text_attribute(2, _name(found[2])), found[_FAMILY][0])
+        ):
+            for _, element in attribute_list(message.get(3, b"")):
+                elements.append(b"".join(value for kind, value in attribute_list(element) if kind in _OF_ELEMENT))
         yield table, _digest(sorted(elements))
 
 
@@ -677,37 +673,18 @@ def _digest(parts: Iterable[bytes]) -> str:
 
 
 def _jumps(data: bytes) -> list[str]:
-    return [_name(value) for kind, value in _parts(dict(_parts(data)).get(2, b"")) if kind == 2]
+    return [_name(value) for kind, value in attribute_list(dict(attribute_list(data)).get(2, b"")) if kind == 2]
 
 
 def _name(value: bytes) -> str:
     return value.rstrip(b"\0").decode(errors="replace")
 
 
-def _parts(data: bytes) -> list[tuple[int, bytes]]:
-    parts = []
-    at = 0
-    while at + 4 <= len(data):
-        length, kind = struct.unpack_from("=HH", data, at)
-        parts.append((kind & ~_NESTED, data[at + 4 : at + length]))
-        at += max((length + 3) & ~3, 4)
-    return parts
-
-
-def _dump(kind: int, body: bytes, family: int = socket.AF_INET) -> Iterator[list[tuple[int, bytes]]]:
-    with socket.socket(socket.AF_NETLINK, socket.SOCK_RAW | socket.SOCK_CLOEXEC, _NETLINK_NETFILTER) as netlink:
-        netlink.settimeout(_TIMEOUT_S)
-        netlink.send(_message(_NFNL_SUBSYS_NFTABLES << 8 | kind, _REQUEST | _DUMP, 1, body, family=family))
-        while True:
-            answer = netlink.recv(1 << 16)
-            while len(answer) >= 20:
-                length, said, _, _, _, code = struct.unpack_from("=IHHIIi", answer)
-                if said in (_NLMSG_ERROR, _NLMSG_DONE):
-                    if code not in (0, -errno.ENOENT):
-                        raise OSError(-code, os.strerror(-code))
-                    return
-                yield [(_FAMILY, answer[16:17]), *_parts(answer[20:length])]
-                answer = answer[(length + 3) & ~3 :]
+def _dump(kind: int, body: bytes, family: int) -> Iterator[dict[int, bytes]]:
+    request = NETFILTER_HEADER.pack(family, 0) + body
+    with netlink_messages.open_socket(NETFILTER, _TIMEOUT_S) as netlink, contextlib.suppress(FileNotFoundError):
+        for entry in netlink_messages.exchange(netlink, _NFNL_SUBSYS_NFTABLES << 8 | kind, DUMP, request):
+            yield {_FAMILY: entry[:1], **attributes(entry[NETFILTER_HEADER.size :])}
 
 
 def refusal() -> str:

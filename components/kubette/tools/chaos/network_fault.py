@@ -19,6 +19,7 @@ from typing import NamedTuple, TypeVar
 from kubette.apimachinery import meta
 from kubette.cluster.errors import ClusterError
 from kubette.machines import client
+from kubette.stdx import netlink_messages
 from kubette.tools.chaos import aiming, names, packet_filter, placement, pod_groups, probes, sides, targets
 from kubette.tools.chaos.fault import Fault
 from kubette.tools.chaos.placement import SWITCH, Plan
@@ -290,6 +291,6 @@ class NetworkFault(Fault):
 
 
 def _link_events() -> socket.socket:
-    events = socket.socket(socket.AF_NETLINK, socket.SOCK_RAW | socket.SOCK_CLOEXEC, socket.NETLINK_ROUTE)
+    events = netlink_messages.open_socket(socket.NETLINK_ROUTE, timeout_s=None)
     events.bind((0, _LINK_EVENTS))
     return events

@@ -15,7 +15,7 @@ import subprocess
 from collections.abc import Collection, Iterator, Mapping
 
 from kubette.component_base.node import iptables
-from kubette.stdx import ip_family, netlink, nftables
+from kubette.stdx import ip_family, netlink, netlink_messages, nftables
 from kubette.stdx.ip_family import IPV4, IPV6, Family
 from kubette.tools.checkpoints.processes import read_proc
 
@@ -73,7 +73,7 @@ def gather() -> Iterator[Fact]:
         names: dict[int, str] = {}
         for (_, _, index, flags, _), attributes in kernel.dump(_GET_LINKS, _LINK):
             names[index] = _text(attributes[_LINK_NAME])
-            kind = netlink.attributes(attributes.get(_LINK_INFO, b"")).get(_LINK_KIND, b"")
+            kind = netlink_messages.attributes(attributes.get(_LINK_INFO, b"")).get(_LINK_KIND, b"")
             state = f"{index} {_text(kind)} {flags & ~_CARRIER_FLAGS} {_encoded(attributes, _LINK_VOLATILE)}"
             yield f"interface {names[index]}", state
         yield from _addresses(kernel, names)
