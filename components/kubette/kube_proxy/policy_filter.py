@@ -7,7 +7,7 @@ of a pod; their packets have a mark, and are judged as if they were forwarded.
 """
 
 from kubette.kube_proxy.network_policy import PORT_MAX, Allowance, Allowances, Range, Rules, anyone
-from kubette.stdx import ip_family, nftables
+from kubette.stdx import ip_family, nftables, nftables_reading
 from kubette.stdx.ip_family import IPV4, Family
 
 TABLE = "kubette-network-policies"
@@ -23,7 +23,7 @@ class PolicyFilter:
 
     def apply(self, rules: Rules) -> None:
         """Write the rules, if they have changed. Raises OSError, and the earlier rules then stay in force."""
-        if rules != self._written or not nftables.has_table(TABLE, self._family):
+        if rules != self._written or not nftables_reading.has_table(TABLE, self._family):
             _table(rules, self._family).commit()
             self._written = rules
 

@@ -1,20 +1,18 @@
-"""The kernel's packet filter by netlink, without a program: tables, chains, sets and rules of nf_tables, written in one
-transaction.
+"""Writes tables, chains, sets and rules of the kernel's packet filter over netlink, in one transaction.
 
-Counterpart of libnftnl, for what our processes write: who may talk to whom, and ports that lead elsewhere.
-A rule is a list of expressions that load something into a register, compare it, and end in a verdict; the functions
-here make one each. What is written shows in `nft list ruleset`. pyroute2 can do this too, for 15 MB resident in
-processes that live as long as their machine. It works in every network namespace whose owner one is, so for an ordinary
-user too.
+This is the counterpart of libnftnl, for the filters and the NAT that our processes need. `nftables_reading.py` reads
+the rules back, and so does `nft list ruleset`. pyroute2 could write them too, but would add 15 MB to processes that
+live as long as their machine. The caller need only own its network namespace, so this works for an ordinary user.
+
+A rule is a list of expressions that load something into a register, compare it, and end in a verdict. Most functions
+here return one expression. Each kind of expression or message numbers its own attributes, and the first argument of an
+attribute is that number. It is listed in `linux/netfilter/nf_tables.h`, for example as NFTA_CMP_… for "cmp".
 """
 
-import contextlib
 import errno
-import hashlib
 import socket
 import struct
-from collections.abc import Callable, Iterable, Iterator, Sequence
-from typing import NamedTuple
+from collections.abc import Iterable, Sequence
 
 from kubette.stdx import ip_family, netlink_messages, system_errors
 from kubette.stdx.ip_family import IPV4, IPV6, Family
@@ -22,17 +20,14 @@ from kubette.stdx.netlink_messages import (
     ACK,
     APPEND,
     CREATE,
-    DUMP,
     NETFILTER,
     NETFILTER_HEADER,
     attribute,
-    attribute_list,
-    attributes,
     nested,
     text_attribute,
 )
 
-_NFNL_SUBSYS_NFTABLES = 10
+NFNL_SUBSYS_NFTABLES = 10
 _BATCH_BEGIN = 16
 _BATCH_END = 17
 _NEWTABLE = 0
@@ -45,42 +40,33 @@ _NEWSET = 9
 _DELSET = 11
 _NEWSETELEM = 12
 _DELSETELEM = 14
-_GETTABLE = 1
-_GETCHAIN = 4
-_GETRULE = 7
-_GETSET = 10
-_GETSETELEM = 13
 _SET_INTERVAL = 4
 _SET_MAP = 8
-_SET_TIMEOUT = 16
-_SET_FROM_PACKETS = 32
+SET_TIMEOUT = 16
+SET_FROM_PACKETS = 32
 _ELEMENT_IS_END = 1
-# nft's names for keys: shown by the program, of no meaning to the kernel
+# The kernel ignores the type of a set's keys, but the program nft needs it to print them.
 _TYPE_ADDRESS = {IPV4: 7, IPV6: 8}
 _TYPE_PROTOCOL = 12
 _TYPE_PORT = 13
 _DATA_VERDICT = 0xFFFFFF00
-# registers
+# These are registers.
 _VERDICT = 0
 _REGISTER = 1
 _FIRST_WORD = 8  # The registers can also be addressed in words of four bytes.
-# of `meta`
+# These are keys of the expression `meta`.
 _MARK = 3
 _INPUT_DEVICE = 6
 _OUTPUT_DEVICE = 7
 _FAMILY_OF_PACKET = 15
 _PROTOCOL = 16
-_ELEMENTS_MAX = 1000  # a message: an attribute ends at 64 KB
+_ELEMENTS_MAX = 1000  # One message takes this many, because an attribute's length must fit into 16 bits.
 _SO_SNDBUFFORCE = 32
-_SEND_BYTES = 8 << 20  # asked for; the kernel grants an ordinary user some 400 KB
-_TIMEOUT_S = 10.0
+_SEND_BYTES = 8 << 20  # The send buffer limits a transaction. An ordinary user gets only about 400 KB of this.
+TIMEOUT_S = 10.0
 _SOURCE_OFFSET = {IPV4: 12, IPV6: 8}  # The destination follows the source in both headers.
 _CONNECTION_SOURCE = {IPV4: 19, IPV6: 21}  # NFT_CT_SRC_IP and NFT_CT_SRC_IP6
 _PORT_UNREACHABLE = {IPV4: b"\3", IPV6: b"\4"}
-_RENEWED = ("counter", "lookup")
-_FAMILY = 0  # No attribute has this type, so a dump gives it to the family in a message's header.
-_FILLED_BY_PACKETS = 0x10 | 0x20  # A set with one of these flags has timeouts, or is updated by rules.
-_OF_ELEMENT = (1, 2, 3, 10)  # The key, value, flags and end of an element. The rest are counters and times.
 
 INET = 1  # NFPROTO_INET: a table of this family sees the packets of both IPv4 and IPv6
 NETDEV = 5  # NFPROTO_NETDEV: a table of this family sees frames as they enter a device, at the hook INGRESS
@@ -95,13 +81,13 @@ PREROUTING, INPUT, FORWARD, OUTPUT, POSTROUTING = range(5)
 ESTABLISHED_OR_RELATED = 2 | 4
 LOOPBACK = b"\x7f"  # 127.0.0.0/8
 LOCAL = struct.pack("=I", 2)
-# priorities: where the kernel's own chains of iptables are
+# These are the priorities that the chains of iptables have.
 FILTER = 0
 DESTINATION_NAT = -100
 SOURCE_NAT = 100
 PROTOCOLS = {"TCP": b"\x06", "UDP": b"\x11", "SCTP": b"\x84"}
 
-# Keys of maps, each with nft's name for it and its length: every part fills four bytes.
+# A kind of key is a type and a length. Each part takes six bits of the type, and is padded to four bytes.
 PORT = (_TYPE_PROTOCOL << 6 | _TYPE_PORT, 8)  # protocol and port
 
 
@@ -261,7 +247,7 @@ def remember_in(name: str) -> Expression:
 
 
 def refuse(family: Family = IPV4) -> Expression:
-    """Drop, and tell the sender: port unreachable."""
+    """Drop the packet, and tell its sender that the port is unreachable."""
     return _expression("reject", _number(1, 0), attribute(2, _PORT_UNREACHABLE[family]))
 
 
@@ -336,7 +322,7 @@ def lead_to(address: str, port: int) -> Expression:
 
 
 def hand_to(address: str, port: int) -> Expression:
-    """TPROXY: the packet goes, unchanged, to the transparent socket that listens there."""
+    """Deliver the packet unchanged to the transparent socket that listens at this address (TPROXY)."""
     family = ip_family.of(address)
     where = _value(_REGISTER, ip_family.packed(address)) + _value(_after(family.size), struct.pack("!H", port))
     return where + _expression(
@@ -394,7 +380,7 @@ def is_new() -> Expression:
 def intrudes_on_loopback() -> Expression:
     """Passes what others send to this machine's loopback themselves, which `route_localnet` lets in.
 
-    What was led there from a port is not meant.
+    A packet that DNAT has sent there does not pass.
     """
     from_elsewhere = source() + differs(LOOPBACK) + destination() + equals(LOOPBACK)
     return from_elsewhere + is_new() + led_elsewhere() + equals(bytes(4))
@@ -403,7 +389,7 @@ def intrudes_on_loopback() -> Expression:
 class Batch:
     """Changes to one table that the kernel makes together, or not at all.
 
-    What is referred to must have been made before.
+    Add a chain or a set before the rules that refer to it.
     """
 
     def __init__(self, table: str, family: int = socket.AF_INET) -> None:
@@ -443,20 +429,23 @@ class Batch:
         )
 
     def rule(self, chain: str, *expressions: Expression, comment: str = "") -> None:
-        note = [attribute(7, b"\0" + bytes([len(text) + 1]) + text + b"\0")] if (text := comment.encode()[:120]) else []
+        note = b""
+        if text := comment.encode()[:120]:
+            # The kernel only stores a rule's user data. nft expects a type, a length and the text in it.
+            note = attribute(7, bytes([0, len(text) + 1]) + text + bytes(1))
         self._add(
             _NEWRULE,
             CREATE | APPEND,
             text_attribute(1, self._table),
             text_attribute(2, chain),
             nested(4, *expressions),
-            *note,
+            note,
         )
 
     def empty(self, maps: Iterable[str]) -> None:
         """Take every rule of the table away, and the elements of these maps.
 
-        Chains stay, and sets with what they remember.
+        The chains stay, and so do the other sets with their elements.
         """
         self._add(_DELRULE, 0, text_attribute(1, self._table))
         for name in maps:
@@ -473,7 +462,7 @@ class Batch:
         """Add a set that rules fill with addresses. Each address expires after `seconds`."""
         self._set(
             name,
-            _SET_TIMEOUT | _SET_FROM_PACKETS,
+            SET_TIMEOUT | SET_FROM_PACKETS,
             *address_kind(self._addresses),
             attribute(11, struct.pack("!Q", seconds * 1000)),
         )
@@ -551,20 +540,20 @@ class Batch:
 
     def _commit(self, messages: Sequence[tuple[int, int, bytes]]) -> None:
         # A transaction must reach the kernel in one datagram, between two messages that name the subsystem.
-        boundary = NETFILTER_HEADER.pack(socket.AF_UNSPEC, _NFNL_SUBSYS_NFTABLES)
+        boundary = NETFILTER_HEADER.pack(socket.AF_UNSPEC, NFNL_SUBSYS_NFTABLES)
         header = NETFILTER_HEADER.pack(self._family, 0)
         parts = [netlink_messages.request(_BATCH_BEGIN, 0, 0, boundary)]
         for sequence, (kind, flags, body) in enumerate(messages, 1):
             if sequence == len(messages):
                 flags |= ACK  # Errors come unasked, and an acknowledgement of every message could overflow the socket.
-            parts.append(netlink_messages.request(_NFNL_SUBSYS_NFTABLES << 8 | kind, flags, sequence, header + body))
+            parts.append(netlink_messages.request(NFNL_SUBSYS_NFTABLES << 8 | kind, flags, sequence, header + body))
         parts.append(netlink_messages.request(_BATCH_END, 0, len(parts), boundary))
         _exchange(b"".join(parts), len(messages), f"write the packet filter's table {self._table}")
 
 
 def _exchange(data: bytes, last: int, what: str) -> None:
     """Send, and wait until the last message is answered or any is refused."""
-    with netlink_messages.open_socket(NETFILTER, _TIMEOUT_S) as netlink:
+    with netlink_messages.open_socket(NETFILTER, TIMEOUT_S) as netlink:
         try:
             netlink.setsockopt(socket.SOL_SOCKET, _SO_SNDBUFFORCE, _SEND_BYTES)
         except PermissionError:  # Only the host's root may exceed net.core.wmem_max.
@@ -577,114 +566,6 @@ def _exchange(data: bytes, last: int, what: str) -> None:
                     return
         except OSError as error:
             raise OSError(error.errno, f"cannot {what}: {system_errors.cause(error)}") from None
-
-
-class Leads(NamedTuple):
-    """Lists where a chain's rules may send a packet, whatever their conditions."""
-
-    chains: set[str]
-    maps: set[str]
-    destinations: set[tuple[str, int]]  # of `lead_to`
-
-
-def has_table(table: str, family: Family = IPV4) -> bool:
-    """Return whether the kernel has this table. Raises OSError."""
-    return any(_name(each[1]) == table for each in map(dict, _dump(_GETTABLE, b"", family.number)))
-
-
-def read_chains(table: str, family: Family = IPV4) -> dict[str, Leads]:
-    """Return the targets of each chain that has rules, or nothing if the table does not exist. Raises OSError."""
-    chains: dict[str, Leads] = {}
-    for rule in map(dict, _dump(_GETRULE, text_attribute(1, table), family.number)):
-        leads = chains.setdefault(_name(rule[2]), Leads(set(), set(), set()))
-        registers: dict[bytes, bytes] = {}
-        for expression in (dict(attribute_list(each)) for _, each in attribute_list(rule.get(4, b""))):
-            kind = _name(expression[1])
-            fields = dict(attribute_list(expression.get(2, b"")))
-            if kind == "immediate":
-                registers[fields[1]] = dict(attribute_list(fields[2])).get(1, b"")
-                leads.chains.update(_jumps(fields[2]))
-            elif kind == "lookup" and 3 in fields:
-                leads.maps.add(_name(fields[1]))
-            elif kind == "nat" and len(address := registers.get(fields.get(3, b""), b"")) == family.size:
-                leads.destinations.add(
-                    (ip_family.unpacked(address), int.from_bytes(registers.get(fields.get(5, b""), b"")[:2]))
-                )
-    return chains
-
-
-def count_rules(table: str, family: int) -> int:
-    """Return how many rules a table has, which is 0 if it does not exist. Raises OSError."""
-    return len(list(_dump(_GETRULE, text_attribute(1, table), family)))
-
-
-def read_packets(table: str, family: int) -> int:
-    """Return the sum of the packets that a table's counters have counted. Raises OSError."""
-    packets = 0
-    for rule in map(dict, _dump(_GETRULE, text_attribute(1, table), family)):
-        for _, content in attribute_list(rule.get(4, b"")):
-            expression = dict(attribute_list(content))
-            if _name(expression[1]) == "counter":
-                packets += int.from_bytes(dict(attribute_list(expression[2]))[2])
-    return packets
-
-
-def read_jumps(table: str, name: str, family: Family = IPV4) -> dict[bytes, str]:
-    """Read a verdict map, and return the chain that each key jumps to. Raises OSError."""
-    messages = map(dict, _dump(_GETSETELEM, text_attribute(1, table) + text_attribute(2, name), family.number))
-    elements = (dict(attribute_list(each)) for message in messages for _, each in attribute_list(message.get(3, b"")))
-    return {dict(attribute_list(element[1]))[1]: chain for element in elements for chain in _jumps(element.get(2, b""))}
-
-
-def read_digests(is_ordered: Callable[[str, str], bool] = lambda table, chain: False) -> dict[tuple[str, str], str]:
-    """Return a text for every chain of every table, which changes when its policy or its rules do. Raises OSError.
-
-    The order of rules counts only where `is_ordered`. Handles, counters and the names of sets never do, because a
-    rewrite renews them. Chains of several families that have the same name share one text.
-    """
-    contents: dict[tuple[str, str], list[bytes]] = {}
-    for chain in map(dict, _dump(_GETCHAIN, b"", socket.AF_UNSPEC)):
-        contents.setdefault((_name(chain[1]), _name(chain[3])), []).append(chain[_FAMILY] + chain.get(5, b""))
-    for rule in map(dict, _dump(_GETRULE, b"", socket.AF_UNSPEC)):
-        expressions = (dict(attribute_list(each)) for _, each in attribute_list(rule.get(4, b"")))
-        stable = [each[1] + (b"" if _name(each[1]) in _RENEWED else each.get(2, b"")) for each in expressions]
-        contents.setdefault((_name(rule[1]), _name(rule[2])), []).append(rule[_FAMILY] + b"".join(stable))
-    return {chain: _digest(parts if is_ordered(*chain) else sorted(parts)) for chain, parts in contents.items()}
-
-
-def read_set_digests(is_wanted: Callable[[str], bool]) -> Iterator[tuple[str, str]]:
-    """Yield the table of each set or map in the wanted tables, and a text that follows its elements. Raises OSError."""
-    for found in map(dict, _dump(_GETSET, b"", socket.AF_UNSPEC)):
-        table = _name(found[1])
-        flags = int.from_bytes(found.get(3, b""))
-        if flags & _FILLED_BY_PACKETS or not is_wanted(table):
-            continue
-        elements = []
-        for message in map(
-            dict, _dump(_GETSETELEM, text_attribute(1, table) + text_attribute(2, _name(found[2])), found[_FAMILY][0])
-        ):
-            for _, element in attribute_list(message.get(3, b"")):
-                elements.append(b"".join(value for kind, value in attribute_list(element) if kind in _OF_ELEMENT))
-        yield table, _digest(sorted(elements))
-
-
-def _digest(parts: Iterable[bytes]) -> str:
-    return hashlib.sha256(b"".join(parts)).hexdigest()
-
-
-def _jumps(data: bytes) -> list[str]:
-    return [_name(value) for kind, value in attribute_list(dict(attribute_list(data)).get(2, b"")) if kind == 2]
-
-
-def _name(value: bytes) -> str:
-    return value.rstrip(b"\0").decode(errors="replace")
-
-
-def _dump(kind: int, body: bytes, family: int) -> Iterator[dict[int, bytes]]:
-    request = NETFILTER_HEADER.pack(family, 0) + body
-    with netlink_messages.open_socket(NETFILTER, _TIMEOUT_S) as netlink, contextlib.suppress(FileNotFoundError):
-        for entry in netlink_messages.exchange(netlink, _NFNL_SUBSYS_NFTABLES << 8 | kind, DUMP, request):
-            yield {_FAMILY: entry[:1], **attributes(entry[NETFILTER_HEADER.size :])}
 
 
 def refusal() -> str:

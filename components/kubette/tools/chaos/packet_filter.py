@@ -10,7 +10,7 @@ import errno
 import socket
 from collections.abc import Callable, Iterator, Sequence
 
-from kubette.stdx import ip_family, netlink
+from kubette.stdx import ip_family, netlink, nftables_reading
 from kubette.stdx import nftables as nft
 from kubette.stdx.ip_family import Family
 from kubette.tools.chaos import frames, names, placement, sides
@@ -95,10 +95,10 @@ class Tables:
 
     def dropped(self) -> int:
         """Return how many packets have been dropped since the tables were last written."""
-        return sum(nft.read_packets(self._name, family) for family in (nft.NETDEV, nft.INET))
+        return sum(nftables_reading.read_packets(self._name, family) for family in (nft.NETDEV, nft.INET))
 
     def count_rules(self) -> int:
-        return sum(nft.count_rules(self._name, family) for family in (nft.NETDEV, nft.INET))
+        return sum(nftables_reading.count_rules(self._name, family) for family in (nft.NETDEV, nft.INET))
 
     def remove(self) -> None:
         # An earlier release used the bridge family, and its daemon may have left a table.

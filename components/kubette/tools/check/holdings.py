@@ -18,7 +18,7 @@ import psutil
 from kubette.component_base.node import init_client, iptables
 from kubette.machines import spec
 from kubette.oci import store_protocol
-from kubette.stdx import nftables, own_addresses
+from kubette.stdx import nftables_reading, own_addresses
 from kubette.tools.chaos import targets
 from kubette.tools.check import leftovers, node_rules
 from kubette.tools.check.leftovers import Holdings
@@ -117,7 +117,7 @@ def _cgroups(init_pid: int) -> Iterator[str]:
 def _chains(init_pid: int) -> set[tuple[str, str]]:
     """Return the table and the name of each chain of nf_tables."""
     try:
-        return set(targets.in_network(targets.network_of(init_pid), nftables.read_digests))
+        return set(targets.in_network(targets.network_of(init_pid), nftables_reading.read_digests))
     except OSError:
         return set()
 

@@ -7,7 +7,7 @@ from itertools import starmap
 
 from kubette.component_base.http import http_client
 from kubette.component_base.node import iptables
-from kubette.stdx import ip_family, nftables, own_addresses
+from kubette.stdx import ip_family, nftables, nftables_reading, own_addresses
 from kubette.stdx.ip_family import Family
 from kubette.tools.check import service_rules
 from kubette.tools.check.service_rules import Routes
@@ -49,8 +49,10 @@ def _iptables(family: Family) -> Routes:
 
 def _nftables(family: Family) -> Routes:
     try:
-        chains = nftables.read_chains(TABLE, family)
-        maps = {name: nftables.read_jumps(TABLE, name, family) for leads in chains.values() for name in leads.maps}
+        chains = nftables_reading.read_chains(TABLE, family)
+        maps = {
+            name: nftables_reading.read_jumps(TABLE, name, family) for leads in chains.values() for name in leads.maps
+        }
     except OSError:  # a kernel without nf_tables
         return {}
     jumps = {name: leads.chains for name, leads in chains.items()}

@@ -15,7 +15,7 @@ import subprocess
 from collections.abc import Collection, Iterator, Mapping
 
 from kubette.component_base.node import iptables
-from kubette.stdx import ip_family, netlink, netlink_messages, nftables
+from kubette.stdx import ip_family, netlink, netlink_messages, nftables_reading
 from kubette.stdx.ip_family import IPV4, IPV6, Family
 from kubette.tools.checkpoints.processes import read_proc
 
@@ -130,9 +130,9 @@ def _qdiscs(kernel: netlink.Netlink, names: Names) -> Iterator[Fact]:
 
 def _firewall() -> Iterator[Fact]:
     with contextlib.suppress(OSError):  # A kernel without nf_tables has no such rules.
-        for (table, chain), digest in nftables.read_digests(_has_fixed_order).items():
+        for (table, chain), digest in nftables_reading.read_digests(_has_fixed_order).items():
             yield f"firewall chain {chain} of table {table}", digest
-        for table, digest in nftables.read_set_digests(_is_foreign):
+        for table, digest in nftables_reading.read_set_digests(_is_foreign):
             yield f"a firewall set of table {table}", digest
     for family, tables in _LEGACY_TABLES.items():
         if read_proc(f"/proc/thread-self/net/{tables}"):
