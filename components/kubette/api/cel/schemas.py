@@ -11,6 +11,7 @@ from kubette.api.cel.library import times
 from kubette.api.cel.nodes import RESERVED
 from kubette.api.cel.types import Type
 from kubette.api.cel.values import Duration, EvaluationError, UnorderedList
+from kubette.stdx import go_durations
 
 Schema = Mapping[str, Any]
 Reader = Callable[[Any], Any]
@@ -131,8 +132,8 @@ def _text_type(schema: Schema) -> Type:
     return Type("string", size_max=_limit(schema, "maxLength", longest, 4))  # a letter has up to four bytes
 
 
-_HOUR = times.UNITS["h"]
-_SHORT_UNITS = {**times.UNITS, "hr": _HOUR, "d": 24 * _HOUR, "w": 168 * _HOUR, "wk": 168 * _HOUR}
+_HOUR = go_durations.UNITS["h"]
+_SHORT_UNITS = {**go_durations.UNITS, "hr": _HOUR, "d": 24 * _HOUR, "w": 168 * _HOUR, "wk": 168 * _HOUR}
 _LONG_UNITS = {"nano": "ns", "micro": "us", "milli": "ms", "sec": "s", "min": "m", "hour": "h", "day": "d", "week": "w"}
 
 

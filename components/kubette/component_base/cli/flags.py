@@ -13,6 +13,8 @@ from dataclasses import dataclass, field, replace
 from functools import partial
 from typing import Any, TypeVar
 
+from kubette.stdx import go_durations
+
 
 class FlagError(Exception):
     """The command line is wrong; the text is what the user sees."""
@@ -30,51 +32,14 @@ class VersionRequested(Exception):
     """The command line has `--version`."""
 
 
-_DURATION_PART = re.compile(r"(\d+(?:\.\d*)?|\.\d+)(ns|us|µs|ms|s|m|h)", re.ASCII)
-_DURATION_S_MAX = 2**63 / 1e9
-_UNIT_S = {"ns": 1e-9, "us": 1e-6, "µs": 1e-6, "ms": 1e-3, "s": 1.0, "m": 60.0, "h": 3600.0}
-
-
 def parse_duration(text: str) -> float:
-    """Go's time.ParseDuration, in seconds. Raises ValueError with Go's words."""
-    body = text[1:] if text[:1] in "+-" else text
-    if body == "0":
-        return 0.0
-    position = 0
-    total = 0.0
-    while position < len(body):
-        match = _DURATION_PART.match(body, position)
-        if match is None:
-            break
-        total += float(match[1]) * _UNIT_S[match[2]]
-        position = match.end()
-    if not body or position != len(body) or total > _DURATION_S_MAX:
-        if re.fullmatch(r"[0-9.]+", body):
-            raise ValueError(f'time: missing unit in duration "{text}"')
-        raise ValueError(f'time: invalid duration "{text}"')
-    return -total if text[:1] == "-" else total
+    """Return the seconds of a duration such as `2m40s`. Raises ValueError with Go's words."""
+    return go_durations.parse(text) / go_durations.SECOND
 
 
 def format_duration(seconds: float) -> str:
-    """Go's time.Duration text: `10s`, `2m40s`, `1.234567s`, `350ms`."""
-    nanoseconds = round(seconds * 1e9)
-    if nanoseconds < 0:
-        return f"-{format_duration(-seconds)}"
-    if nanoseconds < 1_000_000_000:
-        for unit, size in (("ms", 1_000_000), ("µs", 1_000), ("ns", 1)):
-            if nanoseconds >= size:
-                return f"{_decimal(nanoseconds, size)}{unit}"
-        return "0s"
-    minutes, rest = divmod(nanoseconds, 60_000_000_000)
-    hours, minutes = divmod(minutes, 60)
-    prefix = f"{hours}h{minutes}m" if hours else f"{minutes}m" if minutes else ""
-    return f"{prefix}{_decimal(rest, 1_000_000_000)}s"
-
-
-def _decimal(value: int, size: int) -> str:
-    whole, rest = divmod(value, size)
-    digits = str(rest).zfill(len(str(size)) - 1).rstrip("0")
-    return f"{whole}.{digits}" if digits else str(whole)
+    """Return a number of seconds as Go prints a duration."""
+    return go_durations.to_text(round(seconds * go_durations.SECOND))
 
 
 def parse_bool(text: str) -> bool:

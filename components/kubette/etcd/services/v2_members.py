@@ -1,5 +1,6 @@
 """`/v2/members`, `/v2/machines`, `/v2/stats/*`: what the v2 client asks about the cluster."""
 
+from kubette.component_base.cli.flags import format_duration
 from kubette.etcd.member.server import Server
 from kubette.etcd.peers.append_traffic import AppendTraffic
 from kubette.etcd.services import v2_http
@@ -127,7 +128,7 @@ class V2Members:
             "startTime": _time(self._started),
             "leaderInfo": {
                 "leader": f"{server.lead:x}",
-                "uptime": _duration(server.clock.wall() - server.led_since),
+                "uptime": format_duration(server.clock.wall() - server.led_since),
                 "startTime": _time(server.led_since),
             },
         }
@@ -176,11 +177,3 @@ def _failure(error: RpcError, not_found: str = "") -> Response:
     if error.message == errors.MEMBER_NOT_FOUND[1] and not_found:
         return refusal(404, not_found)
     return refusal(500, "Internal Server Error")
-
-
-def _duration(seconds: float) -> str:
-    """Format a duration as Go does."""
-    minutes, rest = divmod(seconds, 60)
-    hours, minutes = divmod(int(minutes), 60)
-    whole = f"{hours}h{minutes}m" if hours else f"{minutes}m" if minutes else ""
-    return f"{whole}{rest:.9f}".rstrip("0").rstrip(".") + "s"

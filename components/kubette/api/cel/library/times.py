@@ -10,11 +10,10 @@ from zoneinfo import ZoneInfo, ZoneInfoNotFoundError
 
 from kubette.api.cel.library.overload import Overload, overload
 from kubette.api.cel.library.standard import unconvertible
-from kubette.api.cel.values import INT_MAX, INT_MIN, Duration, EvaluationError, checked_int
+from kubette.api.cel.values import Duration, EvaluationError, checked_int
+from kubette.stdx import go_durations
+from kubette.stdx.go_durations import SECOND, UNITS
 
-SECOND = 10**9
-UNITS = {"ns": 1, "us": 10**3, "µs": 10**3, "μs": 10**3, "ms": 10**6, "s": SECOND, "m": 60 * SECOND, "h": 3600 * SECOND}
-_TERM = rf"([0-9]{{1,40}}(?:\.[0-9]*)?|\.[0-9]+)({'|'.join(UNITS)})"
 _EPOCH = datetime(1970, 1, 1, tzinfo=UTC)
 _FIRST_S = -62135596800
 _LAST_S = 253402300799
@@ -57,13 +56,10 @@ def parse_timestamp(text: str) -> Timestamp:
 
 
 def parse_duration(text: str) -> Duration:
-    if re.fullmatch(rf"[+-]?(?:0|(?:{_TERM})+)", text):
-        nanos = sum(int(Decimal(number) * UNITS[unit]) for number, unit in re.findall(_TERM, text)) * (
-            -1 if text[0] == "-" else 1
-        )
-        if INT_MIN <= nanos <= INT_MAX:
-            return Duration(nanos)
-    raise unconvertible("google.protobuf.Duration")
+    try:
+        return Duration(go_durations.parse(text))
+    except ValueError:
+        raise unconvertible("google.protobuf.Duration") from None
 
 
 def _no_duration(_: int) -> Duration:

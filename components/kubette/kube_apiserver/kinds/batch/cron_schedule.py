@@ -2,6 +2,8 @@
 
 import re
 
+from kubette.stdx import go_durations
+
 _MONTHS = {
     name: number
     for number, name in enumerate(
@@ -18,7 +20,6 @@ _FIELDS: tuple[tuple[int, int, dict[str, int]], ...] = (
     (0, 6, _DAYS),
 )
 _MACROS = frozenset(["@yearly", "@annually", "@monthly", "@weekly", "@daily", "@midnight", "@hourly"])
-_DURATION = re.compile(r"[-+]?(?:\d+\.?\d*|\.\d+)(?:ns|us|µs|ms|s|m|h)(?:(?:\d+\.?\d*|\.\d+)(?:ns|us|µs|ms|s|m|h))*")
 _EVERY = "@every "
 
 
@@ -60,9 +61,10 @@ def _parse_macro(schedule: str) -> None:
         return
     if not schedule.startswith(_EVERY):
         raise _ScheduleError(f"unrecognized descriptor: {schedule}")
-    text = schedule.removeprefix(_EVERY)
-    if text != "0" and not _DURATION.fullmatch(text):
-        raise _ScheduleError(f'failed to parse duration {schedule}: time: invalid duration "{text}"')
+    try:
+        go_durations.parse(schedule.removeprefix(_EVERY))
+    except ValueError as error:
+        raise _ScheduleError(f"failed to parse duration {schedule}: {error}") from None
 
 
 def _parse_range(part: str, low: int, high: int, names: dict[str, int]) -> None:
