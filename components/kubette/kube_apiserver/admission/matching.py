@@ -3,9 +3,9 @@
 from collections.abc import Mapping, Sequence
 from typing import Any
 
+from kubette.api import admission_rules
 from kubette.apimachinery import k8s, meta, selectors, status
 from kubette.apimachinery.objects import Object
-from kubette.kube_apiserver.admission import rules
 from kubette.kube_apiserver.admission.interfaces import AdmissionAttributes, Operation, Version
 from kubette.kube_apiserver.lister import Lister
 
@@ -26,9 +26,9 @@ def by_rules(
 
     def first_of(versions: Sequence[Version]) -> Version | None:
         for rule in given:
-            if not rule.get("resourceNames") or attrs.name in rule["resourceNames"]:
+            if admission_rules.covers_name(rule, attrs.name):
                 for version in versions:
-                    if rules.covers(
+                    if admission_rules.covers(
                         rule, attrs.operation, version.resource, request.subresource, is_namespaced=is_namespaced
                     ):
                         return version

@@ -1,11 +1,9 @@
-"""Pure: defaults, validates and matches a RuleWithOperations, by which webhooks and policies select requests."""
+"""Pure: defaults and validates a RuleWithOperations, by which webhooks and policies select requests."""
 
-from collections.abc import Mapping, Sequence
-from typing import Any, Literal
+from typing import Literal
 
 from kubette.apimachinery import field_errors, k8s
 from kubette.apimachinery.field_errors import Errors, child
-from kubette.apimachinery.gvk import GroupVersionResource
 
 OPERATIONS = ("*", "CONNECT", "CREATE", "DELETE", "UPDATE")
 SCOPES = ("*", "Cluster", "Namespaced")
@@ -65,20 +63,3 @@ def _resources(given: list[str], path: str) -> Errors:
             )
         )
     return errors
-
-
-def covers(
-    rule: Mapping[str, Any], operation: str, resource: GroupVersionResource, subresource: str, *, is_namespaced: bool
-) -> bool:
-    named = (one.partition("/") for one in rule["resources"])
-    return (
-        _lists(rule["operations"], operation)
-        and _lists(rule["apiGroups"], resource.group)
-        and _lists(rule["apiVersions"], resource.version)
-        and rule.get("scope", "*") in ("*", "Namespaced" if is_namespaced else "Cluster")
-        and any(main in ("*", resource.resource) and sub in ("*", subresource) for main, _, sub in named)
-    )
-
-
-def _lists(given: Sequence[str], wanted: str) -> bool:
-    return wanted in given or "*" in given

@@ -10,7 +10,10 @@ from collections.abc import Iterator, Mapping, Sequence
 from dataclasses import dataclass
 from typing import Any
 
+from kubette.api import admission_rules
+from kubette.api.admission_rules import Rule
 from kubette.apimachinery import meta, selectors
+from kubette.apimachinery.gvk import GroupVersionResource
 from kubette.apimachinery.objects import Object
 from kubette.client import resources
 from kubette.client.resources import Discovered, Resource
@@ -32,8 +35,6 @@ _BROKEN_GATE = re.compile(
 )
 _NO_PERMISSION = re.compile(r'is forbidden: User "[^"]*" cannot')
 _AFTER_ALL_GATES = re.compile(r"(exceeded|failed) quota|already exists|disruption budget")
-
-Rule = Mapping[str, Any]
 
 
 @dataclass(frozen=True, slots=True)
@@ -188,25 +189,21 @@ def _change(subresource: str, name: str, labels: dict[str, str]) -> Object:
 
 
 def _matches(gate: Gate, operation: str, resource: Resource, subresource: str, name: str) -> bool:
+    target = GroupVersionResource(resource.group, resource.version, resource.resource)
+
     def covers(rule: Rule) -> bool:
-        return _covers(rule, operation, resource, subresource) and name in (rule.get("resourceNames") or [name])
+        if not admission_rules.covers_name(rule, name):
+            return False
+        # Any version will do, because the default match policy converts a request to the rule's version.
+        return admission_rules.covers_some_version(
+            rule, operation, target, subresource, is_namespaced=resource.namespaced
+        )
 
     for matcher in gate.matchers:
         rules = matcher.get("resourceRules")
         if (rules and not any(map(covers, rules))) or any(map(covers, matcher.get("excludeResourceRules") or ())):
             return False
     return True
-
-
-def _covers(rule: Rule, operation: str, resource: Resource, subresource: str) -> bool:
-    """Versions are not compared, because the default match policy converts a request to the rule's version."""
-    scope = "Namespaced" if resource.namespaced else "Cluster"
-    if not {operation, "*"} & set(rule.get("operations") or ()) or rule.get("scope", "*") not in (scope, "*"):
-        return False
-    if not {resource.group, "*"} & set(rule.get("apiGroups") or ()):
-        return False
-    parts = (pattern.partition("/") for pattern in rule.get("resources") or ())
-    return any(main in (resource.resource, "*") and sub in (subresource, "*") for main, _, sub in parts)
 
 
 def judge(gate: Gate | None, code: int, message: str) -> Outcome:
