@@ -6,6 +6,7 @@ import re
 from collections.abc import Iterator
 from typing import Any, NamedTuple
 
+from kubette.api.smallest_value import SmallestValue
 from kubette.apimachinery.objects import Object
 from kubette.explorer.generated import shapes, values
 from kubette.explorer.generated.scenario import SAMPLE, Edit, Path, Version
@@ -23,6 +24,8 @@ _SET_ONCE = re.compile(
     r"|only (\w+ ){0,3}(at|on|during) (\w+ ){0,2}(creation|bootstrap|initialization)"
 )
 _REFERENCE = re.compile(r"(?i)secret|configMap|ref$|claimName|className|storageClass|existing")
+# This finds the first field in a CEL rule that asks for one of several.
+_ONE_OF_FIELDS = re.compile(r"has\(self\.(\w+)\) *(?:!=|\|\| *has|\? *1)")
 _STRING_MAP = {"type": "object", "additionalProperties": {"type": "string"}}
 _OS_LABELS = ("kubernetes.io/os", "beta.kubernetes.io/os")  # These leave a pod able to run on any node.
 
@@ -98,7 +101,7 @@ class _Field(NamedTuple):
 
     @property
     def name(self) -> str:
-        return next(key for key in reversed(self.path) if isinstance(key, str))
+        return _last_name(self.path)
 
     @property
     def is_metadata(self) -> bool:
@@ -284,48 +287,62 @@ def _selection(parent: _Field, key: str) -> Edit | None:
     return None
 
 
-def _switch(field: _Field) -> str | None:
-    properties = field.schema.get("properties") or {}
+def _switch(schema: Object) -> str | None:
+    properties = schema.get("properties") or {}
     return next((key for key in _ENABLING if properties.get(key, {}).get("type") == "boolean"), None)
 
 
 def _closed_switch(field: _Field) -> str | None:
-    switch = _switch(field)
+    switch = _switch(field.schema)
     if switch and not field.value.get(switch, field.schema["properties"][switch].get("default")):
         return switch
     return None
 
 
+class _SmallestUsefulValue(SmallestValue):
+    """Builds a value that gives an operator something to do: its lists have an item, and its features are on."""
+
+    def of(self, schema: Object, path: Path = ()) -> object:
+        return super().of(_completed(schema, None), path)
+
+    def of_object(self, schema: Object, path: Path = ()) -> Object:
+        made = super().of_object(schema, path)
+        if switch := _switch(schema):
+            made[switch] = True
+        return made
+
+    def of_scalar(self, schema: Object, path: Path) -> object:
+        return next(iter(values.scalars(schema, path)), "")
+
+    def ready_values(self, schema: Object, path: Path) -> list[object]:
+        if schema.get("default") and schema.get("type") not in ("object", "array"):
+            return [schema["default"]]
+        return shapes.examples(schema, _last_name(path), values.words(path))
+
+    def field_names(self, schema: Object, path: Path) -> list[str]:
+        properties = schema.get("properties") or {}
+        is_item = isinstance(path[-1], int)
+        wanted = super().field_names(schema, path)
+        if is_item or len(properties) == 1:
+            wanted.append("name")
+        if alternatives := schema.get("oneOf") or schema.get("anyOf"):
+            wanted += alternatives[0].get("required") or ()
+        if not wanted and (choice := _ONE_OF_FIELDS.search(str(schema.get("x-kubernetes-validations")))):
+            wanted.append(choice[1])
+        if is_item and properties.keys().isdisjoint(wanted):  # An empty item would be of no use.
+            wanted += list(properties)[:FIELDS_OF_ITEM]
+        return [name for name in wanted if name in properties]
+
+    def item_count(self, schema: Object) -> int:
+        return max(1, int(schema.get("minItems", 1)))
+
+
 def _least(field: _Field) -> object:
-    """Return the smallest value that the schema allows, with its feature turned on."""
-    schema = field.schema
-    if schema.get("default") and schema.get("type") not in ("object", "array"):
-        return schema["default"]
-    if examples := shapes.examples(schema, field.name, values.words(field.path)):
-        return examples[0]
-    if schema.get("type") == "array":
-        return [_least(field.child(index, schema.get("items") or {}, None)) for index in range(_fewest(schema))]
-    if schema.get("type") != "object":
-        return next(iter(values.scalars(schema, field.path)), "")
-    properties = schema.get("properties") or {}
-    is_item = isinstance(field.path[-1], int)
-    wanted = [*(schema.get("required") or ()), *(["name"] if is_item or len(properties) == 1 else [])]
-    for alternative in (schema.get("oneOf") or schema.get("anyOf") or ())[:1]:
-        wanted += alternative.get("required") or ()
-    if not wanted:  # A rule may ask for one of several fields.
-        wanted += re.findall(
-            r"has\(self\.(\w+)\) *(?:!=|\|\| *has|\? *1)", str(schema.get("x-kubernetes-validations"))
-        )[:1]
-    if is_item and properties.keys().isdisjoint(wanted):  # An empty item would be of no use.
-        wanted += list(properties)[:FIELDS_OF_ITEM]
-    least = {key: _least(field.child(key, properties[key], None)) for key in wanted if key in properties}
-    if switch := _switch(field):
-        least[switch] = True
-    return least
+    return _SmallestUsefulValue().of(field.schema, field.path)
 
 
-def _fewest(schema: Object) -> int:
-    return max(1, int(schema.get("minItems", 1)))
+def _last_name(path: Path) -> str:
+    return next(key for key in reversed(path) if isinstance(key, str))
 
 
 def _list_changes(field: _Field) -> _Derived:

@@ -3,6 +3,7 @@
 from collections.abc import Mapping
 from typing import Any
 
+from kubette.api.smallest_value import SmallestValue
 from kubette.apimachinery.objects import Object
 from kubette.stdx.mappings import get_in
 
@@ -80,29 +81,7 @@ DEFINITION: Object = {
 def of_definition(definition: Object, version: str) -> Object:
     """Return a custom resource with only its required fields. It may still break a pattern or a CEL rule."""
     served: Object = next((each for each in definition["spec"]["versions"] if each["name"] == version), {})
-    return _fields(get_in(served, "schema", "openAPIV3Schema") or {})
-
-
-def _fields(schema: Mapping[str, Any]) -> Object:
-    return {name: _value(get_in(schema, "properties", name) or {}) for name in schema.get("required") or ()}
-
-
-def _value(schema: Mapping[str, Any]) -> object:
-    if "default" in schema:
-        return schema["default"]
-    if schema.get("enum"):
-        return schema["enum"][0]
-    match schema.get("type"):
-        case "object":
-            return _fields(schema)
-        case "array":
-            return [_value(schema.get("items") or {})] if schema.get("minItems") else []
-        case "integer" | "number":
-            return schema.get("minimum", min(1, schema.get("maximum", 1)))
-        case "boolean":
-            return False
-        case _:
-            return "a" * max(1, schema.get("minLength", 1))
+    return SmallestValue().of_object(get_in(served, "schema", "openAPIV3Schema") or {})
 
 
 def labels_for(selector: Mapping[str, Any]) -> dict[str, str]:
