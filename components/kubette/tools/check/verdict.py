@@ -1,4 +1,4 @@
-"""Pure: a history, judged promise by promise. Each violation comes with the few lines of the history that show it."""
+"""Pure: judges a history by each promise. Each violation comes with the few lines of the history that show it."""
 
 import bisect
 import itertools
@@ -12,7 +12,7 @@ from kubette.tools.check.history import API, ETCD, LISTS, WRITES, Call, History,
 from kubette.tools.check.linearizability import Operation, UndecidedError
 from kubette.tools.check.replay import Replay
 from kubette.tools.check.sight import count
-from kubette.tools.check.watch_checks import Event, Record, Response, Segment
+from kubette.tools.check.watch_checks import Breach, Event, Record, Response, Segment
 
 STORES = {ETCD: "etcd", API: "the API"}
 LOOKS = {
@@ -24,7 +24,7 @@ LOOKS = {
     "leftovers": "nothing is left of deleted pods",
     "logs": "no program of kubette has failed",
 }
-VIOLATIONS_MAX = 20  # of one promise: one fault shows in all that follows
+VIOLATIONS_MAX = 20  # This limit is for each promise, because one fault often makes all later responses wrong.
 
 
 class Violation(NamedTuple):
@@ -131,7 +131,7 @@ def _registers(calls: Sequence[Call], undecided: list[str]) -> Iterator[Violatio
 
 
 def _revisions(calls: Sequence[Call], replay: Replay) -> Iterator[Violation]:
-    """Registers are checked one by one; that all keys have one order, revisions show."""
+    """Check by their revisions that the calls on all keys have one order. `_registers` sees only one key at a time."""
     for one, other in replay.clashes:
         yield Violation(other.call, f"two writes were given revision {one.revision}", _lines(one, other))
     for call in calls:
@@ -154,7 +154,7 @@ def _revisions(calls: Sequence[Call], replay: Replay) -> Iterator[Violation]:
 
 
 def _states(calls: Sequence[Call], replay: Replay) -> Iterator[Violation]:
-    """Every read that names its revision shows what the writes up to there have left."""
+    """Check that each read with a revision shows what the writes up to that revision have left."""
     reads = [call for call in calls if call.revision and call.ret is not None and call.kind in ("get", *LISTS)]
     live: dict[str, str] = {}
     revisions = sorted(replay.writes)
@@ -201,28 +201,34 @@ def _watch(
     watch: str, record: Record, watched: Sequence[Opened | Shown | Overdue], replay: Replay
 ) -> Iterator[Violation]:
     lines = [line for line in watched if line.watch == watch]
-    # What a key was before the revision that a watch begins at may have been compacted.
-    starts = {segment.start for segment in record.segments}
-    forgotten = {
-        (event.revision, event.key) for event in record.events() if event.previous is None and event.revision in starts
-    }
     told: set[int] = set()
-    for broken in watch_checks.broken(replay.events, record):
-        is_excused = broken.promise == "history" and (
-            replay.is_in_doubt(broken.key.decode(), broken.revision)
-            or (broken.how.endswith("None") and (broken.revision, broken.key) in forgotten)
-        )
-        if not is_excused and broken.revision not in told:
-            told.add(broken.revision)
-            around = _around(lines, broken.revision)
-            what = f"{broken.promise} of watch {watch}: " + broken.how.replace("b'", "'")
-            yield Violation(around[-1].time, what, _lines(replay.writes.get(broken.revision), *around))
+    for breach in watch_checks.breaches(replay.events, record):
+        if breach.revision in told or _is_excused(breach, record, replay):
+            continue
+        told.add(breach.revision)
+        around = _around(lines, breach.revision)
+        what = f"{breach.promise} of watch {watch}: {breach.describe(_quoted)}"
+        yield Violation(around[-1].time, what, _lines(replay.writes.get(breach.revision), *around))
     for position, line in enumerate(lines):
         if isinstance(line, Overdue):
             what = f"watch {watch} is silent about revision {line.revision}, which its server has"
             yield Violation(
                 line.time, what, _lines(replay.writes.get(line.revision), *_with_opening(lines, [position - 1]), line)
             )
+
+
+def _is_excused(breach: Breach, record: Record, replay: Replay) -> bool:
+    """Return whether a breach is about a key's past that either the checker or the server cannot know."""
+    if breach.promise != "history":
+        return False
+    if replay.is_in_doubt(breach.key.decode(), breach.revision):
+        return True
+    # What a key was before the revision that a watch begins at may have been compacted.
+    return breach.lacks_previous and any(segment.start == breach.revision for segment in record.segments)
+
+
+def _quoted(value: object) -> str:
+    return repr(value.decode() if isinstance(value, bytes) else value)
 
 
 def _around(lines: Sequence[Opened | Shown | Overdue], revision: int) -> list[Opened | Shown | Overdue]:

@@ -7,7 +7,7 @@ a lone writer got.
 """
 
 import itertools
-from collections.abc import Iterable, Iterator, Mapping, Sequence
+from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
 from dataclasses import dataclass, field
 from typing import NamedTuple
 
@@ -80,32 +80,34 @@ def history_of(states: Iterable[tuple[int, Mapping[bytes, tuple[bytes, int]]]]) 
     return history
 
 
-class Broken(NamedTuple):
-    """A promise, how it was broken, and at which event."""
+class Breach(NamedTuple):
+    """A promise that a watch has broken at one revision. `wording` has a `{}` for each of the `values`."""
 
     promise: str
-    how: str
     revision: int
-    key: bytes = b""
+    wording: str
+    values: tuple[int | bytes | None, ...]
+    key: bytes = b""  # It is set if an event says something wrong about this key's past.
+    lacks_previous: bool = False  # The key had a value before the event, and the watch has not shown any.
 
-    def __str__(self) -> str:
-        return f"watch {self.promise}: {self.how}"
+    def describe(self, show: Callable[[object], str] = repr) -> str:
+        return self.wording.format(*map(show, self.values))
 
 
 def check(history: History, record: Record) -> list[str]:
     """Return what is wrong, each with the promise that it breaks."""
-    return [str(each) for each in broken(history, record)]
+    return [f"watch {each.promise}: {each.describe()}" for each in breaches(history, record)]
 
 
-def broken(history: History, record: Record) -> Iterator[Broken]:
+def breaches(history: History, record: Record) -> Iterator[Breach]:
     events = record.events()
     for one, following in itertools.pairwise(events):
         if following.revision < one.revision:
-            yield Broken("order", f"revision {following.revision} after {one.revision}", following.revision)
+            yield Breach("order", following.revision, "revision {} after {}", (following.revision, one.revision))
     seen: set[tuple[int, bytes]] = set()
     for event in events:
         if (event.revision, event.key) in seen:
-            yield Broken("uniqueness", f"{event.key!r} at revision {event.revision} twice", event.revision)
+            yield Breach("uniqueness", event.revision, "{} at revision {} twice", (event.key, event.revision))
         seen.add((event.revision, event.key))
     yield from _reliable(history, record, events)
     for segment in record.segments:
@@ -134,37 +136,39 @@ def _identity(event: Event) -> tuple[int, bytes, bytes | None]:
     return event.revision, event.key, event.value
 
 
-def _reliable(history: History, record: Record, events: Sequence[Event]) -> Iterator[Broken]:
+def _reliable(history: History, record: Record, events: Sequence[Event]) -> Iterator[Breach]:
     if not events:
         return
     happened = {_identity(each) for each in _watched(history, record, record.segments[0].start, events[-1].revision)}
     shown = {_identity(each) for each in events}
     for words, wrong in (("not shown", happened - shown), ("did not happen", shown - happened)):
         for each in sorted(wrong, key=lambda identity: identity[:2]):
-            yield Broken("completeness", f"{words}: {each}", each[0])
+            yield Breach("completeness", each[0], words + ": ({}, {}, {})", each)
 
 
-def _atomic(segment: Segment) -> Iterator[Broken]:
+def _atomic(segment: Segment) -> Iterator[Breach]:
     for one, following in itertools.pairwise(response for response in segment.responses if response.events):
         if one.events[-1].revision == (revision := following.events[0].revision):
-            yield Broken("atomicity", f"revision {revision} in two responses", revision)
+            yield Breach("atomicity", revision, "revision {} in two responses", (revision,))
 
 
-def _bookmarks(segment: Segment) -> Iterator[Broken]:
+def _bookmarks(segment: Segment) -> Iterator[Breach]:
     newest = 0
     promised = 0
     for response in segment.responses:
         for event in response.events:
             if event.revision <= promised:
-                yield Broken("bookmarks", f"revision {event.revision} after a bookmark at {promised}", event.revision)
+                yield Breach(
+                    "bookmarks", event.revision, "revision {} after a bookmark at {}", (event.revision, promised)
+                )
             newest = max(newest, event.revision)
         if not response.events:
             if response.revision < newest:
-                yield Broken("bookmarks", f"a bookmark at {response.revision} after an event at {newest}", newest)
+                yield Breach("bookmarks", newest, "a bookmark at {} after an event at {}", (response.revision, newest))
             promised = max(promised, response.revision)
 
 
-def _resumed(history: History, record: Record) -> Iterator[Broken]:
+def _resumed(history: History, record: Record) -> Iterator[Breach]:
     last = 0
     for segment in record.segments:
         events = segment.events()
@@ -172,26 +176,23 @@ def _resumed(history: History, record: Record) -> Iterator[Broken]:
             first = min(event.revision for event in events)
             expected = _watched(history, record, max(segment.start, 1), first)
             if first < segment.start or (expected and expected[0].revision != first):
-                yield Broken("resumption", f"asked for {segment.start}, got {first}, after {last}", first)
+                yield Breach("resumption", first, "asked for {}, got {}, after {}", (segment.start, first, last))
             last = events[-1].revision
 
 
-def _told_right(history: History, record: Record, event: Event) -> Iterator[Broken]:
+def _told_right(history: History, record: Record, event: Event) -> Iterator[Breach]:
     happened = next((each for each in history.get(event.revision, ()) if each.key == event.key), None)
     if happened is None:
         return  # the check of completeness has said so
-    at = f"{event.key!r} at revision {event.revision}"
-    if event.value is not None and (event.create_revision == event.revision) != (
-        happened.create_revision == happened.revision
-    ):
-        yield Broken(
-            "history",
-            f"{at} was created at {happened.create_revision}, said: {event.create_revision}",
-            event.revision,
-            event.key,
-        )
-    is_lost = event.previous is None and event.revision - 1 <= record.compacted
-    if record.with_previous and event.previous != happened.previous and not is_lost:
-        yield Broken(
-            "history", f"{at} was {happened.previous!r} before, said: {event.previous!r}", event.revision, event.key
-        )
+    at = (event.key, event.revision)
+    is_shown_as_new = event.create_revision == event.revision
+    was_new = happened.create_revision == happened.revision
+    if event.value is not None and is_shown_as_new != was_new:
+        creations = (*at, happened.create_revision, event.create_revision)
+        yield Breach("history", event.revision, "{} at revision {} was created at {}, said: {}", creations, event.key)
+    lacks_previous = event.previous is None
+    is_compacted = lacks_previous and event.revision - 1 <= record.compacted
+    if record.with_previous and event.previous != happened.previous and not is_compacted:
+        wording = "{} at revision {} was {} before, said: {}"
+        values = (*at, happened.previous, event.previous)
+        yield Breach("history", event.revision, wording, values, event.key, lacks_previous)
