@@ -22,6 +22,10 @@ class PatchError(ValueError):
     """The patch does not apply; the message is upstream's."""
 
 
+class PatchTestFailed(PatchError):
+    """A `test` operation has found another value."""
+
+
 class PatchTooLarge(PatchError):
     """The patch has too many operations."""
 
@@ -101,7 +105,7 @@ def _operate(doc: Any, operation: dict[str, Any]) -> Any:
             holder, key = _find(doc, path, "test") if path else ({"": doc}, "")
             found = holder[_index(holder, key, "test")] if isinstance(holder, list) else holder.get(key)
             if found != operation.get("value") or isinstance(found, bool) != isinstance(operation.get("value"), bool):
-                raise PatchError(f"testing value {path} failed: test failed")
+                raise PatchTestFailed(f"testing value {path} failed: test failed")
             return doc
     raise PatchError(f"Unexpected kind: {op}")
 

@@ -265,7 +265,7 @@ class KubeletServer:
     async def _pass_streams(self, request: web.Request, url_of: Callable[..., Awaitable[str]]) -> web.StreamResponse:
         container_id, problem = self._running_container(request)
         if problem:
-            return web.Response(status=404 if problem.startswith("pod") else 500, text=problem)
+            return web.Response(status=404 if self._pod_of(request) is None else 500, text=problem)
         streams = _streams(request.query)
         if not any((streams["stdin"], streams["stdout"], streams["stderr"])):
             return web.Response(status=400, text="you must specify at least 1 of stdin, stdout, stderr")

@@ -11,6 +11,7 @@ import os
 import sys
 from collections.abc import Sequence
 from pathlib import Path
+from typing import NamedTuple
 
 from kubette.stdx import input_files
 
@@ -64,18 +65,23 @@ def _listed(root: Path, index: str) -> set[str]:
     return {os.path.basename(line.partition(".ko")[0]).replace("-", "_") for line in lines}
 
 
-def _request(module: str, is_dry_run: bool = False) -> str:
-    """Return why the machine cannot have a module, or an empty string."""
+class _Failure(NamedTuple):
+    text: str
+    is_missing: bool = False  # The host has no such module, not even one that it could load.
+
+
+def _request(module: str, is_dry_run: bool = False) -> _Failure | None:
+    """Return why the machine cannot have a module, or None."""
     name = module.replace("-", "_")
     if has_feature(name):
         if not is_dry_run:
             with contextlib.suppress(OSError):  # Only root can write there.
                 REQUESTED.mkdir(exist_ok=True)
                 (REQUESTED / name).touch()
-        return ""
+        return None
     if name in _listed(Path("/"), "modules.dep"):
-        return f"ERROR: could not insert '{name}': the kernel is the host's; run `sudo modprobe {name}` on the host"
-    return f"FATAL: Module {module} not found in directory /lib/modules/{os.uname().release}"
+        return _Failure(f"could not insert '{name}': the kernel is the host's; run `sudo modprobe {name}` on the host")
+    return _Failure(f"Module {module} not found in directory /lib/modules/{os.uname().release}", is_missing=True)
 
 
 def modprobe(words: Sequence[str]) -> int:
@@ -84,14 +90,17 @@ def modprobe(words: Sequence[str]) -> int:
         parser.add_argument(*names.split(), action="store_true")
     parser.add_argument("module", nargs="+")
     given = parser.parse_args(words)
+    failures: list[_Failure | None]
     if given.remove:
-        failures = [f"ERROR: could not remove '{name}': the kernel is the host's" for name in given.module]
+        failures = [_Failure(f"could not remove '{name}': the kernel is the host's") for name in given.module]
     elif any("=" in word for word in given.module):
-        failures = [f"ERROR: could not set the parameters of '{given.module[0]}': the kernel is the host's"]
+        failures = [_Failure(f"could not set the parameters of '{given.module[0]}': the kernel is the host's")]
     else:
         failures = [_request(name, given.dry_run) for name in (given.module if given.all else given.module[:1])]
     if not given.quiet:
-        sys.stderr.writelines(f"modprobe: {failure}\n" for failure in failures if failure)
+        for failure in filter(None, failures):
+            level = "FATAL" if failure.is_missing else "ERROR"
+            print(f"modprobe: {level}: {failure.text}", file=sys.stderr)
     return 1 if any(failures) else 0
 
 
@@ -114,8 +123,8 @@ def load_configured(_: Sequence[str]) -> int:
     for name in sorted(paths):
         modules = [line.strip() for line in _lines(paths[name])]
         failures += [_request(module) for module in modules if module and not module.startswith(("#", ";"))]
-    sys.stderr.writelines(f"{failure.partition(' ')[2]}\n" for failure in failures if failure)
-    return 1 if any(failure.startswith("ERROR") for failure in failures) else 0
+    sys.stderr.writelines(f"{failure.text}\n" for failure in failures if failure)
+    return 1 if any(failure and not failure.is_missing for failure in failures) else 0
 
 
 COMMANDS = {"modprobe": modprobe, "lsmod": lsmod, "kubette-modules-load": load_configured}

@@ -29,9 +29,9 @@ def with_json_patch(obj: Object, operations: Any, schema: Schema) -> Object:
             _check_type_names(value)
     try:
         patched = patch.json_patch(obj, plain)
+    except patch.PatchTestFailed:
+        return obj
     except patch.PatchError as error:
-        if str(error).endswith("test failed"):
-            return obj
         raise MutationError(f"JSON Patch: {error}") from None
     try:
         unknown = validation.conform(patched, schema) if schema.conform is None and schema.properties else []

@@ -130,7 +130,8 @@ def dns_down(facts: Facts) -> Iterator[Seen]:
     elif not get_in(deployment, "status", "availableReplicas") and reading.age_s(deployment, facts.now) > STARTING_S:
         what = f"coredns 0/{deployment['spec'].get('replicas', 1)} available"
         why = "its pods do not become Ready"
-    if what.startswith("coredns") and not facts.wants_proxy and not facts.works(Need.SERVICE):
+    is_installed = service is not None and deployment is not None
+    if what and is_installed and not facts.wants_proxy and not facts.works(Need.SERVICE):
         what = "the proxy mode is none, so DNS waits until something replaces kube-proxy"
         effects = (Match("pod-not-ready|rollout-stuck", words="coredns"),)
         yield Seen("kube-system/coredns", what, why, "install a Service proxy", is_note=True, effects=effects)

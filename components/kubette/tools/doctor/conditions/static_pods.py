@@ -118,6 +118,14 @@ def _broken(machine: Machine) -> Iterator[Container]:
 
 
 def wrong_flag(facts: Facts) -> Iterator[Seen]:
+    for machine, component, flag, line in _refused_flags(facts):
+        what = line.strip().removeprefix("Error: ")
+        why = f"{component} does not start with --{flag}{reading.near(flag, machine.programs.get(component, ()))}"
+        yield Seen(machine.name, what, why, f"vi {machine.file_to_edit(component, f'--{flag}')}")
+
+
+def _refused_flags(facts: Facts) -> Iterator[tuple[Machine, str, str, str]]:
+    """Yield the machine, the component, the flag that it has refused, and the log line that says so."""
     for machine in facts.machines:
         ended = [(c.name, c.log) for c in _broken(machine)]
         ended += [
@@ -130,22 +138,18 @@ def wrong_flag(facts: Facts) -> Iterator[Seen]:
                 (m for line in reversed(log) for m in (_UNKNOWN_FLAG.search(line) or _BAD_VALUE.search(line),) if m),
                 None,
             )
-            # An old attempt's words: the flag has been repaired since.
+            # The line may be from an earlier attempt, and the flag may have been removed since.
             if found and found[1] in machine.flags(component):
-                why = (
-                    f"{component} does not start with "
-                    f"--{found[1]}{reading.near(found[1], machine.programs.get(component, ()))}"
-                )
-                what = found.string.strip().removeprefix("Error: ")
-                yield Seen(machine.name, what, why, f"vi {machine.file_to_edit(component, f'--{found[1]}')}")
+                yield machine, component, found[1], found.string
 
 
 def crash_loop(facts: Facts) -> Iterator[Seen]:
-    flags = {(seen.where, seen.why.split(" ")[0]) for find in (wrong_flag, file_missing) for seen in find(facts)}
-    flags |= {(refusal.machine.name, "kube-apiserver") for refusal in api_configuration.refusals(facts)}
+    wrong_flags = (*_refused_flags(facts), *_missing_files(facts))
+    explained = {(machine.name, component) for machine, component, _, _ in wrong_flags}
+    explained |= {(refusal.machine.name, "kube-apiserver") for refusal in api_configuration.refusals(facts)}
     for machine in facts.machines:
         for container in _broken(machine):
-            if (machine.name, container.name) not in flags and container.state == "CONTAINER_EXITED":
+            if (machine.name, container.name) not in explained and container.state == "CONTAINER_EXITED":
                 told = reading.last_error(container.log) or (container.log[-1] if container.log else "it wrote nothing")
                 what = f"{container.name}: {told}"
                 why = (
@@ -188,16 +192,23 @@ def image(facts: Facts) -> Iterator[Seen]:
 
 def file_missing(facts: Facts) -> Iterator[Seen]:
     """Report a flag that names a missing file. Paths outside the machine's own files are not checked."""
+    for machine, component, flag, path in _missing_files(facts):
+        folder = path.rpartition("/")[0]
+        near = reading.near(path, (other for other in machine.files if other.rpartition("/")[0] == folder))
+        what = f"open {path}: no such file or directory"
+        why = f"{component} is started with --{flag}={path}{near}"
+        yield Seen(machine.name, what, why, f"ls {folder}; vi {machine.file_to_edit(component, path)}")
+
+
+def _missing_files(facts: Facts) -> Iterator[tuple[Machine, str, str, str]]:
+    """Yield the machine, the component, its flag, and the missing file that the flag names."""
     for machine in facts.control_planes:
         for component in CONTROL_PLANE:
             for flag, value in machine.flags(component).items():
                 folder = value.rpartition("/")[0]
                 known = any(path.rpartition("/")[0] == folder for path in machine.files)
                 if _FILE_FLAG.search(flag) and value.startswith("/") and known and value not in machine.files:
-                    near = reading.near(value, (p for p in machine.files if p.rpartition("/")[0] == folder))
-                    what = f"open {value}: no such file or directory"
-                    why = f"{component} is started with --{flag}={value}{near}"
-                    yield Seen(machine.name, what, why, f"ls {folder}; vi {machine.file_to_edit(component, value)}")
+                    yield machine, component, flag, value
 
 
 def host_path_missing(facts: Facts) -> Iterator[Seen]:
