@@ -121,3 +121,43 @@ def exercise(present: Present, made: Any, /, *args: Any, **kwargs: Any) -> None:
         kwargs["given_rows"] = tuple(args[2])
         args = (*args[:2], topic_of_rows(args[2]), *args[3:])
     present(made, *args, **kwargs)
+
+
+def agent(present: Present, made: Any, /, *args: Any, **kwargs: Any) -> None:
+    """Accept the agent's parts one by one. Only that form has the keyword `scope`."""
+    if "scope" in kwargs:
+        present(made, *_grouped_for_agent(*args, **kwargs))
+    else:
+        present(made, *args, **kwargs)
+
+
+def _grouped_for_agent(
+    cri: Any,
+    pods: Any,
+    runner: Any,
+    volumes: Any,
+    objects: Any,
+    inputs: Any,
+    recorder: Any,
+    clock: Any,
+    release: Any,
+    features: Any,
+    node: Any,
+    groups: Any,
+    mirrors_changed: Any,
+    *,
+    scope: Any,
+    client: Any,
+    measures: Any,
+    resync_s: float,
+    devices: Any = None,
+) -> tuple[object, ...]:
+    from kubette.kubelet.agent import Containers, KubeletContext, Prerequisites, Reporting
+
+    return (
+        pods,
+        KubeletContext(node, release, features, resync_s, clock, scope),
+        Containers(cri, runner, groups),
+        Prerequisites(volumes, objects, inputs, devices),
+        Reporting(client, recorder, measures, mirrors_changed),
+    )

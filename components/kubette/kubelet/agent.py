@@ -1,11 +1,12 @@
 """Admits and removes pods, and implements the steps of their workers (upstream: kubelet.go's SyncPod family).
 
-Levels, not events: every step asks the runtime afresh, decides with pure functions and acts. Nothing remembered here is
-needed after a crash; containers, their labels and the API server hold everything.
+Every step asks the runtime for its state, decides with pure functions, and then acts. Nothing remembered here is
+needed after a crash, because the containers, their labels and the API server hold everything.
 """
 
 import asyncio
 from collections.abc import Callable
+from dataclasses import dataclass
 
 from kubette.apimachinery import k8s, timestamps
 from kubette.client.rest import Client
@@ -46,11 +47,52 @@ from kubette.stdx.tasks import Scope
 log = logs.logger(__name__)
 
 MOUNT_BACKOFF = Backoff(base_s=0.5, cap_s=122.0)  # nestedpendingoperations' exponential back-off
-NETWORK_RETRY_S = 5.0  # the network's becoming ready wakes all pods; this is for a lost wake-up
+NETWORK_RETRY_S = 5.0  # All pods are woken when the network becomes ready. This retry covers a lost wake-up.
 SANDBOX_RETRY_S = 2.0
 RESIZE_RETRY_S = 2.0
 HOUSEKEEPING_S = 10.0
 ORPHAN_GRACE_S = 1  # As upstream. The pod went while the kubelet was away, and its successor may be running already.
+
+
+@dataclass(frozen=True, slots=True)
+class KubeletContext:
+    """The kubelet in which the agent runs: its node, its settings, its clock and the scope of its tasks."""
+
+    node: NodeState
+    release: tuple[int, int]
+    features: FeatureGates
+    resync_s: float
+    clock: Clock
+    scope: Scope
+
+
+@dataclass(frozen=True, slots=True)
+class Containers:
+    """The parts that inspect, run and limit a pod's containers."""
+
+    cri: CriClient
+    runner: PodRunner
+    groups: PodGroups
+
+
+@dataclass(frozen=True, slots=True)
+class Prerequisites:
+    """The parts that provide what a pod needs before it starts, and that release it afterwards."""
+
+    volumes: VolumeManager
+    objects: ObjectCache
+    inputs: ContainerInputs
+    devices: DeviceManager | None = None
+
+
+@dataclass(frozen=True, slots=True)
+class Reporting:
+    """The ways in which others learn about the pods: statuses, events, metrics and mirror pods."""
+
+    client: Client | None  # A standalone kubelet has none.
+    recorder: EventRecorder
+    measures: Measures
+    mirrors_changed: Callable[[], None]
 
 
 class Agent:
@@ -61,52 +103,48 @@ class Agent:
 
     def __init__(
         self,
-        cri: CriClient,
         pods: PodManager,
-        runner: PodRunner,
-        volumes: VolumeManager,
-        objects: ObjectCache,
-        inputs: ContainerInputs,
-        recorder: EventRecorder,
-        clock: Clock,
-        release: tuple[int, int],
-        features: FeatureGates,
-        node: NodeState,
-        groups: PodGroups,
-        mirrors_changed: Callable[[], None],
-        *,
-        scope: Scope,
-        client: Client | None,
-        measures: Measures,
-        resync_s: float,
-        devices: DeviceManager | None = None,
+        kubelet: KubeletContext,
+        containers: Containers,
+        prerequisites: Prerequisites,
+        reporting: Reporting,
     ) -> None:
-        self._devices = devices
-        self._cri = cri
         self._pods = pods
-        self._runner = runner
-        self._volumes = volumes
-        self._objects = objects
-        self._inputs = inputs
-        self._recorder = recorder
-        self._clock = clock
-        self._release = release
-        self._features = features
-        self._node = node
-        self._groups = groups
-        self._mirrors_changed = mirrors_changed
+        self._clock = kubelet.clock
+        self._release = kubelet.release
+        self._features = kubelet.features
+        self._node = kubelet.node
+        self._cri = containers.cri
+        self._runner = containers.runner
+        self._groups = containers.groups
+        self._devices = prerequisites.devices
+        self._volumes = prerequisites.volumes
+        self._objects = prerequisites.objects
+        self._inputs = prerequisites.inputs
+        self._recorder = reporting.recorder
+        self._mirrors_changed = reporting.mirrors_changed
         self._runtime: dict[str, PodRuntime] = {}
-        self._cluster_clock = ClusterClock(clock)
+        self._cluster_clock = ClusterClock(kubelet.clock)
         self._rejected: set[str] = set()
         self._orphans: set[str] = set()  # Pods that no source has, and that the runtime had at the last look.
         self._mount_failures = derived.Dict[str, int]()
-        self._allocations = Allocations(recorder, release, runner.node.pinned_resources)
-        self._resizer = PodResizer(cri, runner, groups, self._allocations)
+        self._allocations = Allocations(reporting.recorder, kubelet.release, containers.runner.node.pinned_resources)
+        self._resizer = PodResizer(containers.cri, containers.runner, containers.groups, self._allocations)
         self.housekeeping_wake = asyncio.Event()
-        self.measures = measures
-        self.workers = PodWorkers(scope, self, resync_s, self.pod_finished, measures)
-        self.statuses = StatusManager(client, pods, clock, self.workers.is_finished, measures.terminated_containers)
-        self.prober = Prober(scope, cri, recorder, clock, self.runtime_of, self.probed, node_ip=node.addresses[0])
+        self.measures = reporting.measures
+        self.workers = PodWorkers(kubelet.scope, self, kubelet.resync_s, self.pod_finished, reporting.measures)
+        self.statuses = StatusManager(
+            reporting.client, pods, kubelet.clock, self.workers.is_finished, reporting.measures.terminated_containers
+        )
+        self.prober = Prober(
+            kubelet.scope,
+            containers.cri,
+            reporting.recorder,
+            kubelet.clock,
+            self.runtime_of,
+            self.probed,
+            node_ip=kubelet.node.addresses[0],
+        )
 
     def put_pod(self, pod: k8s.Pod) -> None:
         """Handle a pod that a source has added or changed."""

@@ -14,7 +14,7 @@ from kubette.component_base.monitoring import process_metrics
 from kubette.component_base.monitoring.metrics import Registry
 from kubette.component_base.run import StartupError
 from kubette.kubelet import startup
-from kubette.kubelet.agent import Agent
+from kubette.kubelet.agent import Agent, Containers, KubeletContext, Prerequisites, Reporting
 from kubette.kubelet.configuration import config
 from kubette.kubelet.containers.backoff import INITIAL_S, MAX_S, REDUCED, KeyedBackoff
 from kubette.kubelet.containers.container_config import NodeFacts
@@ -263,24 +263,11 @@ class _Kubelet:
             self.devices.configure,
         )
         return Agent(
-            self.cri,
             self.pods,
-            runner,
-            self.volumes,
-            self.objects,
-            inputs,
-            self.recorder,
-            SYSTEM_CLOCK,
-            release,
-            settings.features,
-            self.node,
-            self.groups,
-            self.mirrors.poke if self.mirrors else lambda: None,
-            scope=self.scope,
-            client=self.client,
-            measures=measures,
-            resync_s=settings.sync_frequency_s,
-            devices=self.devices,
+            KubeletContext(self.node, release, settings.features, settings.sync_frequency_s, SYSTEM_CLOCK, self.scope),
+            Containers(self.cri, runner, self.groups),
+            Prerequisites(self.volumes, self.objects, inputs, self.devices),
+            Reporting(self.client, self.recorder, measures, self.mirrors.poke if self.mirrors else lambda: None),
         )
 
     def start(self) -> None:
