@@ -10,6 +10,7 @@ from datetime import datetime
 
 from kubette.apimachinery import k8s, meta
 from kubette.apimachinery.objects import Object
+from kubette.stdx import go_yaml
 from kubette.stdx.mappings import get_in
 from kubette.tools.doctor.facts import Facts
 
@@ -128,3 +129,19 @@ def last_error(lines: Iterable[str]) -> str:
     if quoted and told[0] in "EF":
         return quoted[1].replace('\\"', '"')
     return _KLOG.sub("", told).removeprefix("Error: ").strip()
+
+
+def kubeconfig_server(text: str) -> str:
+    """Return the server of a kubeconfig's current context, or else of its first cluster, or else an empty string.
+
+    The client's own reader would refuse a file that has any other mistake.
+    """
+    try:
+        document = go_yaml.load(text)
+        contexts = {entry.get("name"): entry.get("context") for entry in document.get("contexts") or ()}
+        current = get_in(contexts, document.get("current-context"), "cluster")
+        clusters = document["clusters"]
+        chosen = next((entry for entry in clusters if entry.get("name") == current), clusters[0])
+        return str(chosen["cluster"]["server"] or "")
+    except (go_yaml.YamlError, LookupError, TypeError, AttributeError):
+        return ""  # The client that uses such a file fails, and that is reported.

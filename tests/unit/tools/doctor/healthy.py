@@ -43,7 +43,7 @@ LEAVES = {
     "apiserver-etcd-client": "etcd/ca",
     "etcd/server": "etcd/ca",
 }
-KUBECONFIG = "certificate-authority-data: x\n    server: https://192.168.56.11:6443\n"
+KUBECONFIG = "clusters:\n- cluster:\n    server: https://192.168.56.11:6443\n"
 
 
 def stamp(seconds_ago: float) -> str:

@@ -1102,10 +1102,13 @@ def renamed(facts: Facts) -> Facts:
 
 MAINTENANCE: dict[str, Break] = {
     "a virtual IP": both(
-        file(1, KUBELET_CONF, "server: https://api.example.com:443"), probed(Need.CLIENT, KUBELET_CONF, "", "node01")
+        file(1, KUBELET_CONF, healthy.KUBECONFIG.replace("192.168.56.11:6443", "api.example.com:443")),
+        probed(Need.CLIENT, KUBELET_CONF, "", "node01"),
     ),
     "another port": both(
-        on(0, api_port=7443), file(0, ADMIN_CONF, "server: https://127.0.0.1:7443"), file(1, "/etc/kubernetes/a.conf")
+        on(0, api_port=7443),
+        file(0, ADMIN_CONF, healthy.KUBECONFIG.replace("192.168.56.11:6443", "127.0.0.1:7443")),
+        file(1, "/etc/kubernetes/a.conf"),
     ),
     "members that respond only on their own machines": answering(member(1), member(2), member(3)),
     "a data directory below its volume": flag("etcd", "data-dir", "/var/lib/etcd/restored/"),

@@ -1,15 +1,19 @@
 """What the doctor chooses to try, and what it makes of the responses."""
 
 import asyncio
+import json
 import socket
 from dataclasses import replace
 from typing import Any
 
+import dns.message
+import dns.rcode
+import dns.rrset
 import pytest
 
 from kubette.client import resources
 from kubette.client.resources import Discovered, Resource
-from kubette.tools.doctor import machine_report
+from kubette.tools.doctor import machine_report, reading
 from kubette.tools.doctor.facts import Container, Facts, Outcome
 from kubette.tools.doctor.probes import from_machines, progress, samples, targets, writes
 
@@ -145,3 +149,80 @@ def test_a_container_that_ended_with_the_last_boot_has_not_crashed() -> None:
     old = Container("etcd", "etcd-a", "kube-system", "CONTAINER_EXITED", 0, created=NOW - 100)
     crashed = replace(old, name="kube-scheduler", created=NOW - 5)
     assert machine_report.of_this_boot((old, crashed), booted=NOW - 40) == (crashed,)
+
+
+@pytest.fixture
+def one_patient_attempt(monkeypatch: pytest.MonkeyPatch) -> None:
+    monkeypatch.setattr(from_machines, "RETRY_S", 0)
+    monkeypatch.setattr(from_machines, "ATTEMPT_S", 60)
+    monkeypatch.setattr(from_machines, "REQUEST_S", 60)
+
+
+@pytest.mark.usefixtures("one_patient_attempt")
+@pytest.mark.parametrize(
+    ("wanted", "code", "addresses", "cause"),
+    [
+        ("10.96.0.1", "NOERROR", ["10.96.0.2", "10.96.0.1"], ""),
+        ("fd00::1", "NOERROR", ["fd00::1"], ""),
+        ("10.96.0.1", "NOERROR", ["10.96.0.2"], "the response does not have the Service's address 10.96.0.1"),
+        ("10.96.0.1", "NOERROR", [], "no address"),
+        ("10.96.0.1", "NXDOMAIN", [], "NXDOMAIN"),
+    ],
+)
+async def test_a_lookup_must_return_the_services_address(
+    monkeypatch: pytest.MonkeyPatch, wanted: str, code: str, addresses: list[str], cause: str
+) -> None:
+    class Server(asyncio.DatagramProtocol):
+        def datagram_received(self, data: bytes, client: Any) -> None:
+            response = dns.message.make_response(dns.message.from_wire(data))
+            response.set_rcode(dns.rcode.from_text(code))
+            (question,) = response.question
+            response.answer = [dns.rrset.from_text(question.name, 5, "IN", question.rdtype, one) for one in addresses]
+            server.sendto(response.to_wire(), client)
+
+    server, _ = await asyncio.get_running_loop().create_datagram_endpoint(Server, ("127.0.0.1", 0))
+    monkeypatch.setattr(from_machines, "_DNS_PORT", server.get_extra_info("sockname")[1])
+    outcome, detail = await from_machines.try_patiently(targets.Lookup("web.test", "127.0.0.1", wanted))
+    server.close()
+    assert outcome is (Outcome.FAILED if cause else Outcome.WORKED)
+    assert detail.partition(": ")[2] == cause
+
+
+@pytest.mark.usefixtures("one_patient_attempt")
+@pytest.mark.parametrize(
+    ("response", "cause"),
+    [
+        (b"HTTP/1.1 200 OK\r\n\r\n", ""),
+        (b"HTTP/1.1 503 Service Unavailable\r\n\r\n", "503 Service Unavailable"),
+        (b"", "EOF"),
+        (b"SSH-2.0\r\n\r\n", "malformed HTTP response"),
+    ],
+)
+async def test_kube_proxy_is_judged_only_if_its_health_port_is_open(
+    monkeypatch: pytest.MonkeyPatch, response: bytes, cause: str
+) -> None:
+    async def respond(reader: asyncio.StreamReader, writer: asyncio.StreamWriter) -> None:
+        await reader.readuntil(b"\r\n\r\n")
+        writer.write(response)
+        writer.close()
+
+    target = targets.ProxyHealth("127.0.0.1")
+    with socket.socket() as port:
+        port.bind(("127.0.0.1", 0))
+        monkeypatch.setattr(from_machines, "_PROXY_HEALTH_PORT", port.getsockname()[1])
+        assert (await from_machines.try_patiently(target))[0] is Outcome.UNTRIED
+        async with await asyncio.start_server(respond, sock=port):
+            outcome, detail = await from_machines.try_patiently(target)
+    assert outcome is (Outcome.FAILED if cause else Outcome.WORKED)
+    assert detail.partition(": ")[2] == cause
+
+
+def test_a_kubeconfigs_server_is_that_of_its_current_context() -> None:
+    document = {
+        "clusters": [{"name": name, "cluster": {"server": f"https://{name}"}} for name in ("old", "new")],
+        "contexts": [{"name": "admin", "context": {"cluster": "new"}}],
+    }
+    assert reading.kubeconfig_server(json.dumps({**document, "current-context": "admin"})) == "https://new"
+    assert reading.kubeconfig_server(json.dumps(document)) == "https://old"
+    for broken in ("", "[", "text", "clusters: []", "clusters: [7]"):
+        assert reading.kubeconfig_server(broken) == ""

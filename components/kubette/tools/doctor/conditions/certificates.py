@@ -8,7 +8,7 @@ from collections.abc import Iterator
 from datetime import UTC, datetime
 
 from kubette.stdx import ip_family
-from kubette.tools.doctor import evidence
+from kubette.tools.doctor import evidence, reading
 from kubette.tools.doctor.facts import Certificate, Facts, Machine, Need, Outcome
 from kubette.tools.doctor.finding import ERROR, WARNING, Condition, Seen
 from kubette.tools.doctor.probes import targets
@@ -279,8 +279,8 @@ def permissions(facts: Facts) -> Iterator[Seen]:
 
 def _servers(machine: Machine) -> Iterator[tuple[str, str]]:
     for path in targets.kubeconfigs(machine):
-        if found := re.search(r"^\s*server:\s*[\"']?(\S+?)[\"']?\s*$", machine.files[path].text, re.MULTILINE):
-            yield path, found[1]
+        if server := reading.kubeconfig_server(machine.files[path].text):
+            yield path, server
 
 
 def _has_worked(facts: Facts, machine: Machine, path: str) -> bool:

@@ -5,16 +5,19 @@ The process prints one line of JSON for each result. No credential leaves its ma
 
 import asyncio
 import contextlib
+import errno
 import functools
 import json
-import secrets
 import socket
-import struct
 from collections.abc import Mapping, Sequence
 from pathlib import Path
 
+import aiohttp
+import dnslib
+
 from kubette.client import kubeconfig, rest
 from kubette.cluster.access import on_machines
+from kubette.component_base.http import http_client
 from kubette.stdx import ip_family, polling, system_errors
 from kubette.tools.doctor.facts import Outcome, Probe
 from kubette.tools.doctor.probes import lists
@@ -28,7 +31,6 @@ RETRY_S = 2.0
 RETRY_PAUSE_S = 1.0
 _PROXY_HEALTH_PORT = 10256
 _DNS_PORT = 53
-_DNS_ERRORS = {0: "no address", 2: "SERVFAIL", 3: "NXDOMAIN", 5: "REFUSED"}
 
 Result = tuple[Outcome, str]
 _WORKED: Result = (Outcome.WORKED, "")
@@ -135,39 +137,51 @@ async def _connection(target: Connection) -> Result:
 async def _proxy_health(target: ProxyHealth) -> Result:
     url = f"http://{ip_family.host_port(target.address, _PROXY_HEALTH_PORT)}/livez"
     try:
-        async with asyncio.timeout(REQUEST_S):
-            reader, writer = await asyncio.open_connection(target.address, _PROXY_HEALTH_PORT)
-            with contextlib.closing(writer):
-                writer.write(b"GET /livez HTTP/1.0\r\n\r\n")
-                status = (await reader.readline()).decode(errors="replace").strip()
-    except ConnectionRefusedError:
-        return Outcome.UNTRIED, f"its health check is not at {url}"
+        async with http_client.session(REQUEST_S) as session, session.get(url, allow_redirects=False) as response:
+            if response.status == 200:
+                return _WORKED
+            cause = f"{response.status} {response.reason}"
     except OSError as error:
-        return Outcome.FAILED, f'Get "{url}": {_cause(error)}'
-    return _WORKED if " 200" in status else (Outcome.FAILED, f'Get "{url}": {status or "EOF"}')
+        if error.errno == errno.ECONNREFUSED:
+            return Outcome.UNTRIED, f"its health check is not at {url}"
+        cause = _cause(error)
+    except aiohttp.ServerDisconnectedError:
+        cause = "EOF"
+    except aiohttp.ClientError:
+        cause = "malformed HTTP response"
+    return Outcome.FAILED, f'Get "{url}": {cause}'
 
 
-async def _lookup(target: Lookup, port: int = _DNS_PORT) -> Result:
-    failure = f"lookup {target.subject} on {ip_family.host_port(target.server, port)}"
-    address = ip_family.packed(target.address)
-    # RFC 1035 §4.1: the header asks for recursion, and one question for an A or an AAAA record follows.
-    header = secrets.token_bytes(2) + struct.pack("!5H", 0x0100, 1, 0, 0, 0)
-    labels = b"".join(bytes([len(label) & 0x3F]) + label for label in target.subject.strip(".").encode().split(b"."))
-    query = header + labels + struct.pack("!BHH", 0, 1 if len(address) == 4 else 28, 1)
-    loop = asyncio.get_running_loop()
+async def _lookup(target: Lookup) -> Result:
+    failure = f"lookup {target.subject} on {ip_family.host_port(target.server, _DNS_PORT)}"
+    kind = "A" if ip_family.of(target.address) == ip_family.IPV4 else "AAAA"
     try:
-        with socket.socket(socket.AF_INET6 if ":" in target.server else socket.AF_INET, socket.SOCK_DGRAM) as client:
-            client.setblocking(False)
-            async with asyncio.timeout(ATTEMPT_S):
-                await loop.sock_connect(client, (target.server, port))
-                await loop.sock_sendall(client, query)
-                response = await loop.sock_recv(client, 4096)
+        query = dnslib.DNSRecord.question(target.subject, kind).pack()
+    except (dnslib.DNSLabelError, UnicodeError):  # The kubelet's clusterDomain may be any text.
+        return Outcome.FAILED, f"{failure}: invalid domain name"
+    try:
+        response = dnslib.DNSRecord.parse(await _exchange(target.server, query))
     except OSError as error:
         return Outcome.FAILED, f"{failure}: {_cause(error)}"
-    flags, _, answers = struct.unpack_from("!3H", response.ljust(len(header), b"\0"), 2)
-    code = flags & 0xF
-    if code or not answers:
-        return Outcome.FAILED, f"{failure}: {_DNS_ERRORS.get(code, f'response code {code}')}"
-    if target.must_match and address not in response[len(query) :]:
+    except dnslib.DNSError:
+        return Outcome.FAILED, f"{failure}: cannot unmarshal DNS message"
+    if code := response.header.rcode:
+        return Outcome.FAILED, f"{failure}: {dnslib.RCODE.get(code, f'response code {code}')}"
+    if not response.rr:
+        return Outcome.FAILED, f"{failure}: no address"
+    wanted = dnslib.RDMAP[kind](tuple(ip_family.packed(target.address)))
+    if target.must_match and not any(record.rdata == wanted for record in response.rr):
         return Outcome.FAILED, f"{failure}: the response does not have the Service's address {target.address}"
     return _WORKED
+
+
+async def _exchange(server: str, query: bytes) -> bytes:
+    """Send one datagram to a DNS server, and return its response. Raises OSError."""
+    loop = asyncio.get_running_loop()
+    with socket.socket(socket.AF_INET6 if ":" in server else socket.AF_INET, socket.SOCK_DGRAM) as client:
+        client.setblocking(False)
+        async with asyncio.timeout(ATTEMPT_S):
+            # Only a connected socket learns that the port is unreachable. dnslib's own client would time out instead.
+            await loop.sock_connect(client, (server, _DNS_PORT))
+            await loop.sock_sendall(client, query)
+            return await loop.sock_recv(client, 4096)

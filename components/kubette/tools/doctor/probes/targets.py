@@ -4,7 +4,6 @@ Old rules and old names keep working after kube-proxy or DNS has lost the API se
 newest Service, and sends their requests to the API server with their own credentials.
 """
 
-import re
 from collections.abc import Iterator
 from dataclasses import dataclass
 from typing import ClassVar
@@ -126,8 +125,7 @@ def _pod_requests(facts: Facts, machine: Machine) -> Iterator[Request]:
 
 def _proxy_server(facts: Facts) -> str:
     text = get_in(facts.find(resources.CONFIGMAPS, f"kube-system/{PROXY}"), "data", "kubeconfig.conf") or ""
-    found = re.search(r"""^\s*server:\s*["']?([^\s"']+)""", text, re.MULTILINE)
-    return found[1] if found else ""
+    return reading.kubeconfig_server(text)
 
 
 def _boot(machine: Machine) -> str:
