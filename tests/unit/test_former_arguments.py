@@ -5,15 +5,18 @@ import inspect
 import subprocess
 import sys
 from types import SimpleNamespace
+from unittest.mock import MagicMock
 
 import pytest
 
 from kubette.etcd import bootstrap
 from kubette.kube_apiserver.custom_schemas.decoding import Decoder
 from kubette.kube_apiserver.extensions.custom_resources import conversion
+from kubette.kubelet.agent import Agent
 from kubette.runtime.image.image_catalogue import Host, Image
 from kubette.runtime.streams import wire
 from kubette.testing import daemon
+from kubette.tools.check import watch_checks
 from kubette.tools.explore.recording import Recording, Request
 
 
@@ -96,3 +99,34 @@ def test_a_wire_with_a_gateway_takes_what_the_bridge_sends():
     command = ["unshare", "--map-root-user", "--net", sys.executable, "-c", SEND_FROM_THE_BRIDGE]
     done = subprocess.run(command, capture_output=True, text=True, check=False, timeout=60)
     assert done.returncode == 0, done.stderr
+
+
+def test_an_agent_takes_its_parts_one_by_one():
+    names = [
+        "cri",
+        "pods",
+        "runner",
+        "volumes",
+        "objects",
+        "inputs",
+        "recorder",
+        "clock",
+        "release",
+        "features",
+        "node",
+        "groups",
+        "mirrors_changed",
+    ]
+    parts = {name: MagicMock() for name in names}
+    keywords = {"scope": None, "client": None, "measures": MagicMock(), "resync_s": 1.0}
+    for agent in (Agent(*parts.values(), **keywords), Agent(**parts, **keywords)):
+        assert {name: getattr(agent, f"_{name}") for name in names} == parts
+        assert agent.measures is keywords["measures"]
+
+
+def test_a_broken_promise_of_a_watch_still_has_its_sentence():
+    event = watch_checks.Event(2, b"a", b"1")
+    record = watch_checks.Record(b"a", b"", [watch_checks.Segment(2, [watch_checks.Response((event, event), 2)])])
+    assert list(watch_checks.broken({2: [event]}, record)) == [
+        watch_checks.Broken("uniqueness", "b'a' at revision 2 twice", 2)
+    ]

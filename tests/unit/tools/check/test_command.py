@@ -139,3 +139,19 @@ def test_whatever_is_taken_as_a_history_can_be_judged(lines: list[history.Line])
         taken.append(line)
     made = history.parse([*taken, END])
     assert report.text(made, verdict.judge(made)).endswith(".")
+
+
+def test_a_watch_may_lack_a_previous_value_only_at_its_first_revision(
+    tmp_path: Path, capsys: pytest.CaptureFixture[str]
+) -> None:
+    writes = [
+        {**PUT, "key": "web", "revision": 2},
+        {**PUT, "key": "web", "argument": "b", "call": 2, "ret": 3, "revision": 3},
+    ]
+    watch = {"store": "etcd", "watch": "w", "time": 4}
+    events = [[2, "web", "a", 2, None], [3, "web", "b", 2, None]]
+    for start, exit_code in ((3, 0), (2, 1)):
+        opened = {"type": "opened", **watch, "server": "s", "start": start}
+        shown = {"type": "shown", **watch, "revision": 3, "events": events[start - 2 :]}
+        assert check(tmp_path, BEGIN, *writes, opened, shown, END) == exit_code
+    assert "'web' at revision 3 was 'a' before, said: None" in capsys.readouterr().out
