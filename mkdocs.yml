@@ -4,6 +4,7 @@ hooks: [scripts/site_pages.py]  # It makes the paths below relative to the top o
 strict: true
 validation: {absolute_links: warn, anchors: warn, omitted_files: warn, unrecognized_links: warn}
 theme: {name: readthedocs, highlightjs: false}  # The site loads nothing from other hosts.
+extra_css: [docs/site.css]
 exclude_docs: |
   !.devcontainer
   !.github

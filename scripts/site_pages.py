@@ -22,14 +22,15 @@ log = logging.getLogger("mkdocs.hooks")
 
 
 def on_files(files: Files, config: MkDocsConfig) -> Files:
-    """Replace the files of `docs_dir` by the pages of the navigation and all that they link to."""
+    """Replace the files of `docs_dir` by the pages of the navigation, all that they link to, and the style sheets."""
     kept = [file for file in files if file.src_dir != config.docs_dir]
     pages = list(_pages(config.nav))
     linked = {target for page in pages for target in _links(page) if not target.endswith(".md")}
     for path in ROOT.glob("docs/*.md"):
         if f"docs/{path.name}" not in pages:
             log.warning("docs/%s is not in the navigation of mkdocs.yml", path.name)
-    made = [File(path, str(ROOT), config.site_dir, config.use_directory_urls) for path in [*pages, *sorted(linked)]]
+    paths = [*pages, *sorted(linked), *config.extra_css]
+    made = [File(path, str(ROOT), config.site_dir, config.use_directory_urls) for path in paths]
     return Files([*kept, *made])
 
 
