@@ -34,7 +34,7 @@ from harness.documents.documentation import (
 from harness.processes.eventually import eventually
 from harness.session import go_tools, judges, rotation
 
-pytestmark = [pytest.mark.root, pytest.mark.needs("unshare", "curl", "etcdctl", "helm", "zsh")]
+pytestmark = [pytest.mark.root, pytest.mark.needs("unshare", "curl", "etcdctl", "helm", "umoci", "zsh")]
 
 # A new user types these one after the other. Every other document is typed on a new default cluster.
 FIRST_STEPS = ("README.md", "docs/tour.md")
@@ -46,7 +46,7 @@ LESS = (
     # Exit code 5: no tests, which is what was asked for; a flag that is unknown is 4.
     (re.compile(r"^scripts/test\b([^#]*).*"), r"scripts/test \1 --collect-only -q --ignore-glob='*' || test $? = 5"),
     (re.compile(r"^scripts/lint\b.*"), "scripts/lint --help || test $? = 2"),
-    (re.compile(r"^scripts/lock\b.*"), "bash -n scripts/lock"),  # It needs a registry. The nightly workflow runs it.
+    (re.compile(r"^scripts/lock\b.*"), "bash -n scripts/lock"),  # It needs a registry.
     # These need a user's project. test_explore_existing_suites.py has one of each shape.
     (re.compile(r"^kubette explore (-- make|-- go|--cluster-network) .*"), "kubette explore --help"),
     (re.compile(r"^scripts/bench\b.*"), "scripts/bench --help || test $? = 2"),
@@ -60,6 +60,13 @@ LESS = (
     (re.compile(r"^scripts/release\b.*"), "scripts/release --help"),
     # These need a container engine. scripts/hosts tests them.
     (re.compile(r"^(scripts/(up|down) --container|export PATH=\S+/scripts/container)\b.*"), "true"),
+    # There is no engine here, so umoci builds the image. scripts/hosts loads one from the real Docker and Podman.
+    (
+        re.compile(r"^docker build .*"),
+        "umoci init --layout ~/built && umoci new --image ~/built:1"
+        " && umoci insert --rootless --image ~/built:1 LICENSE /LICENSE",
+    ),
+    (re.compile(r"^kubette load --from docker (\S+)$"), r"kubette load --tag \1 ~/built"),
     (re.compile(r"^scripts/hosts\b.*"), "scripts/hosts --list"),
     (re.compile(r"^scripts/judge-breakages\b.*"), "scripts/judge-breakages --list"),
     (re.compile(r"^scripts/judge-controllers\b.*"), "scripts/judge-controllers --help"),
