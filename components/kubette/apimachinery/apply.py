@@ -342,8 +342,6 @@ def apply(
             managed[identity] = replace(entry, fields=field_set.union(entry.fields, here))
         else:
             kept = field_set.union(kept, here)
-    if kept and identity in managed:  # what others hold under another name is not this one's to remove
-        managed[identity] = replace(managed[identity], fields=field_set.difference(managed[identity].fields, kept))
     if live is not None and not managed:
         # Fields set before anybody applied are nobody's in particular: a manager of that name holds them, so that
         # conflicts are seen.
@@ -353,11 +351,11 @@ def apply(
             managed = {Manager(BEFORE_FIRST_APPLY, UPDATE, api_version): Entry(fields, time)}
     managed = _of_group(managed, api_version)
     try:
-        merged, result = _apply_configuration(live_seen, config, identity, managed, force, schema, reset_fields)
+        merged, result = _apply_configuration(live_seen, config, identity, managed, force, schema, reset_fields, kept)
     except _Conflicts as conflicts:
         if manager != "kubectl" or not _was_last_applied(live_seen, conflicts.found, schema):
             raise _conflict_error(conflicts.found) from None
-        merged, result = _apply_configuration(live_seen, config, identity, managed, True, schema, reset_fields)
+        merged, result = _apply_configuration(live_seen, config, identity, managed, True, schema, reset_fields, kept)
     _keep_last_applied(live_seen, merged, config, manager)
     former = managed.get(identity)
     if identity in result:
@@ -379,7 +377,9 @@ def _apply_configuration(
     force: bool,
     schema: Schema,
     reset_fields: tuple[tuple[str, ...], ...],
+    owned_elsewhere: Trie,
 ) -> tuple[Object, Managed]:
+    """Merge and prune. `owned_elsewhere` has the fields that others manage in other versions, under other names."""
     ignored = field_set.of_paths(*reset_fields)
     applied = typed.field_set_of(config, schema)
     merged = typed.merge(live, config, schema)
@@ -388,7 +388,10 @@ def _apply_configuration(
     # An applier holds exactly the fields of its latest configuration.
     result[identity] = Entry(field_set.recursive_difference(applied, ignored) if ignored else applied)
     if last is not None and last.fields:
-        merged = _prune(merged, result, last.fields, schema)
+        owned = owned_elsewhere
+        for entry in result.values():
+            owned = field_set.union(owned, entry.fields)
+        merged = _prune(merged, owned, last.fields, schema)
     # Only a changed value conflicts. Two managers that apply the same value share the field.
     comparison = typed.compare(live, merged, schema)
     changed = field_set.union(comparison.modified, comparison.added)
@@ -407,18 +410,23 @@ def _apply_configuration(
     return merged, result
 
 
-def _prune(merged: Object, managed: Managed, last: Trie, schema: Schema) -> Object:
-    """Removes what this manager applied before, does not apply now, and nobody else manages."""
-    owned: Trie = {}
-    for entry in managed.values():
-        owned = field_set.union(owned, entry.fields)
-    merged_set = typed.field_set_of(merged, schema)
-    pruned = typed.remove(merged, last, schema)
-    # Add back what others (or the new configuration) own, then what was never owned by the applier.
-    kept = field_set.union(typed.field_set_of(pruned, schema), owned)
-    pruned = typed.remove(merged, field_set.difference(merged_set, kept), schema)
-    gone = field_set.difference(merged_set, typed.field_set_of(pruned, schema))
-    result: Object = typed.remove(merged, field_set.intersection(gone, last), schema)
+def _prune(merged: Object, owned: Trie, last: Trie, schema: Schema) -> Object:
+    """Remove the fields of the applier's `last` configuration that are not `owned` by anybody now.
+
+    A struct goes with the last of its owned fields. Otherwise its defaults would stay behind and make it invalid.
+    """
+
+    def fields_of(obj: Object) -> Trie:
+        return typed.with_structs(typed.field_set_of(obj, schema), schema)
+
+    last = typed.with_structs(last, schema)
+    present = fields_of(merged)
+    untouched = fields_of(typed.remove(merged, last, schema))
+    wanted = field_set.union(untouched, typed.with_structs(owned, schema))
+    remaining = fields_of(typed.remove(merged, field_set.difference(present, wanted), schema))
+    # Defaults have no owner. They stay as long as their struct does, because the applier never had them.
+    dropped = field_set.intersection(field_set.difference(present, remaining), last)
+    result: Object = typed.remove(merged, dropped, schema)
     return result
 
 

@@ -289,6 +289,25 @@ def field_set_of(obj: Any, schema: Schema) -> Trie:
     return field_set.leaf()
 
 
+def with_structs(fields: Trie, schema: Schema) -> Trie:
+    """Return a field set in which each declared field on the way to a member is a member too.
+
+    Upstream calls this `EnsureNamedFieldsAreMembers`.
+    """
+    out: Trie = {}
+    for element, child in fields.items():
+        if child.keys() <= {MEMBER}:
+            out[element] = child
+        elif not element.startswith("f:"):
+            out[element] = with_structs(child, schema.items or ANY)
+        else:
+            name = element.removeprefix("f:")
+            out[element] = with_structs(child, _field(schema, name))
+            if name in schema.properties:
+                out[element][MEMBER] = {}
+    return out
+
+
 def merge(live: Any, config: Any, schema: Schema) -> Any:
     """Return `live` with `config` merged into it. Nothing is removed.
 
