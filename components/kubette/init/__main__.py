@@ -14,8 +14,8 @@ from pathlib import Path
 
 from kubette.component_base import logs
 from kubette.component_base.installation import programs
-from kubette.init import control, manager
-from kubette.init.execution import cgroup, notify, spawn
+from kubette.init import control, manager, notify
+from kubette.init.execution import cgroup, spawn
 from kubette.init.output import syslog
 from kubette.init.output.journal import DIRECTORY, Journal
 from kubette.init.unit_files.loader import Loader, search_path

@@ -30,13 +30,14 @@ from typing import NoReturn, TypedDict, TypeVar, cast
 from kubette.component_base import logs
 from kubette.component_base.configuration import config_shape
 from kubette.component_base.node.init_client import LINE_BYTES_MAX, SOCKET_PATH
+from kubette.init import exit_status, priorities, properties
 from kubette.init.execution import processes, service_directories
 from kubette.init.manager import Inhibitor, Manager
 from kubette.init.method_error import MethodError
 from kubette.init.output.streams import CHUNK_BYTES
 from kubette.init.unit_files import install, settings_reader
 from kubette.init.unit_files.loader import CONFIG_DIRECTORY, NAME_PATTERN, RUNTIME_DIRECTORY
-from kubette.init.units import exit_status, properties, unit_events
+from kubette.init.units import unit_events
 from kubette.init.units.service_runner import ServiceRunner
 from kubette.init.units.unit import Unit
 from kubette.init.units.unit_graph import ISOLATE, RELOAD, RESTART, START, STOP
@@ -371,7 +372,7 @@ async def _kill(connection: Connection, params: Params) -> object:
     if whom != "control" and runner.main_pid and runner.name.endswith(".service"):
         sent = f"SIG{exit_status.SIGNAL_NAMES.get(number, number)}"
         main = f"{runner.main_pid} ({processes.name_of(runner.main_pid)})"
-        runner.log(unit_events.INFO, f"Sent signal {sent} to main process {main} on client request.")
+        runner.log(priorities.INFO, f"Sent signal {sent} to main process {main} on client request.")
     if whom == "all":
         if not runner.signal(number, unit_events.ALL):
             raise MethodError("NoSuchProcess", f"Unit {runner.name} has no processes to kill")

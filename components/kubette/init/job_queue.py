@@ -9,6 +9,7 @@ from collections.abc import Callable
 from dataclasses import dataclass, field
 from typing import TYPE_CHECKING
 
+from kubette.init import priorities
 from kubette.init.units import conditions, unit_events, unit_graph, unit_state
 from kubette.init.units.sockets import Socket
 from kubette.init.units.unit import Unit
@@ -121,15 +122,15 @@ class JobQueue:
             unit.runner.handle(unit_events.StopRequested())
         elif unit.socket is not None and unit.is_up:
             unit.socket.stop()
-            self._journal.manager(unit_events.INFO, f"Closed {unit.loaded.unit.title}.", unit.name)
+            self._journal.manager(priorities.INFO, f"Closed {unit.loaded.unit.title}.", unit.name)
             self._manager.changed(unit.name)
         elif unit.reached:
             unit.reached = False
             if unit.timer is not None:
                 unit.timer.stop()
-                self._journal.manager(unit_events.INFO, f"{unit.name}: Deactivated successfully.", unit.name)
+                self._journal.manager(priorities.INFO, f"{unit.name}: Deactivated successfully.", unit.name)
             kind = "target " if unit.name.endswith(".target") else ""
-            self._journal.manager(unit_events.INFO, f"Stopped {kind}{unit.loaded.unit.title}.", unit.name)
+            self._journal.manager(priorities.INFO, f"Stopped {kind}{unit.loaded.unit.title}.", unit.name)
             self._manager.changed(unit.name)
 
     def _start(self, unit: Unit, job: Job) -> None:
@@ -145,12 +146,12 @@ class JobQueue:
         if unmet is not None:
             if unmet.is_assert:
                 self._journal.manager(
-                    unit_events.NOTICE, f"{unit.name}: Starting requested but asserts failed.", unit.name
+                    priorities.NOTICE, f"{unit.name}: Starting requested but asserts failed.", unit.name
                 )
-                self._journal.manager(unit_events.WARNING, f"Assertion failed for {title}.", unit.name)
+                self._journal.manager(priorities.WARNING, f"Assertion failed for {title}.", unit.name)
             else:
                 self._journal.manager(
-                    unit_events.INFO, f"{title} was skipped because of an unmet condition check ({unmet}).", unit.name
+                    priorities.INFO, f"{title} was skipped because of an unmet condition check ({unmet}).", unit.name
                 )
             if machine is not None and machine.state is unit_state.SubState.AUTO_RESTART:
                 assert unit.runner is not None
@@ -162,29 +163,29 @@ class JobQueue:
             self._listen(unit, unit.socket, job)
         elif unit.timer is not None and self._manager.unit(unit.timer.spec.unit).loaded.load_state != "loaded":
             refusal = f"Refusing to start, unit {unit.timer.spec.unit} to trigger not loaded."
-            self._journal.manager(unit_events.ERR, f"{unit.name}: {refusal}", unit.name)
-            self._journal.manager(unit_events.ERR, f"Failed to start {title}.", unit.name)
+            self._journal.manager(priorities.ERR, f"{unit.name}: {refusal}", unit.name)
+            self._journal.manager(priorities.ERR, f"Failed to start {title}.", unit.name)
             self._finish(job, "failed")
         else:
             unit.reached = True
             if unit.name.endswith(".target"):
-                self._journal.manager(unit_events.INFO, f"Reached target {title}.", unit.name)
+                self._journal.manager(priorities.INFO, f"Reached target {title}.", unit.name)
             elif unit.timer is not None:
                 unit.timer.start()
-                self._journal.manager(unit_events.INFO, f"Started {title}.", unit.name)
+                self._journal.manager(priorities.INFO, f"Started {title}.", unit.name)
             self._manager.changed(unit.name)
 
     def _listen(self, unit: Unit, socket: Socket, job: Job) -> None:
         title = unit.loaded.unit.title
         if refusal := "" if socket.spec.accepts else self._socket_refusal(socket.spec.service):
-            self._journal.manager(unit_events.ERR, f"{unit.name}: {refusal}", unit.name)
+            self._journal.manager(priorities.ERR, f"{unit.name}: {refusal}", unit.name)
         else:
             socket.start()
         if unit.is_up:
-            self._journal.manager(unit_events.INFO, f"Listening on {title}.", unit.name)
+            self._journal.manager(priorities.INFO, f"Listening on {title}.", unit.name)
             self._manager.changed(unit.name)
         else:
-            self._journal.manager(unit_events.ERR, f"Failed to listen on {title}.", unit.name)
+            self._journal.manager(priorities.ERR, f"Failed to listen on {title}.", unit.name)
             self._finish(job, "failed")
 
     def _socket_refusal(self, name: str) -> str:
@@ -229,8 +230,8 @@ class JobQueue:
     def _fail_for_dependency(self, job: Job) -> None:
         name = job.unit
         title = self._manager.unit(name).loaded.unit.title
-        self._journal.manager(unit_events.WARNING, f"Dependency failed for {title}.", name)
-        self._journal.manager(unit_events.NOTICE, f"{name}: Job {name}/start failed with result 'dependency'.", name)
+        self._journal.manager(priorities.WARNING, f"Dependency failed for {title}.", name)
+        self._journal.manager(priorities.NOTICE, f"{name}: Job {name}/start failed with result 'dependency'.", name)
         self._finish(job, "dependency")
 
     @staticmethod

@@ -11,6 +11,7 @@ from collections.abc import Callable, Collection, Mapping
 from dataclasses import dataclass
 from pathlib import Path
 
+from kubette.init import priorities
 from kubette.init.children import Children
 from kubette.init.execution import processes
 from kubette.init.job_queue import Job, JobQueue
@@ -167,7 +168,7 @@ class Manager:
         try:
             self.activate(name, lambda: self._refresh_timers(name))
         except MethodError as error:
-            self.journal.manager(unit_events.WARNING, f"Failed to queue unit startup job of {name}: {error}")
+            self.journal.manager(priorities.WARNING, f"Failed to queue unit startup job of {name}: {error}")
             self._refresh_timers(name)
 
     def _refresh_timers(self, name: str) -> None:
@@ -177,7 +178,7 @@ class Manager:
 
     def reload(self) -> None:
         """daemon-reload: read all unit files again; what runs goes on."""
-        self.journal.manager(unit_events.INFO, "Reloading.")
+        self.journal.manager(priorities.INFO, "Reloading.")
         self._aliases.clear()
         for unit in list(self.units.values()):
             if unit.transient:
@@ -224,7 +225,7 @@ class Manager:
         except TransactionError as error:
             raise MethodError(error.name, error.message) from None
         for message in transaction.messages:
-            self.journal.manager(unit_events.WARNING, message, unit.name)
+            self.journal.manager(priorities.WARNING, message, unit.name)
         return self._jobs.install(transaction, automatic)
 
     def _counts_as_up(self, job_type: str) -> Callable[[str], bool]:
@@ -284,12 +285,12 @@ class Manager:
                 self.enqueue(other, STOP)
         if unit.active_state == "failed":
             for other in unit.loaded.unit.of("OnFailure"):
-                self.journal.manager(unit_events.INFO, f"{unit.name}: Triggering OnFailure= dependencies.", unit.name)
+                self.journal.manager(priorities.INFO, f"{unit.name}: Triggering OnFailure= dependencies.", unit.name)
                 try:
                     self.enqueue(other, START)
                 except MethodError as error:
                     self.journal.manager(
-                        unit_events.WARNING, f"{unit.name}: Failed to enqueue OnFailure= job: {error}", unit.name
+                        priorities.WARNING, f"{unit.name}: Failed to enqueue OnFailure= job: {error}", unit.name
                     )
 
     def adopt(self, pid: int, runner: ServiceRunner) -> None:
@@ -329,9 +330,9 @@ class Manager:
         machine = unit.runner.machine
         machine.n_restarts += 1
         self.journal.manager(
-            unit_events.INFO, f"{name}: Scheduled restart job, restart counter is at {machine.n_restarts}.", name
+            priorities.INFO, f"{name}: Scheduled restart job, restart counter is at {machine.n_restarts}.", name
         )
-        self.journal.manager(unit_events.INFO, f"Stopped {unit.loaded.unit.title}.", name)
+        self.journal.manager(priorities.INFO, f"Stopped {unit.loaded.unit.title}.", name)
 
     def reap(self) -> None:
         """SIGCHLD: collect every dead child, orphans of the machine included, and tell those concerned."""
@@ -409,9 +410,9 @@ class Manager:
         try:
             await self.run_job(default, START)
         except MethodError as error:
-            self.journal.manager(unit_events.ERR, f"Failed to start {default}: {error}")
+            self.journal.manager(priorities.ERR, f"Failed to start {default}: {error}")
         self.booted = True
-        self.journal.manager(unit_events.INFO, "Startup finished.")
+        self.journal.manager(priorities.INFO, "Startup finished.")
 
     def system_state(self) -> str:
         """Return the state that `systemctl is-system-running` shows."""
@@ -431,7 +432,7 @@ class Manager:
                 longest_s = max(one.delay_s for one in self.inhibitors)
                 names = ", ".join(one.who for one in self.inhibitors)
                 self.journal.manager(
-                    unit_events.INFO, f"Delaying {verb} for up to {longest_s:g}s: {names} has work to finish."
+                    priorities.INFO, f"Delaying {verb} for up to {longest_s:g}s: {names} has work to finish."
                 )
                 for one in list(self.inhibitors):
                     one.tell()
@@ -440,7 +441,7 @@ class Manager:
         self.going_down = verb
         self.asked_down.set()
         self._deadline = self.clock.monotonic() + (0.0 if force else SHUTDOWN_S)
-        self.journal.manager(unit_events.INFO, f"System is going down ({verb}).")
+        self.journal.manager(priorities.INFO, f"System is going down ({verb}).")
         transaction = unit_graph.plan_shutdown(self.graph(), [name for name in self.units if self.is_up(name)])
         self._jobs.cancel_all_but_stops()
         for unit in self.units.values():
@@ -473,10 +474,10 @@ class Manager:
             async with asyncio.timeout(max(0.0, left)):
                 await self._down.wait()
         except TimeoutError:
-            self.journal.manager(unit_events.WARNING, "Not all units stopped in time, killing what is left.")
+            self.journal.manager(priorities.WARNING, "Not all units stopped in time, killing what is left.")
         if os.getpid() == 1:
             try:
                 os.kill(-1, signal.SIGKILL)
             except ProcessLookupError:
                 pass
-        self.journal.manager(unit_events.INFO, "Shutting down.")
+        self.journal.manager(priorities.INFO, "Shutting down.")

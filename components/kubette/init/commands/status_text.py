@@ -4,7 +4,7 @@ import datetime
 from collections.abc import Mapping, Sequence
 from typing import Any, TypedDict
 
-from kubette.init.units import exit_status
+from kubette.init import exit_status
 from kubette.stdx import tables
 
 DOTS = {"active": "●", "reloading": "●", "activating": "●", "deactivating": "●", "failed": "×", "inactive": "○"}

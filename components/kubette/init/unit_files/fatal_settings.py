@@ -6,10 +6,10 @@ A value that begins with `-` is never fatal, and is merely ignored.
 
 from collections.abc import Mapping
 
+from kubette.init.priorities import ERR, WARNING
 from kubette.init.unit_files import unit_file
 from kubette.init.unit_files.service_spec import EXEC_KEYS
 from kubette.init.unit_files.unit_file import Assignment, Remark, UnitFile, UnitFileError
-from kubette.init.units.unit_events import ERR, WARNING
 
 
 def usable_part(parsed: UnitFile, specifiers: Mapping[str, str]) -> tuple[UnitFile, bool]:

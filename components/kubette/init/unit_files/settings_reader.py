@@ -6,10 +6,10 @@ from collections.abc import Callable, Collection
 from dataclasses import dataclass, field
 from typing import TypeVar
 
+from kubette.init.exit_status import EXIT_STATUSES
+from kubette.init.priorities import WARNING
 from kubette.init.unit_files import unit_file
 from kubette.init.unit_files.unit_file import Assignment, UnitFileError
-from kubette.init.units.exit_status import EXIT_STATUSES
-from kubette.init.units.unit_events import WARNING
 
 T = TypeVar("T")
 

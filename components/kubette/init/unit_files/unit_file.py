@@ -11,7 +11,7 @@ from collections.abc import Iterable, Iterator, Mapping
 from dataclasses import dataclass, field
 from typing import NamedTuple
 
-from kubette.init.units.unit_events import ERR, WARNING
+from kubette.init.priorities import ERR, WARNING
 
 WHITESPACE = " \t\n\r"
 INVALID_BYTE = re.compile(r"[\udc80-\udcff]")  # This is what `surrogateescape` makes of one.

@@ -5,10 +5,11 @@ import os
 from collections.abc import Callable, Mapping
 from typing import TYPE_CHECKING
 
+from kubette.init import exit_status
 from kubette.init.execution import service_directories, spawn
+from kubette.init.priorities import ERR
 from kubette.init.unit_files import unit_file
-from kubette.init.units import exit_status
-from kubette.init.units.unit_events import CONTROL, ERR
+from kubette.init.units.unit_events import CONTROL
 from kubette.stdx import input_files, saved_text
 
 if TYPE_CHECKING:

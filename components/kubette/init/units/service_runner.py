@@ -15,6 +15,7 @@ from dataclasses import dataclass
 from pathlib import Path
 from typing import Protocol
 
+from kubette.init import priorities
 from kubette.init.execution import cgroup, processes, programs, sandbox, service_directories, spawn
 from kubette.init.output.journal import Journal
 from kubette.init.unit_files import sandbox_settings, unit_file
@@ -244,7 +245,7 @@ class ServiceRunner:
 
     def apply_limits(self) -> None:
         for complaint in self._limiter.apply(self.control_group, self.spec.resources, self.members):
-            self.log(unit_events.WARNING, complaint)
+            self.log(priorities.WARNING, complaint)
 
     def _request(
         self,
@@ -304,7 +305,7 @@ class ServiceRunner:
             cause = report["text"].rpartition(": ")[2]
             author = f"({os.path.basename(path)[-8:]})"  # systemd's child has this name until it executes the program.
             for text in (report["text"], f"Failed at step {report['step']} spawning {path}: {cause}"):
-                priority = unit_events.INFO if text.startswith("Failed to locate") else unit_events.ERR
+                priority = priorities.INFO if text.startswith("Failed to locate") else priorities.ERR
                 self._host.journal.write(self.name, author, pid, priority, f"{self.name}: {text}")
         elif which == MAIN and self.spec.type == "exec":
             self.handle(unit_events.Ready())
@@ -424,7 +425,7 @@ class ServiceRunner:
     def _kill(self, number: int, to: str, until: str) -> None:
         if number == signal.SIGKILL:
             for pid in self._targets(to):
-                self.log(unit_events.NOTICE, f"Killing process {pid} ({processes.name_of(pid)}) with signal SIGKILL.")
+                self.log(priorities.NOTICE, f"Killing process {pid} ({processes.name_of(pid)}) with signal SIGKILL.")
         if number:
             self.signal(number, to)
         if until == "nothing":

@@ -7,11 +7,11 @@ import socket
 from collections.abc import Callable
 from typing import Protocol
 
+from kubette.init import priorities
 from kubette.init.execution import accounts, listeners
 from kubette.init.method_error import MethodError
 from kubette.init.output.journal import Journal
 from kubette.init.unit_files.socket_spec import Listen, SocketSpec
-from kubette.init.units import unit_events
 from kubette.stdx.clock import Clock
 
 
@@ -107,8 +107,8 @@ class Socket:
         self.stop()
         self.result = result
         if cause:
-            self._log(unit_events.ERR, cause)
-        self._log(unit_events.WARNING, f"Failed with result '{result}'.")
+            self._log(priorities.ERR, cause)
+        self._log(priorities.WARNING, f"Failed with result '{result}'.")
         self._host.changed(self._name)
 
     def _log(self, priority: int, text: str) -> None:
@@ -159,7 +159,7 @@ class Socket:
             return  # The client has left.
         if len(self.connections) >= self.spec.connections_max:
             count = len(self.connections)
-            self._log(unit_events.WARNING, f"Too many incoming connections ({count}), dropping connection.")
+            self._log(priorities.WARNING, f"Too many incoming connections ({count}), dropping connection.")
             connection.close()
             return
         instance = self.spec.service.replace("@", f"@{self.accepted}")

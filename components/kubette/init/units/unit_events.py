@@ -134,8 +134,3 @@ Event = (
     | WatchdogExpired
 )
 Action = Spawn | FindMain | Kill | SetTimer | Log | Release | RestartJob
-
-ERR = 3
-WARNING = 4
-NOTICE = 5
-INFO = 6
