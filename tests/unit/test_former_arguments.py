@@ -2,6 +2,7 @@
 
 import asyncio
 import inspect
+import os
 import subprocess
 import sys
 from types import SimpleNamespace
@@ -10,11 +11,20 @@ from unittest.mock import MagicMock
 import pytest
 
 from kubette.etcd import bootstrap
+from kubette.former import table
+from kubette.init.job_queue import JobQueue
+from kubette.init.manager import Manager
+from kubette.init.unit_files.loader import Loader
+from kubette.init.units import service_environment, unit_events, unit_graph
+from kubette.init.units.service_runner import ServiceRunner
+from kubette.init.units.service_streams import ServiceStreams
+from kubette.init.units.sockets import Socket
 from kubette.kube_apiserver.custom_schemas.decoding import Decoder
 from kubette.kube_apiserver.extensions.custom_resources import conversion
 from kubette.kubelet.agent import Agent
 from kubette.runtime.image.image_catalogue import Host, Image
 from kubette.runtime.streams import wire
+from kubette.stdx.clock import SYSTEM_CLOCK
 from kubette.testing import daemon
 from kubette.tools.check import watch_checks
 from kubette.tools.explore.recording import Recording, Request
@@ -130,3 +140,52 @@ def test_a_broken_promise_of_a_watch_still_has_its_sentence():
     assert list(watch_checks.broken({2: [event]}, record)) == [
         watch_checks.Broken("uniqueness", "b'a' at revision 2 twice", 2)
     ]
+
+
+@pytest.fixture
+def manager(tmp_path):
+    (tmp_path / "a.target").write_text("[Unit]\nDefaultDependencies=no\n")
+    (tmp_path / "a.service").write_text("[Service]\nExecStart=/bin/true\nEnvironment=A=1\nStandardInput=socket\n")
+    (tmp_path / "a.socket").write_text(f"[Socket]\nListenFIFO={tmp_path}/fifo\n")
+    return Manager(SYSTEM_CLOCK, SimpleNamespace(manager=lambda *_: None), Loader([tmp_path]), None, {})
+
+
+def test_the_manager_still_has_what_has_moved_to_its_parts(manager):
+    names = [name.removeprefix("Manager.") for name in table.NAMES["kubette.init.manager"] if "." in name]
+    assert [name for name in names if not hasattr(manager, name)] == []
+    manager.adopt(7, manager.unit("a.service").runner)
+    assert manager.foreign_pids(runner=None) == {7}
+
+
+async def test_a_job_queue_takes_the_manager(manager):
+    transaction = unit_graph.plan(manager.graph(), "a.target", "start", manager.is_up)
+    finished = asyncio.Event()
+    JobQueue(manager=manager).install(transaction, automatic=False).finished.append(finished.set)
+    await finished.wait()
+    assert manager.units["a.target"].shown_active_state == "active"
+
+
+async def test_a_runner_takes_the_manager_and_gives_an_environment(manager):
+    loaded = manager.unit("a.service").loaded
+    changed = []
+    manager.listeners.append(lambda _, unit: changed.append(unit.name))
+    runner = ServiceRunner(manager, "a.service", loaded, loaded.service)
+    runner.handle(unit_events.StartRequested())  # It fails before the fork, because it has no socket.
+    assert set(changed) == {"a.service"}
+    variables = service_environment.of_command(runner, {"B": "2"}, unit_events.CONTROL, key="ExecStop")
+    assert variables == {"A": "1", "B": "2", "INVOCATION_ID": runner.invocation_id, "SERVICE_RESULT": "resources"}
+
+
+async def test_a_socket_and_the_streams_take_the_manager(manager, tmp_path):
+    listener = Socket(host=manager, name="a.socket", spec=manager.unit("a.socket").loaded.socket)
+    manager.sockets["a.socket"] = listener
+    listener.start()
+    assert listener.sub_state == "listening"
+    streams = ServiceStreams(manager, runner=manager.unit("a.service").runner)
+    opened = []
+    stdin, _, _ = streams.open_for_child("true", opened)
+    assert os.path.samestat(os.fstat(stdin), os.stat(tmp_path / "fifo"))
+    streams.close()
+    listener.stop()
+    for descriptor in opened:
+        os.close(descriptor)

@@ -173,6 +173,12 @@ def test_imports_make_no_circle() -> None:
     assert len(list(graphlib.TopologicalSorter(ours).static_order())) == len(MODULES)  # a CycleError names the circle
 
 
+def test_init_hides_no_import_from_the_checks_of_circles_and_layers() -> None:
+    parts = [path for module, path in MODULES.items() if module.startswith("kubette.init.")]
+    assert parts
+    assert [relative(path) for path in parts if "TYPE_CHECKING" in path.read_text()] == []
+
+
 def test_pure_modules_keep_their_word() -> None:
     broken = []
     for module in filter(is_pure, MODULES):

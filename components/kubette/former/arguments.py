@@ -5,6 +5,7 @@ The live modules import this one through `names.txt`, so it imports them only wh
 """
 
 from collections.abc import Callable
+from types import SimpleNamespace
 from typing import Any
 
 Present = Callable[..., Any]
@@ -161,3 +162,72 @@ def _grouped_for_agent(
         Prerequisites(volumes, objects, inputs, devices),
         Reporting(client, recorder, measures, mirrors_changed),
     )
+
+
+def job_queue(present: Present, made: Any, /, *args: Any, **kwargs: Any) -> None:
+    """Accept init's manager as the only argument."""
+    if len(args) + len(kwargs) != 1:
+        present(made, *args, **kwargs)
+        return
+    from kubette.init.units.jobs import Jobs
+
+    manager = args[0] if args else kwargs["manager"]
+    present(made, manager, Jobs(), manager.journal, manager.changed)
+
+
+def socket_unit(present: Present, made: Any, /, host: Any = None, *args: Any, **kwargs: Any) -> None:
+    """Accept a host, which has the method `changed`, in the place of the context."""
+    context = kwargs.pop("context", host)
+    if hasattr(host, "changed"):
+        from kubette.init.units.sockets import SocketContext
+
+        context = SocketContext(host.clock, host.journal, host, host.is_up, host.activate, host.changed)
+    present(made, context, *args, **kwargs)
+
+
+def service_runner(present: Present, made: Any, /, host: Any = None, *args: Any, **kwargs: Any) -> None:
+    """Accept a host, which has the method `changed`, in the place of the context. It stands for most of the parts."""
+    context = kwargs.pop("context", host)
+    if hasattr(host, "changed"):
+        from kubette.init.units.service_runner import ServiceContext
+
+        children: Any = SimpleNamespace(adopt=host.adopt, take_exit=host.take_exit, of_others=host.foreign_pids)
+        context = ServiceContext(
+            host.clock,
+            host.journal,
+            settings=host,
+            children=children,
+            sockets=host,
+            jobs=host,
+            shutdown=host,
+            on_change=host.changed,
+            on_restart_due=host.restart_due,
+        )
+    present(made, context, *args, **kwargs)
+
+
+def service_streams(present: Present, made: Any, /, *args: Any, **kwargs: Any) -> None:
+    """Accept two arguments, a host and a runner, instead of five."""
+
+    def former(host: Any, runner: Any) -> None:
+        present(made, runner.name, machine=runner, sockets=host, journal=host.journal, clock=host.clock)
+
+    if len(args) + len(kwargs) == 2:
+        former(*args, **kwargs)
+    else:
+        present(made, *args, **kwargs)
+
+
+def service_environment(present: Present, /, *args: Any, **kwargs: Any) -> Any:
+    """Accept four arguments instead of five, with a runner in the place of both the run and the log."""
+
+    def former(runner: Any, base: Any, which: str, key: str) -> Any:
+        from kubette.init.units.service_environment import Run
+
+        main = runner.exec_info
+        run = Run(runner.spec, runner.invocation_id, runner.main_pid, runner.machine.result, main.code, main.status)
+        return present(run, base, which, key, runner.log)
+
+    if len(args) + len(kwargs) == 4:
+        return former(*args, **kwargs)
+    return present(*args, **kwargs)

@@ -69,7 +69,7 @@ async def _run(ready: Callable[[], None]) -> int:
     init.base_environment = base_environment()
     for number, verb in SIGNALS.items():
         loop.add_signal_handler(number, init.begin_shutdown, verb)
-    loop.add_signal_handler(signal.SIGHUP, init.reload)
+    loop.add_signal_handler(signal.SIGHUP, init.table.reload)
     notifications = notify.NotifySocket(init)
 
     def reap() -> None:

@@ -2,31 +2,51 @@
 
 import collections
 import os
+import weakref
+from typing import Generic, Protocol, TypeVar
 
 from kubette.init.execution import processes
-from kubette.init.units.service_runner import ServiceRunner
 
 # Exits of children nobody has claimed yet (a daemon may die before its launcher's PIDFile is read).
 UNCLAIMED_EXITS_MAX = 4096
 ANCESTORS_MAX = 64  # This is deeper than any real tree of processes.
 
 
-class Children:
+class ProcessOwner(Protocol):
+    """Receives the news about the processes that it has adopted."""
+
+    def exited(self, pid: int, code: str, status: int) -> None: ...
+
+    def forget_session(self, pid: int) -> None: ...
+
+
+_Owner = TypeVar("_Owner", bound=ProcessOwner)
+
+
+class Children(Generic[_Owner]):
     def __init__(self) -> None:
-        self._owners: dict[int, ServiceRunner] = {}
+        self._owners: dict[int, _Owner] = {}
+        self._all_owners: weakref.WeakSet[_Owner] = weakref.WeakSet()
         self._unclaimed: collections.OrderedDict[int, tuple[str, int]] = collections.OrderedDict()
 
-    def adopt(self, pid: int, runner: ServiceRunner) -> None:
+    def adopt(self, pid: int, runner: _Owner) -> None:
+        """Report the exit of this process to `runner`."""
         self._owners[pid] = runner
+        self._all_owners.add(runner)
         self._unclaimed.pop(pid, None)  # That was the exit of an earlier process with this number.
+        # An owner remembers its dead children's numbers as session IDs, and the kernel may just have reused one.
+        for other in self._all_owners:
+            if other is not runner:
+                other.forget_session(pid)
 
     def take_exit(self, pid: int) -> tuple[str, int] | None:
+        """Return the exit of a child that was reaped before any unit claimed it."""
         return self._unclaimed.pop(pid, None)
 
-    def of_others(self, runner: ServiceRunner) -> set[int]:
+    def of_others(self, runner: _Owner) -> set[int]:
         return {pid for pid, owner in self._owners.items() if owner is not runner}
 
-    def owner_of_ancestor(self, pid: int) -> ServiceRunner | None:
+    def owner_of_ancestor(self, pid: int) -> _Owner | None:
         """Return the service that owns this process, or the nearest of its ancestors."""
         for _ in range(ANCESTORS_MAX):
             if pid in self._owners:

@@ -266,7 +266,7 @@ def _name(params: Params) -> str:
 
 def _loaded(manager: Manager, name: str) -> Unit:
     """Return a unit that exists. Raises MethodError."""
-    unit = manager.unit(name)
+    unit = manager.table.unit(name)
     if unit.loaded.load_state == "not-found":
         raise MethodError("NoSuchUnit", f"Unit {name} not loaded.")
     return unit
@@ -289,8 +289,8 @@ async def _job(connection: Connection, params: Params, job_type: str) -> dict[st
     manager = connection.manager
     if "@." in name:
         raise MethodError(_INVALID_ARGS, f"Unit name {name} is missing the instance name.")
-    manager.refresh(name)
-    unit = manager.unit(name)
+    manager.table.refresh(name)
+    unit = manager.table.unit(name)
     by_hand = {START: unit.loaded.unit.refuse_manual_start, STOP: unit.loaded.unit.refuse_manual_stop}
     if by_hand.get(job_type):
         text = (
@@ -305,7 +305,7 @@ async def _job(connection: Connection, params: Params, job_type: str) -> dict[st
 
 
 def _job_error(manager: Manager, name: str, outcome: str) -> MethodError:
-    unit = manager.units.get(name)
+    unit = manager.table.units.get(name)
     result = unit.runner.machine.result if unit is not None and unit.runner is not None else ""
     if outcome == "canceled":
         return MethodError("JobCanceled", f"Job for {name} canceled.")
@@ -337,22 +337,24 @@ async def _start(connection: Connection, params: Params) -> object:
 
 
 async def _try_restart(connection: Connection, params: Params) -> object:
-    if not connection.manager.is_up(_name(params)):
+    if not connection.manager.table.is_up(_name(params)):
         _loaded(connection.manager, _name(params))
         return {"job": "done"}
     return await _job(connection, params, RESTART)
 
 
 async def _reload_or_restart(connection: Connection, params: Params) -> object:
-    runner = connection.manager.unit(_name(params)).runner
+    runner = connection.manager.table.unit(_name(params)).runner
     can_reload = (
-        runner is not None and bool(runner.spec.commands.get("ExecReload")) and connection.manager.is_up(_name(params))
+        runner is not None
+        and bool(runner.spec.commands.get("ExecReload"))
+        and connection.manager.table.is_up(_name(params))
     )
     return await _job(connection, params, RELOAD if can_reload else RESTART)
 
 
 async def _try_reload_or_restart(connection: Connection, params: Params) -> object:
-    if not connection.manager.is_up(_name(params)):
+    if not connection.manager.table.is_up(_name(params)):
         _loaded(connection.manager, _name(params))
         return {"job": "done"}
     return await _reload_or_restart(connection, params)
@@ -401,20 +403,20 @@ async def _rotate_journal(connection: Connection, params: Params) -> object:
 async def _reset_failed(connection: Connection, params: Params) -> object:
     manager = connection.manager
     # without a name also what was only started often
-    for name in [_name(params)] if "name" in params else list(manager.units):
+    for name in [_name(params)] if "name" in params else list(manager.table.units):
         manager.reset_failed(name)
     return {}
 
 
 async def _enable(connection: Connection, params: Params) -> object:
     carries, changes = install.enable(connection.manager.loader, params["names"])
-    connection.manager.reload()
+    connection.manager.table.reload()
     return {"carriesInstallInfo": carries, "changes": changes}
 
 
 async def _disable(connection: Connection, params: Params) -> object:
     changes = install.disable(connection.manager.loader, params["names"])
-    connection.manager.reload()
+    connection.manager.table.reload()
     return {"changes": changes}
 
 
@@ -424,18 +426,18 @@ def _directory(params: Params) -> str:
 
 async def _mask(connection: Connection, params: Params) -> object:
     changes = install.mask(params["names"], _directory(params))
-    connection.manager.reload()
+    connection.manager.table.reload()
     return {"changes": changes}
 
 
 async def _unmask(connection: Connection, params: Params) -> object:
     changes = install.unmask(params["names"], _directory(params))
-    connection.manager.reload()
+    connection.manager.table.reload()
     return {"changes": changes}
 
 
 async def _daemon_reload(connection: Connection, params: Params) -> object:
-    connection.manager.reload()
+    connection.manager.table.reload()
     return {}
 
 
@@ -443,7 +445,7 @@ async def _list_units(connection: Connection, params: Params) -> object:
     patterns = params.get("patterns") or ["*"]
     manager = connection.manager
     chosen = []
-    for name, unit in sorted(manager.units.items()):
+    for name, unit in sorted(manager.table.units.items()):
         if any(fnmatch.fnmatchcase(name, pattern) for pattern in patterns):
             chosen.append(unit)
     return [properties.of_unit(manager, unit) for unit in chosen]
@@ -460,15 +462,15 @@ async def _list_unit_files(connection: Connection, params: Params) -> object:
 
 async def _get_unit(connection: Connection, params: Params) -> object:
     """Return a unit's properties. As in `systemctl show`, a missing unit has the LoadState not-found."""
-    connection.manager.refresh(_name(params))
-    return properties.details(connection.manager, connection.manager.unit(_name(params)))
+    connection.manager.table.refresh(_name(params))
+    return properties.details(connection.manager, connection.manager.table.unit(_name(params)))
 
 
 async def _get_unit_by_pid(connection: Connection, params: Params) -> object:
     runner = connection.manager.unit_of_pid(int(params["pid"]))
     if runner is None:
         raise MethodError("NoUnitForPID", f"PID {params['pid']} does not belong to any loaded unit.")
-    return properties.of_unit(connection.manager, connection.manager.units[runner.name])
+    return properties.of_unit(connection.manager, connection.manager.table.units[runner.name])
 
 
 async def _start_transient(connection: Connection, params: Params) -> object:
@@ -480,7 +482,7 @@ async def _start_transient(connection: Connection, params: Params) -> object:
     for key, value in params["properties"].items():
         if (key.startswith("Exec") or key == "Environment") and not isinstance(value, list):
             raise _invalid(f"{key} must be a list")
-    unit = manager.add_transient(name, params["properties"])
+    unit = manager.table.add_transient(name, params["properties"])
     outcome = await manager.run_job(name, START)
     if outcome not in ("done", "skipped"):
         raise _job_error(manager, name, outcome)
@@ -524,7 +526,7 @@ async def _resize(connection: Connection, params: Params) -> object:
 
 async def _system_state(connection: Connection, params: Params) -> object:
     manager = connection.manager
-    failed = sum(1 for unit in manager.units.values() if unit.active_state == "failed")
+    failed = sum(1 for unit in manager.table.units.values() if unit.active_state == "failed")
     return {
         "SystemState": manager.system_state(),
         "NFailedUnits": failed,
@@ -540,7 +542,9 @@ async def _list_jobs(connection: Connection, params: Params) -> object:
 
 
 async def _list_timers(connection: Connection, params: Params) -> object:
-    timers = [(unit, unit.timer) for _, unit in sorted(connection.manager.units.items()) if unit.timer is not None]
+    timers = [
+        (unit, unit.timer) for _, unit in sorted(connection.manager.table.units.items()) if unit.timer is not None
+    ]
     return [
         {"name": unit.name, "unit": timer.spec.unit, "next": timer.next, "last": timer.last, "active": unit.reached}
         for unit, timer in timers

@@ -6,39 +6,25 @@ It is finished when its unit's state says so. A unit has at most one job, and a 
 
 import asyncio
 from collections.abc import Callable
-from dataclasses import dataclass, field
-from typing import TYPE_CHECKING
 
 from kubette.init import priorities
+from kubette.init.output.journal import Journal
 from kubette.init.units import conditions, unit_events, unit_graph, unit_state
+from kubette.init.units.jobs import Job, Jobs
 from kubette.init.units.sockets import Socket
 from kubette.init.units.unit import Unit
 from kubette.init.units.unit_graph import RELOAD, RESTART, START, STOP
-
-if TYPE_CHECKING:
-    from kubette.init.manager import Manager
-
-
-@dataclass(slots=True, eq=False)
-class Job:
-    """A job changes one unit. Its `outcome` is done, failed, assert, dependency, canceled, skipped or timeout."""
-
-    unit: str
-    type: str
-    automatic: bool = False
-    waits: set["Job"] = field(default_factory=set)
-    needed_by: list["Job"] = field(default_factory=list)
-    running: bool = False
-    stopping: bool = False  # a restart is in its first half
-    outcome: str = ""
-    finished: list[Callable[[], None]] = field(default_factory=list)
+from kubette.init.units.unit_table import UnitTable
 
 
 class JobQueue:
-    def __init__(self, manager: "Manager") -> None:
-        self._manager = manager
-        self._journal = manager.journal
-        self._jobs: dict[str, Job] = {}
+    """Runs the jobs. It calls `on_change` for a unit that it has changed, unless that unit reports this itself."""
+
+    def __init__(self, table: UnitTable, jobs: Jobs, journal: Journal, on_change: Callable[[str], None]) -> None:
+        self._table = table
+        self._jobs = jobs
+        self._journal = journal
+        self._on_change = on_change
         self._scheduled = False
 
     def of(self, name: str) -> Job | None:
@@ -67,7 +53,7 @@ class JobQueue:
             if job.running:
                 continue
             job.waits.update(made[other] for other in transaction.waits.get(name, ()) if not made[other].outcome)
-            for other in self._manager.graph().before_it(name):
+            for other in self._table.graph().before_it(name):
                 # Order holds against jobs of earlier requests as well.
                 earlier = self._jobs.get(other)
                 if (
@@ -100,7 +86,7 @@ class JobQueue:
                     self._run(job)
 
     def _run(self, job: Job) -> None:
-        unit = self._manager.units.get(job.unit)
+        unit = self._table.units.get(job.unit)
         if unit is None:
             self._finish(job, "done" if job.type == STOP else "failed")
             return
@@ -123,7 +109,7 @@ class JobQueue:
         elif unit.socket is not None and unit.is_up:
             unit.socket.stop()
             self._journal.manager(priorities.INFO, f"Closed {unit.loaded.unit.title}.", unit.name)
-            self._manager.changed(unit.name)
+            self._on_change(unit.name)
         elif unit.reached:
             unit.reached = False
             if unit.timer is not None:
@@ -131,13 +117,13 @@ class JobQueue:
                 self._journal.manager(priorities.INFO, f"{unit.name}: Deactivated successfully.", unit.name)
             kind = "target " if unit.name.endswith(".target") else ""
             self._journal.manager(priorities.INFO, f"Stopped {kind}{unit.loaded.unit.title}.", unit.name)
-            self._manager.changed(unit.name)
+            self._on_change(unit.name)
 
     def _start(self, unit: Unit, job: Job) -> None:
         machine = unit.runner.machine if unit.runner is not None else None
         if unit.is_up and not (machine is not None and machine.state is unit_state.SubState.AUTO_RESTART):
             return
-        if not job.automatic and not all(map(self._manager.is_up, unit.loaded.unit.of("Requisite"))):
+        if not job.automatic and not all(map(self._table.is_up, unit.loaded.unit.of("Requisite"))):
             self._fail_for_dependency(job)
             return
         unmet = conditions.first_unmet(unit.loaded.unit.conditions)
@@ -161,7 +147,7 @@ class JobQueue:
             unit.runner.handle(unit_events.StartRequested(job.automatic))
         elif unit.socket is not None:
             self._listen(unit, unit.socket, job)
-        elif unit.timer is not None and self._manager.unit(unit.timer.spec.unit).loaded.load_state != "loaded":
+        elif unit.timer is not None and self._table.unit(unit.timer.spec.unit).loaded.load_state != "loaded":
             refusal = f"Refusing to start, unit {unit.timer.spec.unit} to trigger not loaded."
             self._journal.manager(priorities.ERR, f"{unit.name}: {refusal}", unit.name)
             self._journal.manager(priorities.ERR, f"Failed to start {title}.", unit.name)
@@ -173,7 +159,7 @@ class JobQueue:
             elif unit.timer is not None:
                 unit.timer.start()
                 self._journal.manager(priorities.INFO, f"Started {title}.", unit.name)
-            self._manager.changed(unit.name)
+            self._on_change(unit.name)
 
     def _listen(self, unit: Unit, socket: Socket, job: Job) -> None:
         title = unit.loaded.unit.title
@@ -183,13 +169,13 @@ class JobQueue:
             socket.start()
         if unit.is_up:
             self._journal.manager(priorities.INFO, f"Listening on {title}.", unit.name)
-            self._manager.changed(unit.name)
+            self._on_change(unit.name)
         else:
             self._journal.manager(priorities.ERR, f"Failed to listen on {title}.", unit.name)
             self._finish(job, "failed")
 
     def _socket_refusal(self, name: str) -> str:
-        service = self._manager.unit(name)
+        service = self._table.unit(name)
         if service.loaded.load_state != "loaded":
             return f"Socket service {name} not loaded, refusing."
         if service.active_state == "active" and name not in self._jobs:
@@ -198,7 +184,7 @@ class JobQueue:
 
     def judge(self, job: Job) -> None:
         """Finish a running job if its unit's state says so."""
-        unit = self._manager.units.get(job.unit)
+        unit = self._table.units.get(job.unit)
         if job.outcome or not job.running or unit is None:
             return
         if job.stopping:
@@ -229,7 +215,7 @@ class JobQueue:
 
     def _fail_for_dependency(self, job: Job) -> None:
         name = job.unit
-        title = self._manager.unit(name).loaded.unit.title
+        title = self._table.unit(name).loaded.unit.title
         self._journal.manager(priorities.WARNING, f"Dependency failed for {title}.", name)
         self._journal.manager(priorities.NOTICE, f"{name}: Job {name}/start failed with result 'dependency'.", name)
         self._finish(job, "dependency")

@@ -80,7 +80,7 @@ def details(manager: Manager, unit: Unit) -> dict[str, object]:
     properties = of_unit(manager, unit)
     spec = unit.loaded.unit
     properties |= {key: list(spec.of(key)) for key in DEPENDENCY_KEYS}
-    properties["UnitFileState"] = manager.unit_file_state(unit.name)
+    properties["UnitFileState"] = manager.table.unit_file_state(unit.name)
     properties["UnitFilePreset"] = "enabled"  # systemd's default without preset files
     properties["NeedDaemonReload"] = not unit.transient and manager.loader.changed_on_disk(unit.loaded)
     properties["Names"] = [unit.name]
@@ -134,7 +134,7 @@ def _commands(runner: ServiceRunner, key: str) -> list[dict[str, object]]:
 
 
 def _active_sockets(manager: Manager, service: str) -> list[str]:
-    return [name for name, socket in manager.sockets.items() if socket.descriptors_for(service)]
+    return [name for name, socket in manager.table.sockets.items() if socket.descriptors_for(service)]
 
 
 def _quota(seconds: float) -> str:

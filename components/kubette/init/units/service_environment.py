@@ -3,28 +3,40 @@
 import errno
 import os
 from collections.abc import Callable, Mapping
-from typing import TYPE_CHECKING
+from dataclasses import dataclass
 
 from kubette.init import exit_status
 from kubette.init.execution import service_directories, spawn
 from kubette.init.priorities import ERR
 from kubette.init.unit_files import unit_file
+from kubette.init.unit_files.service_spec import ServiceSpec
 from kubette.init.units.unit_events import CONTROL
 from kubette.stdx import input_files, saved_text
-
-if TYPE_CHECKING:
-    from kubette.init.units.service_runner import ServiceRunner
 
 NOTIFY_SOCKET = "/run/systemd/notify"
 
 
-def of_command(runner: "ServiceRunner", base: Mapping[str, str], which: str, key: str) -> dict[str, str]:
+@dataclass(frozen=True, slots=True)
+class Run:
+    """What a command is told about the present run of its service."""
+
+    spec: ServiceSpec
+    invocation_id: str
+    main_pid: int
+    result: str
+    exit_code: str  # It is "exited", "killed" or "dumped" once the main process has ended.
+    exit_status: int
+
+
+def of_command(
+    run: Run, base: Mapping[str, str], which: str, key: str, log: Callable[[int, str], None]
+) -> dict[str, str]:
     """Return the variables of one command. A later source overrides an earlier one."""
-    spec = runner.spec
+    spec = run.spec
     environment = {
         **base,
         **{name: os.environ[name] for name in spec.pass_environment if name in os.environ},
-        "INVOCATION_ID": runner.invocation_id,
+        "INVOCATION_ID": run.invocation_id,
     }
     if spec.user:
         environment |= {"USER": spec.user, "LOGNAME": spec.user} | home_of(spec.user)
@@ -33,23 +45,23 @@ def of_command(runner: "ServiceRunner", base: Mapping[str, str], which: str, key
         environment["NOTIFY_SOCKET"] = NOTIFY_SOCKET
     if spec.watchdog_s:
         environment["WATCHDOG_USEC"] = str(int(spec.watchdog_s * 1e6))
-    if which == CONTROL and runner.main_pid:
-        environment["MAINPID"] = str(runner.main_pid)
+    if which == CONTROL and run.main_pid:
+        environment["MAINPID"] = str(run.main_pid)
     if key in ("ExecStop", "ExecStopPost"):
-        environment["SERVICE_RESULT"] = runner.machine.result
-        if runner.exec_info.code:
-            status = runner.exec_info.status
-            environment["EXIT_CODE"] = runner.exec_info.code
+        environment["SERVICE_RESULT"] = run.result
+        if run.exit_code:
+            status = run.exit_status
+            environment["EXIT_CODE"] = run.exit_code
             environment["EXIT_STATUS"] = (
-                str(status) if runner.exec_info.code == "exited" else exit_status.SIGNAL_NAMES.get(status, str(status))
+                str(status) if run.exit_code == "exited" else exit_status.SIGNAL_NAMES.get(status, str(status))
             )
     environment |= dict(spec.environment)
     for path in spec.environment_files:
-        for name, value in _read_environment_file(path, runner.log).items():
+        for name, value in _read_environment_file(path, log).items():
             if unit_file.VARIABLE_NAME.fullmatch(name):
                 environment[name] = value
             else:
-                runner.log(ERR, f"Ignoring invalid environment assignment '{name}={value}': {path.removeprefix('-')}")
+                log(ERR, f"Ignoring invalid environment assignment '{name}={value}': {path.removeprefix('-')}")
     for name in spec.unset_environment:
         environment.pop(name.partition("=")[0], None)
     return environment
@@ -67,7 +79,7 @@ def find_program(program: str, environment: Mapping[str, str]) -> str:
 
 
 def home_of(user: str) -> dict[str, str]:
-    """HOME and SHELL of a user, when there is such a user."""
+    """Return a user's HOME and SHELL, or nothing if there is no such user."""
     import pwd
 
     try:

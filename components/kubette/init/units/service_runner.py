@@ -10,19 +10,22 @@ import json
 import os
 import signal
 import uuid
-from collections.abc import Collection, Mapping
-from dataclasses import dataclass
+from collections.abc import Callable, Mapping
+from dataclasses import dataclass, field
 from pathlib import Path
-from typing import Protocol
 
 from kubette.init import priorities
+from kubette.init.children import Children
 from kubette.init.execution import cgroup, processes, programs, sandbox, service_directories, spawn
 from kubette.init.output.journal import Journal
 from kubette.init.unit_files import sandbox_settings, unit_file
 from kubette.init.unit_files.loader import LoadedUnit
 from kubette.init.unit_files.service_spec import EXEC_KEYS, ServiceSpec
 from kubette.init.units import service_environment, unit_events, unit_state
+from kubette.init.units.jobs import Jobs
 from kubette.init.units.service_streams import ServiceStreams
+from kubette.init.units.shutdown import Shutdown
+from kubette.init.units.sockets import Sockets
 from kubette.init.units.unit_events import ALL, CONTROL, MAIN
 from kubette.init.units.unit_state import SubState
 from kubette.stdx import control_groups, tree_removal
@@ -35,50 +38,34 @@ PID_FILE_RETRY_S = 0.05
 GONE_CHECK_S = 0.1
 
 
-class Host(Protocol):
-    """Declares what a runner needs from the manager."""
+@dataclass(slots=True)
+class ExecSettings:
+    """The machine's settings for the processes of all services. `systemctl set-environment` changes the variables."""
 
-    clock: Clock
-    journal: Journal
     cgroup_root: Path | None
     controlled: control_groups.Tree
     known_programs: Mapping[str, str]
-    base_environment: dict[str, str]
+    base_environment: dict[str, str] = field(default_factory=dict)
 
-    def adopt(self, pid: int, runner: "ServiceRunner") -> None:
-        """Report the exit of this process to `runner`."""
-        ...
 
-    def take_exit(self, pid: int) -> tuple[str, int] | None:
-        """Return the exit of a child that was reaped before any unit claimed it."""
-        ...
+@dataclass(frozen=True, slots=True)
+class ServiceContext:
+    """The parts that all services share, and the two events that a service announces with its name."""
 
-    def foreign_pids(self, runner: "ServiceRunner") -> Collection[int]:
-        """Processes forked for other units."""
-        ...
-
-    def stop_time_left_s(self) -> float:
-        """Return how long a stop may still take. Only a shutdown sets a limit."""
-        ...
-
-    def will_start_again(self, name: str) -> bool:
-        """Return whether the unit's stop is the first half of a restart."""
-        ...
-
-    def changed(self, name: str) -> None:
-        """Announce that the unit's state or properties have changed."""
-        ...
-
-    def restart_due(self, name: str) -> None: ...
-
-    def sockets_of(self, name: str) -> list[tuple[int, str]]:
-        """Return the descriptors that socket units hold for a service, each with its name."""
-        ...
+    clock: Clock
+    journal: Journal
+    settings: ExecSettings
+    children: "Children[ServiceRunner]"
+    sockets: Sockets
+    jobs: Jobs
+    shutdown: Shutdown
+    on_change: Callable[[str], None]
+    on_restart_due: Callable[[str], None]
 
 
 @dataclass(slots=True)
 class ExecInfo:
-    """ExecMain…: the main process of this run, or of the last."""
+    """Describes a process of the present or the last run, as the properties ExecMain… show it."""
 
     pid: int = 0
     started: float = 0.0
@@ -90,7 +77,7 @@ class ExecInfo:
 class ServiceRunner:
     """Runs one service by carrying out what its state machine decides."""
 
-    def __init__(self, host: Host, name: str, loaded: LoadedUnit, spec: ServiceSpec) -> None:
+    def __init__(self, context: ServiceContext, name: str, loaded: LoadedUnit, spec: ServiceSpec) -> None:
         self.name = name
         self.machine = unit_state.ServiceMachine(loaded.unit, spec)
         self.exec_info = ExecInfo()
@@ -99,8 +86,8 @@ class ServiceRunner:
         self.control_pid = 0
         self.status_text = ""
         self.invocation_id = ""
-        self.streams = ServiceStreams(host, self)
-        self._host = host
+        self.streams = ServiceStreams(name, self.machine, context.sockets, context.journal, context.clock)
+        self._context = context
         self._events: collections.deque[unit_events.Event] = collections.deque()
         self._busy = False
         self._timer: asyncio.TimerHandle | None = None
@@ -111,7 +98,7 @@ class ServiceRunner:
         self._namespace = 0
         self._reports: dict[int, tuple[str, str, int]] = {}
         self._group: cgroup.Group | None = None
-        self._limiter = cgroup.Limiter(host.controlled)
+        self._limiter = cgroup.Limiter(context.settings.controlled)
 
     @property
     def spec(self) -> ServiceSpec:
@@ -126,30 +113,30 @@ class ServiceRunner:
         try:
             while self._events:
                 before = self.machine.state
-                for action in self.machine.step(self._events.popleft(), self._host.clock.monotonic()):
+                for action in self.machine.step(self._events.popleft(), self._context.clock.monotonic()):
                     self._perform(action)
                     if isinstance(action, unit_events.Spawn) and self._has_spawn_failed():
                         break  # The other actions take the process for granted, and one would log "Started".
                 if self.machine.state is not before or not self._events:
-                    self._host.changed(self.name)
+                    self._context.on_change(self.name)
         finally:
             self._busy = False
 
     @property
     def has_pending_events(self) -> bool:
-        """The state may change again before this turn is over."""
+        """Return whether the state may change again before `handle` returns."""
         return bool(self._events)
 
     def _has_spawn_failed(self) -> bool:
         return any(isinstance(event, unit_events.SpawnFailed) for event in self._events)
 
     def log(self, priority: int, text: str) -> None:
-        self._host.journal.manager(priority, f"{self.name}: {text}", self.name)
+        self._context.journal.manager(priority, f"{self.name}: {text}", self.name)
 
     def _perform(self, action: unit_events.Action) -> None:
         match action:
             case unit_events.Log(priority, text):
-                self._host.journal.manager(priority, text, self.name)
+                self._context.journal.manager(priority, text, self.name)
             case unit_events.SetTimer(seconds):
                 self._set_timer(seconds)
             case unit_events.Spawn(which, key, index):
@@ -161,7 +148,7 @@ class ServiceRunner:
             case unit_events.Release():
                 self._release()
             case unit_events.RestartJob():
-                self._host.restart_due(self.name)
+                self._context.on_restart_due(self.name)
 
     def _set_timer(self, seconds: float | None) -> None:
         if self._timer is not None:
@@ -169,7 +156,7 @@ class ServiceRunner:
             self._timer = None
         if self.machine.active_state == "deactivating":
             # The machine is going down: every stop shares what is left of its time, and its kill needs some, too.
-            seconds = min(seconds or 0.0, self._host.stop_time_left_s())
+            seconds = min(seconds or 0.0, self._context.shutdown.stop_time_left_s())
         if seconds is not None and seconds != unit_file.INFINITY:
             self._timer = asyncio.get_running_loop().call_later(seconds, self._timeout)
 
@@ -188,7 +175,7 @@ class ServiceRunner:
         try:
             if self._begins_run(key, index):
                 self._begin_run()
-            environment = service_environment.of_command(self, self._host.base_environment, which, key)
+            environment = self._environment(which, key)
             words = (
                 unit_file.expand_environment(command.argv, environment)
                 if command.expand_environment
@@ -205,7 +192,7 @@ class ServiceRunner:
             for fd in opened:
                 os.close(fd)
         self._forked.add(pid)
-        self._host.adopt(pid, self)
+        self._context.children.adopt(pid, self)
         self.streams.attribute_to(pid)
         if which == MAIN:
             self._set_main(pid)
@@ -214,6 +201,13 @@ class ServiceRunner:
         self._reports[report] = (which, command.path, pid)
         self.command_runs[key, index] = ExecInfo(pid)
         asyncio.get_running_loop().add_reader(report, self._reported, report)
+
+    def _environment(self, which: str, key: str) -> dict[str, str]:
+        main = self.exec_info
+        run = service_environment.Run(
+            self.spec, self.invocation_id, self.main_pid, self.machine.result, main.code, main.status
+        )
+        return service_environment.of_command(run, self._context.settings.base_environment, which, key, self.log)
 
     def _begins_run(self, key: str, index: int) -> bool:
         """Return whether this is the first command of a run."""
@@ -234,8 +228,8 @@ class ServiceRunner:
                 directory.mkdir(mode=0o700)
                 (directory / "tmp").mkdir()
                 (directory / "tmp").chmod(0o1777)
-        if self._host.cgroup_root is not None:
-            group = cgroup.Group(self._host.cgroup_root / self.control_group)
+        if self._context.settings.cgroup_root is not None:
+            group = cgroup.Group(self._context.settings.cgroup_root / self.control_group)
             self._group = group if group.create() else None
         self.apply_limits()
 
@@ -274,7 +268,7 @@ class ServiceRunner:
             standard_output=spec.standard_output,
             standard_error=spec.standard_error,
             terminal=self.streams.has_terminal,
-            entry_point=programs.entry_point_of(program, self._host.known_programs),
+            entry_point=programs.entry_point_of(program, self._context.settings.known_programs),
             working_directory=directory or "/",
             working_directory_optional=optional,
             umask=spec.umask,
@@ -289,7 +283,7 @@ class ServiceRunner:
             sandbox=sandbox_settings.NONE if full_privileges else spec.sandbox,
             private_directory=sandbox.private_directory(self.name, self.invocation_id),
             cgroup_procs=(self._group.procs_file, *self._limiter.procs_files) if self._group else (),
-            sockets=tuple(self._host.sockets_of(self.name)) if inherits_sockets else (),
+            sockets=tuple(self._context.sockets.sockets_of(self.name)) if inherits_sockets else (),
         )
 
     def _reported(self, fd: int) -> None:
@@ -306,7 +300,7 @@ class ServiceRunner:
             author = f"({os.path.basename(path)[-8:]})"  # systemd's child has this name until it executes the program.
             for text in (report["text"], f"Failed at step {report['step']} spawning {path}: {cause}"):
                 priority = priorities.INFO if text.startswith("Failed to locate") else priorities.ERR
-                self._host.journal.write(self.name, author, pid, priority, f"{self.name}: {text}")
+                self._context.journal.write(self.name, author, pid, priority, f"{self.name}: {text}")
         elif which == MAIN and self.spec.type == "exec":
             self.handle(unit_events.Ready())
 
@@ -317,7 +311,7 @@ class ServiceRunner:
 
     def _set_main(self, pid: int) -> None:
         self.main_pid = pid
-        self.exec_info = ExecInfo(pid, self._host.clock.wall())
+        self.exec_info = ExecInfo(pid, self._context.clock.wall())
         if self.spec.watchdog_s:
             self.feed_watchdog()
 
@@ -333,7 +327,7 @@ class ServiceRunner:
                 run.status = status
         if pid == self.main_pid:
             info = self.exec_info
-            info.exited = self._host.clock.wall()
+            info.exited = self._context.clock.wall()
             info.code = code
             info.status = status
             self.main_pid = 0
@@ -344,7 +338,7 @@ class ServiceRunner:
             self.handle(unit_events.Exited(CONTROL, code, status))
 
     def something_died(self) -> None:
-        """Some process of the machine was reaped: is that the end of what this unit waits for?"""
+        """Check whether the processes that this unit waits for are gone, after init has reaped any child."""
         if self._awaiting:
             self._check_gone()
         elif self.machine.state is SubState.RUNNING and not self.main_pid and not self.members():
@@ -357,7 +351,7 @@ class ServiceRunner:
         if not self.spec.pid_file:
             found = self.members()
             if len(found) == 1:
-                self._host.adopt(found[0], self)
+                self._context.children.adopt(found[0], self)
                 self._set_main(found[0])
             self.handle(unit_events.MainFound(bool(found)))
             return
@@ -374,7 +368,7 @@ class ServiceRunner:
                 )
             )
             return
-        past = None if processes.is_alive(pid) else self._host.take_exit(pid)
+        past = None if processes.is_alive(pid) else self._context.children.take_exit(pid)
         if past is None and not processes.is_alive(pid) and processes.read(pid) is None:
             self.handle(
                 unit_events.SpawnFailed(
@@ -382,7 +376,7 @@ class ServiceRunner:
                 )
             )
             return
-        self._host.adopt(pid, self)
+        self._context.children.adopt(pid, self)
         self._forked.add(pid)
         self._set_main(pid)
         self._namespace = processes.mount_namespace(pid)
@@ -392,12 +386,12 @@ class ServiceRunner:
             self.exited(pid, *past)
 
     def set_main_pid(self, pid: int) -> None:
-        """MAINPID= of sd_notify."""
+        """Follow another main process, which the service has named with sd_notify's MAINPID=."""
         if processes.is_alive(pid):
-            self._host.adopt(pid, self)
+            self._context.children.adopt(pid, self)
             self._forked.add(pid)
             self._set_main(pid)
-            self._host.changed(self.name)
+            self._context.on_change(self.name)
 
     def members(self) -> list[int]:
         """Return the living processes of the unit."""
@@ -411,7 +405,7 @@ class ServiceRunner:
             if not known:
                 return alive
         marks = processes.Marks(frozenset(self._forked), self.invocation_id, self._namespace)
-        return processes.members(marks, self._host.foreign_pids(self)) if self.invocation_id else []
+        return processes.members(marks, self._context.children.of_others(self)) if self.invocation_id else []
 
     def forget_session(self, pid: int) -> None:
         """Forget a session ID, because the kernel has reused `pid` for another unit's process."""
@@ -472,7 +466,7 @@ class ServiceRunner:
                 with contextlib.suppress(OSError):
                     tree_removal.remove(Path(parent, sandbox.private_directory(self.name, self.invocation_id)))
         service_directories.remove(
-            self.spec, self.machine.state is SubState.AUTO_RESTART or self._host.will_start_again(self.name)
+            self.spec, self.machine.state is SubState.AUTO_RESTART or self._context.jobs.will_start_again(self.name)
         )
 
     def forget_last_run(self) -> None:
@@ -486,7 +480,7 @@ class ServiceRunner:
         self._set_timer(None)
 
     def feed_watchdog(self) -> None:
-        """WATCHDOG=1."""
+        """Restart the watchdog's timer, as sd_notify's WATCHDOG=1 asks."""
         self._cancel_watchdog()
         if self.spec.watchdog_s:
             self._watchdog = asyncio.get_running_loop().call_later(

@@ -3,24 +3,27 @@
 import asyncio
 import os
 from collections.abc import Callable
-from typing import TYPE_CHECKING
 
 from kubette.init.execution import spawn
 from kubette.init.output import blocking, streams
-
-if TYPE_CHECKING:
-    from kubette.init.units.service_runner import Host, ServiceRunner
+from kubette.init.output.journal import Journal
+from kubette.init.units.sockets import Sockets
+from kubette.init.units.unit_state import ServiceMachine
+from kubette.stdx.clock import Clock
 
 
 class ServiceStreams:
     """Holds init's ends of the streams. `taps` get a copy of all output, and `output_ended` are called at its end."""
 
-    def __init__(self, host: "Host", runner: "ServiceRunner") -> None:
+    def __init__(self, name: str, machine: ServiceMachine, sockets: Sockets, journal: Journal, clock: Clock) -> None:
         self.taps: list[Callable[[str, bytes], None]] = []
         self.output_ended: list[Callable[[], None]] = []
         self.input: streams.Input | None = None
-        self._host = host
-        self._runner = runner
+        self._name = name
+        self._machine = machine  # It has the settings, which a daemon-reload may replace while the service runs.
+        self._sockets = sockets
+        self._journal = journal
+        self._clock = clock
         self._readers: list[streams.Reader] = []
         self._output_holds = 0
         self._cri_log: streams.CriLogSink | None = None
@@ -49,7 +52,7 @@ class ServiceStreams:
         self.unblock_output()
         for reader in list(self._readers):
             reader.drain()
-            if self._runner.spec.kill_mode in ("control-group", "mixed"):
+            if self._machine.spec.kill_mode in ("control-group", "mixed"):
                 reader.close()
         if self.input is not None:
             self.input.close()
@@ -67,10 +70,10 @@ class ServiceStreams:
 
     def open_for_child(self, program: str, opened: list[int]) -> tuple[int, int, int]:
         """Return the child's three descriptors, and add those that must be closed after the fork to `opened`."""
-        kind = self._runner.spec.standard_input
+        kind = self._machine.spec.standard_input
         null = os.open("/dev/null", os.O_RDWR | os.O_CLOEXEC)
         opened.append(null)
-        identifier = self._runner.spec.syslog_identifier or program
+        identifier = self._machine.spec.syslog_identifier or program
         if kind == "pty":
             return self._stdio_terminal(identifier, opened)
         stdin = null
@@ -85,13 +88,13 @@ class ServiceStreams:
         elif kind.startswith("file:"):
             stdin = os.open(kind.removeprefix("file:"), os.O_RDONLY | os.O_CLOEXEC)
             opened.append(stdin)
-        stdout = self._output("stdout", self._runner.spec.standard_output, identifier, null, opened)
-        error_kind = self._runner.spec.standard_error
-        if error_kind == "inherit" and not self._runner.spec.standard_output.startswith("cri:"):
+        stdout = self._output("stdout", self._machine.spec.standard_output, identifier, null, opened)
+        error_kind = self._machine.spec.standard_error
+        if error_kind == "inherit" and not self._machine.spec.standard_output.startswith("cri:"):
             return stdin, stdout, stdout
         stderr = self._output(
             "stderr",
-            self._runner.spec.standard_output if error_kind == "inherit" else error_kind,
+            self._machine.spec.standard_output if error_kind == "inherit" else error_kind,
             identifier,
             null,
             opened,
@@ -99,7 +102,7 @@ class ServiceStreams:
         return stdin, stdout, stderr
 
     def _only_socket(self) -> int:
-        sockets = self._host.sockets_of(self._runner.name)
+        sockets = self._sockets.sockets_of(self._name)
         if len(sockets) != 1:
             raise ValueError("Got more than one socket." if sockets else "Got no socket.")
         descriptor, _ = sockets[0]
@@ -112,22 +115,22 @@ class ServiceStreams:
         opened.append(slave)
         self._terminal = master
         self.input = streams.Input(os.dup(master))
-        self._add_reader(master, "stdout", self._sink(self._runner.spec.standard_output, identifier))
-        if self._runner.spec.wait_for_attach_s:
+        self._add_reader(master, "stdout", self._sink(self._machine.spec.standard_output, identifier))
+        if self._machine.spec.wait_for_attach_s:
             self._keep_blocked(blocking.block_terminal(slave))
         return slave, slave, slave
 
     def _output(self, stream: str, kind: str, identifier: str, null: int, opened: list[int]) -> int:
         if kind == "null":
             return null
-        if kind == "socket" or (kind == "inherit" and self._runner.spec.standard_input == "socket"):
+        if kind == "socket" or (kind == "inherit" and self._machine.spec.standard_input == "socket"):
             return self._only_socket()
         if kind.partition(":")[0] in spawn.OUTPUT_FILE_FLAGS:
             return null  # The child opens the file.
         read_end, write_end = os.pipe2(os.O_CLOEXEC)
         opened.append(write_end)
         self._add_reader(read_end, stream, self._sink(kind, identifier))
-        if self._runner.spec.wait_for_attach_s:
+        if self._machine.spec.wait_for_attach_s:
             self._keep_blocked(blocking.block_pipe(read_end, write_end))
         return write_end
 
@@ -135,7 +138,7 @@ class ServiceStreams:
         self._unblockers.append(unblock)
         self.hold_output()
         if self._attach_timer is None:
-            wait_s = self._runner.spec.wait_for_attach_s
+            wait_s = self._machine.spec.wait_for_attach_s
             self._attach_timer = asyncio.get_running_loop().call_later(wait_s, self.unblock_output)
 
     def unblock_output(self) -> None:
@@ -150,11 +153,9 @@ class ServiceStreams:
 
     def _sink(self, kind: str, identifier: str) -> streams.Sink:
         if not kind.startswith("cri:"):
-            return streams.JournalSink(
-                self._host.journal, self._runner.name, identifier, self._runner.spec.syslog_level
-            )
+            return streams.JournalSink(self._journal, self._name, identifier, self._machine.spec.syslog_level)
         if self._cri_log is None:
-            self._cri_log = streams.CriLogSink(kind.removeprefix("cri:"), self._host.clock)
+            self._cri_log = streams.CriLogSink(kind.removeprefix("cri:"), self._clock)
         return self._cri_log
 
     def _add_reader(self, fd: int, stream: str, sink: streams.Sink) -> None:
@@ -195,7 +196,7 @@ class ServiceStreams:
             self._cri_log.reopen()
 
     def resize(self, width: int, height: int) -> bool:
-        """Set the terminal's size; False when there is no terminal."""
+        """Set the terminal's size, and return whether there is a terminal."""
         import fcntl
         import struct
         import termios

@@ -5,41 +5,41 @@ import collections
 import os
 import socket
 from collections.abc import Callable
-from typing import Protocol
+from dataclasses import dataclass
 
 from kubette.init import priorities
 from kubette.init.execution import accounts, listeners
 from kubette.init.method_error import MethodError
 from kubette.init.output.journal import Journal
 from kubette.init.unit_files.socket_spec import Listen, SocketSpec
+from kubette.init.units.shutdown import Shutdown
 from kubette.stdx.clock import Clock
 
 
-class Host(Protocol):
-    """Declares what a socket unit needs from the manager."""
+@dataclass(frozen=True, slots=True)
+class SocketContext:
+    """What all socket units share.
+
+    `activate` starts a service, and calls its second argument at the end of the job. It raises MethodError.
+    """
 
     clock: Clock
     journal: Journal
-    going_down: str
-
-    def is_up(self, name: str) -> bool: ...
-
-    def activate(self, name: str, finished: Callable[[], None]) -> None:
-        """Start a unit, and call `finished` at the end of its job. Raises MethodError."""
-        ...
-
-    def changed(self, name: str) -> None: ...
+    shutdown: Shutdown
+    is_up: Callable[[str], bool]
+    activate: Callable[[str, Callable[[], None]], None]
+    on_change: Callable[[str], None]
 
 
 class Socket:
     """Owns the unit's descriptors. It watches them only while no service does."""
 
-    def __init__(self, host: Host, name: str, spec: SocketSpec) -> None:
+    def __init__(self, context: SocketContext, name: str, spec: SocketSpec) -> None:
         self.spec = spec
         self.result = "success"
         self.accepted = 0
         self.connections: dict[str, socket.socket] = {}  # by the instance that serves each
-        self._host = host
+        self._context = context
         self._name = name
         self._open: dict[Listen, int] = {}
         self._is_watching = False
@@ -109,13 +109,13 @@ class Socket:
         if cause:
             self._log(priorities.ERR, cause)
         self._log(priorities.WARNING, f"Failed with result '{result}'.")
-        self._host.changed(self._name)
+        self._context.on_change(self._name)
 
     def _log(self, priority: int, text: str) -> None:
-        self._host.journal.manager(priority, f"{self._name}: {text}", self._name)
+        self._context.journal.manager(priority, f"{self._name}: {text}", self._name)
 
     def _refresh(self) -> None:
-        self._watch(bool(self._open) and not self._host.is_up(self.spec.service))
+        self._watch(bool(self._open) and not self._context.is_up(self.spec.service))
 
     def _watch(self, is_wanted: bool) -> None:
         if is_wanted == self._is_watching:
@@ -129,7 +129,7 @@ class Socket:
                 loop.remove_reader(descriptor)
 
     def _client_came(self, descriptor: int) -> None:
-        if self._host.going_down:
+        if self._context.shutdown.going_down:
             self._watch(False)
             return
         if self._is_over_limit():
@@ -140,13 +140,13 @@ class Socket:
                 self._accept(descriptor)
             else:
                 self._watch(False)
-                self._host.activate(self.spec.service, self._refresh)
+                self._context.activate(self.spec.service, self._refresh)
         except MethodError as error:
             self._fail("resources", f"Failed to queue service startup job: {error}")
 
     def _is_over_limit(self) -> bool:
         """Count one more activation. A service that never takes its client would otherwise be started for ever."""
-        now = self._host.clock.monotonic()
+        now = self._context.clock.monotonic()
         self._triggers.append(now)
         while self._triggers and self._triggers[0] <= now - self.spec.trigger_interval_s:
             self._triggers.popleft()
@@ -166,12 +166,23 @@ class Socket:
         self.accepted += 1
         self.connections[instance] = connection
         try:
-            self._host.activate(instance, lambda: self._release(instance))
+            self._context.activate(instance, lambda: self._release(instance))
         except MethodError:
             self._release(instance)
             raise
 
     def _release(self, instance: str) -> None:
         """Close an instance's connection once the instance has ended."""
-        if instance in self.connections and not self._host.is_up(instance):
+        if instance in self.connections and not self._context.is_up(instance):
             self.connections.pop(instance).close()
+
+
+class Sockets(dict[str, Socket]):
+    """The socket units, by name."""
+
+    def sockets_of(self, name: str) -> list[tuple[int, str]]:
+        """Return the descriptors that the units hold for a service, each with its name."""
+        found = []
+        for unit in self.values():
+            found += unit.descriptors_for(name)
+        return found
