@@ -4,7 +4,8 @@ client = Client(["https://127.0.0.1:2379"], ca_file=..., cert_file=..., key_file
 answer = await client.range(b"/registry/pods/", prefix_end(b"/registry/pods/"))
 """
 
-from kubette.etcd_client.client import Client, prefix_end
+from kubette.etcd_api.key_ranges import prefix_end
+from kubette.etcd_client.client import Client
 from kubette.etcd_client.errors import CompactedError, EtcdError
 from kubette.etcd_client.watch import Watcher
 

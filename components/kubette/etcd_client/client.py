@@ -27,14 +27,6 @@ REQUEST_TIMEOUT_S = 10.0  # longer than an election: a leader change is waited o
 Answer = TypeVar("Answer", bound=Message)
 
 
-def prefix_end(prefix: bytes) -> bytes:
-    """Return the end of the range of all keys that begin with `prefix`."""
-    for at in reversed(range(len(prefix))):
-        if prefix[at] < 0xFF:
-            return prefix[:at] + bytes([prefix[at] + 1])
-    return b"\0"
-
-
 class Client:
     """etcd's KV, Lease, Watch, Cluster and Maintenance. Close it when done."""
 

@@ -12,6 +12,7 @@ from typing import Any
 
 from kubette.etcd_api import auth_pb2, kv_pb2
 from kubette.etcd_api import rpc_pb2 as pb
+from kubette.etcd_api.key_ranges import prefix_end as prefix_end
 from kubette.etcdctl import golang
 from kubette.etcdctl.errors import CommandError, Exit
 
@@ -66,14 +67,6 @@ def _lines(lines: Sequence[str | bytes]) -> bytes:
     return b"".join(
         (line.encode("utf-8", "surrogateescape") if isinstance(line, str) else line) + b"\n" for line in lines
     )
-
-
-def prefix_end(prefix: bytes) -> bytes:
-    """Return the end of the range of all keys with this prefix."""
-    for at in reversed(range(len(prefix))):
-        if prefix[at] < 0xFF:
-            return prefix[:at] + bytes([prefix[at] + 1])
-    return OPEN_END
 
 
 def _members(answer: Answer) -> tuple[list[str], list[list[str]]]:

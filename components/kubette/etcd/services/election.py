@@ -12,6 +12,7 @@ from kubette.etcd.serving.grpc import MessageStream, Method
 from kubette.etcd_api import rpc_pb2
 from kubette.etcd_api import v3election_pb2 as pb
 from kubette.etcd_api.errors import Code, RpcError, Spec, error
+from kubette.etcd_api.key_ranges import prefix_end
 
 NOT_LEADER: Spec = (Code.UNKNOWN, "election: not leader")
 NO_LEADER: Spec = (Code.UNKNOWN, "election: no leader")
@@ -96,7 +97,7 @@ class Election:
 
         await self._leader(prefix)  # whether this client may look at all
         hub = self._server.state.hub
-        watcher = Watcher(prefix, session.prefix_end(prefix), hub.store.current + 1, deliver, missed)
+        watcher = Watcher(prefix, prefix_end(prefix), hub.store.current + 1, deliver, missed)
         hub.add(watcher)
         try:
             sent = 0

@@ -14,6 +14,7 @@ from kubette.etcd.services.kv import KV
 from kubette.etcd.services.lease import Lease
 from kubette.etcd_api import rpc_pb2 as pb
 from kubette.etcd_api.errors import Code, RpcError
+from kubette.etcd_api.key_ranges import prefix_end
 from kubette.etcd_api.kv_pb2 import KeyValue
 from kubette.stdx import tasks
 
@@ -128,11 +129,6 @@ def oldest(prefix: bytes, order: "pb.RangeRequest.SortOrder", until: int = 0) ->
         sort_order=order,
         max_create_revision=until,
     )
-
-
-def prefix_end(prefix: bytes) -> bytes:
-    """Return the end of the range of all keys with this prefix, which always ends with a slash here."""
-    return prefix[:-1] + bytes([prefix[-1] + 1])
 
 
 @contextlib.contextmanager

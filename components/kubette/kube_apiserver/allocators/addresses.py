@@ -12,7 +12,8 @@ from typing import cast
 import orjson
 
 from kubette.apimachinery import field_errors, k8s, meta, status
-from kubette.etcd_client.client import Client, prefix_end
+from kubette.etcd_api.key_ranges import prefix_end
+from kubette.etcd_client.client import Client
 from kubette.kube_apiserver.allocators.needs import MANAGED_BY, MANAGER, Network, offers
 from kubette.kube_apiserver.allocators.ranges import ServiceRanges, family_of
 from kubette.kube_apiserver.storage import record

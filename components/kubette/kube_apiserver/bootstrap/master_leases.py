@@ -6,8 +6,8 @@ living server, and one that died without a word disappears.
 
 import orjson
 
+from kubette.etcd_api.key_ranges import prefix_end
 from kubette.etcd_client import Client
-from kubette.kube_apiserver.storage import keys
 
 TTL_S = 15
 REFRESH_S = 10.0
@@ -29,5 +29,5 @@ class MasterLeases:
 
     async def living(self) -> list[str]:
         """Return the sorted addresses of the API servers that hold a lease."""
-        answer = await self._client.range(self._prefix, keys.prefix_end(self._prefix), keys_only=True)
+        answer = await self._client.range(self._prefix, prefix_end(self._prefix), keys_only=True)
         return sorted(kv.key[len(self._prefix) :].decode() for kv in answer.kvs)

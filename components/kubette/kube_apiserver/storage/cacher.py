@@ -18,6 +18,7 @@ from kubette.api.kinds import Kind
 from kubette.apimachinery import watch
 from kubette.component_base import logs
 from kubette.etcd_api import kv_pb2
+from kubette.etcd_api.key_ranges import prefix_end
 from kubette.kube_apiserver.storage import keys, record
 from kubette.kube_apiserver.storage.feed import Feed
 from kubette.kube_apiserver.storage.record import Record
@@ -133,7 +134,7 @@ class Cacher:
 
     async def _list(self) -> tuple[dict[str, Record], int]:
         start = self.prefix.encode()
-        end = keys.prefix_end(start)
+        end = prefix_end(start)
         skip = len(start)
         revision = 0
         items: dict[str, Record] = {}

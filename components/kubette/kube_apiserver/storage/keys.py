@@ -18,11 +18,3 @@ def relative_key(kind: Kind, namespace: str, name: str) -> str:
 def namespace_range(namespace: str) -> tuple[str, str]:
     """Return the half-open range of a namespace's relative keys. `("", "")` means all keys."""
     return (f"{namespace}/", f"{namespace}0") if namespace else ("", "")
-
-
-def prefix_end(prefix: bytes) -> bytes:
-    """Return the first key after all keys with this prefix (etcd's range_end)."""
-    for at in reversed(range(len(prefix))):
-        if prefix[at] < 0xFF:
-            return prefix[:at] + bytes([prefix[at] + 1])
-    return b"\0"

@@ -15,6 +15,7 @@ from kubette.apimachinery import status
 from kubette.apimachinery.objects import Object
 from kubette.apimachinery.status import ApiError
 from kubette.etcd_api.errors import Code
+from kubette.etcd_api.key_ranges import prefix_end
 from kubette.etcd_client import CompactedError, EtcdError
 from kubette.kube_apiserver.storage import keys, record
 from kubette.kube_apiserver.storage.cacher import Cacher
@@ -261,7 +262,7 @@ class Store:
         """Read a page from etcd at a revision. Return its records, whether more follow, and the count from `start`."""
         low, high = keys.namespace_range(namespace)
         begin = (self._prefix + (start or low)).encode()
-        end = (self._prefix + high).encode() if high else keys.prefix_end(self._prefix.encode())
+        end = (self._prefix + high).encode() if high else prefix_end(self._prefix.encode())
         try:
             answer = await self._values.range(begin, end, limit=limit, revision=revision)
         except EtcdError as error:
