@@ -77,23 +77,12 @@ def parse(words: Sequence[str]) -> Order:
         if not word.startswith("-") or word == "-":
             places.append(word)
             continue
-        letters = word[1:]
-        while letters:
-            letter = letters[0]
-            letters = letters[1:]
-            if letter in WITH_VALUE:
-                if letter not in OF_USE:
-                    raise ssh.UsageError(f"option -- '{letter}' is not for the machines of a kubette cluster")
-                if not letters and not rest:
-                    raise ssh.UsageError(f"option requires an argument -- '{letter}'")
-                if not letters:
-                    rest.pop(0)
-                break
-            elif letter in "ft":
+        for letter, _ in ssh.options_in(word, rest, WITH_VALUE, OF_USE):
+            if letter in "ft":
                 found.mode = letter
             elif letter in "rpd":
                 found.letters += letter if letter not in found.letters else ""
-            elif letter not in LETTERS:
+            elif letter not in LETTERS + OF_USE:
                 raise ssh.UsageError(f"unknown option -- {letter}")
     if found.mode == "f":
         found.sources = [Place("", path) for path in places]

@@ -11,7 +11,7 @@ import pwd
 import signal
 import socket
 import sys
-from collections.abc import Mapping, Sequence
+from collections.abc import Iterator, Mapping, Sequence
 from dataclasses import dataclass, field
 from pathlib import Path
 
@@ -60,17 +60,8 @@ def parse(words: Sequence[str]) -> Destination:
             user, _, found.host = word.removeprefix("ssh://").rpartition("@")
             found.user = user or found.user
             continue
-        letters = word[1:]
-        while letters:
-            letter = letters[0]
-            letters = letters[1:]
+        for letter, value in options_in(word, rest, WITH_VALUE, OF_USE):
             if letter in WITH_VALUE:
-                if letter not in OF_USE:
-                    raise UsageError(f"option -- '{letter}' is not for the machines of a kubette cluster")
-                if not letters and not rest:
-                    raise UsageError(f"option requires an argument -- '{letter}'")
-                value = letters or rest.pop(0)
-                letters = ""
                 found.user = value if letter == "l" else found.user
                 # ssh-copy-id probes a server with an empty list of methods, and expects to be refused.
                 found.can_log_in &= value.rstrip(",") != "PreferredAuthentications="
@@ -82,6 +73,21 @@ def parse(words: Sequence[str]) -> Destination:
     if not found.host:
         raise UsageError("")
     return found
+
+
+def options_in(word: str, rest: list[str], with_value: str, supported: str) -> Iterator[tuple[str, str]]:
+    """Yield each letter of a word such as `-tp22` with its value, which may be taken from `rest`. Raises UsageError."""
+    for position, letter in enumerate(word[1:], 1):
+        if letter not in with_value:
+            yield letter, ""
+            continue
+        if letter not in supported:
+            raise UsageError(f"option -- '{letter}' is not for the machines of a kubette cluster")
+        attached = word[position + 1 :]
+        if not attached and not rest:
+            raise UsageError(f"option requires an argument -- '{letter}'")
+        yield letter, attached or rest.pop(0)
+        return
 
 
 def machine_of(host: str, hosts: str) -> str:
