@@ -19,6 +19,13 @@ def get_in(mapping: Mapping[Any, Any] | None, outer: Any, inner: Any, *deeper: A
     return level.get(inner, default) if level else default
 
 
+def get_dotted(document: object, path: str) -> object:
+    """Return the value at a path such as `a.b`, or None. Unlike `get_in`, this accepts a document of any shape."""
+    for key in path.split("."):
+        document = document.get(key) if isinstance(document, dict) else None
+    return document
+
+
 def merged(defaults: Mapping[str, Any], wanted: Mapping[str, Any]) -> dict[str, Any]:
     """Merge `wanted` over `defaults` recursively. A list is replaced as a whole."""
     result = dict(defaults)

@@ -9,6 +9,7 @@ from kubette.cluster.provision import component_flags, external_etcd, graduated,
 from kubette.cluster.provision.kubeadm_patches import Document
 from kubette.component_base.installation import shipped_files
 from kubette.machines import spec
+from kubette.stdx.mappings import get_dotted
 
 CONFIG = "root/kubeadm-config.yaml"
 AUDIT_POLICY = "etc/kubernetes/audit-policy.yaml"
@@ -210,16 +211,10 @@ def _proxy_configuration(cluster: spec.Cluster) -> Document:
 def _patched(document: Document, patches: Sequence[kubeadm_patches.Patch]) -> Document:
     result = kubeadm_patches.applied(document, patches)
     for path in _FIXED_FIELDS:
-        before = _at(document, path) or (spec.API_PORT if path.endswith("bindPort") else None)
-        if _at(result, path) not in (before, _at(document, path)):
+        before = get_dotted(document, path) or (spec.API_PORT if path.endswith("bindPort") else None)
+        if get_dotted(result, path) not in (before, get_dotted(document, path)):
             raise ConfigError(f"a kubeadm patch cannot change {document['kind']}.{path}, because kubette sets it")
     return result
-
-
-def _at(document: object, path: str) -> object:
-    for key in path.split("."):
-        document = document.get(key) if isinstance(document, dict) else None
-    return document
 
 
 def _in_its_version(cluster: spec.Cluster, document: Document) -> Document:

@@ -19,7 +19,7 @@ from kubette.component_base.feature_gates import FeatureGates
 from kubette.kube_apiserver.kinds.cells import Column, ColumnDefinition
 from kubette.kube_apiserver.kinds.shared import gated_fields, wording
 from kubette.kube_apiserver.object_type import Stored
-from kubette.stdx.mappings import get_in
+from kubette.stdx.mappings import get_dotted, get_in
 
 NameCheck = Callable[[str], list[str]]
 
@@ -239,9 +239,7 @@ def restore(obj: Mapping[str, object], old: Mapping[str, object], name: str) -> 
 
 
 def _read(obj: Mapping[str, object], path: str) -> str:
-    value: Any = obj
-    for name in path.split("."):
-        value = value.get(name) if isinstance(value, dict) else None
+    value = get_dotted(obj, path)
     if value is None:
         return ""
     if isinstance(value, bool):

@@ -3,6 +3,7 @@
 from collections.abc import Mapping, Sequence
 
 from kubette.apimachinery.objects import Object
+from kubette.stdx.mappings import get_dotted
 from kubette.tools.audit.facts import ETCD, KUBELET, PROXY, SCHEDULER
 
 CONFIG_FLAGS = {ETCD: "config-file", KUBELET: "config", PROXY: "config", SCHEDULER: "config"}
@@ -64,7 +65,7 @@ def effective(
 ) -> dict[str, str]:
     """Merge the settings. A kubelet's flags override its file, and any other component's file overrides its flags."""
     fields = FIELDS.get(component, {})
-    said = {flag: text for flag, path in fields.items() if (text := _text(_field(document, path)))}
+    said = {flag: text for flag, path in fields.items() if (text := _text(get_dotted(document, path)))}
     if component == KUBELET:
         if said.get("streaming-connection-idle-timeout") == "0s":  # in a file that stands for the default
             del said["streaming-connection-idle-timeout"]
@@ -85,14 +86,8 @@ def of_auth_files(authentication: Object, authorization: Object) -> dict[str, st
     if isinstance(authentication.get("anonymous"), dict):
         said["anonymous-auth"] = _text(bool(authentication["anonymous"].get("enabled")))
     if isinstance(authorization.get("authorizers"), list):
-        said["authorization-mode"] = _text([_field(one, "type") for one in authorization["authorizers"]])
+        said["authorization-mode"] = _text([get_dotted(one, "type") for one in authorization["authorizers"]])
     return said
-
-
-def _field(document: object, path: str) -> object:
-    for name in path.split("."):
-        document = document.get(name) if isinstance(document, dict) else None
-    return document
 
 
 def _text(value: object) -> str:
