@@ -110,6 +110,21 @@ def test_an_object_that_is_never_updated_is_one_finding():
     assert verdicts(only_creates, 'spec.a=1 spec.title="new"') == [results.FOUND, results.AGAIN]
 
 
+@pytest.mark.parametrize(("updated_fields", "count"), [([], 1), (["image"], 2)])
+def test_a_pod_template_that_is_never_updated_is_one_finding_although_its_workload_is_scaled(updated_fields, count):
+    class WithSpecs(FakeWorker):
+        def _store(self, kind, name, content):
+            super()._store(kind, name, content and content.get("data", content))
+
+    def reconcile(spec, maps):
+        template = {key: spec.get(key, 0) for key in ("a", "b", "image")}
+        workload = maps.setdefault("front", {"spec": {"template": template}})["spec"]
+        workload["replicas"] = spec.get("size", 1)
+        workload["template"].update({key: template[key] for key in updated_fields})
+
+    assert len(findings(reconcile, "spec.size=2 spec.image=1 spec.a=1 spec.b=1", WithSpecs)) == count
+
+
 def test_two_mistakes_in_one_object_are_two_findings():
     def reconcile(spec, maps):
         maps["front"] = {**maps.get("front", spec), **{key: spec[key] for key in spec.keys() - {"title"}}}

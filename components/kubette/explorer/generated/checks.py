@@ -212,6 +212,10 @@ class Expectation:
             expected = self._state[label].fields.get(difference.path)
             symptom = Symptom(difference, causes.of_field(difference, expected, is_updated), expected)
             marks.add(causes.of_place(difference))
+            # Many operators only ever scale a workload. The ledger drops this mark once the template was updated.
+            # It could not do that for a workload whose name is different in each run.
+            if difference.path.startswith(stops.POD_TEMPLATE) and "*" not in label:
+                marks.add(causes.never_updated(stops.template_of(label)))
         else:
             size = self._state[label].size if label in self._state else 0
             symptom = Symptom(difference, causes.general(str(difference)), size=size)

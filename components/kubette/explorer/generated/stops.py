@@ -9,6 +9,7 @@ from kubette.explorer.generated import signs
 from kubette.explorer.generated.scenario import Step
 
 WORKLOADS = ("StatefulSet", "Deployment", "DaemonSet")
+POD_TEMPLATE = ".spec.template."
 
 
 @dataclasses.dataclass(frozen=True)
@@ -111,7 +112,7 @@ class Stop:
 
     @property
     def updated(self) -> set[str]:
-        """Return the labels of the objects that the operator has updated or replaced in the run so far."""
+        """Return the labels of the objects and pod templates that the operator has updated or replaced so far."""
         revisions = {write.revision for write in self.recording.writes()}
         found = set()
         deleted = set()
@@ -120,6 +121,8 @@ class Stop:
                 deleted.add(change.label)
             elif change.revision in revisions and (change.action == "updated" or change.label in deleted):
                 found.add(change.label)
+                if change.action == "created" or any(path.startswith(POD_TEMPLATE) for path, _ in change.fields):
+                    found.add(template_of(change.label))
         return found
 
 
@@ -133,6 +136,11 @@ def lasting_failures(requests: Iterable[Request]) -> list[Request]:
 
 def failure_text(request: Request) -> str:
     return f'request "{request}" failed with {request.code}: {signs.shortened(request.message)}'.rstrip(":. ")
+
+
+def template_of(label: str) -> str:
+    """Return a label for the pod template of an object."""
+    return f"{label} template"
 
 
 def kind(label: str) -> str:
