@@ -26,6 +26,7 @@ class ProgressBar:
     def __init__(self, write: Callable[[str], object], is_terminal: bool) -> None:
         self._write = write
         self._is_terminal = is_terminal
+        self._said_once: set[str] = set()
 
     def show(self, report: Report, elapsed_s: float, activity: str) -> None:
         done = len(report.results)
@@ -37,6 +38,11 @@ class ProgressBar:
     def say(self, text: str) -> None:
         self.close()
         self._write(f"{text}\n")
+
+    def say_once(self, text: str) -> None:
+        if text not in self._said_once:
+            self._said_once.add(text)
+            self.say(text)
 
     def close(self) -> None:
         if self._is_terminal:

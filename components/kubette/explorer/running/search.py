@@ -138,7 +138,7 @@ class FaultSearch:
             self._report.notes += planning.gaps(self.reference, planned)
             announcement = clients.announcement(self.reference, self._report.client_flag)
             self._report.notes.append(announcement)
-            self._bar.say(announcement)
+            self._bar.say_once(announcement)  # A sample has a search for each of its scenarios.
             trials = list(filter(settings.wants, planned))
         if not trials:
             raise CommandError(f"none of the faults {', '.join(settings.faults)} can be tried in this scenario")
