@@ -295,6 +295,18 @@ def test_a_node_port_counts_only_if_a_client_has_chosen_it():
     assert found == "Service default/web .spec.ports.0.nodePort is 30003 instead of 30001"
 
 
+def test_a_copy_of_a_pods_node_or_address_must_match_that_pod_in_the_same_run():
+    def placed(node="a1", address="10.0.1.2", copied="a1 at 10.0.1.2:80"):
+        run = Run().operator("create", "Pod", "db", spec={"nodeName": node}, status={"podIPs": [{"ip": address}]})
+        run.operator("create", "Pod", "spare", spec={"nodeName": "a3"}, status={"podIPs": [{"ip": "10.0.3.2"}]})
+        return run.operator("create", "ConfigMap", "peers", data={"primary": copied})
+
+    assert differences(placed("a2", "10.0.2.2", "a2 at 10.0.2.2:80"), placed) == []
+    for wrong in ("a2 at 10.0.2.20:80", "a2 at 10.0.2.2:81", "a1 at 10.0.2.2:80", "a3 at 10.0.3.2:80"):
+        (found,) = differences(placed("a2", "10.0.2.2", wrong), placed)
+        assert found.startswith("ConfigMap default/peers .data.primary ")
+
+
 def test_a_time_counts_only_if_the_user_has_chosen_it():
     def opening(opens="2030-01-01T00:00:00Z", written="2026-01-01T00:00:00Z"):
         run = Run().step("create", "Shop", "shop", apiVersion="shop.example/v1", spec={"opens": "2030-01-01T00:00:00Z"})

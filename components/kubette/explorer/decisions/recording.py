@@ -237,7 +237,8 @@ class Recording:
             self.changes.append(Change(old.label, "deleted", revision, at, old.is_replaceable or self._is_orphan(old)))
         elif new != old or not old.label.startswith("Node "):
             fields = _changed_fields(old.fields, new.fields) if new else ()
-            self.changes.append(Change(old.label, "updated", revision, at, is_trivial=new == old, fields=fields))
+            is_trivial = new is not None and new._replace(placement=old.placement) == old
+            self.changes.append(Change(old.label, "updated", revision, at, is_trivial=is_trivial, fields=fields))
 
     def _summarize(self, key: str, content: Object) -> Summary:
         self.chosen |= state.chosen_in(content)

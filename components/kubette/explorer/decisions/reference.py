@@ -16,6 +16,7 @@ from collections.abc import Iterable, Iterator, Sequence
 from typing import NamedTuple
 
 from kubette.explorer.decisions import state
+from kubette.explorer.decisions.placement import Placement
 from kubette.explorer.decisions.recording import Change, Moment, Recording, Request
 
 VALUE_CHARACTERS_MAX = 80
@@ -171,7 +172,21 @@ class Reference:
         touched = self._changed | {self.pattern(change.label) for change in run.changes}
         for label in sorted(touched):
             found += self._object_differences(label, present.get(label, _NOTHING))
+        found = [each for each in found if not self._follows_placement(each, run, present)]
         return sorted(found, key=lambda difference: bool(difference.path))
+
+    def _follows_placement(self, difference: Difference, run: Recording, present: dict[str, Group]) -> bool:
+        """Return whether a field differs only because it quotes a pod's node or address."""
+        expected = self._end_states[0].get(difference.subject, _NOTHING).fields.get(difference.path)
+        actual = present.get(difference.subject, _NOTHING).fields.get(difference.path)
+        if expected is None or actual is None:
+            return False
+        return self._placement(self.runs[0]).says_the_same(expected, self._placement(run), actual)
+
+    def _placement(self, run: Recording) -> Placement:
+        pods = [(self.pattern(each.label), each) for each in run.objects.values() if each.placement]
+        # The cluster's own DaemonSets have a pod on every node, which would make any node as good as another.
+        return Placement((label, pod) for label, pod in pods if label in self._changed)
 
     def _object_differences(self, label: str, actual: Group) -> Iterator[Difference]:
         expected = [each.get(label, _NOTHING) for each in self._end_states]

@@ -41,6 +41,7 @@ class Summary(NamedTuple):
 
     `label` reads like `Secret default/db`, and `fields` has each value as JSON under its path.
     A built-in controller recreates an object that `is_replaceable`. One that `is_ignored` is no part of a state.
+    The `placement` of a pod has the node and the addresses that Kubernetes has given it, each after its field's name.
     """
 
     label: str
@@ -49,6 +50,7 @@ class Summary(NamedTuple):
     fields: dict[str, str]
     is_replaceable: bool = False
     is_ignored: bool = False
+    placement: tuple[tuple[str, str], ...] = ()
 
     @property
     def is_terminating(self) -> bool:
@@ -69,7 +71,8 @@ def summarize(key: str, obj: Object, salt: str = "", chosen: Collection[str] = (
         if not _HISTORY.fullmatch(path):
             fields[_masked(path, chosen)] = _masked(value, chosen)
     owners = tuple(owner["uid"] for owner in meta.owner_references(obj))
-    return Summary(_label(obj), meta.uid(obj), owners, fields, is_replaceable, _is_ignored(obj, is_replaceable))
+    is_ignored = _is_ignored(obj, is_replaceable)
+    return Summary(_label(obj), meta.uid(obj), owners, fields, is_replaceable, is_ignored, tuple(_placement(obj)))
 
 
 def chosen_in(obj: Object) -> set[str]:
@@ -113,6 +116,17 @@ def _is_ignored(obj: Object, is_replaceable: bool) -> bool:
     is_old_revision = obj.get("kind") == "ReplicaSet" and is_replaceable and not get_in(obj, "spec", "replicas")
     follows_claim = "pv.kubernetes.io/provisioned-by" in meta.annotations(obj)
     return is_old_revision or follows_claim or calls.is_lock(obj)
+
+
+def _placement(obj: Object) -> Iterator[tuple[str, str]]:
+    if (obj.get("apiVersion"), obj.get("kind")) != ("v1", "Pod"):
+        return
+    node = get_in(obj, "spec", "nodeName")
+    if node and not _is_from_client(obj, "f:nodeName"):
+        yield "nodeName", node
+    for field in ("podIPs", "hostIPs"):
+        for index, address in enumerate(get_in(obj, "status", field) or ()):
+            yield f"{field}.{index}", address["ip"]
 
 
 def _essence(obj: Object, salt: str) -> Object:
