@@ -231,3 +231,18 @@ def test_a_difference_that_also_comes_without_the_fault_is_no_finding():
 
     report = Scenario(during=break_skipped_states).explore().report
     assert {each.verdict for each in report.results if isinstance(each.trial, SkippedState)} == {results.PASSED}
+
+
+@pytest.mark.parametrize(("step", "verdict"), [(1, results.FOUND), (2, results.PASSED)])
+def test_a_fault_is_not_blamed_for_what_an_earlier_step_has_left(step, verdict):
+    def racy(winner="first"):
+        run = Run().step("create", "Shop", "shop").operator("create", "ConfigMap", "race", data={"winner": winner})
+        return run.step("patch", "Shop", "shop").operator("create", "ConfigMap", "backup")
+
+    def lose_the_race(run):
+        if run.order:
+            run.recording = racy("second").recording
+            run.differences = run.order.reference.differences(run.recording)
+
+    report = Scenario(racy, lose_the_race).explore(replay=[f"fail program/operator 500 --at-step={step}"]).report
+    assert [result.verdict for result in report.results] == [verdict]

@@ -188,6 +188,14 @@ class Reference:
         # The cluster's own DaemonSets have a pod on every node, which would make any node as good as another.
         return Placement((label, pod) for label, pod in pods if label in self._changed)
 
+    def was_decided_before(self, step: int, difference: Difference, run: Recording) -> bool:
+        """Return whether the object of a difference had its last change before a step, in this run and all of ours."""
+        for each in (*self.runs, run):
+            changes = [change for change in each.changes if self.pattern(change.label) == difference.subject]
+            if not changes or each.step_of(changes[-1].revision) >= step:
+                return False
+        return True
+
     def _object_differences(self, label: str, actual: Group) -> Iterator[Difference]:
         expected = [each.get(label, _NOTHING) for each in self._end_states]
         size = expected[0].size

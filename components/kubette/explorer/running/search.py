@@ -13,7 +13,7 @@ from kubette.explorer.decisions.recording import Recording
 from kubette.explorer.decisions.reference import Difference, Reference
 from kubette.explorer.decisions.results import Report, Result
 from kubette.explorer.decisions.settings import Settings
-from kubette.explorer.decisions.trial import SkippedState, Trial
+from kubette.explorer.decisions.trial import Crash, FailedRequest, SkippedState, Trial
 from kubette.explorer.running.director import SCENARIO
 from kubette.explorer.running.learning import ReferenceRuns
 from kubette.explorer.running.memory import Memory
@@ -223,6 +223,10 @@ class FaultSearch:
         order = Order(trial, self.reference, known)
         outcome = self._run(worker, str(trial), order)
         differences = outcome.differences if outcome.hit_at else []
+        if isinstance(trial, Crash | FailedRequest):
+            # A race in an earlier step may end alike in all undisturbed runs. The fault cannot have changed its result.
+            run = outcome.recording
+            differences = [each for each in differences if not self.reference.was_decided_before(trial.at, each, run)]
         if not differences:
             verdict = outcome.verdict if outcome.hit_at else results.MISSED
         elif self.is_known(differences, findings()):
