@@ -208,7 +208,8 @@ def test_help_is_laid_out_as_the_real_ones() -> None:
     both = ours.keys() & theirs.keys() - _OTHER_DEFAULTS
     assert len(both) > 50
     assert {f"--{name}" for name in both if ours[name] != theirs[name]} == other_defaults("etcd")
-    assert commands.startswith(their_commands[: their_commands.index("  etcd --config-file")])
+    form = re.compile(r"^  (etcd .*)\n    \S", re.MULTILINE)
+    assert form.findall(commands) == form.findall(their_commands)[:4]  # The others are its gateway and proxy.
 
 
 # One member as it comes, and one with everything said

@@ -140,7 +140,7 @@ def test_mistakes_are_told_alike(server: Member) -> None:
     assert all(each.code for each in done if "granted" not in each.stdout and "expired" not in each.stdout)
 
 
-def test_help_is_the_same_text(server: Member) -> None:
+def test_help_has_the_same_names_defaults_and_layout(server: Member) -> None:
     both(
         server,
         *(

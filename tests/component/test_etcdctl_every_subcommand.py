@@ -16,6 +16,7 @@ from harness.etcd import etcd_processes as etcd
 from harness.etcd.etcd_processes import OURS, REAL, Done, Member
 from harness.processes.ports import free_ports
 from harness.samples.golden import PREFIXES, masked, said
+from harness.samples.help_layout import without_descriptions
 
 pytestmark = [pytest.mark.slow, pytest.mark.needs("etcd", "etcdctl")]
 
@@ -434,7 +435,9 @@ def story(kind: str, server: Member, lines: Sequence[str], directory: Path) -> l
             revision = re.search(r'"revision":(\d+)', done.stdout)
             found.update({"REV": revision[1]} if revision else {})
             found.update({"LEASE": lease[1]} if lease and text.startswith("lease grant") else {})
-            stdout = _without_padding(done.stdout) if form == "table" or "|" in done.stdout else done.stdout
+            stdout = without_descriptions(done.stdout)
+            if form == "table" or "|" in stdout:
+                stdout = _without_padding(stdout)
             if text.startswith("lease timetolive"):  # the seconds that are left are fewer for who asks later
                 stdout = re.sub(r'("ttl":|"TTL" : )\d+', r"\1N", stdout)
             outputs = [masked(each.replace(str(directory), "DIR")) for each in (stdout, said(done.stderr))]

@@ -188,7 +188,7 @@ def _help() -> str:
         "Available Commands:",
     ]
     lines += [f"  {name:<11} {text}" for name, text in COMMANDS.items()]
-    return "\n".join([*lines, "", 'Use "kubette [command] --help" for more information about a command.'])
+    return "\n".join([*lines, "", "Add --help to any command to see what it does and which flags it takes."])
 
 
 def _main_of_module() -> int:

@@ -13,11 +13,9 @@ from kubette.cli import common_flags
 from kubette.cluster.errors import ClusterError
 from kubette.component_base.cli import shell_scripts
 from kubette.component_base.cli.flags import Flag
+from kubette.component_base.cli.shell_scripts import Directive
 from kubette.machines import layout, spec
 
-# These are cobra's directives. They tell the shell whether it may offer files when no word fits.
-_FILES = 0
-_NO_FILES = 4
 _FIXED_VERBS = {
     "addon": ("list", "enable", "disable"),
     "audit": ("cis",),
@@ -47,7 +45,8 @@ def respond(commands: Mapping[str, str], words: Sequence[str]) -> int:
     for choice in sorted(choices):
         if choice.startswith(begun):
             print(choice)
-    print(f":{_NO_FILES if choices and '/' not in begun else _FILES}")
+    directive = Directive.NoFileComp if choices and "/" not in begun else Directive.Default
+    print(f":{directive.value}")
     return 0
 
 

@@ -69,7 +69,9 @@ async def serve(options: ElectedOptions, name: str, work: Work, readiness: Readi
             return
         lease = options.leader_elect_resource_name
         leader = registry.gauge(
-            "leader_election_master_status", "Whether the reporting system is master of the relevant lease.", ["name"]
+            "leader_election_master_status",
+            "1 while this instance holds the Lease and does the work, and 0 while it stands by.",
+            ["name"],
         )
         leader.set(0, lease)
 

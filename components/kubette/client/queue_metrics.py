@@ -17,19 +17,19 @@ class QueueMetrics:
 
     def __init__(self, registry: Registry, now: Callable[[], float]) -> None:
         label = ("name",)
-        self.adds = registry.counter("workqueue_adds_total", "[ALPHA] Total number of adds handled by workqueue", label)
+        self.adds = registry.counter("workqueue_adds_total", "[ALPHA] Keys that were put into each work queue.", label)
         self.retries = registry.counter(
-            "workqueue_retries_total", "[ALPHA] Total number of retries handled by workqueue", label
+            "workqueue_retries_total", "[ALPHA] Keys that were queued again for a later attempt.", label
         )
         self.waited = registry.histogram(
             "workqueue_queue_duration_seconds",
-            "[ALPHA] How long in seconds an item stays in workqueue before being requested.",
+            "[ALPHA] Seconds that a key waited for a free worker.",
             label,
             _BUCKETS,
         )
         self.worked = registry.histogram(
             "workqueue_work_duration_seconds",
-            "[ALPHA] How long in seconds processing an item from workqueue takes.",
+            "[ALPHA] Seconds that a worker spent on one key.",
             label,
             _BUCKETS,
         )
@@ -38,7 +38,7 @@ class QueueMetrics:
         registry.add(
             Table(
                 "workqueue_depth",
-                "[ALPHA] Current depth of workqueue",
+                "[ALPHA] Keys that are waiting now. If this keeps rising, the controller is falling behind.",
                 label,
                 "gauge",
                 lambda: {(n,): float(d()) for n, d in self._depths.items()},
@@ -47,10 +47,7 @@ class QueueMetrics:
         registry.add(
             Table(
                 "workqueue_unfinished_work_seconds",
-                (
-                    "[ALPHA] How many seconds of work has been done that is in progress and hasn't been observed "
-                    "by work_duration."
-                ),
+                "[ALPHA] Seconds that all busy workers together have spent on their current keys.",
                 label,
                 "gauge",
                 lambda: {(name,): sum(_ages(begun, now())) for name, begun in self._begun.items()},
@@ -59,7 +56,8 @@ class QueueMetrics:
         registry.add(
             Table(
                 "workqueue_longest_running_processor_seconds",
-                "[ALPHA] How many seconds has the longest running processor for workqueue been running.",
+                "[ALPHA] Seconds that the slowest busy worker has spent on its current key. A high value means that "
+                "it is stuck.",
                 label,
                 "gauge",
                 lambda: {(name,): max(_ages(begun, now()), default=0.0) for name, begun in self._begun.items()},

@@ -12,12 +12,12 @@ class RequestMetrics:
     def __init__(self, registry: Registry) -> None:
         self._total = registry.counter(
             "rest_client_requests_total",
-            "[ALPHA] Number of HTTP requests, partitioned by status code, method, and host.",
+            "[ALPHA] Requests that this program has sent to the API server.",
             ("code", "host", "method"),
         )
         self._duration = registry.histogram(
             "rest_client_request_duration_seconds",
-            "[ALPHA] Request latency in seconds. Broken down by verb, and host.",
+            "[ALPHA] Seconds that this program waited for a response from the API server.",
             ("host", "verb"),
             _BUCKETS,
         )

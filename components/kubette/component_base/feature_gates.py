@@ -174,7 +174,7 @@ class FeatureGates:
         """Upstream's metric of them."""
         gauge = registry.gauge(
             "kubernetes_feature_enabled",
-            "This metric records the data about the stage and enablement of a k8s feature.",
+            "1 for each feature gate that is on, and 0 for each that is off.",
             ("name", "stage"),
         )
         for name, is_on in self._on.items():
@@ -211,7 +211,7 @@ def add_flag(flags: FlagSet, release: str) -> None:
         for name, stage in sorted(reached(release).items())
         if stage.maturity in (ALPHA, BETA)
     ]
-    text = "A set of key=value pairs that describe feature gates for alpha/experimental features. Options are:"
+    text = "Turn features on or off, as in Name=true,Other=false. This release has these gates:"
     flags.custom("feature-gates", {}, checked, "\n".join((text, *options)), kind="mapStringBool")
     flags.flags["feature-gates"].notices = lambda found: FeatureGates(release, found).notices
 

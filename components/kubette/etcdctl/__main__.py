@@ -6,7 +6,7 @@ from collections.abc import Sequence
 
 from kubette.etcdctl import endings
 
-DESCRIPTION = "A simple command line client for etcd3."
+DESCRIPTION = "Read and write the keys of a running etcd cluster, and manage its members."
 
 
 def main(argv: Sequence[str] | None = None) -> int:

@@ -212,70 +212,83 @@ def _range(options: Options, args: list[str]) -> tuple[str, str]:
 
 
 def _user_add_flags(flags: FlagSet) -> None:
-    flags.bool("interactive", True, "Read password from stdin instead of interactive terminal")
-    flags.string("new-user-password", "", "Supply password from the command line flag")
-    flags.bool("no-password", False, "Create a user without password (CN based auth only)")
+    flags.bool(
+        "interactive",
+        True,
+        "Ask for the password on the terminal. A script sets this to false and pipes the password in.",
+    )
+    flags.string("new-user-password", "", "The new user's password, so that etcdctl does not ask for it.")
+    flags.bool(
+        "no-password",
+        False,
+        "Give the user no password. Such a user logs in with a client certificate whose CN is the user's name.",
+    )
 
 
 def _user_get_flags(flags: FlagSet) -> None:
-    flags.bool("detail", False, "Show permissions of roles granted to the user")
+    flags.bool("detail", False, "Also print what each of the user's roles permits.")
 
 
 def _passwd_flags(flags: FlagSet) -> None:
-    flags.bool("interactive", True, "If true, read password from stdin instead of interactive terminal")
+    flags.bool(
+        "interactive",
+        True,
+        "Ask for the password on the terminal. A script sets this to false and pipes the password in.",
+    )
 
 
 def _range_flags(verb: str) -> Any:
     def declare(flags: FlagSet) -> None:
-        flags.bool("prefix", False, f"{verb} a prefix permission")
-        flags.bool(
-            "from-key",
-            False,
-            f"{verb} a permission of keys that are greater than or equal to the given key using byte compare",
-        )
+        flags.bool("prefix", False, f"{verb.title()} access to every key that begins with <key>.")
+        flags.bool("from-key", False, f"{verb.title()} access to <key> and to every key that sorts after it.")
 
     return declare
 
 
 AUTH = Command(
     "auth <enable or disable>",
-    "Enable or disable authentication",
+    "Decide whether clients must log in",
     commands=(
-        Command("enable", "Enables authentication", _enable),
-        Command("disable", "Disables authentication", _disable),
-        Command("status", "Returns authentication status", _status, since="3.5"),
+        Command("enable", "Start to check users and their roles; the user root must exist first", _enable),
+        Command("disable", "Let every client do everything without logging in", _disable),
+        Command("status", "Show whether clients must log in", _status, since="3.5"),
     ),
 )
 USER = Command(
     "user <subcommand>",
-    "User related commands",
+    "Manage etcd's own users, which are not those of Kubernetes",
     commands=(
-        Command("add <user name or user:password> [options]", "Adds a new user", _user_add, _user_add_flags),
-        Command("delete <user name>", "Deletes a user", _user_delete),
-        Command("get <user name> [options]", "Gets detailed information of a user", _user_get, _user_get_flags),
-        Command("list", "Lists all users", _user_list),
-        Command("passwd <user name> [options]", "Changes password of user", _user_passwd, _passwd_flags),
-        Command("grant-role <user name> <role name>", "Grants a role to a user", _user_grant_role),
-        Command("revoke-role <user name> <role name>", "Revokes a role from a user", _user_revoke_role),
+        Command(
+            "add <user name or user:password> [options]",
+            "Create a user, who has no roles at first",
+            _user_add,
+            _user_add_flags,
+        ),
+        Command("delete <user name>", "Remove a user, who can then no longer log in", _user_delete),
+        Command("get <user name> [options]", "Show which roles a user has", _user_get, _user_get_flags),
+        Command("list", "Print the name of every user", _user_list),
+        Command("passwd <user name> [options]", "Give a user a new password", _user_passwd, _passwd_flags),
+        Command("grant-role <user name> <role name>", "Let a user do what a role permits", _user_grant_role),
+        Command("revoke-role <user name> <role name>", "Take a role away from a user", _user_revoke_role),
     ),
 )
 ROLE = Command(
     "role <subcommand>",
-    "Role related commands",
+    "Manage roles, which say what keys a user may read and write",
     commands=(
-        Command("add <role name>", "Adds a new role", _role_add),
-        Command("delete <role name>", "Deletes a role", _role_delete),
-        Command("get <role name>", "Gets detailed information of a role", _role_get),
-        Command("list", "Lists all roles", _role_list),
+        Command("add <role name>", "Create a role, which permits nothing at first", _role_add),
+        Command("delete <role name>", "Remove a role, so that its users lose what it permitted", _role_delete),
+        Command("get <role name>", "Show which keys a role may read and write", _role_get),
+        Command("list", "Print the name of every role", _role_list),
         Command(
             "grant-permission [options] <role name> <permission type> <key> [endkey]",
-            "Grants a key to a role",
+            "Let a role read or write some keys",
             _grant_permission,
             _range_flags("grant"),
         ),
         Command(
             "revoke-permission <role name> <key> [endkey]",
-            "Revokes a key from a role",
+            "End a role's access to some keys",
             _revoke_permission,
             _range_flags("revoke"),
         ),

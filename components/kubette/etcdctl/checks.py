@@ -252,32 +252,35 @@ def _resident_bytes(context: Context, when: str) -> float:
 def _flags(kind: str) -> Callable[[FlagSet], None]:
     def declare(flags: FlagSet) -> None:
         title = "performance" if kind == "perf" else "datascale"
+        flags.string("load", "s", f"How hard the {title} check works the cluster: s, m, l or xl. Begin with s.")
         flags.string(
-            "load",
-            "s",
-            f"The {title} check's workload model. Accepted workloads: s(small), m(medium), l(large), xl(xLarge)",
+            "prefix",
+            f"/etcdctl-check-{kind}/",
+            f"The {title} check writes its keys below this prefix, and deletes them afterwards.",
         )
-        flags.string("prefix", f"/etcdctl-check-{kind}/", f"The prefix for writing the {title} check's keys.")
-        flags.bool("auto-compact", False, "Compact storage with last revision after test is finished.")
-        flags.bool("auto-defrag", False, "Defragment storage after test is finished.")
+        flags.bool(
+            "auto-compact",
+            False,
+            "Afterwards, discard the history that the check has made. The history of all other keys goes too.",
+        )
+        flags.bool("auto-defrag", False, "Afterwards, shrink the database files that the check has grown.")
 
     return declare
 
 
 CHECK = Command(
     "check <subcommand>",
-    "commands for checking properties of the etcd cluster",
+    "Put a cluster under load and see how it copes",
     commands=(
-        Command("perf [options]", "Check the performance of the etcd cluster", _perf, _flags("perf")),
+        Command(
+            "perf [options]", "Write keys for a minute, and judge the throughput and the latency", _perf, _flags("perf")
+        ),
         Command(
             "datascale [options]",
-            "Check the memory usage of holding data for different workloads on a given server endpoint.",
+            "Write many keys, and report how much memory they cost a member",
             _datascale,
             _flags("datascale"),
-            long=(
-                "If no endpoint is provided, localhost will be used. If multiple endpoints are provided, first "
-                "endpoint will be used."
-            ),
+            long="The memory is read from the metrics of one member, the first in --endpoints.",
         ),
     ),
 )

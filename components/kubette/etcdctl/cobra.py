@@ -79,11 +79,8 @@ class Program:
         self, name: str, description: str, version: tuple[str, str], commands: Sequence[Command], global_flags: Flags
     ) -> None:
         self.name = name
-        help_long = (
-            "Help provides help for any command in the application.\n"
-            f"Simply type {name} help [path to command] for full details."
-        )
-        self._help = Command("help [command]", "Help about any command", long=help_long)
+        help_long = f'Name the command with all its words, as in "{name} help snapshot status".'
+        self._help = Command("help [command]", "Explain a command and its flags", long=help_long)
         self.root = _as_of(
             version[1], Command(name, description, commands=(*commands, self._help), inherited=global_flags)
         )

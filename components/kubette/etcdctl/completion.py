@@ -7,21 +7,14 @@ are our own shorter ones (`shell_scripts`).
 
 import sys
 from collections.abc import Iterator, Sequence
-from enum import IntEnum
 
 from kubette.component_base.cli import shell_scripts
 from kubette.component_base.cli.flags import FlagError, FlagSet, HelpRequested, VersionRequested
+from kubette.component_base.cli.shell_scripts import Directive
 from kubette.etcdctl.cobra import Command, CommandLineError, Flags, Program, value_flag
 from kubette.etcdctl.context import Context
 
 QUESTIONS = ("__complete", "__completeNoDesc")
-
-
-class Directive(IntEnum):
-    """Tells the shell what it may offer besides the candidates. The names and numbers are cobra's."""
-
-    Default = 0  # files
-    NoFileComp = 4
 
 
 Candidate = tuple[str, str]
@@ -128,17 +121,14 @@ def _words(
 
 _COMPLETE = Command(
     "__complete [command-line]",
-    "Request shell completion choices for the specified command-line",
-    long=(
-        "__complete is a special command that is used by the shell completion logic\n"
-        "to request completion choices for the specified command-line."
-    ),
+    "Print the words that may come next",
+    long="The completion scripts run this command when you press Tab.",
     bare_use=True,
 )
 
 
 def _no_descriptions(flags: FlagSet) -> None:
-    flags.bool("no-descriptions", False, "disable completion descriptions")
+    flags.bool("no-descriptions", False, "Offer only the names, without a line that explains each.")
 
 
 def command(name: str) -> Command:
@@ -150,14 +140,16 @@ def command(name: str) -> Command:
             print(shell_scripts.script(shell, name, question), end="")
 
         flags: Flags = _no_descriptions
-        short = f"Generate the autocompletion script for {shell}"
+        short = f"Print a script for Tab completion in {shell}"
         long = shell_scripts.explanation(shell, name)
         return Command(shell, short, write, flags, long=long, no_args=True, bare_use=shell == "bash")
 
     return Command(
         "completion",
-        "Generate the autocompletion script for the specified shell",
+        "Set up Tab completion for your shell",
         commands=tuple(of(shell) for shell in shell_scripts.SHELLS),
-        long=f"Generate the autocompletion script for {name} for the specified shell.\n"
-        "See each sub-command's help for details on how to use the generated script.",
+        long=(
+            f"Each subcommand prints a script with which one shell completes the commands and flags of {name}.\n"
+            "Its --help says where to put the script."
+        ),
     )

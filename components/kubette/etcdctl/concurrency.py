@@ -243,14 +243,22 @@ def _follow(context: Context, request: pb.WatchCreateRequest) -> None:
 
 
 def _lock_flags(flags: FlagSet) -> None:
-    flags.int("ttl", 10, "timeout for session")
+    flags.int("ttl", 10, "If this process dies, the lock is freed after this many seconds.")
 
 
 def _elect_flags(flags: FlagSet) -> None:
-    flags.bool("listen", False, "observation mode", "l")
+    flags.bool("listen", False, "Print each new leader, and do not stand for election.", "l")
 
 
-LOCK = Command("lock <lockname> [exec-command arg1 arg2 ...]", "Acquires a named lock", _lock, _lock_flags)
+LOCK = Command(
+    "lock <lockname> [exec-command arg1 arg2 ...]",
+    "Wait for a lock, and hold it until Ctrl-C or until a given command ends",
+    _lock,
+    _lock_flags,
+)
 ELECT = Command(
-    "elect <election-name> [proposal]", "Observes and participates in leader election", _elect, _elect_flags
+    "elect <election-name> [proposal]",
+    "Stand in an election among clients, or follow who wins it",
+    _elect,
+    _elect_flags,
 )

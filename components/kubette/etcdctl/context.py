@@ -24,33 +24,67 @@ _WITHOUT_FLAG = frozenset({"ETCDCTL_API", "ETCDCTL_WATCH_KEY", "ETCDCTL_WATCH_RA
 
 def global_flags(flags: FlagSet) -> None:
     """Declare the flags that every command accepts."""
-    flags.strings("endpoints", ["127.0.0.1:2379"], "gRPC endpoints")
-    flags.bool("debug", False, "enable client-side debug logging")
-    flags.string("write-out", "simple", "set the output format (fields, json, protobuf, simple, table)", "w")
-    flags.bool("hex", False, "print byte strings as hex encoded strings")
-    if not version.is_before(version.server_version(environment()), "3.6"):
-        sent = "client-side request send limit in bytes (if 0, it defaults to 2.0 MiB (2 * 1024 * 1024).)"
-        flags.int("max-request-bytes", 0, sent)
-        flags.int(
-            "max-recv-bytes", 0, 'client-side response receive limit in bytes (if 0, it defaults to "math.MaxInt32")'
-        )
-    flags.duration("dial-timeout", 2.0, "dial timeout for client connections")
-    flags.duration("command-timeout", 5.0, "timeout for short running command (excluding dial timeout)")
-    flags.duration("keepalive-time", 2.0, "keepalive time for client connections")
-    flags.duration("keepalive-timeout", 6.0, "keepalive timeout for client connections")
-    flags.bool("insecure-transport", True, "disable transport security for client connections")
-    flags.bool("insecure-discovery", True, "accept insecure SRV records describing cluster endpoints")
-    skip = "skip server certificate verification (CAUTION: this option should be enabled only for testing purposes)"
-    flags.bool("insecure-skip-tls-verify", False, skip)
-    flags.string("cert", "", "identify secure client using this TLS certificate file")
-    flags.string("key", "", "identify secure client using this TLS key file")
-    flags.string("cacert", "", "verify certificates of TLS-enabled secure servers using this CA bundle")
-    flags.string("user", "", "username[:password] for authentication (prompt if password is not supplied)")
-    flags.string(
-        "password", "", "password for authentication (if this option is used, --user option shouldn't include password)"
+    flags.strings(
+        "endpoints",
+        ["127.0.0.1:2379"],
+        "The client URLs of the members to talk to. Name several, so that one may be down.",
     )
-    flags.string("discovery-srv", "", "domain name to query for SRV records describing cluster endpoints", "d")
-    flags.string("discovery-srv-name", "", "service name to query when using DNS discovery")
+    flags.bool(
+        "debug", False, "Print the value of each global flag first. This shows what the ETCDCTL_* variables have set."
+    )
+    flags.string(
+        "write-out",
+        "simple",
+        "How to print the result: simple, table, json, fields or protobuf. Only some commands have a table.",
+        "w",
+    )
+    flags.bool(
+        "hex", False, "Show keys and values in hexadecimal, which keeps binary data from garbling your terminal."
+    )
+    if not version.is_before(version.server_version(environment()), "3.6"):
+        sent = "Refuse to send a request with more bytes than this. With 0, only the server sets a limit."
+        flags.int("max-request-bytes", 0, sent)
+        flags.int("max-recv-bytes", 0, "Fail if a response has more bytes than this. 0 sets no limit.")
+    flags.duration("dial-timeout", 2.0, "How long to try to connect before giving up.")
+    flags.duration(
+        "command-timeout",
+        5.0,
+        "How long to wait for a response. Raise it for slow work, such as defragmenting a large database.",
+    )
+    flags.duration(
+        "keepalive-time",
+        2.0,
+        "How long a connection may be silent before etcdctl pings the member. Less than 10s counts as 10s.",
+    )
+    flags.duration("keepalive-timeout", 6.0, "How long a ping may go unanswered before the connection counts as dead.")
+    flags.bool(
+        "insecure-transport", True, "Use no TLS for an endpoint without a scheme, unless a certificate flag is given."
+    )
+    flags.bool("insecure-discovery", True, "Also use the endpoints without TLS that --discovery-srv finds.")
+    skip = (
+        "Trust any server, whatever its certificate says. An impostor could then read your requests, so prefer "
+        "--cacert."
+    )
+    flags.bool("insecure-skip-tls-verify", False, skip)
+    flags.string("cert", "", "The client certificate to show. An etcd that kubeadm has set up demands one.")
+    flags.string("key", "", "The private key that belongs to --cert.")
+    flags.string(
+        "cacert",
+        "",
+        "The CA that signed the members' certificates. kubeadm keeps it in /etc/kubernetes/pki/etcd/ca.crt.",
+    )
+    flags.string(
+        "user", "", "Log in as NAME or NAME:PASSWORD, once authentication is on. etcdctl asks for a missing password."
+    )
+    flags.string(
+        "password", "", "The password for --user, whose whole value is then the name, even with a colon in it."
+    )
+    flags.string(
+        "discovery-srv", "", "Look the members up in this domain's SRV records, so that you need not list them.", "d"
+    )
+    flags.string(
+        "discovery-srv-name", "", "A suffix for the names of those SRV records, if several clusters share the domain."
+    )
 
 
 def apply_environment(flags: FlagSet, options: Options, environment: Mapping[str, str]) -> None:

@@ -32,15 +32,19 @@ def _target(args: list[str]) -> str:
 
 DOWNGRADE = Command(
     "downgrade <TARGET_VERSION>",
-    "Downgrade related commands",
+    "Prepare a cluster to go back by one minor release",
     commands=(
         Command(
             "validate <TARGET_VERSION>",
-            "Validate downgrade capability before starting downgrade",
+            "Ask whether the cluster could go back to a release, and change nothing",
             _ask(pb.DowngradeRequest.VALIDATE),
         ),
-        Command("enable <TARGET_VERSION>", "Start a downgrade action to cluster", _ask(pb.DowngradeRequest.ENABLE)),
-        Command("cancel", "Cancel the ongoing downgrade action to cluster", _ask(pb.DowngradeRequest.CANCEL)),
+        Command(
+            "enable <TARGET_VERSION>",
+            "Lower the cluster's version, so that you can restart each member with the older program",
+            _ask(pb.DowngradeRequest.ENABLE),
+        ),
+        Command("cancel", "Call off a downgrade, and stay with the current release", _ask(pb.DowngradeRequest.CANCEL)),
     ),
     since="3.5",
 )

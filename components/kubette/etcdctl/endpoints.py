@@ -198,41 +198,48 @@ def _alarm(name: str) -> Callable[[Context], None]:
 
 
 def _cluster_flag(flags: FlagSet) -> None:
-    flags.bool("cluster", False, "use all endpoints from the cluster member list")
+    flags.bool("cluster", False, "Find all members through --endpoints, and run the command on each of them.")
 
 
 def _hash_flags(flags: FlagSet) -> None:
-    flags.int("rev", 0, "maximum revision to hash (default: all revisions)")
+    flags.int(
+        "rev", 0, "Hash the history only up to this revision, so that members can be compared. 0 means the newest."
+    )
 
 
 def _defrag_flags(flags: FlagSet) -> None:
     _cluster_flag(flags)
-    flags.string("data-dir", "", "Optional. If present, defragments a data directory not in use by etcd.")
+    flags.string("data-dir", "", "Work on the files of a stopped member in this directory, and contact no server.")
 
 
-_STATUS_LONG = """When --write-out is set to simple, this command prints out comma-separated status lists \
-for each endpoint.
-The items in the lists are endpoint, ID, version, db size, is leader, is learner, raft term, raft index, raft applied \
-index, errors."""
+_STATUS_LONG = """Each member gets one line. Add "-w table" to see the names of the columns.
+A member whose Raft index stays behind those of the others is not keeping up."""
 
 ENDPOINT = Command(
     "endpoint <subcommand>",
-    "Endpoint related commands",
+    "Examine the members one by one",
     inherited=_cluster_flag,
     commands=(
-        Command("health", "Checks the healthiness of endpoints specified in `--endpoints` flag", _health),
+        Command("health", "Test whether each endpoint can serve a read, which takes a quorum", _health),
         Command(
-            "status", "Prints out the status of endpoints specified in `--endpoints` flag", _status, long=_STATUS_LONG
+            "status",
+            "Show each endpoint's release, database size and Raft state, and which one leads",
+            _status,
+            long=_STATUS_LONG,
         ),
-        Command("hashkv", "Prints the KV history hash for each endpoint in --endpoints", _hash_kv, _hash_flags),
+        Command(
+            "hashkv", "Print a checksum of each endpoint's data, to find a member that differs", _hash_kv, _hash_flags
+        ),
     ),
 )
-DEFRAG = Command("defrag", "Defragments the storage of the etcd members with given endpoints", _defrag, _defrag_flags)
+DEFRAG = Command(
+    "defrag", "Shrink each endpoint's database file by the space that compactions have freed", _defrag, _defrag_flags
+)
 ALARM = Command(
     "alarm <subcommand>",
-    "Alarm related commands",
+    "See and clear the alarms NOSPACE and CORRUPT, which block writes",
     commands=(
-        Command("disarm", "Disarms all alarms", _alarm("disarm")),
-        Command("list", "Lists all alarms", _alarm("list")),
+        Command("disarm", "Clear the alarms, after you have removed their cause", _alarm("disarm")),
+        Command("list", "Show which members have raised an alarm", _alarm("list")),
     ),
 )

@@ -9,7 +9,7 @@ class Exit(IntEnum):
     ERROR = 1
     BAD_CONNECTION = 2
     INVALID_INPUT = 3  # of txn and watch
-    BAD_FEATURE = 4  # a valid flag with an unsupported value
+    BAD_FEATURE = 4  # a flag whose value asks for something that is not supported
     INTERRUPTED = 5
     IO = 6
     BAD_ARGS = 128

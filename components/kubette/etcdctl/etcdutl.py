@@ -13,7 +13,7 @@ from kubette.etcdctl.context import Context
 from kubette.etcdctl.errors import CommandError
 from kubette.stdx import system_errors
 
-DESCRIPTION = "An administrative command line tool for etcd3."
+DESCRIPTION = "Work on etcd's snapshots and data directories, without a running server."
 
 
 def _hash_kv(context: Context) -> None:
@@ -56,23 +56,30 @@ def _backup(context: Context) -> None:
 
 
 def _backup_flags(flags: FlagSet) -> None:
-    flags.string("data-dir", "", "Path to the etcd data dir")
-    flags.string("wal-dir", "", "Path to the etcd wal dir")
-    flags.string("backup-dir", "", "Path to the backup dir")
-    flags.string("backup-wal-dir", "", "Path to the backup wal dir")
-    flags.bool("with-v3", True, "Backup v3 backend data")
+    flags.string("data-dir", "", "The data directory of the member, which must be stopped.")
+    flags.string("wal-dir", "", "Where the member's write-ahead log is, if it was run with --wal-dir.")
+    flags.string("backup-dir", "", "The directory that receives the copy.")
+    flags.string("backup-wal-dir", "", "Put the copy of the write-ahead log here, and not inside --backup-dir.")
+    flags.bool("with-v3", True, "Also copy the v3 database, which is where Kubernetes keeps its objects.")
 
 
 def _hash_flags(flags: FlagSet) -> None:
-    flags.int("rev", 0, "maximum revision to hash (default: latest revision)")
+    flags.int(
+        "rev", 0, "Hash the history only up to this revision, so that members can be compared. 0 means the newest."
+    )
 
 
 def _defrag_flags(flags: FlagSet) -> None:
-    flags.string("data-dir", "", "Required. Defragments a data directory not in use by etcd.")
+    flags.string("data-dir", "", "The data directory of the member, which must be stopped.")
 
 
 def _global_flags(flags: FlagSet) -> None:
-    flags.string("write-out", "simple", "set the output format (fields, json, protobuf, simple, table)", "w")
+    flags.string(
+        "write-out",
+        "simple",
+        "How to print the result: simple, table, json, fields or protobuf. Only some commands have a table.",
+        "w",
+    )
 
 
 def main(argv: Sequence[str] | None = None) -> int:
@@ -80,21 +87,27 @@ def main(argv: Sequence[str] | None = None) -> int:
     from kubette.etcdctl.cobra import Program
 
     snapshot = Command(
-        "snapshot <subcommand>", "Manages etcd node snapshots", commands=(snapshots.RESTORE, snapshots.STATUS)
+        "snapshot <subcommand>",
+        "Inspect a backup file, or restore a member from it",
+        commands=(snapshots.RESTORE, snapshots.STATUS),
     )
     commands = (
         Command(
             "backup",
-            "[legacy] offline backup of etcd directory",
+            "Copy a member's data directory, as backups were made for the v2 API",
             _backup,
             _backup_flags,
-            long="Prefer: `etcdctl snapshot save` instead.",
+            long="For a backup of Kubernetes, run `etcdctl snapshot save`, which needs no member to stop.",
             required=("data-dir", "backup-dir"),
         ),
         storage.CHECK,
-        Command("defrag", "Defragments the storage of the etcd", _defrag, _defrag_flags, required=("data-dir",)),
+        Command(
+            "defrag", "Shrink the database file of a stopped member", _defrag, _defrag_flags, required=("data-dir",)
+        ),
         snapshot,
-        Command("hashkv <filename>", "Prints the KV history hash of a given file", _hash_kv, _hash_flags),
+        Command(
+            "hashkv <filename>", "Print a checksum of the data in a snapshot or database file", _hash_kv, _hash_flags
+        ),
         storage.MIGRATE,
         completion.command("etcdutl"),
         versions.ETCDUTL,

@@ -58,10 +58,10 @@ def _key_range(options: Options, args: list[str]) -> tuple[bytes, bytes]:
 
 
 def put_flags(flags: FlagSet) -> None:
-    flags.string("lease", "0", "lease ID (in hexadecimal) to attach to the key")
-    flags.bool("prev-kv", False, "return the previous key-value pair before modification")
-    flags.bool("ignore-value", False, "updates the key using its current value")
-    flags.bool("ignore-lease", False, "updates the key using its current lease")
+    flags.string("lease", "0", "Delete the key when this lease ends. Give the ID as 'lease grant' printed it.")
+    flags.bool("prev-kv", False, "Also print what the key held until now.")
+    flags.bool("ignore-value", False, "Keep the value, and give no <value>. This moves a key to another lease.")
+    flags.bool("ignore-lease", False, "Keep the key's lease. A plain put would detach the key from it.")
 
 
 def put_request(options: Options, args: list[str]) -> pb.PutRequest:
@@ -94,17 +94,31 @@ def _put(context: Context) -> None:
 
 
 def get_flags(flags: FlagSet) -> None:
-    flags.string("consistency", "l", "Linearizable(l) or Serializable(s)")
-    flags.string("order", "", "Order of results; ASCEND or DESCEND (ASCEND by default)")
-    flags.string("sort-by", "", "Sort target; CREATE, KEY, MODIFY, VALUE, or VERSION")
-    flags.int("limit", 0, "Maximum number of results")
-    flags.bool("prefix", False, "Get keys with matching prefix")
-    flags.bool("from-key", False, "Get keys that are greater than or equal to the given key using byte compare")
-    flags.int("rev", 0, "Specify the kv revision")
-    flags.bool("keys-only", False, "Get only the keys")
+    flags.string(
+        "consistency",
+        "l",
+        "With l, a quorum confirms that the result is current. With s, one member responds alone, even without a "
+        "quorum, and may be behind.",
+    )
+    flags.string("order", "", "The direction of --sort-by: ASCEND or DESCEND.")
+    flags.string(
+        "sort-by",
+        "",
+        "Order the keys by KEY, VALUE or VERSION, or by the revision of their creation (CREATE) or last change "
+        "(MODIFY).",
+    )
+    flags.int("limit", 0, "Stop after this many keys. 0 prints all.")
+    flags.bool("prefix", False, "Read every key that begins with <key>, such as /registry/pods/.")
+    flags.bool("from-key", False, "Read <key> and every key that sorts after it.")
+    flags.int("rev", 0, "Read the keys as they were at this revision, which must not be compacted yet. 0 means now.")
+    flags.bool("keys-only", False, "Leave out the values. This is the way to browse what Kubernetes has stored.")
     if versions.since("3.5"):
-        flags.bool("count-only", False, "Get only the count")
-    flags.bool("print-value-only", False, 'Only write values when using the "simple" output format')
+        flags.bool("count-only", False, "Print how many keys match, and not the keys. It needs '-w fields'.")
+    flags.bool(
+        "print-value-only",
+        False,
+        "Leave out the keys in the simple format, so that you can pipe a value to another program.",
+    )
     if versions.since("3.6"):
         for name, text in _REVISION_LIMITS.items():
             flags.int(name, 0, text)
@@ -160,11 +174,15 @@ def _get(context: Context) -> None:
 
 
 def del_flags(flags: FlagSet) -> None:
-    flags.bool("prefix", False, "delete keys with matching prefix")
-    flags.bool("prev-kv", False, "return deleted key-value pairs")
-    flags.bool("from-key", False, "delete keys that are greater than or equal to the given key using byte compare")
+    flags.bool("prefix", False, "Remove every key that begins with <key>.")
+    flags.bool("prev-kv", False, "Also print the removed keys with their last values.")
+    flags.bool("from-key", False, "Remove <key> and every key that sorts after it.")
     if versions.since("3.5"):
-        flags.bool("range", False, "delete range of keys")
+        flags.bool(
+            "range",
+            False,
+            "Confirm that two arguments mean a range. Otherwise etcdctl warns you and waits two seconds.",
+        )
 
 
 def del_request(options: Options, args: list[str]) -> pb.DeleteRangeRequest:
@@ -190,7 +208,7 @@ def _del(context: Context) -> None:
 
 
 def _compaction_flags(flags: FlagSet) -> None:
-    flags.bool("physical", False, "'true' to wait for compaction to physically remove all old revisions")
+    flags.bool("physical", False, "Return only when the old revisions have left the database. Use it before 'defrag'.")
 
 
 def _compaction(context: Context) -> None:
@@ -206,36 +224,39 @@ def _compaction(context: Context) -> None:
 
 
 _PUT_LONG = """
-Puts the given key into the store.
+Each put makes a new revision. The former value stays readable with 'get --rev' until a compaction.
 
-When <value> begins with '-', <value> is interpreted as a flag.
-Insert '--' for workaround:
+Leave out <value> to take it from standard input:
 
-$ put <key> -- <value>
-$ put -- <key> <value>
+$ etcdctl put settings < settings.json
 
-If <value> isn't given as a command line argument and '--ignore-value' is not specified,
-this command tries to read the value from standard input.
+A key or value with a leading dash must come after '--':
 
-If <lease> isn't given as a command line argument and '--ignore-lease' is not specified,
-this command tries to read the value from standard input.
-
-For example,
-$ cat file | put <key>
-will store the content of the file to <key>.
+$ etcdctl put -- temperature -5
 """
 
 PUT = Command(
     "put [options] <key> <value> (<value> can also be given from stdin)",
-    "Puts the given key into the store",
+    "Write a value, and create its key if necessary",
     _put,
     put_flags,
     long=_PUT_LONG,
 )
-GET = Command("get [options] <key> [range_end]", "Gets the key or a range of keys", _get, get_flags)
+GET = Command(
+    "get [options] <key> [range_end]",
+    "Read one key, or all from <key> up to but not including range_end",
+    _get,
+    get_flags,
+)
 DEL = Command(
-    "del [options] <key> [range_end]", "Removes the specified key or range of keys [key, range_end)", _del, del_flags
+    "del [options] <key> [range_end]",
+    "Delete one key, or all from <key> up to but not including range_end",
+    _del,
+    del_flags,
 )
 COMPACTION = Command(
-    "compaction [options] <revision>", "Compacts the event history in etcd", _compaction, _compaction_flags
+    "compaction [options] <revision>",
+    "Discard the history before a revision, so that its space can be reused",
+    _compaction,
+    _compaction_flags,
 )

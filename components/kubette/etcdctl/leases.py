@@ -125,21 +125,31 @@ def _keep_alive(context: Context) -> None:
 
 
 def _time_to_live_flags(flags: FlagSet) -> None:
-    flags.bool("keys", False, "Get keys attached to this lease")
+    flags.bool("keys", False, "Also list the keys that will be deleted with the lease.")
 
 
 def _keep_alive_flags(flags: FlagSet) -> None:
-    flags.bool("once", False, "Resets the keep-alive time to its original value and exits immediately")
+    flags.bool("once", False, "Renew the lease a single time, and do not keep running.")
 
 
 LEASE = Command(
     "lease <subcommand>",
-    "Lease related commands",
+    "Manage leases, which are timers that delete their keys when they run out",
     commands=(
-        Command("grant <ttl>", "Creates leases", _grant),
-        Command("revoke <leaseID>", "Revokes leases", _revoke),
-        Command("timetolive <leaseID> [options]", "Get lease information", _time_to_live, _time_to_live_flags),
-        Command("list", "List all active leases", _list),
-        Command("keep-alive [options] <leaseID>", "Keeps leases alive (renew)", _keep_alive, _keep_alive_flags),
+        Command("grant <ttl>", "Start a lease of <ttl> seconds, and print its ID", _grant),
+        Command("revoke <leaseID>", "End a lease now, and delete its keys", _revoke),
+        Command(
+            "timetolive <leaseID> [options]",
+            "Show how many seconds a lease has left",
+            _time_to_live,
+            _time_to_live_flags,
+        ),
+        Command("list", "Print the ID of every lease that has not run out", _list),
+        Command(
+            "keep-alive [options] <leaseID>",
+            "Renew a lease again and again, until Ctrl-C",
+            _keep_alive,
+            _keep_alive_flags,
+        ),
     ),
 )

@@ -108,39 +108,60 @@ def _move_leader(context: Context) -> None:
 
 
 def _add_flags(flags: FlagSet) -> None:
-    flags.string("peer-urls", "", "comma separated peer URLs for the new member.")
-    flags.bool("learner", False, "indicates if the new member is raft learner")
+    flags.string(
+        "peer-urls",
+        "",
+        "Where the others will reach the new member. Start it with the same URLs in --initial-advertise-peer-urls.",
+    )
+    flags.bool(
+        "learner",
+        False,
+        "Let the member copy the data without a vote, so that the quorum stays as it is until 'member promote'.",
+    )
 
 
 def _list_flags(flags: FlagSet) -> None:
     if versions.since("3.6"):
-        flags.string("consistency", "l", "Linearizable(l) or Serializable(s)")
+        flags.string(
+            "consistency",
+            "l",
+            "With l, a quorum confirms that the result is current. With s, one member responds alone, even without a "
+            "quorum, and may be behind.",
+        )
 
 
 def _update_flags(flags: FlagSet) -> None:
-    flags.string("peer-urls", "", "comma separated peer URLs for the updated member.")
+    flags.string("peer-urls", "", "Where the others reach the member from now on, such as https://10.0.0.2:2380.")
 
 
-_LIST_LONG = """When --write-out is set to simple, this command prints out comma-separated member lists \
-for each endpoint.
-The items in the lists are ID, Status, Name, Peer Addrs, Client Addrs, Is Learner."""
+_LIST_LONG = """Each member gets one line, which begins with the ID that the other member commands take.
+"started" does not say that it is running now: ask 'endpoint health'. Add "-w table" to see the names of the columns."""
 
 MEMBER = Command(
     "member <subcommand>",
-    "Membership related commands",
+    "See and change which members make up the cluster",
     commands=(
-        Command("add <memberName> [options]", "Adds a member into the cluster", _add, _add_flags),
-        Command("remove <memberID>", "Removes a member from the cluster", _remove),
-        Command("update <memberID> [options]", "Updates a member in the cluster", _update, _update_flags),
-        Command("list", "Lists all members in the cluster", _list, _list_flags, long=_LIST_LONG),
+        Command(
+            "add <memberName> [options]",
+            "Announce a new member, and print the settings to start it with",
+            _add,
+            _add_flags,
+        ),
+        Command("remove <memberID>", "Take a member out for good, so that it no longer counts for the quorum", _remove),
+        Command(
+            "update <memberID> [options]", "Tell the cluster that a member has new peer URLs", _update, _update_flags
+        ),
+        Command("list", "Show each member's ID, name and URLs", _list, _list_flags, long=_LIST_LONG),
         Command(
             "promote <memberID>",
-            "Promotes a non-voting member in the cluster",
+            "Give a learner its vote",
             _promote,
-            long="Promotes a non-voting learner member to a voting one in the cluster.",
+            long="This fails until the learner has caught up with the leader. In that case, try again a little later.",
         ),
     ),
 )
 MOVE_LEADER = Command(
-    "move-leader <transferee-member-id>", "Transfers leadership to another etcd cluster member.", _move_leader
+    "move-leader <transferee-member-id>",
+    "Make another member the leader, for example before you stop the current one",
+    _move_leader,
 )

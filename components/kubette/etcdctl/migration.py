@@ -88,10 +88,14 @@ def _transformed(program: str, nodes: bytes) -> list[KeyValue]:
 
 
 def _flags(flags: FlagSet) -> None:
-    flags.string("data-dir", "", "Path to the data directory")
-    flags.string("wal-dir", "", "Path to the WAL directory")
-    flags.string("transformer", "", "Path to the user-provided transformer program")
-    flags.bool("no-ttl", False, "Do not convert TTL keys")
+    flags.string("data-dir", "", "The data directory of the member, which must be stopped.")
+    flags.string("wal-dir", "", "Where the member's write-ahead log is, if it was run with --wal-dir.")
+    flags.string(
+        "transformer",
+        "",
+        "A program that converts the keys. It reads v2 nodes as JSON, and writes v3 pairs as Protobuf.",
+    )
+    flags.bool("no-ttl", False, "Leave out the keys that have an expiry.")
 
 
-MIGRATE = Command("migrate", "Migrates keys in a v2 store to a mvcc store", _migrate, _flags)
+MIGRATE = Command("migrate", "Copy a stopped member's v2 keys to where v3 clients see them", _migrate, _flags)

@@ -118,28 +118,37 @@ def _tell(mirror: _Mirror) -> None:
 
 
 def _flags(flags: FlagSet) -> None:
-    flags.string("prefix", "", "Key-value prefix to mirror")
-    flags.string(
-        "dest-prefix", "", "destination prefix to mirror a prefix to a different prefix in the destination cluster"
+    flags.string("prefix", "", "Copy only the keys that begin with this.")
+    flags.string("dest-prefix", "", "In the copies, put this in place of --prefix.")
+    flags.bool("no-dest-prefix", False, "In the copies, leave out --prefix.")
+    flags.string("dest-cert", "", "The client certificate to show to the destination.")
+    flags.string("dest-key", "", "The private key that belongs to --dest-cert.")
+    flags.string("dest-cacert", "", "The CA that signed the destination's certificates.")
+    flags.bool(
+        "dest-insecure-transport",
+        True,
+        "Use no TLS for a destination without a scheme, unless a certificate flag is given.",
     )
-    flags.bool("no-dest-prefix", False, "mirror key-values to the root of the destination cluster")
-    flags.string("dest-cert", "", "Identify secure client using this TLS certificate file for the destination cluster")
-    flags.string("dest-key", "", "Identify secure client using this TLS key file")
-    flags.string("dest-cacert", "", "Verify certificates of TLS enabled secure servers using this CA bundle")
-    flags.bool("dest-insecure-transport", True, "Disable transport security for client connections")
     if versions.since("3.5"):
         flags.string(
-            "dest-user", "", "Destination username[:password] for authentication (prompt if password is not supplied)"
+            "dest-user", "", "Log in to the destination as NAME or NAME:PASSWORD. etcdctl asks for a missing password."
         )
-        password = (
-            "Destination password for authentication (if this option is used, --user option shouldn't include password)"
-        )
+        password = "The password for --dest-user, whose whole value is then the name."
         flags.string("dest-password", "", password)
     if versions.since("3.6"):
-        flags.int("rev", 0, "Specify the kv revision to start to mirror")
-        flags.int("max-txn-ops", 128, "Maximum number of operations permitted in a transaction during syncing updates.")
+        flags.int(
+            "rev", 0, "Skip the first full copy, and replay the changes from this revision on. This resumes a mirror."
+        )
+        flags.int(
+            "max-txn-ops",
+            128,
+            "Put at most this many changes into one transaction. Keep it within the destination's own limit.",
+        )
 
 
 MAKE_MIRROR = Command(
-    "make-mirror [options] <destination>", "Makes a mirror at the destination etcd cluster", _make_mirror, _flags
+    "make-mirror [options] <destination>",
+    "Copy keys to another cluster, and keep copying their changes",
+    _make_mirror,
+    _flags,
 )

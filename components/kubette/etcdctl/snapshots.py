@@ -187,41 +187,53 @@ def _log_member(peers: list[str]) -> Callable[[int, int], None]:
 
 
 def restore_flags(flags: FlagSet) -> None:
-    flags.string("data-dir", "", "Path to the data directory")
-    flags.string("wal-dir", "", "Path to the WAL directory (use --data-dir if none given)")
     flags.string(
-        "initial-cluster", "default=http://localhost:2380", "Initial cluster configuration for restore bootstrap"
+        "data-dir",
+        "",
+        "The new directory for the restored member. Point etcd, or the volume of its static pod, at it afterwards.",
+    )
+    flags.string("wal-dir", "", "Put the write-ahead log here, if the member will be run with --wal-dir.")
+    flags.string(
+        "initial-cluster",
+        "default=http://localhost:2380",
+        "Every member of the restored cluster, as NAME=PEER_URL. Restore each one from the same file, with the same "
+        "list.",
     )
     flags.string(
-        "initial-cluster-token", "etcd-cluster", "Initial cluster token for the etcd cluster during restore bootstrap"
+        "initial-cluster-token",
+        "etcd-cluster",
+        "A word from which the new IDs are derived. A fresh one keeps members of the old cluster out.",
     )
-    peers = "List of this member's peer URLs to advertise to the rest of the cluster"
+    peers = "Where the others will reach this member. It must agree with --initial-cluster."
     flags.string("initial-advertise-peer-urls", "http://localhost:2380", peers)
-    flags.string("name", "default", "Human-readable name for this member")
-    flags.bool(
-        "skip-hash-check", False, "Ignore snapshot integrity hash value (required if copied from data directory)"
+    flags.string("name", "default", "Which member of --initial-cluster this directory is for.")
+    flags.bool("skip-hash-check", False, "Accept a file without a valid checksum. A copy of member/snap/db has none.")
+    flags.int(
+        "bump-revision",
+        0,
+        "Add this to the revision, so that clients such as Kubernetes' controllers never see it go backwards.",
     )
-    flags.int("bump-revision", 0, "How much to increase the latest revision after restore")
     mark = (
-        "Mark the latest revision after restore as the point of scheduled compaction (required if --bump-revision > 0, "
-        "disallowed otherwise)"
+        "Treat all earlier revisions as compacted, so that watchers must list again. It goes together with "
+        "--bump-revision."
     )
     flags.bool("mark-compacted", False, mark)
 
 
-_STATUS_LONG = """When --write-out is set to simple, this command prints out comma-separated status lists \
-for each endpoint.
-The items in the lists are hash, revision, total keys, total size."""
-
-STATUS = Command("status <filename>", "Gets backend snapshot status of a given file", status, long=_STATUS_LONG)
-RESTORE = Command(
-    "restore <filename> [options]", "Restores an etcd member snapshot to an etcd directory", restore, restore_flags
+_STATUS_LONG = (
+    '""Run this after \'snapshot save\' to see that the file is readable. Add "-w table" to see the names of the '
+    'columns.""'
 )
+
+STATUS = Command(
+    "status <filename>", "Show a backup's checksum, revision, number of keys and size", status, long=_STATUS_LONG
+)
+RESTORE = Command("restore <filename> [options]", "Build a new data directory from a backup", restore, restore_flags)
 SNAPSHOT = Command(
     "snapshot <subcommand>",
-    "Manages etcd node snapshots",
+    "Back up etcd's data, and work with the backup files",
     commands=(
-        Command("save <filename>", "Stores an etcd node backend snapshot to a given file", _save),
+        Command("save <filename>", "Download a backup of all data from one running member", _save),
         STATUS,
         RESTORE,
     ),

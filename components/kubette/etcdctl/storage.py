@@ -87,22 +87,30 @@ def _check_v2_store(context: Context) -> None:
 
 
 def _migrate_flags(flags: FlagSet) -> None:
-    flags.string("data-dir", "", "Path to the etcd data dir")
-    target = 'Target etcd version to migrate contents of data dir. Minimal value 3.5. Format "X.Y" for example 3.6.'
+    flags.string("data-dir", "", "The data directory of the member, which must be stopped.")
+    target = "The minor release that will open the files, such as 3.6. The oldest is 3.5."
     flags.string("target-version", "", target)
-    flags.bool("force", False, "Ignore migration failure and forcefully override storage version. Not recommended.")
+    flags.bool(
+        "force", False, "Write the new version even if the checks fail. etcd may then be unable to use the data."
+    )
 
 
 def _check_flags(flags: FlagSet) -> None:
-    flags.string("data-dir", "", "Required. A data directory not in use by etcd.")
+    flags.string("data-dir", "", "The data directory of the member, which must be stopped.")
 
 
 MIGRATE = Command(
     "migrate",
-    "Migrates schema of etcd data dir files to make them compatible with different etcd version",
+    "Mark a stopped member's files for another release of etcd",
     _migrate,
     _migrate_flags,
     required=("data-dir", "target-version"),
 )
-_V2_STORE = Command("v2store", "Check custom content in v2store", _check_v2_store, _check_flags, required=("data-dir",))
-CHECK = Command("check <subcommand>", "commands for checking properties", commands=(_V2_STORE,))
+_V2_STORE = Command(
+    "v2store",
+    "Look for v2 data, which must be gone before an upgrade to 3.6",
+    _check_v2_store,
+    _check_flags,
+    required=("data-dir",),
+)
+CHECK = Command("check <subcommand>", "Examine the files of a stopped member", commands=(_V2_STORE,))

@@ -109,7 +109,9 @@ def _txn(context: Context) -> None:
 
 
 def _flags(flags: FlagSet) -> None:
-    flags.bool("interactive", False, "Input transaction in interactive mode", "i")
+    flags.bool("interactive", False, "Prompt for the comparisons, and then for the requests of each outcome.", "i")
 
 
-TXN = Command("txn [options]", "Txn processes all the requests in one transaction", _txn, _flags)
+TXN = Command(
+    "txn [options]", "Compare keys and then run one of two lists of requests, in one atomic step", _txn, _flags
+)

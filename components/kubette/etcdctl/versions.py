@@ -21,7 +21,7 @@ def _print(program: str) -> Command:
         server, api = release()
         print(f"{program} version: {server}\nAPI version: {api}")
 
-    return Command("version", f"Prints the version of {program}", run)
+    return Command("version", f"Show which release {program} is, without asking a server", run)
 
 
 ETCDCTL = _print("etcdctl")

@@ -33,12 +33,17 @@ class Wanted:
 
 
 def _flags(flags: FlagSet) -> None:
-    flags.bool("interactive", False, "Interactive mode", "i")
-    flags.bool("prefix", False, "Watch on a prefix if prefix is set")
-    flags.int("rev", 0, "Revision to start watching")
-    flags.bool("prev-kv", False, "get the previous key-value pair before the event happens")
+    flags.bool(
+        "interactive",
+        False,
+        "Read 'watch' and 'progress' commands from standard input, to run several watches at once.",
+        "i",
+    )
+    flags.bool("prefix", False, "Follow every key that begins with the given one, such as /registry/pods/.")
+    flags.int("rev", 0, "First replay the changes from this revision on. 0 shows only new ones.")
+    flags.bool("prev-kv", False, "With each change, also print what the key held until then.")
     if versions.since("3.5"):
-        flags.bool("progress-notify", False, "get periodic watch progress notification from server")
+        flags.bool("progress-notify", False, "Have the server report its revision now and then while nothing changes.")
 
 
 def wanted(options: Options, words: Sequence[str], args: Sequence[str], env_key: str, env_range: str) -> Wanted:
@@ -214,7 +219,7 @@ def _line(words: list[str], env_key: str, env_range: str) -> Wanted:
 
 WATCH = Command(
     "watch [options] [key or prefix] [range_end] [--] [exec-command arg1 arg2 ...]",
-    "Watches events stream on keys or prefixes",
+    "Print the changes of keys as they happen, or run a command for each",
     _watch,
     _flags,
 )

@@ -41,7 +41,8 @@ def certificate_lifetimes(registry: Registry) -> Histogram:
     """Return the histogram in which authentication records the remaining lifetime of client certificates."""
     return registry.histogram(
         "apiserver_client_certificate_expiration_seconds",
-        "[ALPHA] Distribution of the remaining lifetime on the certificate used to authenticate a request.",
+        "[ALPHA] Seconds until the client certificate of a request expires. Low buckets warn that a client will soon "
+        "be locked out.",
         (),
         _LIFETIME_BUCKETS,
     )
@@ -54,12 +55,12 @@ class RequestMetrics:
         self._catalogue = catalogue
         self._total = registry.counter(
             "apiserver_request_total",
-            "[STABLE] Counter of apiserver requests broken out for each verb, resource and code.",
+            "[STABLE] Requests that the API server has responded to. Codes from 500 on are its own failures.",
             ("verb", "dry_run", *_WHAT, "code"),
         )
         self._terminations = registry.counter(
             "apiserver_request_terminations_total",
-            "[ALPHA] Number of requests which apiserver terminated in self-defense.",
+            "[ALPHA] Requests that the API server has refused or cut short to protect itself.",
             ("verb", *_WHAT, "code"),
         )
         self._durations = [
@@ -67,18 +68,12 @@ class RequestMetrics:
             for name, help_text, buckets in (
                 (
                     "apiserver_request_duration_seconds",
-                    (
-                        "[STABLE] Response latency distribution in seconds for each verb, group, version, "
-                        "resource and scope."
-                    ),
+                    "[STABLE] Seconds from the arrival of a request to the end of its response.",
                     _BUCKETS,
                 ),
                 (
                     "apiserver_request_sli_duration_seconds",
-                    (
-                        "[ALPHA] Response latency distribution (not counting webhook duration and priority & fairness "
-                        "queue wait times) in seconds."
-                    ),
+                    "[ALPHA] Seconds that a request took, without its wait in a priority level's queue.",
                     _SLI_BUCKETS,
                 ),
             )
@@ -86,7 +81,7 @@ class RequestMetrics:
         registry.add(
             Table(
                 "apiserver_storage_objects",
-                "[STABLE] Number of stored objects at the time of last check split by kind.",
+                "[STABLE] How many objects of each resource exist. Look here when etcd grows.",
                 ("resource",),
                 "gauge",
                 lambda: {
@@ -97,7 +92,7 @@ class RequestMetrics:
         registry.add(
             Table(
                 "apiserver_resource_objects",
-                "[ALPHA] Number of stored objects at the time of last check split by kind.",
+                "[ALPHA] How many objects of each resource exist. Look here when etcd grows.",
                 ("group", "resource"),
                 "gauge",
                 lambda: {(group, resource): count for group, resource, count in self._objects()},
@@ -106,7 +101,7 @@ class RequestMetrics:
         registry.add(
             Table(
                 "aggregator_unavailable_apiservice",
-                "[ALPHA] Gauge of APIServices which are marked as unavailable broken down by APIService name.",
+                "[ALPHA] 1 for each APIService whose server cannot be used, and 0 for the others.",
                 ("name",),
                 "gauge",
                 self._unavailable,

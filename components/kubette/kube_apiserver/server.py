@@ -107,12 +107,12 @@ class Server:
         self._metrics = RequestMetrics(metrics, core.catalogue)
         metrics.function(
             "apiserver_longrunning_requests",
-            "[STABLE] Requests that are long-running.",
+            "[STABLE] Watches and other streams that are open now.",
             lambda: sum(self._long_running.by_user.values()),
         )
         self._current = metrics.gauge(
             "apiserver_current_inflight_requests",
-            "[STABLE] Maximal number of currently used inflight request limit.",
+            "[STABLE] Reads and writes that count against the limits of concurrent requests.",
             ("request_kind",),
         )
 

@@ -132,7 +132,9 @@ async def _nftables_refusal(_: Family) -> str:
 
 def _health(proxier: Proxier, settings: Config, registry: metrics.Registry) -> web.Application:
     asked = {
-        each: registry.counter(f"kubeproxy_proxy_{each}_total", f"Cumulative proxy {each} HTTP status", ("code",))
+        each: registry.counter(
+            f"kubeproxy_proxy_{each}_total", f"Responses of /{each}, by their status code.", ("code",)
+        )
         for each in ("healthz", "livez")
     }
 

@@ -70,25 +70,49 @@ class Config:
 class Options(ComponentOptions):
     """The command line of kube-proxy. The flags of `conntrack.TIMEOUTS` are added and read through that table."""
 
-    config: str = option.string(help="The path to the configuration file.")
-    kubeconfig: str = option.string(help="Path to kubeconfig file with authorization information.")
+    config: str = option.string(
+        help=(
+            "A file with a KubeProxyConfiguration, whose settings win over flags. kubeadm mounts it from the ConfigMap "
+            "kube-proxy."
+        )
+    )
+    kubeconfig: str = option.string(
+        help="The kubeconfig that says where the API server is and which credentials to show it."
+    )
     hostname_override: str = option.string(
-        help="If non-empty, will be used as the name of the Node that kube-proxy is running on."
+        help=(
+            "The name of this machine's Node, if it is not the hostname. kube-proxy needs it to tell which endpoints "
+            "are local."
+        )
     )
     proxy_mode: str = option.string(
-        help="Which proxy mode to use: 'iptables', 'nftables' or 'userspace'; the first where it works."
+        help=(
+            "How Service traffic is forwarded: 'iptables', 'nftables' or 'userspace'. Unset, it is iptables wherever "
+            "that works."
+        )
     )
-    cluster_cidr: str = option.string(help="The CIDR range of the pods in the cluster.")
+    cluster_cidr: str = option.string(
+        help=(
+            "The pod network. Traffic to a Service from outside this range is masqueraded, so that the replies come "
+            "back through this node."
+        )
+    )
     healthz_bind_address: str = option.string(
-        _HEALTHZ_ADDRESS, "The IP address and port for the health check server to serve on."
+        _HEALTHZ_ADDRESS, "Where /healthz listens, as IP:PORT. Load balancers ask it whether to use this node."
     )
     metrics_bind_address: str = option.string(
-        _METRICS_ADDRESS, "The IP address and port for the metrics server to serve on."
+        _METRICS_ADDRESS,
+        "Where /metrics listens, as IP:PORT. Use 0.0.0.0:10249 if Prometheus scrapes it from another machine.",
     )
     nodeport_addresses: list[str] = option.strings(
         [], "CIDR ranges of the node's addresses on which node ports answer, or 'primary'. If unset: all."
     )
-    masquerade_all: bool = option.boolean(help="SNAT all traffic sent via Service cluster IPs.")
+    masquerade_all: bool = option.boolean(
+        help=(
+            "Give every connection to a cluster IP the node's address as its source. Pods then no longer see who is "
+            "calling."
+        )
+    )
     iptables_min_sync_period: float = option.duration(
         0.0, "The minimum period between two syncs of the rules. With 0, it is as long as the last sync took, up to 1s."
     )
@@ -98,15 +122,25 @@ class Options(ComponentOptions):
     iptables_localhost_nodeports: bool = option.boolean(
         True, "Whether node ports respond on localhost in iptables mode."
     )
-    master: str = option.string(help="The address of the Kubernetes API server (overrides any value in kubeconfig).")
+    master: str = option.string(help="Connect to this URL, whichever server the kubeconfig names.")
     bind_address_hard_fail: bool = option.boolean(help="Exit if the health or metrics port cannot be opened.")
     healthz_port: int = option.integer(10256, "The port of the health check server.")
     metrics_port: int = option.integer(10249, "The port of the metrics server.")
-    cleanup: bool = option.boolean(help="If true cleanup iptables rules and exit.")
+    cleanup: bool = option.boolean(
+        help=(
+            "Remove the rules that an earlier kube-proxy left on this machine, and do nothing else. Use it when you "
+            "change the mode."
+        )
+    )
 
 
 def flag_set() -> FlagSet:
-    flags = option.flag_set(Options, "kube-proxy", "The Kubernetes network proxy runs on each node.")
+    flags = option.flag_set(
+        Options,
+        "kube-proxy",
+        "kube-proxy makes Services reachable on one node. It watches Services and EndpointSlices, and forwards "
+        "connections for cluster IPs and node ports to ready pods.",
+    )
     for timeout in conntrack.TIMEOUTS:
         flags.duration(
             timeout.flag, timeout.default_s, f"The value of the sysctl {timeout.sysctl}; 0 leaves it as it is."

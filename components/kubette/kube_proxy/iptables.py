@@ -51,11 +51,12 @@ def _metrics(registry: Registry) -> tuple[Gauge, Counter]:
     """Register the metrics once, because the backends of both families share them."""
     total = registry.gauge(
         "kubeproxy_sync_proxy_rules_iptables_total",
-        "Total number of iptables rules owned by kube-proxy",
+        "Rules that kube-proxy keeps in each iptables table.",
         ("ip_family", "table"),
     )
     failures = registry.counter(
-        "kubeproxy_sync_proxy_rules_iptables_restore_failures_total", "Cumulative proxy iptables restore failures"
+        "kubeproxy_sync_proxy_rules_iptables_restore_failures_total",
+        "Runs of iptables-restore that failed, and so left the rules out of date.",
     )
     return total, failures
 

@@ -24,29 +24,33 @@ class SyncMetrics:
         prefix = "kubeproxy_sync_proxy_rules"
         family = ("ip_family",)
         self._duration = registry.histogram(
-            f"{prefix}_duration_seconds", "SyncProxyRules latency in seconds", family, _SYNC_BUCKETS
+            f"{prefix}_duration_seconds", "Seconds that one update of the forwarding rules took.", family, _SYNC_BUCKETS
         )
         self._programming = registry.histogram(
             "kubeproxy_network_programming_duration_seconds",
-            "In Cluster Network Programming Latency in seconds",
+            "Seconds from a change of a pod or Service until this node's rules reflected it.",
             family,
             _PROGRAMMING_BUCKETS,
         )
         self._queued = registry.gauge(
-            f"{prefix}_last_queued_timestamp_seconds", "The last time a sync of proxy rules was queued", family
+            f"{prefix}_last_queued_timestamp_seconds",
+            "When a change last called for new rules, as a Unix time.",
+            family,
         )
         self._last = registry.gauge(
-            f"{prefix}_last_timestamp_seconds", "The last time proxy rules were successfully synced", family
+            f"{prefix}_last_timestamp_seconds", "When the rules were last brought up to date, as a Unix time.", family
         )
         self._nowhere = registry.gauge(
             f"{prefix}_no_local_endpoints_total",
-            "Number of services with a Local traffic policy and no endpoints",
+            "Services that want their traffic to stay on this node, but have no pod here.",
             ("ip_family", "traffic_policy"),
         )
         self._changes = {
             what: (
-                registry.counter(f"{prefix}_{what}_changes_total", f"Cumulative proxy rules {what.title()} changes"),
-                registry.gauge(f"{prefix}_{what}_changes_pending", f"Pending proxy rules {what.title()} changes"),
+                registry.counter(f"{prefix}_{what}_changes_total", f"{what.title()} changes that kube-proxy has seen."),
+                registry.gauge(
+                    f"{prefix}_{what}_changes_pending", f"{what.title()} changes that are not in the rules yet."
+                ),
             )
             for what in ("service", "endpoint")
         }

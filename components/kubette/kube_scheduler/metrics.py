@@ -11,32 +11,32 @@ class Metrics:
         self.registry = registry
         labels = ("result", "profile")
         self.attempts = registry.counter(
-            "scheduler_schedule_attempts_total", "Number of attempts to schedule pods, by the result.", labels
+            "scheduler_schedule_attempts_total",
+            "Attempts at finding a node for a pod. The result 'unschedulable' means that none fitted.",
+            labels,
         )
         self.attempt_duration = registry.histogram(
-            "scheduler_scheduling_attempt_duration_seconds", "Scheduling attempt latency in seconds.", labels
+            "scheduler_scheduling_attempt_duration_seconds", "Seconds that one try to place a pod took.", labels
         )
         self.algorithm_duration = registry.histogram(
-            "scheduler_scheduling_algorithm_duration_seconds", "Scheduling algorithm latency in seconds."
+            "scheduler_scheduling_algorithm_duration_seconds",
+            "Seconds that filtering and scoring the nodes for a pod took.",
         )
         self.sli_duration = registry.histogram(
             "scheduler_pod_scheduling_sli_duration_seconds",
-            (
-                "[BETA] E2e latency for a pod being scheduled, from the time the pod enters the scheduling queue and "
-                "might involve multiple scheduling attempts."
-            ),
+            "[BETA] Seconds that a pod waited for its node, over all tries.",
             ("attempts",),
             tuple(0.01 * 2**n for n in range(20)),
         )
         self.preemption_victims = registry.histogram(
-            "scheduler_preemption_victims", "Number of selected preemption victims.", (), (1, 2, 4, 8, 16, 32, 64)
+            "scheduler_preemption_victims", "Pods that one preemption chose to evict.", (), (1, 2, 4, 8, 16, 32, 64)
         )
         # Each scheduler's own; their sum is shown.
         self.queues: list[Callable[[], Mapping[str, int]]] = []
         registry.add(
             Table(
                 "scheduler_pending_pods",
-                "Number of pending pods, by the queue type.",
+                "Pods that wait for a node, in each of the scheduler's queues.",
                 ("queue",),
                 "gauge",
                 self._pending,

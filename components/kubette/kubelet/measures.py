@@ -53,103 +53,107 @@ class Measures:
         kind = ("operation_type",)
         self._calls = registry.counter(
             "kubelet_runtime_operations_total",
-            "[ALPHA] Cumulative number of runtime operations by operation type.",
+            "[ALPHA] Calls that the kubelet has made to the container runtime.",
             kind,
         )
         self._errors = registry.counter(
             "kubelet_runtime_operations_errors_total",
-            "[ALPHA] Cumulative number of runtime operation errors by operation type.",
+            "[ALPHA] Calls to the container runtime that failed.",
             kind,
         )
         self._call_duration = registry.histogram(
             "kubelet_runtime_operations_duration_seconds",
-            "[ALPHA] Duration in seconds of runtime operations. Broken down by operation type.",
+            "[ALPHA] Seconds that the container runtime took to respond to a call.",
             kind,
             tuple(0.005 * 2.5**n for n in range(14)),
         )
         self._steps = registry.histogram(
             "kubelet_pod_worker_duration_seconds",
-            "[ALPHA] Duration in seconds to sync a single pod. Broken down by operation type.",
+            "[ALPHA] Seconds that one pass of a worker over its pod took.",
             kind,
         )
         self._relists = registry.histogram(
-            "kubelet_pleg_relist_duration_seconds", "[ALPHA] Duration in seconds for relisting pods in PLEG."
+            "kubelet_pleg_relist_duration_seconds",
+            "[ALPHA] Seconds that asking the runtime for the state of all containers took.",
         )
         self._intervals = registry.histogram(
             "kubelet_pleg_relist_interval_seconds",
-            "[ALPHA] Interval in seconds between relisting in PLEG.",
+            "[ALPHA] Seconds from one listing of all containers to the next.",
             (),
             (*DEFAULT_BUCKETS, 60, 300, 600),
         )
         self._starts = registry.histogram(
             "kubelet_pod_start_duration_seconds",
-            "[ALPHA] Duration in seconds from kubelet seeing a pod for the first time to the pod starting to run",
+            "[ALPHA] Seconds that a pod took to run after this kubelet learnt of it.",
             (),
             _START_BUCKETS,
         )
         self.evictions = registry.counter(
-            "kubelet_evictions", "[ALPHA] Cumulative number of pod evictions by eviction signal", ("eviction_signal",)
+            "kubelet_evictions", "[ALPHA] Pods that the kubelet has evicted, by what ran short.", ("eviction_signal",)
         )
         self._groups = registry.histogram(
             "kubelet_cgroup_manager_duration_seconds",
-            "[ALPHA] Duration in seconds for cgroup manager operations. Broken down by method.",
+            "[ALPHA] Seconds that a change to the cgroups of pods took.",
             kind,
         )
         self._worker_starts = registry.histogram(
             "kubelet_pod_worker_start_duration_seconds",
-            "[ALPHA] Duration in seconds from kubelet seeing a pod to starting a worker.",
+            "[ALPHA] Seconds that a new pod waited for its worker to begin.",
         )
         self._sandbox_starts = registry.histogram(
             "kubelet_run_podsandbox_duration_seconds",
-            "[ALPHA] Duration in seconds of the run_podsandbox operations.",
+            "[ALPHA] Seconds that the runtime took to set up a pod's sandbox and network.",
             ("runtime_handler",),
         )
         self._pulls = registry.histogram(
             "kubelet_image_pull_duration_seconds",
-            "[ALPHA] Duration in seconds to pull an image.",
+            "[ALPHA] Seconds that the download of an image took.",
             ("image_size_in_bytes",),
             _PULL_BUCKETS,
         )
         self._last_relist = registry.gauge(
-            "kubelet_pleg_last_seen_seconds", "[ALPHA] Timestamp in seconds when PLEG was last seen active."
+            "kubelet_pleg_last_seen_seconds", "[ALPHA] When the kubelet last listed the containers, as a Unix time."
         )
 
     def _register_outcomes(self, registry: Registry) -> None:
-        self.started_pods = registry.counter("kubelet_started_pods_total", "[ALPHA] Cumulative number of pods started")
+        self.started_pods = registry.counter(
+            "kubelet_started_pods_total", "[ALPHA] Sandboxes that the kubelet has tried to start."
+        )
         self.pod_errors = registry.counter(
-            "kubelet_started_pods_errors_total", "[ALPHA] Cumulative number of errors when starting pods"
+            "kubelet_started_pods_errors_total",
+            "[ALPHA] Sandboxes that failed to start, for example for lack of a network.",
         )
         self.user_namespaced_pods = registry.counter(
             "kubelet_started_user_namespaced_pods_total",
-            "[ALPHA] Cumulative number of pods with user namespaces started. "
-            "This metric will only be collected on Linux.",
+            "[ALPHA] Sandboxes with hostUsers: false that the kubelet has tried to start.",
         )
         self.user_namespaced_pod_errors = registry.counter(
             "kubelet_started_user_namespaced_pods_errors_total",
-            "[ALPHA] Cumulative number of errors when starting pods with user namespaces. "
-            "This metric will only be collected on Linux.",
+            "[ALPHA] Sandboxes with hostUsers: false that failed to start.",
         )
         self.started_containers = registry.counter(
-            "kubelet_started_containers_total", "[ALPHA] Cumulative number of containers started", ("container_type",)
+            "kubelet_started_containers_total",
+            "[ALPHA] Containers that the kubelet has tried to start, including restarts.",
+            ("container_type",),
         )
         self.container_errors = registry.counter(
             "kubelet_started_containers_errors_total",
-            "[ALPHA] Cumulative number of errors when starting containers",
+            "[ALPHA] Containers that failed to start, by the error.",
             ("code", "container_type"),
         )
         self.terminated_containers = (registry if version.major_minor() >= (1, 36) else Registry()).counter(
             "kubelet_terminated_containers_total",
-            "[ALPHA] Cumulative number of container terminations.",
+            "[ALPHA] Containers that have ended.",
             ("container_type", "exit_code", "reason"),
         )
         self.rejections = registry.counter(
             "kubelet_admission_rejections_total",
-            "[ALPHA] Cumulative number pod admission rejections by the Kubelet.",
+            "[ALPHA] Pods that were assigned to this node, but that the kubelet refused to run.",
             ("reason",),
         )
         self.preemptions = registry.counter(
             "kubelet_preemptions",
-            "[ALPHA] Cumulative number of pod preemptions by preemption resource",
+            "[ALPHA] Pods that the kubelet has evicted to make room for a critical pod.",
             ("preemption_signal",),
         )
 

@@ -17,14 +17,18 @@ log = logs.logger(__name__)
 class Options(flags.Options):
     """The command line of containerd."""
 
-    config: str = option.string(config_toml.PATH, "Path to the configuration file", shorthand="c")
-    address: str = option.string(
-        "/run/containerd/containerd.sock", "Address for containerd's GRPC server", shorthand="a"
+    config: str = option.string(
+        config_toml.PATH, "The TOML file with the runtime's settings, such as the sandbox image", shorthand="c"
     )
-    root: str = option.string("/var/lib/containerd", "containerd root directory")
-    state: str = option.string("/run/containerd", "containerd state directory")
+    address: str = option.string(
+        "/run/containerd/containerd.sock",
+        "The socket on which the kubelet, crictl and ctr reach the runtime",
+        shorthand="a",
+    )
+    root: str = option.string("/var/lib/containerd", "Where to keep what must survive a reboot")
+    state: str = option.string("/run/containerd", "Where to keep what matters only until a reboot")
     log_level: str = option.string(
-        "info", "Set the logging level [trace, debug, info, warn, error, fatal, panic]", shorthand="l"
+        "info", "The least serious lines to log: trace, debug, info, warn, error, fatal or panic", shorthand="l"
     )
     init_socket: str = option.string(init_client.SOCKET_PATH, "Control socket of the machine's init")
     cni_conf_dir: str = option.string("/etc/cni/net.d", "Directory of CNI network configurations")

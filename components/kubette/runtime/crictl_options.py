@@ -10,20 +10,20 @@ class Options(flags.Options):
 
     # Selection
     all: bool = option.boolean(help="Select all, whatever their state")
-    filter: Texts = option.strings(help="Filter by dangling=BOOL, reference=REGEX, before=IMAGE or since=IMAGE")
-    id: str = option.string(help="Filter by id")
-    image: str = option.string(help="Filter by container image")
-    label: Texts = option.strings(help="Filter by key=value label")
+    filter: Texts = option.strings(help="Select images by dangling=BOOL, reference=REGEX, before=IMAGE or since=IMAGE")
+    id: str = option.string(help="Select the one whose id begins like this")
+    image: str = option.string(help="Select the containers that run this image")
+    label: Texts = option.strings(help="Select those with this label, given as KEY=VALUE")
     last: int = option.integer(help="Select the n most recently created, whatever their state")
     latest: bool = option.boolean(help="Select the most recently created, whatever its state")
-    name: str = option.string(help="Filter by name; a regular expression for containers and pods")
-    namespace: str = option.string(help="Filter by a regular expression for the pod's namespace")
-    pod: str = option.string(help="Filter by pod id")
-    prune: bool = option.boolean(help="Remove all unused images")
-    state: str = option.string(help="Filter by state")
+    name: str = option.string(help="Select by name, which is a regular expression for containers and pods")
+    namespace: str = option.string(help="Select those whose Kubernetes namespace matches this regular expression")
+    pod: str = option.string(help="Select the containers of one pod, by its id from 'crictl pods'")
+    prune: bool = option.boolean(help="Delete every image that no container uses, to free disk space")
+    state: str = option.string(help="Select those in one state, such as exited for containers or notready for pods")
 
     # Output
-    digests: bool = option.boolean(help="Show digests")
+    digests: bool = option.boolean(help="Add a column with each image's digest")
     no_trunc: bool = option.boolean(help="Show whole ids")
     output: str = option.string("table", "Output format: json, yaml, table or go-template")
     pinned: bool = option.boolean(help="Show whether each image is pinned")
@@ -41,8 +41,8 @@ class Options(flags.Options):
     reopen: bool = option.boolean(help="Make the runtime reopen the log file")
     since: str = option.string(help="Show lines since a time (2013-01-02T13:23:37) or of a period (42m)")
     stream: str = option.string(help="Show only stdout or stderr")
-    tail: int = option.integer(-1, "Number of lines to show from the end of the logs")
-    timestamps: bool = option.boolean(help="Show timestamps")
+    tail: int = option.integer(-1, "Print only the last lines, this many of them")
+    timestamps: bool = option.boolean(help="Begin each line with the time when it was written")
 
     # Streams
     ignore_errors: bool = option.boolean(help="Ignore a command that fails")
@@ -60,17 +60,19 @@ class Options(flags.Options):
 
     # Creation and removal
     annotation: Texts = option.strings(help="A key=value annotation for the pulled image")
-    auth: str = option.string(help="Use the base64 of USERNAME:PASSWORD for accessing the registry")
+    auth: str = option.string(
+        help="Log in to the registry with USERNAME:PASSWORD in base64, as Docker's config.json has it"
+    )
     cancel_timeout: float = option.duration(0.0, "How long to wait for the runtime")
-    creds: str = option.string(help="Use USERNAME:PASSWORD for accessing the registry")
+    creds: str = option.string(help="Log in to a private registry as USERNAME:PASSWORD")
     export: str = option.string(help="The archive for the checkpoint")
     force: bool = option.boolean(help="Remove it even if it is running")
     keep_logs: bool = option.boolean(help="Keep the container's log files")
     no_pull: bool = option.boolean(help="Do not pull the image")
     pod_config: str = option.string(help="The pod for which the image is pulled")
-    pull_timeout: float = option.duration(0.0, "Maximum time to be used for pulling the image, a day if set to 0s")
+    pull_timeout: float = option.duration(0.0, "Give up a download after this long; 0s allows a day")
     runtime: str = option.string(help="The runtime handler")
-    username: str = option.string(help="Use this user for accessing the registry, and ask for the password")
+    username: str = option.string(help="Log in to the registry as this user, and ask for the password")
     with_pull: bool = option.boolean(help="Pull the image")
 
     # Updates

@@ -4,6 +4,7 @@ import base64
 import re
 
 from harness.etcd.etcd_processes import OURS, REAL
+from harness.samples.help_layout import without_descriptions
 
 PREFIXES = {REAL: "qz1", OURS: "qz2"}  # three bytes: a whole group of base64
 _MASKS = (
@@ -30,7 +31,8 @@ _MASKS = (
 
 
 def masked(text: str) -> str:
-    """Without times, ids, revisions, and the client's own prefix."""
+    """Without times, ids, revisions, the client's own prefix, and the descriptions in help."""
+    text = without_descriptions(text)
     for prefix in PREFIXES.values():
         text = text.replace(base64.b64encode(prefix.encode()).decode(), "PREF").replace(prefix, "PRE")
         text = text.replace("".join(f"\\x{byte:02x}" for byte in prefix.encode()), "PREFIXHEX")

@@ -1,6 +1,7 @@
 """kubeadm's commands as its help and its completion show them, compared with upstream's reference."""
 
 import json
+import re
 import subprocess
 import sys
 from pathlib import Path
@@ -85,22 +86,19 @@ def test_a_group_alone_shows_itself_and_fails(capsys: pytest.CaptureFixture[str]
 
 def test_flags_stand_in_columns(capsys: pytest.CaptureFixture[str]) -> None:
     assert main(["certs", "check-expiration", "--help"]) == 0
-    assert capsys.readouterr().out == (
-        "Check certificates expiration for a Kubernetes cluster\n\n"
+    layout = re.sub(r"(?m)(^|   )[A-Z]\w* (?!Flags).*?( \(default .*\))?$", r"\1TEXT\2", capsys.readouterr().out)
+    assert layout == (
+        "TEXT\n\n"
         "Usage:\n  kubeadm certs check-expiration [flags]\n\n"
         "Flags:\n"
-        '      --cert-dir string     The path where to save the certificates. (default "/etc/kubernetes/pki")\n'
-        "      --config string       Path to a kubeadm configuration file.\n"
+        '      --cert-dir string     TEXT (default "/etc/kubernetes/pki")\n'
+        "      --config string       TEXT\n"
         "  -h, --help                help for check-expiration\n"
-        "      --kubeconfig string   The kubeconfig file to use when talking to the cluster. (default "
-        '"/etc/kubernetes/admin.conf")\n'
-        "  -o, --output string       Output format. One of: "
-        "text|json|yaml|kyaml|go-template|go-template-file|template|templatefile|jsonpath|jsonpath-as-json|"
-        'jsonpath-file. (default "text")\n\n'
+        '      --kubeconfig string   TEXT (default "/etc/kubernetes/admin.conf")\n'
+        '  -o, --output string       TEXT (default "text")\n\n'
         "Global Flags:\n"
-        "      --rootfs string   The path to the 'real' host root filesystem. This will cause kubeadm to chroot into "
-        "the provided path.\n"
-        "  -v, --v Level         number for the log level verbosity\n"
+        "      --rootfs string   TEXT\n"
+        "  -v, --v Level         TEXT\n"
     )
 
 

@@ -311,9 +311,7 @@ def test_comparing_logs_is_not_enough(option: str, deposed: bool) -> None:
 
 
 def test_a_vote_request_is_ignored_while_a_leader_is_heard() -> None:
-    """§4.2.3: within the minimum election timeout of hearing from a current leader, it does not update its term or
-    grant its vote.
-    """
+    """§4.2.3: a member whose leader has spoken recently keeps its term, and votes for nobody."""
     node = member(term=1, check_quorum=True)
     node.step(Message(T.HEARTBEAT, 1, 2, 1))
     for _ in range(node.raft.options.election_ticks - 1):

@@ -43,7 +43,7 @@ COMMANDS = {
     "kind load": Command("Load images into nodes"),
     "kind load docker-image": Command("Load images from Docker", loading.from_engine, options.Load, "IMAGE..."),
     "kind load image-archive": Command("Load images from archives", loading.from_archives, options.Load, "FILE..."),
-    "kind version": Command("Print the version", version.show),
+    "kind version": Command("Show which release of kind this command imitates", version.show),
 }
 _UNSUPPORTED = {
     "kind build": "kubette needs no node image; the tag in --image kindest/node:TAG selects the release",

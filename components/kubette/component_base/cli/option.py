@@ -1,7 +1,7 @@
 """Pure: flags that are declared as the attributes of a class, so that one line gives a flag its name, type and help.
 
     class Options(flags.Options):
-        secure_port: int = option.integer(6443, "The port on which to serve HTTPS.")  # --secure-port
+        secure_port: int = option.integer(6443, "The HTTPS port of the API.")  # --secure-port
 
     flag_set = option.flag_set(Options, "kube-apiserver")
     options = flag_set.parse(argv)  # an instance of Options
@@ -124,7 +124,7 @@ def verbosity() -> int:
     """Declare klog's `-v`."""
 
     def add(flags: FlagSet, name: str) -> None:
-        flags.uint(name, 0, "number for the log level verbosity")
+        flags.uint(name, 0, "How much to log. 0 logs the essentials, and 4 or more helps with debugging.")
         flags.flags[name].shorthand = "v"
 
     return cast(int, added_by(add))

@@ -12,7 +12,7 @@ def add_flag(flag_set: flags.FlagSet) -> None:
         "profiling",
         False,
         _off,
-        "Enable profiling via web interface host:port/debug/pprof/. Can only be false.",
+        "Must be false, because kubette has no Go profiles to serve. Hardening guides ask you to set it.",
         kind="bool",
     )
 

@@ -4,7 +4,17 @@ Every one does the same: hand the words up to the cursor to the program's `__com
 files when it answers nothing and does not forbid them. They need nothing but the shell.
 """
 
+from enum import IntEnum
+
 SHELLS = ("bash", "fish", "powershell", "zsh")
+
+
+class Directive(IntEnum):
+    """Tells the shell what it may offer besides the candidates. The names and numbers are cobra's."""
+
+    Default = 0  # files
+    NoFileComp = 4
+
 
 _BASH = r"""# bash completion for @NAME@
 
@@ -114,14 +124,13 @@ def script(shell: str, name: str, question: str) -> str:
     return _SCRIPTS[shell].replace("@NAME@", name).replace("@QUESTION@", question)
 
 
-_SESSION = "To load completions in your current shell session:"
-_EVERY = "To load completions for every new session, execute once:"
-_RESTART = "You will need to start a new shell for this setup to take effect."
+_SESSION = "Try it in this shell:"
+_EVERY = "Install it for good:"
+_RESTART = "Shells that are already open do not read the new file."
 _EXPLANATIONS = {
-    "bash": f"""Generate the autocompletion script for the bash shell.
+    "bash": f"""Print a script that makes Tab complete commands and flags in bash.
 
-This script depends on the 'bash-completion' package.
-If it is not installed already, you can install it via your OS's package manager.
+The script needs only bash, but it is the package bash-completion that loads the directories below.
 
 {_SESSION}
 
@@ -129,38 +138,37 @@ If it is not installed already, you can install it via your OS's package manager
 
 {_EVERY}
 
-#### Linux:
+#### On Linux, as root:
 
 	@NAME@ completion bash > /etc/bash_completion.d/@NAME@
 
-#### macOS:
+#### On macOS, with Homebrew:
 
-	@NAME@ completion bash > $(brew --prefix)/etc/bash_completion.d/@NAME@
+	@NAME@ completion bash > $HOMEBREW_PREFIX/etc/bash_completion.d/@NAME@
 
 {_RESTART}""",
-    "zsh": f"""Generate the autocompletion script for the zsh shell.
+    "zsh": f"""Print a script that makes Tab complete commands and flags in zsh.
 
-If shell completion is not already enabled in your environment you will need
-to enable it.  You can execute the following once:
+zsh uses such scripts only if your ~/.zshrc has this line:
 
-	echo "autoload -U compinit; compinit" >> ~/.zshrc
+	autoload -U compinit; compinit
 
 {_SESSION}
 
-	source <(@NAME@ completion zsh); compdef _@NAME@ @NAME@
+	source <(@NAME@ completion zsh)
 
 {_EVERY}
 
-#### Linux:
+#### On Linux:
 
 	@NAME@ completion zsh > "${{fpath[1]}}/_@NAME@"
 
-#### macOS:
+#### On macOS, with Homebrew:
 
-	@NAME@ completion zsh > $(brew --prefix)/share/zsh/site-functions/_@NAME@
+	@NAME@ completion zsh > $HOMEBREW_PREFIX/share/zsh/site-functions/_@NAME@
 
 {_RESTART}""",
-    "fish": f"""Generate the autocompletion script for the fish shell.
+    "fish": f"""Print a script that makes Tab complete commands and flags in fish.
 
 {_SESSION}
 
@@ -171,14 +179,13 @@ to enable it.  You can execute the following once:
 	@NAME@ completion fish > ~/.config/fish/completions/@NAME@.fish
 
 {_RESTART}""",
-    "powershell": f"""Generate the autocompletion script for powershell.
+    "powershell": f"""Print a script that makes Tab complete commands and flags in PowerShell.
 
 {_SESSION}
 
 	@NAME@ completion powershell | Out-String | Invoke-Expression
 
-To load completions for every new session, add the output of the above command
-to your powershell profile.""",
+Put that line into the file $PROFILE to keep it.""",
 }
 
 

@@ -44,24 +44,39 @@ def register(registry: Registry) -> None:
     """Add the metrics that Prometheus' client libraries have for a process."""
     started = SYSTEM_CLOCK.wall()
     for name, help_text, read in (
-        ("process_open_fds", "Number of open file descriptors.", open_files),
-        ("process_max_fds", "Maximum number of open file descriptors.", file_limit),
-        ("process_virtual_memory_bytes", "Virtual memory size in bytes.", lambda: _memory_pages(0)),
-        ("process_virtual_memory_max_bytes", "Maximum amount of virtual memory available in bytes.", _virtual_limit),
-        ("process_resident_memory_bytes", "Resident memory size in bytes.", lambda: _memory_pages(1)),
-        ("process_start_time_seconds", "Start time of the process since unix epoch in seconds.", lambda: started),
+        ("process_open_fds", "Files and sockets that the process has open.", open_files),
+        ("process_max_fds", "How many files and sockets the process may have open.", file_limit),
+        (
+            "process_virtual_memory_bytes",
+            "Bytes of address space that the process has mapped.",
+            lambda: _memory_pages(0),
+        ),
+        ("process_virtual_memory_max_bytes", "Bytes of address space that the process may map.", _virtual_limit),
+        (
+            "process_resident_memory_bytes",
+            "Bytes of RAM that the process occupies, including shared pages.",
+            lambda: _memory_pages(1),
+        ),
+        (
+            "process_start_time_seconds",
+            "When the process started, as a Unix time. A change means a restart.",
+            lambda: started,
+        ),
     ):
         registry.function(name, help_text, read)
     registry.function(
-        "process_cpu_seconds_total", "Total user and system CPU time spent in seconds.", _cpu_seconds, "counter"
+        "process_cpu_seconds_total",
+        "CPU seconds that the process has used, in its own code and in the kernel.",
+        _cpu_seconds,
+        "counter",
     )
 
 
 def register_component(registry: Registry) -> None:
     """Add the metrics of a process and those of every Kubernetes component. Tasks count as goroutines."""
     register(registry)
-    registry.function("go_goroutines", "Number of goroutines that currently exist.", _tasks)
-    registry.function("go_threads", "Number of OS threads created.", lambda: float(threading.active_count()))
+    registry.function("go_goroutines", "The process's asyncio tasks, which take the place of goroutines.", _tasks)
+    registry.function("go_threads", "Python threads that are alive.", lambda: float(threading.active_count()))
     info = version.version_info()
     names = {
         "gitVersion": "git_version",
@@ -73,7 +88,7 @@ def register_component(registry: Registry) -> None:
     known = {label: str(info[key]) for key, label in names.items() if key in info}
     build = registry.gauge(
         "kubernetes_build_info",
-        "[ALPHA] A metric with a constant '1' value labeled by the build of Kubernetes.",
+        "[ALPHA] Always 1. The labels say which release is running.",
         tuple(known),
     )
     build.set(1, *known.values())

@@ -12,90 +12,100 @@ def _doubling(first: float, count: int) -> tuple[float, ...]:
 
 
 _SHORT = _doubling(0.001, 14)
-# Attribute, name, help and buckets, as upstream has them.
+# Attribute, name, help and buckets. The names and buckets are upstream's.
 _HISTOGRAMS = (
-    ("wal_fsync", "etcd_disk_wal_fsync_duration_seconds", "The latency distributions of fsync called by WAL.", _SHORT),
-    ("wal_write", "etcd_disk_wal_write_duration_seconds", "The latency distributions of write called by WAL.", _SHORT),
+    (
+        "wal_fsync",
+        "etcd_disk_wal_fsync_duration_seconds",
+        "Seconds that syncing the write-ahead log took. Every write waits for this, so a slow disk shows here first.",
+        _SHORT,
+    ),
+    (
+        "wal_write",
+        "etcd_disk_wal_write_duration_seconds",
+        "Seconds that appending to the write-ahead log took, without the sync.",
+        _SHORT,
+    ),
     (
         "commit",
         "etcd_disk_backend_commit_duration_seconds",
-        "The latency distributions of commit called by backend.",
+        "Seconds that saving a batch of changes in the database file took.",
         _SHORT,
     ),
     (
         "commit_write",
         "etcd_debugging_disk_backend_commit_write_duration_seconds",
-        "The latency distributions of commit.write called by bboltdb backend.",
+        "Seconds of each database commit that went into writing.",
         _SHORT,
     ),
     (
         "defragment",
         "etcd_disk_backend_defrag_duration_seconds",
-        "The latency distribution of backend defragmentation.",
+        "Seconds that defragmenting the database took.",
         _doubling(0.1, 13),
     ),
     (
         "backup",
         "etcd_disk_backend_snapshot_duration_seconds",
-        "The latency distribution of backend snapshots.",
+        "Seconds that sending a backup to a client took.",
         _doubling(0.01, 17),
     ),
     (
         "snap_save",
         "etcd_debugging_snap_save_total_duration_seconds",
-        "The total latency distributions of save called by snapshot.",
+        "Seconds that saving a Raft snapshot took.",
         _SHORT,
     ),
     (
         "snap_marshal",
         "etcd_debugging_snap_save_marshalling_duration_seconds",
-        "The marshalling cost distributions of save called by snapshot.",
+        "Seconds that encoding a Raft snapshot took.",
         _SHORT,
     ),
-    ("snap_fsync", "etcd_snap_fsync_duration_seconds", "The latency distributions of fsync called by snap.", _SHORT),
+    ("snap_fsync", "etcd_snap_fsync_duration_seconds", "Seconds that syncing a Raft snapshot's file took.", _SHORT),
     (
         "received_fsync",
         "etcd_snap_db_fsync_duration_seconds",
-        "The latency distributions of fsyncing .snap.db file",
+        "Seconds that syncing a database from the leader took.",
         _SHORT,
     ),
     (
         "received_save",
         "etcd_snap_db_save_total_duration_seconds",
-        "The total latency distributions of v3 snapshot save",
+        "Seconds that storing a database from the leader took.",
         _doubling(0.1, 10),
     ),
     (
         "hash",
         "etcd_mvcc_hash_duration_seconds",
-        "The latency distribution of storage hash operation.",
+        "Seconds that a checksum of the whole database took.",
         _doubling(0.01, 15),
     ),
     (
         "hash_revision",
         "etcd_mvcc_hash_rev_duration_seconds",
-        "The latency distribution of storage hash by revision operation.",
+        "Seconds that a checksum of the keys up to a revision took.",
         _doubling(0.01, 15),
     ),
-    ("lease_ttl", "etcd_debugging_lease_ttl_total", "Bucketed histogram of lease TTLs.", _doubling(1.0, 24)),
+    ("lease_ttl", "etcd_debugging_lease_ttl_total", "The seconds for which leases were granted.", _doubling(1.0, 24)),
 )
 _MILLISECONDS = (
     (
         "compaction_total",
         "etcd_debugging_mvcc_db_compaction_total_duration_milliseconds",
-        "Bucketed histogram of db compaction total duration.",
+        "Milliseconds that a compaction took from start to end.",
         _doubling(100.0, 14),
     ),
     (
         "compaction_pause",
         "etcd_debugging_mvcc_db_compaction_pause_duration_milliseconds",
-        "Bucketed histogram of db compaction pause duration.",
+        "Milliseconds for which compacting the database held up other work.",
         _doubling(1.0, 13),
     ),
     (
         "index_pause",
         "etcd_debugging_mvcc_index_compaction_pause_duration_milliseconds",
-        "Bucketed histogram of index compaction pause duration.",
+        "Milliseconds for which compacting the index of keys held up other work.",
         _doubling(0.5, 14),
     ),
 )
@@ -111,10 +121,10 @@ class Measures:
             for short, name, help_text, buckets in (*_HISTOGRAMS, *_MILLISECONDS)
         }
         buckets = _doubling(0.0001, 20)
-        help_text = "The latency distributions of v2 apply called by backend."  # of v3's too
+        help_text = "Seconds that applying a committed request took."  # of v3's too
         self.applies = Histogram("etcd_server_apply_duration_seconds", help_text, ("version", "op", "success"), buckets)
         self.ranges = Histogram(
-            "etcd_server_range_duration_seconds", "The latency distributions of txn.Range", ("success",), buckets
+            "etcd_server_range_duration_seconds", "Seconds that reading a range of keys took.", ("success",), buckets
         )
         self.failed_promotions: Tally[str] = Tally()  # by their reasons
         self.counts: Tally[str] = Tally()

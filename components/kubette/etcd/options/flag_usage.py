@@ -9,16 +9,16 @@ from kubette.program_options.etcd import flag_table
 COMMANDS = """Usage:
 
   etcd [flags]
-    Start an etcd server.
+    Run one member of a cluster. Without flags, it is the only member and listens on localhost.
 
   etcd --version
-    Show the version of etcd.
+    Print which release this is.
 
   etcd -h | --help
-    Show the help information about etcd.
+    List the flags with their defaults.
 
   etcd --config-file
-    Path to the server configuration file. If it is given, other flags and environment variables are ignored.
+    Take all settings from a YAML file, and none from flags or ETCD_* variables.
 """
 # Defaults that depend on other flags.
 _DERIVED = {"data-dir": "${name}.etcd", "initial-cluster": "default=http://localhost:2380"}

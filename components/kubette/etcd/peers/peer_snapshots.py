@@ -203,7 +203,7 @@ class PeerSnapshots:
 def _duration_histogram(direction: str, label: str) -> Histogram:
     return Histogram(
         f"etcd_network_snapshot_{direction}_total_duration_seconds",
-        f"Total latency distributions of v3 snapshot {direction}s",
+        f"Seconds that it took to {direction} a snapshot.",
         (label,),
         tuple(0.1 * 2**n for n in range(10)),
     )

@@ -76,7 +76,7 @@ class Transport:
         self.appends = AppendTraffic()
         self.round_trip = Histogram(
             "etcd_network_peer_round_trip_time_seconds",
-            "Round-Trip-Time histogram between peers",
+            "Seconds that a probe took to another member and back.",
             ("To",),
             tuple(0.0001 * 2**n for n in range(16)),
         )

@@ -66,24 +66,28 @@ class Health:
         self._server = server
         self._version = version
         self._registry = registry
-        self._succeeded = registry.counter("etcd_server_health_success", "The total number of successful health checks")
-        self._failed = registry.counter("etcd_server_health_failures", "The total number of failed health checks")
+        self._succeeded = registry.counter(
+            "etcd_server_health_success", "Requests for /health that found the member healthy."
+        )
+        self._failed = registry.counter("etcd_server_health_failures", "Requests for /health that found a problem.")
         self._result = registry.gauge(
-            "etcd_server_healthcheck", "The result of each kind of healthcheck.", ("type", "name")
+            "etcd_server_healthcheck",
+            "1 if a check of /livez or /readyz passed last time, and 0 if it failed.",
+            ("type", "name"),
         )
         self._results = registry.counter(
             "etcd_server_healthchecks_total",
-            "The total number of each kind of healthcheck.",
+            "How often each check of /livez and /readyz has passed and failed.",
             ("type", "name", "status"),
         )
         self._scrapes = registry.counter(
-            "promhttp_metric_handler_requests_total", "Total number of scrapes by HTTP status code.", ("code",)
+            "promhttp_metric_handler_requests_total", "Requests for /metrics that have been served.", ("code",)
         )
         for code in ("200", "500", "503"):
             self._scrapes.inc(code, by=0)
         # A scrape is answered in one go: while it is rendered, it is the one.
         registry.function(
-            "promhttp_metric_handler_requests_in_flight", "Current number of scrapes being served.", lambda: 1.0
+            "promhttp_metric_handler_requests_in_flight", "Requests for /metrics that are under way.", lambda: 1.0
         )
 
     async def handle(self, request: Request) -> Response:

@@ -33,7 +33,9 @@ def register(registry: Registry, server: Server, version: str, watches: Callable
 
 def register_features(registry: Registry, features: Mapping[str, bool]) -> None:
     gauge = registry.gauge(
-        "etcd_server_feature_enabled", "Whether or not a feature is enabled. 1 is enabled, 0 is not.", ("name", "stage")
+        "etcd_server_feature_enabled",
+        "1 for each feature gate that is on, and 0 for each that is off.",
+        ("name", "stage"),
     )
     for name, is_on in features.items():
         gauge.set(float(is_on), name, "BETA" if name in _BETA else "ALPHA")
@@ -41,31 +43,30 @@ def register_features(registry: Registry, features: Mapping[str, bool]) -> None:
 
 def _register_server_tables(registry: Registry, server: Server, version: str) -> None:
     state = server.state
-    for label, value, meaning, what in (
-        ("server_version", version, "Which version is running", "version"),
-        ("server_id", f"{server.member_id:x}", "Server or member ID in hexadecimal format", "ID"),
-        ("server_go_version", f"python{sys.version.split()[0]}", "Which Go version server is running with", "version"),
+    for label, value, meaning in (
+        ("server_version", version, "this member's release"),
+        ("server_id", f"{server.member_id:x}", "this member's ID, as etcdctl prints it"),
+        ("server_go_version", f"python{sys.version.split()[0]}", "the release of Python, which takes the place of Go"),
     ):
-        help_text = f"{meaning}. 1 for '{label}' label with current {what}."
+        help_text = f"Always 1. The label has {meaning}."
         registry.gauge(f"etcd_{label}", help_text, (label,)).set(1.0, value)
     alarms = Table(
         "etcd_debugging_server_alarms",
-        "Alarms for every member in cluster. 1 for 'server_id' label with current ID. 2 for 'alarm_type' label "
-        "with type of this alarm",
+        "1 for each alarm that is raised, with the member that it concerns.",
         ("server_id", "alarm_type"),
         "gauge",
         lambda: {(f"{member:x}", pb.AlarmType.Name(kind)): 1.0 for kind, member in state.alarms},
     )
     promotions = Table(
         "etcd_server_learner_promote_failures",
-        "The total number of failed learner promotions (likely learner not ready) while this member is leader.",
+        "Promotions of learners that this member has refused as the leader.",
         ("Reason",),
         "counter",
         lambda: {(reason,): float(count) for reason, count in server.measures.failed_promotions.items()},
     )
     cluster_version = Table(
         "etcd_cluster_version",
-        "Which version is running. 1 for 'cluster_version' label with current cluster version",
+        "Always 1. The label has the minor release that the members have agreed on.",
         ("cluster_version",),
         "gauge",
         lambda: {(state.membership.version.rpartition(".")[0],): 1.0} if state.membership.version else {},
@@ -80,86 +81,101 @@ def _register_server_gauges(registry: Registry, server: Server) -> None:
     gauges: tuple[tuple[str, str, Callable[[], float]], ...] = (
         (
             "etcd_server_has_leader",
-            "Whether or not a leader exists. 1 is existence, 0 is not.",
+            "1 while this member knows a leader. At 0, it cannot serve writes.",
             lambda: bool(server.lead),
         ),
         (
             "etcd_server_is_leader",
-            "Whether or not this member is a leader. 1 if is, 0 otherwise.",
+            "1 on the leader, and 0 on all other members.",
             lambda: server.is_leader,
         ),
         (
             "etcd_server_is_learner",
-            "Whether or not this member is a learner. 1 if is, 0 otherwise.",
+            "1 while this member is a learner, which has no vote.",
             lambda: server.is_learner,
         ),
         (
             "etcd_server_proposals_committed_total",
-            "The total number of consensus proposals committed.",
+            "The index of the last log entry that is known to be on a majority.",
             lambda: node.committed,
         ),
         (
             "etcd_server_proposals_applied_total",
-            "The total number of consensus proposals applied.",
+            (
+                "The index of the last log entry that this member has carried out. It should stay close to the "
+                "committed one."
+            ),
             lambda: state.applied_index,
         ),
         (
             "etcd_server_proposals_pending",
-            "The current number of pending proposals to commit.",
+            "Writes through this member that are waiting for Raft.",
             lambda: server.proposals.pending,
         ),
         (
             "etcd_server_quota_backend_bytes",
-            "Current backend storage quota size in bytes.",
+            "The database size in bytes beyond which the alarm NOSPACE is raised.",
             lambda: server.limits.quota_bytes,
         ),
         (
             "etcd_server_snapshot_apply_in_progress_total",
-            "1 if the server is applying the incoming snapshot. 0 if none.",
+            "1 while this member replaces its data with a snapshot from the leader.",
             lambda: server.snapshots.installing,
         ),
-        ("etcd_disk_wal_write_bytes_total", "Total number of bytes written in WAL.", lambda: server.raft.written_bytes),
-        ("etcd_debugging_auth_revision", "The current revision of auth store.", lambda: state.auth.revision),
+        (
+            "etcd_disk_wal_write_bytes_total",
+            "Bytes that were appended to the write-ahead log.",
+            lambda: server.raft.written_bytes,
+        ),
+        (
+            "etcd_debugging_auth_revision",
+            "A number that rises with each change of users or roles.",
+            lambda: state.auth.revision,
+        ),
     )
     _functions(registry, gauges, "gauge")
 
 
 def _register_server_counters(registry: Registry, server: Server) -> None:
     counters: tuple[tuple[str, str, Callable[[], float]], ...] = (
-        ("etcd_server_leader_changes_seen_total", "The number of leader changes seen.", lambda: server.leader_changes),
+        (
+            "etcd_server_leader_changes_seen_total",
+            "How often this member has learnt of a new leader. Frequent changes point to a slow disk or network.",
+            lambda: server.leader_changes,
+        ),
         (
             "etcd_server_proposals_failed_total",
-            "The total number of failed proposals seen.",
+            "Writes that did not get through Raft, as happens in an election or without a quorum.",
             lambda: server.proposals.failed,
         ),
         (
             "etcd_server_read_indexes_failed_total",
-            "The total number of failed read indexes seen.",
+            "How often the leader's confirmation for linearizable reads could not be had.",
             lambda: server.reads.failed,
         ),
         (
             "etcd_server_slow_read_indexes_total",
-            "The total number of pending read indexes not in sync with leader's or timed out read index requests.",
+            "How often the leader's confirmation for linearizable reads was late.",
             lambda: server.measures.counts["slow_read_indexes"],
         ),
         (
             "etcd_server_slow_apply_total",
-            "The total number of slow apply requests (likely overloaded from slow disk).",
+            "Requests that took longer to apply than --warning-apply-duration.",
             lambda: server.slow_applies,
         ),
         (
             "etcd_server_heartbeat_send_failures_total",
-            "The total number of leader heartbeat send failures (likely overloaded from slow disk).",
+            "Heartbeats that this member sent late as the leader.",
             lambda: server.raft.late_heartbeats,
         ),
         (
             "etcd_server_learner_promote_successes",
-            "The total number of successful learner promotions while this member is leader.",
+            "Learners that this member has promoted as the leader.",
             lambda: server.measures.counts["learner_promotions"],
         ),
         (
             "etcd_debugging_server_lease_expired_total",
-            "The total number of expired leases.",
+            "Leases that ran out because nobody renewed them.",
             lambda: server.leases.expired,
         ),
     )
@@ -172,74 +188,82 @@ def _register_store(registry: Registry, server: Server, watches: Callable[[], Ma
     gauges: tuple[tuple[str, str, Callable[[], float]], ...] = (
         (
             "etcd_mvcc_db_total_size_in_bytes",
-            "Total size of the underlying database physically allocated in bytes.",
+            "Bytes in the database, including free space. The quota applies to this size.",
             lambda: state.size,
         ),
         (
             "etcd_debugging_mvcc_db_total_size_in_bytes",
-            "Total size of the underlying database physically allocated in bytes.",
+            "Bytes in the database, including free space. The quota applies to this size.",
             lambda: state.size,
         ),
         (
             "etcd_debugging_mvcc_total_put_size_in_bytes",
-            "The total size of put kv pairs seen by this member.",
+            "Bytes of keys and values that puts have written.",
             lambda: counts["put_bytes"],
         ),
         (
             "etcd_debugging_mvcc_pending_events_total",
-            "Total number of pending events to be sent.",
+            "Changes that watchers have yet to receive.",
             lambda: state.hub.backlog(),
         ),
         (
             "etcd_mvcc_db_total_size_in_use_in_bytes",
-            "Total size of the underlying database logically in use in bytes.",
+            "Bytes of the database that hold data. Defragmenting frees the rest.",
             lambda: state.size_in_use,
         ),
-        ("etcd_debugging_mvcc_keys_total", "Total number of keys.", lambda: state.store.key_count),
-        ("etcd_debugging_mvcc_current_revision", "The current revision of store.", lambda: state.store.current),
+        ("etcd_debugging_mvcc_keys_total", "How many keys the store holds.", lambda: state.store.key_count),
+        (
+            "etcd_debugging_mvcc_current_revision",
+            "The newest revision. Each change of keys raises it by one.",
+            lambda: state.store.current,
+        ),
         (
             "etcd_debugging_mvcc_db_compaction_last",
-            "The unix time of the last db compaction. Resets to 0 on start.",
+            "When this process last compacted, as a Unix time, or 0 if it has not.",
             lambda: server.measures.counts["last_compaction"],
         ),
         (
             "etcd_debugging_mvcc_compact_revision",
-            "The revision of the last compaction in store.",
+            "The revision before which the history is discarded.",
             lambda: state.store.compacted,
         ),
-        ("etcd_debugging_mvcc_watch_stream_total", "Total number of watch streams.", lambda: watches()["streams"]),
-        ("etcd_debugging_mvcc_watcher_total", "Total number of watchers.", lambda: len(state.hub)),
+        (
+            "etcd_debugging_mvcc_watch_stream_total",
+            "Open Watch calls, each of which may carry many watches.",
+            lambda: watches()["streams"],
+        ),
+        ("etcd_debugging_mvcc_watcher_total", "Watches that are open on this member.", lambda: len(state.hub)),
         (
             "etcd_debugging_mvcc_slow_watcher_total",
-            "Total number of unsynced slow watchers.",
+            "Watches that are still catching up with the newest revision.",
             lambda: state.hub.statistics()["unsynced"],
         ),
     )
     _functions(registry, gauges, "gauge")
     for kind, help_text in (
-        ("put", "Total number of puts seen by this member."),
-        ("delete", "Total number of deletes seen by this member."),
-        ("range", "Total number of ranges seen by this member."),
-        ("txn", "Total number of txns seen by this member."),
+        ("put", "Writes of a key that this member has applied."),
+        ("delete", "Deletions that this member has applied."),
+        ("range", "Reads of keys that this member has served."),
+        ("txn", "Transactions that this member has run."),
     ):
         for prefix in ("etcd_mvcc", "etcd_debugging_mvcc"):
             registry.function(f"{prefix}_{kind}_total", help_text, lambda kind=kind: float(counts[kind]), "counter")  # type: ignore[misc]
     counters: tuple[tuple[str, str, Callable[[], float]], ...] = (
         (
             "etcd_debugging_mvcc_db_compaction_keys_total",
-            "Total number of db keys compacted.",
+            "Old versions of keys that compactions have discarded.",
             lambda: counts["compacted"],
         ),
         (
             "etcd_debugging_mvcc_events_total",
-            "Total number of events sent by this member.",
+            "Changes that were delivered to watchers.",
             lambda: watches()["events"],
         ),
-        ("etcd_debugging_lease_granted_total", "The total number of granted leases.", lambda: counts["granted"]),
-        ("etcd_debugging_lease_revoked_total", "The total number of revoked leases.", lambda: counts["revoked"]),
+        ("etcd_debugging_lease_granted_total", "Leases that were started.", lambda: counts["granted"]),
+        ("etcd_debugging_lease_revoked_total", "Leases that were ended.", lambda: counts["revoked"]),
         (
             "etcd_debugging_lease_renewed_total",
-            "The number of renewed leases seen by the leader.",
+            "Keep-alives that this member has accepted as the leader.",
             lambda: server.leases.renewed,
         ),
     )
@@ -254,14 +278,14 @@ def _register_v2(registry: Registry, server: Server) -> None:
 
     writes = Table(
         "etcd_debugging_store_writes_total",
-        "Total number of writes (e.g. set/compareAndDelete) seen by this member.",
+        "Changes to the v2 store, by action.",
         ("action",),
         "counter",
         lambda: {(action,): asked(name) for action, name in _V2_WRITES.items()},
     )
     reads = Table(
         "etcd_debugging_store_reads_total",
-        "Total number of reads action by (get/getRecursive), local to this member.",
+        "Reads of the v2 store, by action.",
         ("action",),
         "counter",
         lambda: {("get",): asked("gets")},
@@ -270,25 +294,27 @@ def _register_v2(registry: Registry, server: Server) -> None:
     registry.add(reads)
     registry.function(
         "etcd_debugging_store_expires_total",
-        "Total number of expired keys.",
+        "v2 keys whose TTL ran out.",
         lambda: float(server.state.v2.stats["expireCount"]),
         "counter",
     )
-    requests = "Total number of incoming watch requests (new or reestablished)."
+    requests = "v2 watches that clients have started."
     registry.function(
         "etcd_debugging_store_watch_requests_total", requests, lambda: float(server.state.v2.watch_requests), "counter"
     )
     registry.function(
         "etcd_debugging_store_watchers",
-        "Count of currently active watchers.",
+        "v2 watches that are open now.",
         lambda: float(server.state.v2.watcher_count),
     )
 
 
 def _register_process(registry: Registry) -> None:
     process_metrics.register(registry)
-    registry.function("os_fd_used", "The number of used file descriptors.", process_metrics.open_files)
-    registry.function("os_fd_limit", "The file descriptor limit.", process_metrics.file_limit)
+    registry.function("os_fd_used", "Files and sockets that the process has open.", process_metrics.open_files)
+    registry.function(
+        "os_fd_limit", "How many files and sockets the process may have open.", process_metrics.file_limit
+    )
 
 
 def _functions(registry: Registry, metrics: Sequence[tuple[str, str, Callable[[], float]]], kind: str) -> None:

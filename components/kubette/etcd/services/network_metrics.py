@@ -18,38 +18,48 @@ _KINDS = {
 }
 # What is counted a peer (see Transport.counts): name, help, label, count.
 _BY_PEER = (
-    ("etcd_network_peer_sent_bytes_total", "The total number of bytes sent to peers.", "To", "sent"),
-    ("etcd_network_peer_received_bytes_total", "The total number of bytes received from peers.", "From", "received"),
-    ("etcd_network_peer_sent_failures_total", "The total number of send failures from peers.", "To", "send_failures"),
+    ("etcd_network_peer_sent_bytes_total", "Bytes of Raft traffic to each other member.", "To", "sent"),
+    ("etcd_network_peer_received_bytes_total", "Bytes of Raft traffic from each other member.", "From", "received"),
+    (
+        "etcd_network_peer_sent_failures_total",
+        "Messages that could not be delivered to each other member.",
+        "To",
+        "send_failures",
+    ),
     (
         "etcd_network_peer_received_failures_total",
-        "The total number of receive failures from peers.",
+        "Messages from each other member that could not be read.",
         "From",
         "receive_failures",
     ),
-    ("etcd_network_snapshot_send_success", "Total number of successful snapshot sends", "To", "snapshots_sent"),
-    ("etcd_network_snapshot_send_failures", "Total number of snapshot send failures", "To", "snapshots_failed"),
+    (
+        "etcd_network_snapshot_send_success",
+        "Snapshots that were delivered to a member that had fallen behind.",
+        "To",
+        "snapshots_sent",
+    ),
+    ("etcd_network_snapshot_send_failures", "Snapshots that could not be delivered.", "To", "snapshots_failed"),
     (
         "etcd_network_snapshot_receive_success",
-        "Total number of successful snapshot receives",
+        "Snapshots that arrived whole from a leader.",
         "From",
         "snapshots_received",
     ),
     (
         "etcd_network_snapshot_receive_failures",
-        "Total number of snapshot receive failures",
+        "Snapshots from a leader that could not be taken in.",
         "From",
         "snapshots_broken_off",
     ),
     (
         "etcd_network_snapshot_send_inflights_total",
-        "Total number of inflight snapshot sends",
+        "Snapshots that are on their way to another member.",
         "To",
         "snapshots_leaving",
     ),
     (
         "etcd_network_snapshot_receive_inflights_total",
-        "Total number of inflight snapshot receives",
+        "Snapshots that are arriving now.",
         "From",
         "snapshots_arriving",
     ),
@@ -68,19 +78,19 @@ def register_network(registry: Registry, server: Server, peers: Transport) -> No
     tables: tuple[tuple[str, str, str, Callable[[], Mapping[tuple[str, ...], float]]], ...] = (
         (
             "etcd_network_known_peers",
-            "The current number of known peers.",
+            "1 for each member that this one knows of.",
             "gauge",
             lambda: {(own, f"{node:x}"): 1.0 for node in peers.active()},
         ),
         (
             "etcd_network_active_peers",
-            "The current number of active peer connections.",
+            "1 for each member that this one is connected to.",
             "gauge",
             lambda: {(own, f"{node:x}"): float(active) for node, active in peers.active().items()},
         ),
         (
             "etcd_network_disconnected_peers_total",
-            "The total number of disconnected peers.",
+            "How often the connection to each other member was lost.",
             "counter",
             lambda: {(own, *peer): count for peer, count in peers.counts("disconnects").items()},
         ),
@@ -97,7 +107,7 @@ def register_grpc(registry: Registry, handler: GrpcHandler, slow_call_s: float =
     """Register the client port's metrics, with durations if `extensive`. Log unary calls beyond `slow_call_s`."""
     seconds = Histogram(
         "grpc_server_handling_seconds",
-        "Histogram of response latency (seconds) of gRPC that had been application-level handled by the server.",
+        "Seconds from the start of a gRPC call to its end.",
         ("grpc_method", "grpc_service", "grpc_type"),
     )
     if extensive:
@@ -141,13 +151,13 @@ def _register_call_counts(registry: Registry, handler: GrpcHandler) -> None:
     def responses(path: bytes) -> int:
         return handler.handled.get((path, 0), 0) if _kind(path) == "unary" else handler.sent_messages.get(path, 0)
 
-    by_method("grpc_server_started_total", "Total number of RPCs started on the server.", handler.started.__getitem__)
-    by_method("grpc_server_msg_received_total", "Total number of RPC stream messages received on the server.", requests)
-    by_method("grpc_server_msg_sent_total", "Total number of gRPC stream messages sent by the server.", responses)
+    by_method("grpc_server_started_total", "gRPC calls that have begun.", handler.started.__getitem__)
+    by_method("grpc_server_msg_received_total", "Messages that clients have sent in gRPC calls.", requests)
+    by_method("grpc_server_msg_sent_total", "Messages that clients were sent in gRPC calls.", responses)
     registry.add(
         Table(
             "grpc_server_handled_total",
-            "Total number of RPCs completed on the server, regardless of success or failure.",
+            "gRPC calls that have ended, by their status code.",
             ("grpc_code", "grpc_method", "grpc_service", "grpc_type"),
             "counter",
             lambda: {
@@ -158,7 +168,7 @@ def _register_call_counts(registry: Registry, handler: GrpcHandler) -> None:
     registry.add(
         Table(
             "etcd_server_client_requests_total",
-            "The total number of client requests per client version.",
+            "Calls by the API version that their client announced.",
             ("type", "client_api_version"),
             "counter",
             lambda: {
@@ -167,8 +177,8 @@ def _register_call_counts(registry: Registry, handler: GrpcHandler) -> None:
             },
         )
     )
-    received = "The total number of bytes received from grpc clients."
-    sent = "The total number of bytes sent to grpc clients."
+    received = "Bytes in the gRPC requests of clients."
+    sent = "Bytes in the gRPC responses to clients."
     registry.function(
         "etcd_network_client_grpc_received_bytes_total", received, lambda: float(handler.received_bytes), "counter"
     )

@@ -41,10 +41,8 @@ class V2Keys:
     def __init__(self, server: Server, registry: Registry, users: V2Users) -> None:
         self._server = server
         self._users = users
-        received = "Counter of requests received into the system (successfully parsed and authd)."
-        failed = (
-            "Counter of handle failures of requests (non-watches), by method (GET/PUT etc.) and code (400, 500 etc.)."
-        )
+        received = "Requests for v2 keys that were valid and permitted."
+        failed = "Requests for v2 keys that ended in an error."
         took = (
             "Bucketed histogram of processing time (s) of successfully handled requests (non-watches), by "
             "method (GET/PUT etc.)."

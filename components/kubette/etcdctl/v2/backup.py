@@ -42,14 +42,14 @@ def _line(text: str) -> str:
 
 BACKUP = Command(
     "backup",
-    "backup an etcd directory",
+    "Copy a member's data directory, as backups were made for the v2 API",
     " ",
     _backup,
     (
-        Flag("data-dir", "string", "Path to the etcd data dir"),
-        Flag("wal-dir", "string", "Path to the etcd wal dir"),
-        Flag("backup-dir", "string", "Path to the backup dir"),
-        Flag("backup-wal-dir", "string", "Path to the backup wal dir"),
-        Flag("with-v3", "bool", "Backup v3 backend data"),
+        Flag("data-dir", "string", "The data directory of the member, which must be stopped."),
+        Flag("wal-dir", "string", "Where the member's write-ahead log is, if it was run with --wal-dir."),
+        Flag("backup-dir", "string", "The directory that receives the copy."),
+        Flag("backup-wal-dir", "string", "Put the copy of the write-ahead log here, and not inside --backup-dir."),
+        Flag("with-v3", "bool", "Also copy the v3 database, which is where Kubernetes keeps its objects."),
     ),
 )

@@ -155,18 +155,20 @@ def _update(run: Run) -> None:
 
 HEALTH = Command(
     "cluster-health",
-    "check the health of the etcd cluster",
+    "Ask every member whether it is healthy",
     " ",
     _health,
-    (Flag("forever, f", "bool", "forever check the health every 10 second until CTRL+C"),),
+    (Flag("forever, f", "bool", "Ask again every ten seconds, until you interrupt it."),),
 )
 MEMBER = Command(
     "member",
-    "member add, remove and list subcommands",
+    "See and change which members make up the cluster",
     commands=(
-        Command("list", "enumerate existing cluster members", " ", _list),
-        Command("add", "add a new member to the etcd cluster", "<name> <peerURL>", _add),
-        Command("remove", "remove an existing member from the etcd cluster", "<memberID>", _remove),
-        Command("update", "update an existing member in the etcd cluster", "<memberID> <peerURLs>", _update),
+        Command("list", "Show each member's ID, name and URLs", " ", _list),
+        Command("add", "Announce a new member, and print the settings to start it with", "<name> <peerURL>", _add),
+        Command(
+            "remove", "Take a member out for good, so that it no longer counts for the quorum", "<memberID>", _remove
+        ),
+        Command("update", "Tell the cluster that a member has new peer URLs", "<memberID> <peerURLs>", _update),
     ),
 )

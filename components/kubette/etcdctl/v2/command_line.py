@@ -63,8 +63,8 @@ class Flag:
         return names, f"{usage} (default: {shown})"
 
 
-HELP = Flag("help, h", "bool", "show help")
-VERSION = Flag("version, v", "bool", "print the version")
+HELP = Flag("help, h", "bool", "Explain the commands and flags.")
+VERSION = Flag("version, v", "bool", "Print which release this is.")
 
 
 @dataclass(frozen=True, slots=True)

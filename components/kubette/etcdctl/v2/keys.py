@@ -243,83 +243,89 @@ def _exec_watch(run: Run) -> None:
         threading.Thread(target=process.wait, daemon=True).start()
 
 
-_TTL = Flag("ttl", "int", "key time-to-live in seconds", 0)
-_SORT = Flag("sort", "bool", "returns result in sorted order")
-_QUORUM = Flag("quorum, q", "bool", "require quorum for get request")
-_AFTER = Flag("after-index", "int", "watch after the given index", 0)
-_SET_TEXT = """Set sets the value of a key.
+_TTL = Flag("ttl", "int", "Delete it after this many seconds. With 0, it stays.", 0)
+_SORT = Flag("sort", "bool", "Order the names alphabetically.")
+_QUORUM = Flag("quorum, q", "bool", "Read through Raft, so that the result cannot be out of date.")
+_AFTER = Flag("after-index", "int", "Begin with the first change after this index, even if it is in the past.", 0)
+_SET_TEXT = """The --swap-with flags make the write fail if somebody else has changed the key.
 
-   When <value> begins with '-', <value> is interpreted as a flag.
-   Insert '--' for workaround:
+   A value with a leading dash must come after '--':
 
-   $ set -- <key> <value>"""
+   $ etcdctl set -- temperature -5"""
 
 COMMANDS = (
     Command(
         "mk",
-        "make a new key with a given value",
+        "Create a key, and fail if it exists",
         "<key> <value>",
         _mk,
-        (Flag("in-order", "bool", "create in-order key under directory <key>"), _TTL),
+        (
+            Flag(
+                "in-order",
+                "bool",
+                "Treat <key> as a directory, and name the new key with a rising number, as for a queue.",
+            ),
+            _TTL,
+        ),
     ),
-    Command("mkdir", "make a new directory", "<key>", _directory("false"), (_TTL,)),
+    Command("mkdir", "Create a directory, and fail if it exists", "<key>", _directory("false"), (_TTL,)),
     Command(
         "rm",
-        "remove a key or a directory",
+        "Delete a key, or with a flag a directory",
         "<key>",
         _rm,
         (
-            Flag("dir", "bool", "removes the key if it is an empty directory or a key-value pair"),
-            Flag("recursive, r", "bool", "removes the key and all child keys(if it is a directory)"),
-            Flag("with-value", "string", "previous value"),
-            Flag("with-index", "int", "previous index", 0),
+            Flag("dir", "bool", "Also accept a directory, if nothing is in it."),
+            Flag("recursive, r", "bool", "Also accept a directory, and delete all that is in it."),
+            Flag("with-value", "string", "Fail unless the key has this value now."),
+            Flag("with-index", "int", "Fail unless the key was last changed at this index.", 0),
         ),
     ),
-    Command("rmdir", "removes the key if it is an empty directory or a key-value pair", "<key>", _rmdir),
-    Command("get", "retrieve the value of a key", "<key>", _get, (_SORT, _QUORUM)),
+    Command("rmdir", "Delete a directory that has nothing in it, or a key", "<key>", _rmdir),
+    Command("get", "Print what a key holds", "<key>", _get, (_SORT, _QUORUM)),
     Command(
         "ls",
-        "retrieve a directory",
+        "List what is in a directory",
         "[key]",
         _ls,
         (
             _SORT,
-            Flag("recursive, r", "bool", "returns all key names recursively for the given path"),
-            Flag("p", "bool", "append slash (/) to directories"),
+            Flag("recursive, r", "bool", "Descend into the subdirectories too."),
+            Flag("p", "bool", "End each directory's name with /, to tell it from a key."),
             _QUORUM,
         ),
     ),
     Command(
         "set",
-        "set the value of a key",
+        "Write a value, and create its key if necessary",
         "<key> <value>",
         _set,
         (
             _TTL,
-            Flag("swap-with-value", "string", "previous value"),
-            Flag("swap-with-index", "int", "previous index", 0),
+            Flag("swap-with-value", "string", "Fail unless the key has this value now."),
+            Flag("swap-with-index", "int", "Fail unless the key was last changed at this index.", 0),
         ),
         _SET_TEXT,
     ),
-    Command("setdir", "create a new directory or update an existing directory TTL", "<key>", _directory(""), (_TTL,)),
-    Command("update", "update an existing key with a given value", "<key> <value>", _update, (_TTL,)),
-    Command("updatedir", "update an existing directory", "<key> <value>", _directory("true"), (_TTL,)),
+    Command("setdir", "Write a directory, with the expiry that --ttl gives", "<key>", _directory(""), (_TTL,)),
+    Command("update", "Change a key's value, and fail if the key is missing", "<key> <value>", _update, (_TTL,)),
+    Command("updatedir", "Give a directory a new --ttl", "<key> <value>", _directory("true"), (_TTL,)),
     Command(
         "watch",
-        "watch a key for changes",
+        "Wait for a key's next change, and print it",
         "<key>",
         _watch,
         (
-            Flag("forever, f", "bool", "forever watch a key until CTRL+C"),
+            Flag("forever, f", "bool", "Go on after the first change, until you interrupt it."),
             _AFTER,
-            Flag("recursive, r", "bool", "returns all values for key and child keys"),
+            Flag("recursive, r", "bool", "Also react to changes anywhere below the key."),
         ),
     ),
     Command(
         "exec-watch",
-        "watch a key for changes and exec an executable",
+        "Run a command each time a key changes",
         "<key> <command> [args...]",
         _exec_watch,
-        (_AFTER, Flag("recursive, r", "bool", "watch all values for key and child keys")),
+        (_AFTER, Flag("recursive, r", "bool", "Also react to changes anywhere below the key.")),
     ),
 )

@@ -11,25 +11,46 @@ from kubette.etcdctl.v2.run import Run
 
 _NO_TOPIC = 3
 _NAME = "etcdctl"
-_USAGE = "A simple command line client for etcd."
+_USAGE = "Use etcd's old v2 API. Kubernetes' keys are visible only with ETCDCTL_API=3."
 COMMANDS = (backup.BACKUP, cluster.HEALTH, *keys.COMMANDS, cluster.MEMBER, users.USER, users.ROLE, users.AUTH)
-_HELP_COMMAND = Command("help, h", "Shows a list of commands or help for one command", "[command]")
+_HELP_COMMAND = Command("help, h", "Explain a command and its flags", "[command]")
 _DEFAULTS = '(default: "http://127.0.0.1:2379,http://127.0.0.1:4001")'
 FLAGS = (
-    Flag("debug", "bool", "output cURL commands which can be used to reproduce the request"),
-    Flag("no-sync", "bool", "don't synchronize cluster information before sending request"),
-    Flag("output, o", "string", "output response in the given format (`simple`, `extended` or `json`)", "simple"),
-    Flag("discovery-srv, D", "string", "domain name to query for SRV records describing cluster endpoints"),
-    Flag("insecure-discovery", "bool", "accept insecure SRV records describing cluster endpoints"),
-    Flag("peers, C", "string", 'DEPRECATED - "--endpoints" should be used instead'),
-    Flag("endpoint", "string", 'DEPRECATED - "--endpoints" should be used instead'),
-    Flag("endpoints", "string", f"a comma-delimited list of machine addresses in the cluster {_DEFAULTS}"),
-    Flag("cert-file", "string", "identify HTTPS client using this SSL certificate file"),
-    Flag("key-file", "string", "identify HTTPS client using this SSL key file"),
-    Flag("ca-file", "string", "verify certificates of HTTPS-enabled servers using this CA bundle"),
-    Flag("username, u", "string", "provide username[:password] and prompt if password is not supplied."),
-    Flag("timeout", "duration", "connection timeout per request", 2.0),
-    Flag("total-timeout", "duration", "timeout for the command execution (except watch)", 5.0),
+    Flag("debug", "bool", "Print each HTTP request as a curl command."),
+    Flag(
+        "no-sync",
+        "bool",
+        "Use the endpoints as given, and do not ask for the members' own URLs. This helps behind a proxy or a tunnel.",
+    ),
+    Flag(
+        "output, o",
+        "string",
+        "How to print the result: `simple`, extended with the indexes and the TTL, or json.",
+        "simple",
+    ),
+    Flag(
+        "discovery-srv, D",
+        "string",
+        "Look the members up in this domain's SRV records, so that you need not list them.",
+    ),
+    Flag("insecure-discovery", "bool", "Also use the endpoints without TLS that --discovery-srv finds."),
+    Flag("peers, C", "string", "A former name of --endpoints."),
+    Flag("endpoint", "string", "A former name of --endpoints."),
+    Flag("endpoints", "string", f"The client URLs of the members to talk to, with commas between them. {_DEFAULTS}"),
+    Flag("cert-file", "string", "The client certificate to show. An etcd that kubeadm has set up demands one."),
+    Flag("key-file", "string", "The private key that belongs to --cert-file."),
+    Flag(
+        "ca-file",
+        "string",
+        "The CA that signed the members' certificates. kubeadm keeps it in /etc/kubernetes/pki/etcd/ca.crt.",
+    ),
+    Flag(
+        "username, u",
+        "string",
+        "Log in as NAME or NAME:PASSWORD, once authentication is on. etcdctl asks for a missing password.",
+    ),
+    Flag("timeout", "duration", "How long to wait for one member.", 2.0),
+    Flag("total-timeout", "duration", "How long the whole command may take. A watch has no limit.", 5.0),
 )
 
 

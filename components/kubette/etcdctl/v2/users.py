@@ -138,48 +138,47 @@ def _auth(method: str, word: str) -> Callable[[Run], None]:
 
 
 def _path_flags(verb: str, verbed: str) -> tuple[Flag, ...]:
-    suffix = "-only" if verb == "Grant" else ""
     return (
-        Flag("path", "string", f"Path {verbed} for the role to access"),
-        Flag("read", "bool", f"{verb} read{suffix} access"),
-        Flag("write", "bool", f"{verb} write{suffix} access"),
-        Flag("readwrite, rw", "bool", f"{verb} read-write access"),
+        Flag("path", "string", f"The key to which access is {verbed}. With a final *, it is a prefix."),
+        Flag("read", "bool", f"{verb} the right to read."),
+        Flag("write", "bool", f"{verb} the right to write."),
+        Flag("readwrite, rw", "bool", f"{verb} both rights."),
     )
 
 
-_ROLES = (Flag("roles", "strings", "List of roles to grant or revoke"),)
+_ROLES = (Flag("roles", "strings", "The names of the roles, with commas between them."),)
 
 USER = Command(
     "user",
-    "user add, grant and revoke subcommands",
+    "Manage etcd's own users, which are not those of Kubernetes",
     commands=(
-        Command("add", "add a new user for the etcd cluster", "<user>", _user_add),
-        Command("get", "get details for a user", "<user>", _user_get),
-        Command("list", "list all current users", "<user>", _listed("user")),
-        Command("remove", "remove a user for the etcd cluster", "<user>", _user_remove),
-        Command("grant", "grant roles to an etcd user", "<user>", _user_roles("grant"), _ROLES),
-        Command("revoke", "revoke roles for an etcd user", "<user>", _user_roles("revoke"), _ROLES),
-        Command("passwd", "change password for a user", "<user>", _user_passwd),
+        Command("add", "Create a user, who has no roles at first", "<user>", _user_add),
+        Command("get", "Show which roles a user has", "<user>", _user_get),
+        Command("list", "Print the name of every user", "<user>", _listed("user")),
+        Command("remove", "Remove a user, who can then no longer log in", "<user>", _user_remove),
+        Command("grant", "Let a user do what a role permits", "<user>", _user_roles("grant"), _ROLES),
+        Command("revoke", "Take a role away from a user", "<user>", _user_roles("revoke"), _ROLES),
+        Command("passwd", "Give a user a new password", "<user>", _user_passwd),
     ),
 )
 ROLE = Command(
     "role",
-    "role add, grant and revoke subcommands",
+    "Manage roles, which say what keys a user may read and write",
     commands=(
-        Command("add", "add a new role for the etcd cluster", "<role> ", _role_add),
-        Command("get", "get details for a role", "<role>", _role_get),
-        Command("list", "list all roles", " ", _listed("role")),
-        Command("remove", "remove a role from the etcd cluster", "<role>", _role_remove),
+        Command("add", "Create a role, which permits nothing at first", "<role> ", _role_add),
+        Command("get", "Show which keys a role may read and write", "<role>", _role_get),
+        Command("list", "Print the name of every role", " ", _listed("role")),
+        Command("remove", "Remove a role, so that its users lose what it permitted", "<role>", _role_remove),
         Command(
             "grant",
-            "grant path matches to an etcd role",
+            "Let a role read or write some keys",
             "<role>",
             _role_paths("grant"),
             _path_flags("Grant", "granted"),
         ),
         Command(
             "revoke",
-            "revoke path matches for an etcd role",
+            "End a role's access to some keys",
             "<role>",
             _role_paths("revoke"),
             _path_flags("Revoke", "revoked"),
@@ -188,9 +187,14 @@ ROLE = Command(
 )
 AUTH = Command(
     "auth",
-    "overall auth controls",
+    "Decide whether clients must log in",
     commands=(
-        Command("enable", "enable auth access controls", " ", _auth("PUT", "Enabled")),
-        Command("disable", "disable auth access controls", " ", _auth("DELETE", "Disabled")),
+        Command(
+            "enable",
+            "Start to check users and their roles; the user root must exist first",
+            " ",
+            _auth("PUT", "Enabled"),
+        ),
+        Command("disable", "Let every client do everything without logging in", " ", _auth("DELETE", "Disabled")),
     ),
 )

@@ -137,24 +137,21 @@ class Auditor:
                 self._lost,
             )
         self._events = registry.counter(
-            "apiserver_audit_event_total", "[ALPHA] Counter of audit events generated and sent to the audit backend."
+            "apiserver_audit_event_total", "[ALPHA] Audit events that were handed to the log or the webhook."
         )
         self._errors = registry.counter(
             "apiserver_audit_error_total",
-            (
-                "[ALPHA] Counter of audit events that failed to be audited properly. Plugin identifies the plugin "
-                "affected by the error."
-            ),
+            "[ALPHA] Audit events that the log or the webhook has lost.",
             ("plugin",),
         )
         self._levels = registry.counter(
             "apiserver_audit_level_total",
-            "[ALPHA] Counter of policy levels for audit events (1 per request).",
+            "[ALPHA] Requests by the level of detail that the audit policy gave them.",
             ("level",),
         )
         self._rejected = registry.counter(
             "apiserver_audit_requests_rejected_total",
-            "[ALPHA] Counter of apiserver requests rejected due to an error in audit logging backend.",
+            "[ALPHA] Requests that failed in the mode blocking-strict, because they could not be audited.",
         )
 
     def _lost(self, plugin: str, count: int, why: str) -> None:

@@ -32,14 +32,18 @@ class WebhookMetrics:
         by_result = ("name", "result")
         by_type = ("name", "type")
         self.evaluations = registry.counter(
-            f"{prefix}_webhook_evaluations_total", "[ALPHA] Round-trips to authorization webhooks.", by_result
+            f"{prefix}_webhook_evaluations_total",
+            "[ALPHA] Calls of each authorization webhook, by their result.",
+            by_result,
         )
         self.seconds = registry.histogram(
-            f"{prefix}_webhook_duration_seconds", "[ALPHA] Request latency in seconds.", by_result
+            f"{prefix}_webhook_duration_seconds",
+            "[ALPHA] Seconds that an authorization webhook took to respond.",
+            by_result,
         )
         self.fail_open = registry.counter(
             f"{prefix}_webhook_evaluations_fail_open_total",
-            "[ALPHA] NoOpinion results due to webhook timeout or error.",
+            "[ALPHA] Failed calls of a webhook after which the next authorizer was asked.",
             by_result,
         )
         self.condition_errors = registry.counter(

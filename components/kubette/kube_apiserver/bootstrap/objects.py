@@ -16,14 +16,11 @@ def priority_classes() -> list[k8s.PriorityClass]:
     """scheduling's SystemPriorityClasses."""
     return [
         _priority_class(
-            "system-node-critical", "Used for system critical pods that must not be moved from their current node."
+            "system-node-critical", "The highest priority, for pods that their own node needs, such as kube-proxy."
         ),
         _priority_class(
             "system-cluster-critical",
-            (
-                "Used for system critical pods that must run in the cluster, but can be moved to another "
-                "node if necessary."
-            ),
+            "For pods that the cluster needs on some node, such as CoreDNS.",
         ),
     ]
 

@@ -48,26 +48,20 @@ _MEDIA_TYPES = ("application/json", "application/yaml")
 
 # name → (type, description)
 _PARAMETERS: dict[str, tuple[str, str]] = {
-    "allowWatchBookmarks": ("boolean", "allowWatchBookmarks requests watch events with type BOOKMARK."),
+    "allowWatchBookmarks": (
+        "boolean",
+        "Lets a watch receive BOOKMARK events, which carry only a newer resourceVersion to resume from.",
+    ),
     "continue": ("string", "The continue token of the previous page of a list."),
-    "dryRun": (
-        "string",
-        "When present, indicates that modifications should not be persisted. Valid values are: - All.",
-    ),
-    "fieldManager": (
-        "string",
-        "fieldManager is a name associated with the actor or entity that is making these changes.",
-    ),
-    "fieldSelector": (
-        "string",
-        "A selector to restrict the list of returned objects by their fields. Defaults to everything.",
-    ),
+    "dryRun": ("string", "With All, the request passes admission and validation, but nothing is stored."),
+    "fieldManager": ("string", "The name under which managedFields records the fields that this request sets."),
+    "fieldSelector": ("string", "Selects only the objects whose fields match, as in metadata.name=web."),
     "fieldValidation": ("string", "What the server does with unknown or duplicate fields: Ignore, Warn or Strict."),
     "force": (
         "boolean",
-        'Force is going to "force" Apply requests: to acquire conflicting fields owned by other people.',
+        "Lets a server-side apply take over the fields of other managers, where it would fail with a conflict.",
     ),
-    "gracePeriodSeconds": ("integer", "The duration in seconds before the object should be deleted."),
+    "gracePeriodSeconds": ("integer", "How many seconds the object gets to shut down. With 0, it gets none."),
     "ignoreStoreReadErrorWithClusterBreakingPotential": (
         "boolean",
         (
@@ -75,28 +69,28 @@ _PARAMETERS: dict[str, tuple[str, str]] = {
             "This may break the cluster."
         ),
     ),
-    "labelSelector": (
-        "string",
-        "A selector to restrict the list of returned objects by their labels. Defaults to everything.",
-    ),
-    "limit": ("integer", "limit is a maximum number of responses to return for a list call."),
-    "orphanDependents": ("boolean", "Deprecated: please use the PropagationPolicy."),
-    "pretty": ("string", "If 'true', then the output is pretty printed."),
+    "labelSelector": ("string", "Selects only the objects whose labels match, as in app=web."),
+    "limit": ("integer", "The size of one page of a list. If more objects remain, the response has a continue token."),
+    "orphanDependents": ("boolean", "An older way to say propagationPolicy=Orphan."),
+    "pretty": ("string", "Asks for indented JSON, for people to read."),
     "propagationPolicy": (
         "string",
-        "Whether and how garbage collection will be performed: Orphan, Background or Foreground.",
+        (
+            "What becomes of dependents: Orphan keeps them, Background deletes them afterwards, and Foreground deletes "
+            "them first."
+        ),
     ),
-    "resourceVersion": (
+    "resourceVersion": ("string", "How recent the data of a list must be, or after which change a watch begins."),
+    "resourceVersionMatch": (
         "string",
-        "resourceVersion sets a constraint on what resource versions a request may be served from.",
+        "Whether a list must be at just that resourceVersion (Exact), or may be newer (NotOlderThan).",
     ),
-    "resourceVersionMatch": ("string", "resourceVersionMatch determines how resourceVersion is applied to list calls."),
     "sendInitialEvents": (
         "boolean",
         "Begin the watch with synthetic events of the current state, ended by a bookmark.",
     ),
-    "timeoutSeconds": ("integer", "Timeout for the list/watch call."),
-    "watch": ("boolean", "Watch for changes to the described resources and return them as a stream."),
+    "timeoutSeconds": ("integer", "Ends a watch after this many seconds."),
+    "watch": ("boolean", "Keeps the response open, and sends an event for each change."),
 }
 _LIST_PARAMETERS = (
     "allowWatchBookmarks",
@@ -236,7 +230,7 @@ class OpenAPI:
         security = {
             "BearerToken": {
                 "type": "apiKey",
-                "description": "Bearer Token authentication",
+                "description": "A token in the Authorization header, after the word Bearer.",
                 "name": "authorization",
                 "in": "header",
             }
@@ -437,7 +431,7 @@ def _path_parameters(operation: Operation, *, v3: bool) -> list[Object]:
             {
                 "name": "namespace",
                 "in": "path",
-                "description": "object name and auth scope, such as for teams and projects",
+                "description": "The namespace that the request applies to.",
                 "required": True,
             }
         )

@@ -16,61 +16,49 @@ class Metrics:
         self._server = hashed(api_server_id(hostname))
         self._seconds = registry.histogram(
             "apiserver_storage_transformation_duration_seconds",
-            "[ALPHA] Latencies in seconds of value transformation operations.",
+            "[ALPHA] Seconds that encrypting or decrypting one stored object took.",
             ("transformation_type", "transformer_prefix"),
             FAST_BUCKETS,
         )
         self._operations = registry.counter(
             "apiserver_storage_transformation_operations_total",
-            (
-                "[ALPHA] Total number of transformations. Successful transformation will have a status 'OK' and a "
-                "varied status string when it fails."
-            ),
+            "[ALPHA] Objects that were encrypted for etcd or decrypted from it. Any status but OK is a failure.",
             ("resource", "transformation_type", "transformer_prefix", "status"),
         )
         self._reloads = registry.counter(
             "apiserver_encryption_config_controller_automatic_reloads_total",
-            (
-                "[ALPHA] Total number of reload successes and failures of encryption configuration split by "
-                "apiserver identity."
-            ),
+            "[ALPHA] Attempts to load a changed EncryptionConfiguration, by their outcome.",
             ("status", "apiserver_id_hash"),
         )
         self._reloaded_at = registry.gauge(
             "apiserver_encryption_config_controller_automatic_reload_last_timestamp_seconds",
-            (
-                "[ALPHA] Timestamp of the last successful or failed automatic reload of encryption configuration split "
-                "by apiserver identity."
-            ),
+            "[ALPHA] When loading a changed EncryptionConfiguration last had each outcome, as a Unix time.",
             ("status", "apiserver_id_hash"),
         )
         self._in_force = registry.gauge(
             "apiserver_encryption_config_controller_last_config_info",
-            (
-                "[ALPHA] Information about the last applied encryption configuration with hash as label, split by "
-                "apiserver identity."
-            ),
+            "[ALPHA] The label has the hash of the EncryptionConfiguration in force. Compare it between API servers.",
             ("apiserver_id_hash", "hash"),
         )
         self._calls = registry.histogram(
             "apiserver_envelope_encryption_kms_operations_latency_seconds",
-            "[ALPHA] KMS operation duration with gRPC error code status total.",
+            "[ALPHA] Seconds that a KMS plugin took to respond.",
             ("provider_name", "method_name", "grpc_status_code"),
             CALL_BUCKETS,
         )
         self._key_used = registry.counter(
             "apiserver_envelope_encryption_key_id_hash_total",
-            "[ALPHA] Number of times a keyID is used split by transformation type, provider, and apiserver identity.",
+            "[ALPHA] Uses of each KMS key. After a rotation, it shows whether the old key is still in use.",
             ("transformation_type", "provider_name", "key_id_hash", "apiserver_id_hash"),
         )
         self._key_seen_at = registry.gauge(
             "apiserver_envelope_encryption_key_id_hash_status_last_timestamp_seconds",
-            "[ALPHA] The last time in seconds when a keyID was returned by the Status RPC call.",
+            "[ALPHA] When a KMS plugin last named each key as its current one, as a Unix time.",
             ("provider_name", "key_id_hash", "apiserver_id_hash"),
         )
         self._cache_misses = registry.counter(
             "apiserver_storage_envelope_transformation_cache_misses_total",
-            "[ALPHA] Total number of cache misses while accessing key decryption key(KEK).",
+            "[ALPHA] Reads for which the KMS plugin had to decrypt a data key, because it was not cached.",
         )
 
     def transformed(self, resource: str, direction: str, prefix: str, seconds: float, status: str) -> None:

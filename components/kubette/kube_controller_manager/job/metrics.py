@@ -15,15 +15,22 @@ class JobMetrics:
     def __init__(self, registry: Registry) -> None:
         of_sync = ("action", "completion_mode", "result")
         self._durations = registry.histogram(
-            "job_controller_job_sync_duration_seconds", "The time it took to sync a job", of_sync, _SYNC_BUCKETS_S
+            "job_controller_job_sync_duration_seconds",
+            "Seconds that the controller spent on one pass over a Job.",
+            of_sync,
+            _SYNC_BUCKETS_S,
         )
-        self._syncs = registry.counter("job_controller_job_syncs_total", "The number of job syncs", of_sync)
+        self._syncs = registry.counter(
+            "job_controller_job_syncs_total", "Passes of the controller over a Job.", of_sync
+        )
         self._jobs = registry.counter(
-            "job_controller_jobs_finished_total", "The number of finished jobs", ("completion_mode", "reason", "result")
+            "job_controller_jobs_finished_total",
+            "Jobs that have completed or failed.",
+            ("completion_mode", "reason", "result"),
         )
         self._pods = registry.counter(
             "job_controller_job_pods_finished_total",
-            "The number of finished Pods that are fully tracked",
+            "Pods whose end has been counted in their Job's status.",
             ("completion_mode", "result"),
         )
 

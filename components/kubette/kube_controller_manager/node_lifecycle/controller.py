@@ -46,10 +46,10 @@ class NodeLifecycleController:
         self._round_began = self._round_lead_s = 0.0
         self._rounds = context.registry.histogram(
             "node_collector_update_all_nodes_health_duration_seconds",
-            "Duration in seconds for NodeController to update the health of all nodes.",
+            "Seconds that one pass over the heartbeats of all nodes took.",
         )
         self._zone_health = context.registry.gauge(
-            "node_collector_zone_health", "Gauge measuring percentage of healthy nodes per zone.", ("zone",)
+            "node_collector_zone_health", "The share of each zone's nodes that are ready, from 0 to 100.", ("zone",)
         )
         self._zone_size = context.registry.gauge(
             "node_collector_zone_size", "The number of registered nodes in each zone.", ("zone",)

@@ -25,7 +25,9 @@ def register_counts(
     """Add the gauges `pv_collector_*`, which count the cached objects at each scrape."""
 
     def add(name: str, what: str, label_names: Labels, count: Callable[[], Counter[Labels]]) -> None:
-        registry.add(Table(f"pv_collector_{name}_count", f"[ALPHA] Number of {what}", label_names, "gauge", count))
+        registry.add(
+            Table(f"pv_collector_{name}_count", f"[ALPHA] How many {what} exist.", label_names, "gauge", count)
+        )
 
     add("total_pv", "persistent volumes", ("plugin_name", "volume_mode"), partial(_count_kinds, persistent_volumes))
     claim_label_names = ("namespace", "storage_class", "volume_attributes_class")
@@ -64,7 +66,7 @@ class Operations:
         self._begun: dict[str, tuple[float, Labels]] = {}
         self._durations = registry.histogram(
             "volume_operation_total_seconds",
-            "[ALPHA] Storage operation end to end duration in seconds",
+            "[ALPHA] Seconds that provisioning or deleting a volume took, including all waits.",
             ("operation_name", "plugin_name"),
             _OPERATION_BUCKETS,
         )

@@ -11,9 +11,8 @@ from kubette.kube_controller_manager.context import Context, QueueController
 
 NAME = "kube-root-ca.crt"
 DESCRIPTION = (
-    "Contains a CA bundle that can be used to verify the kube-apiserver when using internal endpoints such as the "
-    "internal service IP or kubernetes.default.svc. No other usage is guaranteed across distributions of "
-    "Kubernetes clusters."
+    "The CAs with which pods verify the API server at the Service kubernetes. On other clusters, they may be good for "
+    "nothing else."
 )
 
 

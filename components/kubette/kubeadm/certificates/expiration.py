@@ -22,6 +22,10 @@ class Managed:
         return not self.stem
 
     @property
+    def file_name(self) -> str:
+        return self.name if self.in_kubeconfig else f"{self.stem}.crt"
+
+    @property
     def authority_name(self) -> str:
         return AUTHORITY_NAMES[self.authority]
 

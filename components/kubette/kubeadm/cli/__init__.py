@@ -21,91 +21,108 @@ if TYPE_CHECKING:
     from kubette.kubeadm.cli import command_tree
 
 _GROUPS = {
-    "certs": "Commands related to handling Kubernetes certificates",
-    "config": "Manage configuration for a kubeadm cluster persisted in a ConfigMap in the cluster",
-    "config images": "Interact with container images used by kubeadm",
-    "config print": "Print configuration",
-    "kubeconfig": "Kubeconfig file utilities",
-    "token": "Manage bootstrap tokens",
-    "upgrade": "Upgrade your cluster smoothly to a newer version with this command",
+    "certs": "See when the control plane's certificates expire, and renew them",
+    "config": "Print, check and convert kubeadm's configuration files",
+    "config images": "List or download the images that a control plane needs",
+    "config print": "Print a configuration with its defaults, as a start for your own file",
+    "kubeconfig": "Make kubeconfigs for more users",
+    "token": "Manage the tokens with which new nodes join",
+    "upgrade": "Move a cluster to a later release, one node at a time",
 }
 # command -> (module, function, what --help says)
 _COMMANDS = {
-    "certs certificate-key": ("certs", "certificate_key", "Generate certificate keys"),
-    "certs check-expiration": ("certs", "check_expiration", "Check certificates expiration for a Kubernetes cluster"),
-    "certs generate-csr": ("certs", "generate_csr", "Generate keys and certificate signing requests"),
-    "certs renew": ("certs", "renew", "Renew certificates for a Kubernetes cluster"),
-    "completion": ("completion", "show", "Output shell completion code for the specified shell (bash or zsh)"),
-    "config images list": ("config", "images_list", "Print a list of images kubeadm will use"),
-    "config images pull": ("config", "images_pull", "Pull images used by kubeadm"),
+    "certs certificate-key": ("certs", "certificate_key", "Print a random key for --certificate-key"),
+    "certs check-expiration": (
+        "certs",
+        "check_expiration",
+        "Show how long each certificate on this node remains valid",
+    ),
+    "certs generate-csr": (
+        "certs",
+        "generate_csr",
+        "Write keys and signing requests, for a CA whose key you keep elsewhere",
+    ),
+    "certs renew": (
+        "certs",
+        "renew",
+        "Sign this node's certificates again; restart the control plane's pods afterwards",
+    ),
+    "completion": ("completion", "show", "Print a script for Tab completion in bash or zsh"),
+    "config images list": ("config", "images_list", "Name the images that a control plane of this release runs"),
+    "config images pull": (
+        "config",
+        "images_pull",
+        "Download those images now, so that init or an upgrade need not wait for them",
+    ),
     "config migrate": (
         "config",
         "migrate",
-        (
-            "Read an older version of the kubeadm configuration API types from a file, and output the similar config "
-            "object for the newer version"
-        ),
+        "Convert a configuration file to the newest apiVersion that this kubeadm knows",
     ),
     "config print init-defaults": (
         "config",
         "print_init_defaults",
-        "Print default init configuration, that can be used for 'kubeadm init'",
+        "Print an InitConfiguration and a ClusterConfiguration to edit for 'init --config'",
     ),
     "config print join-defaults": (
         "config",
         "print_join_defaults",
-        "Print default join configuration, that can be used for 'kubeadm join'",
+        "Print a JoinConfiguration to edit for 'join --config'",
     ),
     "config print reset-defaults": (
         "config",
         "print_reset_defaults",
-        "Print default reset configuration, that can be used for 'kubeadm reset'",
+        "Print a ResetConfiguration to edit for 'reset --config'",
     ),
     "config print upgrade-defaults": (
         "config",
         "print_upgrade_defaults",
-        "Print default upgrade configuration, that can be used for 'kubeadm upgrade'",
+        "Print an UpgradeConfiguration to edit for 'upgrade apply --config'",
     ),
-    "config validate": (
-        "config",
-        "validate",
-        "Read a file containing the kubeadm configuration API and report any validation problems",
+    "config validate": ("config", "validate", "Find the mistakes in a configuration file before you use it"),
+    "init": ("init_join", "init", "Start a new cluster, with this machine as its first control plane node"),
+    "init phase": ("init_join", "init_phase", "Run one step of init alone, for example to replace a lost file"),
+    "join": ("init_join", "join", "Add this machine to a cluster, as a worker or as another control plane node"),
+    "join phase": ("init_join", "join_phase", "Run one step of join alone"),
+    "kubeconfig user": (
+        "certs",
+        "kubeconfig_user",
+        "Print a kubeconfig for a new user, who still needs a role binding",
     ),
-    "init": ("init_join", "init", "Run this command in order to set up the Kubernetes control plane"),
-    "init phase": ("init_join", "init_phase", 'Use this command to invoke single phase of the "init" workflow'),
-    "join": ("init_join", "join", "Run this on any machine you wish to join an existing cluster"),
-    "join phase": ("init_join", "join_phase", 'Use this command to invoke single phase of the "join" workflow'),
-    "kubeconfig user": ("certs", "kubeconfig_user", "Output a kubeconfig file for an additional user"),
-    "reset": (
-        "reset",
-        "reset",
-        "Performs a best effort revert of changes made to this host by 'kubeadm init' or 'kubeadm join'",
+    "reset": ("reset", "reset", "Undo init or join on this machine, and delete its certificates and etcd data"),
+    "reset phase": ("reset", "reset_phase", "Run one step of reset alone"),
+    "token create": (
+        "token",
+        "create",
+        "Make a token with which a node can join, for example when the first has expired",
     ),
-    "reset phase": ("reset", "reset_phase", 'Use this command to invoke single phase of the "reset" workflow'),
-    "token create": ("token", "create", "Create bootstrap tokens on the server"),
-    "token delete": ("token", "delete", "Delete bootstrap tokens on the server"),
-    "token generate": ("token", "generate", "Generate and print a bootstrap token, but do not create it on the server"),
-    "token list": ("token", "list_all", "List bootstrap tokens on the server"),
-    "upgrade apply": ("upgrade", "apply", "Upgrade your Kubernetes cluster to the specified version"),
-    "upgrade apply phase": (
+    "token delete": ("token", "delete", "Withdraw tokens; the nodes that joined with them stay"),
+    "token generate": ("token", "generate", "Print a random token for a later --token, without contacting a cluster"),
+    "token list": ("token", "list_all", "Show the cluster's tokens and when they expire"),
+    "upgrade apply": (
         "upgrade",
-        "apply_phase",
-        'Use this command to invoke single phase of the "apply" workflow',
+        "apply",
+        "Upgrade the first control plane node, and the settings that all nodes share",
     ),
-    "upgrade diff": ("upgrade", "diff", "Show what differences would be applied to existing static pod manifests."),
-    "upgrade node": ("upgrade", "node", "Upgrade commands for a node in the cluster"),
-    "upgrade node phase": ("upgrade", "node_phase", 'Use this command to invoke single phase of the "node" workflow'),
+    "upgrade apply phase": ("upgrade", "apply_phase", "Run one step of 'upgrade apply' alone"),
+    "upgrade diff": ("upgrade", "diff", "Preview how an upgrade would change the files in /etc/kubernetes/manifests"),
+    "upgrade node": (
+        "upgrade",
+        "node",
+        "Upgrade a worker or a further control plane node, after 'upgrade apply' on the first",
+    ),
+    "upgrade node phase": ("upgrade", "node_phase", "Run one step of 'upgrade node' alone"),
     "upgrade node config": (
         "upgrade",
         "node_config",
-        "Download the kubelet configuration from the cluster ConfigMap kubelet-config",
+        "Rewrite this kubelet's config.yaml from the settings stored in the cluster",
     ),
     "upgrade plan": (
         "upgrade",
         "plan",
-        "Check which versions are available to upgrade to and validate whether your current cluster is upgradeable.",
+        "Show the releases that you can upgrade to and what would change; run this first",
     ),
-    "version": ("version", "show", "Print the version of kubeadm"),
+    "version": ("version", "show", "Show which release this kubeadm is"),
 }
 _TRACE_HINT = "To see the stack trace of this error execute with --v=5 or higher"
 
@@ -239,8 +256,8 @@ def _tree() -> "command_tree.Node":
     tree = command_tree.tree(_GROUPS, _COMMANDS)
     renew = tree.children["certs"].children["renew"]
     for name, text in (
-        ("all", "Renew all available certificates"),
-        *((one.name, f"Renew the {one.long_name}") for one in expiration.MANAGED),
+        ("all", "Sign all of these again; the CAs stay as they are"),
+        *((one.name, f"Sign the certificate in {one.file_name} again") for one in expiration.MANAGED),
     ):
         renew.children[name] = command_tree.Node((*renew.path, name), text, runs=True)
     renew.runs = False

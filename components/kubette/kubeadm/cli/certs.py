@@ -20,8 +20,10 @@ _RESTART = (
 
 def _flags(flag_set: FlagSet) -> None:
     command_line.admin_flags(flag_set)
-    flag_set.string("config", "", "Path to a kubeadm configuration file.")
-    flag_set.string("cert-dir", config.PKI_DIR, "The path where to save the certificates.")
+    flag_set.string(
+        "config", "", "Read the settings from this YAML file. 'kubeadm config print' gives you one to start from."
+    )
+    flag_set.string("cert-dir", config.PKI_DIR, "The directory with the cluster's CAs, certificates and keys.")
 
 
 def _cluster(options: Options, prefix: str, quiet: bool = False) -> Cluster:
@@ -81,24 +83,17 @@ def renew(flag_set: FlagSet, words: list[str]) -> int:
 
 def kubeconfig_user(flag_set: FlagSet, words: list[str]) -> int:
     command_line.admin_flags(flag_set)
+    flag_set.string("client-name", "", "Who the user is. RBAC sees this name, which becomes the certificate's CN.")
     flag_set.string(
-        "client-name", "", "The name of user. It will be used as the CN if client certificates are created."
+        "config", "", "Read the settings from this YAML file. 'kubeadm config print' gives you one to start from."
     )
-    flag_set.string("config", "", "Path to a kubeadm configuration file.")
-    flag_set.strings(
-        "org",
-        (),
-        "The organizations of the client certificate. It will be used as the O if client certificates are created.",
+    flag_set.strings("org", (), "The user's groups, for role bindings. Each becomes an O in the certificate.")
+    flag_set.string("token", "", "Put this bearer token into the kubeconfig, and sign no certificate.")
+    flag_set.duration(
+        "validity-period",
+        8760 * 3600.0,
+        "How long the user can log in. Keep it short, because Kubernetes cannot revoke a certificate.",
     )
-    flag_set.string(
-        "token",
-        "",
-        (
-            "The token that should be used as the authentication mechanism for this kubeconfig, instead of "
-            "client certificates."
-        ),
-    )
-    flag_set.duration("validity-period", 8760 * 3600.0, "The validity period of the client certificate.")
     options = command_line.parse(flag_set, words)
     command_line.required(options, "client-name")
     if options.validity_period <= 0:
@@ -133,9 +128,15 @@ def kubeconfig_user(flag_set: FlagSet, words: list[str]) -> int:
 
 
 def generate_csr(flag_set: FlagSet, words: list[str]) -> int:
-    flag_set.string("cert-dir", config.PKI_DIR, "The path where to save the certificates.")
-    flag_set.string("config", "", "Path to a kubeadm configuration file.")
-    flag_set.string("kubeconfig-dir", config.KUBERNETES_DIR, "The path where to save the kubeconfig file.")
+    flag_set.string("cert-dir", config.PKI_DIR, "The directory that receives the keys and the signing requests.")
+    flag_set.string(
+        "config", "", "Read the settings from this YAML file. 'kubeadm config print' gives you one to start from."
+    )
+    flag_set.string(
+        "kubeconfig-dir",
+        config.KUBERNETES_DIR,
+        "The directory that receives admin.conf and the components' kubeconfigs.",
+    )
     options = command_line.parse(flag_set, words)
     import dataclasses
     import socket

@@ -27,13 +27,9 @@ log = logs.logger(__name__)
 
 
 CRI_SOCKET = (
-    "Path to the CRI socket to connect. If empty kubeadm will try to auto-detect this value; use this option only if "
-    "you have more than one CRI installed or if you have non-standard CRI socket."
+    "Where the container runtime listens, such as unix:///run/containerd/containerd.sock. You rarely need to say."
 )
-IGNORED = (
-    "A list of checks whose errors will be shown as warnings. Example: 'IsPrivilegedUser,Swap'. Value 'all' ignores "
-    "errors from all checks."
-)
+IGNORED = "Go on although these checks fail. Take their names from the [ERROR NAME] lines, or say 'all'."
 
 
 def say(line: str) -> None:
@@ -57,11 +53,11 @@ def now() -> datetime.datetime:
 
 def global_flags(flag_set: FlagSet) -> None:
     """Declare the flags that every command has."""
-    flag_set.int("v", 0, "number for the log level verbosity", shorthand="v")
+    flag_set.int("v", 0, "How much to log. 0 logs the essentials, and 4 or more helps with debugging.", shorthand="v")
     flag_set.string(
         "rootfs",
         "",
-        "The path to the 'real' host root filesystem. This will cause kubeadm to chroot into the provided path.",
+        "Treat this directory as /. It is for running kubeadm in a container that has the node's files mounted there.",
     )
 
 
@@ -120,7 +116,7 @@ def required(options: Options, *names: str) -> None:
 
 def admin_flags(flag_set: FlagSet) -> None:
     flag_set.string(
-        "kubeconfig", f"{config.KUBERNETES_DIR}/admin.conf", "The kubeconfig file to use when talking to the cluster."
+        "kubeconfig", f"{config.KUBERNETES_DIR}/admin.conf", "The kubeconfig with which kubeadm reaches the API server."
     )
 
 
@@ -137,7 +133,9 @@ def feature_gates_flag(flag_set: FlagSet) -> None:
 
 def version_flag(flag_set: FlagSet) -> None:
     flag_set.string(
-        "kubernetes-version", documents.DEFAULT_VERSION, "Choose a specific Kubernetes version for the control plane."
+        "kubernetes-version",
+        documents.DEFAULT_VERSION,
+        "The release of the control plane's images. Name an older one if you want to practise an upgrade.",
     )
 
 
@@ -175,7 +173,9 @@ def forms() -> tuple[str, ...]:
 
 
 def output_flag(flag_set: FlagSet) -> None:
-    flag_set.string("output", "text", f"Output format. One of: {'|'.join(forms())}.", shorthand="o")
+    flag_set.string(
+        "output", "text", f"How to print the result, for example for a script: {'|'.join(forms())}.", shorthand="o"
+    )
 
 
 def check_output(options: Options) -> None:

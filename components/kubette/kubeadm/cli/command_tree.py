@@ -1,4 +1,4 @@
-"""Builds the tree of commands for help and completion, in cobra's layout and with upstream's texts.
+"""Builds the tree of commands for help and completion, in cobra's layout.
 
 A command's flags are found by calling it with `--help`: it declares them, and stops when it parses that flag.
 """
@@ -14,31 +14,31 @@ ROOT = """
 
     ┌──────────────────────────────────────────────────────────┐
     │ KUBEADM                                                  │
-    │ Easily bootstrap a secure Kubernetes cluster             │
+    │ Turns machines into the nodes of a Kubernetes cluster    │
     │                                                          │
-    │ Please give us feedback at:                              │
-    │ https://github.com/kubernetes/kubeadm/issues             │
+    │ This is kubette's kubeadm. It has the commands and       │
+    │ flags of the real one.                                   │
     └──────────────────────────────────────────────────────────┘
 
 Example usage:
 
-    Create a two-machine cluster with one control-plane node
-    (which controls the cluster), and one worker node
-    (where your workloads, like Pods and Deployments run).
+    Each machine needs a container runtime and a kubelet. kubeadm
+    writes the certificates, kubeconfigs and static pods, and the
+    kubelet then runs them.
 
     ┌──────────────────────────────────────────────────────────┐
-    │ On the first machine:                                    │
+    │ 1. Start the control plane. This prints a join command.  │
     ├──────────────────────────────────────────────────────────┤
-    │ control-plane# kubeadm init                              │
+    │ controlplane# kubeadm init                               │
     └──────────────────────────────────────────────────────────┘
 
     ┌──────────────────────────────────────────────────────────┐
-    │ On the second machine:                                   │
+    │ 2. Paste that command on every worker.                   │
     ├──────────────────────────────────────────────────────────┤
-    │ worker# kubeadm join <arguments-returned-from-init>      │
+    │ node01# kubeadm join HOST:6443 --token ...               │
     └──────────────────────────────────────────────────────────┘
 
-    You can then repeat the second step on as many other machines as you like.
+    If you lose it, run "kubeadm token create --print-join-command".
 """
 
 _WORKFLOWS = {"init": "init", "join": "join", "reset": "reset", "upgrade apply": "upgrade", "upgrade node": "upgrade"}
@@ -74,11 +74,11 @@ class Node:
         if inherited.flags:
             lines += ["", "Global Flags:", *inherited.lines()]
         if self.children:
-            lines += ["", f'Use "{name} [command] --help" for more information about a command.']
+            lines += ["", f'Run "{name} [command] --help" to see what one of these commands does.']
         return "\n".join(lines)
 
 
-HELP = "Help about any command"
+HELP = "Explain a command and its flags"
 
 
 def tree(groups: dict[str, str], commands: dict[str, tuple[str, str, str]]) -> Node:
@@ -100,7 +100,7 @@ def tree(groups: dict[str, str], commands: dict[str, tuple[str, str, str]]) -> N
                 _add_phases(node, phases)
             else:
                 node.long = (
-                    f'{text}\n\nThe "{phase_words.USES[workflow]}" command executes the following phases:\n```\n'
+                    f'{text}\n\n"{phase_words.USES[workflow]}" goes through these phases in order:\n```\n'
                     f"{_list(workflow, phases)}\n```\n"
                 )
     return root

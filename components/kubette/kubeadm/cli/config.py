@@ -21,10 +21,14 @@ log = logs.logger(__name__)
 
 def _images(flag_set: FlagSet, words: list[str]) -> tuple[list[str], str, Options]:
     """Parse the command line, and return the required images, the CRI socket and the options."""
-    flag_set.string("config", "", "Path to a kubeadm configuration file.")
+    flag_set.string(
+        "config", "", "Read the settings from this YAML file. 'kubeadm config print' gives you one to start from."
+    )
     command_line.version_flag(flag_set)
     flag_set.string(
-        "image-repository", images.REPOSITORY, "Choose a container registry to pull control plane images from"
+        "image-repository",
+        images.REPOSITORY,
+        "The registry in the names of the control plane's images. Change it to use a mirror.",
     )
     command_line.feature_gates_flag(flag_set)
     command_line.admin_flags(flag_set)
@@ -95,9 +99,7 @@ def images_pull(flag_set: FlagSet, words: list[str]) -> int:
 def print_init_defaults(flag_set: FlagSet, words: list[str]) -> int:
     command_line.admin_flags(flag_set)
     flag_set.strings(
-        "component-configs",
-        (),
-        "A comma-separated list for component config API objects to print the default values for.",
+        "component-configs", (), "Also print these kinds: KubeletConfiguration, KubeProxyConfiguration or both."
     )
     options = command_line.parse(flag_set, words)
     found = documents.init_defaults(version.git_version())
@@ -165,8 +167,10 @@ def _complete(path: str, flag: str, allow_experimental: bool) -> list[dict[str, 
 
 def validate(flag_set: FlagSet, words: list[str]) -> int:
     command_line.admin_flags(flag_set)
-    flag_set.bool("allow-experimental-api", False, "Allow experimental, unreleased APIs.")  # v1.30 has one: v1beta4
-    flag_set.string("config", "", "Path to a kubeadm configuration file.")
+    flag_set.bool(
+        "allow-experimental-api", False, "Accept an apiVersion that this release still calls experimental."
+    )  # v1.30 has one: v1beta4
+    flag_set.string("config", "", "The YAML file to check.")
     options = command_line.parse(flag_set, words)
     for part in _complete(options.config, "config", options.allow_experimental_api):
         joining_key = get_in(part, "controlPlane", "certificateKey", default="")
@@ -178,18 +182,11 @@ def validate(flag_set: FlagSet, words: list[str]) -> int:
 
 def migrate(flag_set: FlagSet, words: list[str]) -> int:
     command_line.admin_flags(flag_set)
-    flag_set.bool("allow-experimental-api", False, "Allow experimental, unreleased APIs.")  # v1.30 has one: v1beta4
-    flag_set.string(
-        "old-config", "", "Path to the kubeadm config file that is using an old API version and should be converted."
-    )
-    flag_set.string(
-        "new-config",
-        "",
-        (
-            "Path to the resulting equivalent kubeadm config file using the new API version. If not "
-            "specified, stdout is used."
-        ),
-    )
+    flag_set.bool(
+        "allow-experimental-api", False, "Accept an apiVersion that this release still calls experimental."
+    )  # v1.30 has one: v1beta4
+    flag_set.string("old-config", "", "The file to convert.")
+    flag_set.string("new-config", "", "Write the result to this file, and do not print it.")
     options = command_line.parse(flag_set, words)
     allowed = options.allow_experimental_api
     text = documents.dump(_complete(options.old_config, "old-config", allowed), _version(allowed))

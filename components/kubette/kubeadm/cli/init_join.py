@@ -40,38 +40,39 @@ _BESIDE_CONFIG = {
 
 def _local_flags(flag_set: FlagSet) -> None:
     joins = " join" in flag_set.program
-    hosting = "If the node should host a new control plane instance, the "
-    flag_set.string("config", "", "Path to a kubeadm configuration file.")
-    flag_set.string("node-name", "", "Specify the node name.")
+    only_control_plane = " It counts only with --control-plane." if joins else ""
+    flag_set.string(
+        "config", "", "Read the settings from this YAML file. 'kubeadm config print' gives you one to start from."
+    )
+    flag_set.string("node-name", "", "What this machine's Node is called, if not by its hostname.")
     flag_set.string(
         "apiserver-advertise-address",
         "",
-        f"{hosting if joins else 'The '}IP address the API Server will advertise it's listening on. "
-        "If not set the default network interface will be used.",
+        "The address at which others reach this node's API server. Set it if the default route leads through the "
+        f"wrong interface.{only_control_plane}",
     )
     flag_set.int(
-        "apiserver-bind-port",
-        config.API_PORT,
-        f"{f'{hosting}port' if joins else 'Port'} for the API Server to bind to.",
+        "apiserver-bind-port", config.API_PORT, f"The HTTPS port of this node's API server.{only_control_plane}"
     )
     flag_set.string("cri-socket", "", command_line.CRI_SOCKET)
-    flag_set.bool("dry-run", False, "Don't apply any changes; just output what would be done.")
+    flag_set.bool(
+        "dry-run", False, "Rehearse the command: report each step, and leave the node and the cluster as they are."
+    )
     flag_set.strings("ignore-preflight-errors", (), command_line.IGNORED)
     flag_set.string(
-        "patches", "", 'Path to a directory that contains files named "target[suffix][+patchtype].extension".'
+        "patches",
+        "",
+        "A directory of patches for the static pods and the kubelet's configuration, with names such as "
+        "etcd+merge.yaml. Pass it again at each upgrade.",
     )
     purpose = (
-        "Use this key to decrypt the certificate secrets uploaded by init."
+        "The key that 'init --upload-certs' printed. It lets a new control plane node fetch the CAs."
         if joins
-        else "Key used to encrypt the control-plane certificates in the kubeadm-certs Secret."
+        else "Your own key for --upload-certs, in place of a random one."
     )
-    flag_set.string(
-        "certificate-key",
-        "",
-        f"{purpose} The certificate key is a hex encoded string that is an AES key of size 32 bytes.",
-    )
+    flag_set.string("certificate-key", "", f"{purpose} It has 64 hexadecimal digits.")
     if not flag_set.program.endswith("phase"):
-        flag_set.strings("skip-phases", (), "List of phases to be skipped")
+        flag_set.strings("skip-phases", (), "Leave out these steps, by their names in the list above.")
 
 
 def _local(options: Options, document: dict[str, Any], endpoint: APIEndpoint, address: str) -> Local:
@@ -138,47 +139,69 @@ def _init_flags(flag_set: FlagSet, phase: Sequence[str]) -> None:
     flag_set.strings(
         "apiserver-cert-extra-sans",
         (),
-        (
-            "Optional extra Subject Alternative Names (SANs) to use for the API Server serving certificate. Can be "
-            "both IP addresses and DNS names."
-        ),
+        "More names and addresses for the API server's certificate. Add each one that clients will connect to, such "
+        "as a public name.",
     )
-    flag_set.string("cert-dir", config.PKI_DIR, "The path where to save and store the certificates.")
-    flag_set.string("control-plane-endpoint", "", "Specify a stable IP address or DNS name for the control plane.")
+    flag_set.string("cert-dir", config.PKI_DIR, "The directory with the cluster's CAs, certificates and keys.")
     flag_set.string(
-        "image-repository", "registry.k8s.io", "Choose a container registry to pull control plane images from"
+        "control-plane-endpoint",
+        "",
+        "The HOST[:PORT] that leads to all API servers, usually a load balancer. Without it, no second control plane "
+        "node can join.",
+    )
+    flag_set.string(
+        "image-repository",
+        "registry.k8s.io",
+        "The registry in the names of the control plane's images. Change it to use a mirror.",
     )
     command_line.version_flag(flag_set)
     flag_set.string(
         "pod-network-cidr",
         "",
-        (
-            "Specify range of IP addresses for the pod network. If set, the control plane will automatically allocate "
-            "CIDRs for every node."
-        ),
-    )
-    flag_set.string("service-cidr", "10.96.0.0/12", "Use alternative range of IP address for service VIPs.")
-    flag_set.string(
-        "service-dns-domain", "cluster.local", 'Use alternative domain for services, e.g. "myorg.internal".'
+        "The network from which each node gets a range for its pods, such as 10.244.0.0/16. Your network plugin may "
+        "expect a certain one.",
     )
     flag_set.string(
-        "token", "", "The token to use for establishing bidirectional trust between nodes and control-plane nodes."
+        "service-cidr",
+        "10.96.0.0/12",
+        "The network from which Services get their cluster IPs. Change it if it overlaps one that you already use.",
+    )
+    flag_set.string(
+        "service-dns-domain",
+        "cluster.local",
+        "The ending of the cluster's DNS names, as in web.default.svc.cluster.local.",
+    )
+    flag_set.string(
+        "token",
+        "",
+        "Your own token for joining nodes, in place of a random one. 'kubeadm token generate' prints a valid one.",
     )
     flag_set.duration(
-        "token-ttl", config.DEFAULT_TOKEN_TTL_S, "The duration before the token is automatically deleted."
-    )
-    flag_set.bool("upload-certs", False, "Upload control-plane certificates to the kubeadm-certs Secret.")
-    flag_set.bool(
-        "skip-certificate-key-print", False, "Don't print the key used to encrypt the control-plane certificates."
+        "token-ttl", config.DEFAULT_TOKEN_TTL_S, "How long nodes can join with the token. 0 sets no limit."
     )
     flag_set.bool(
-        "skip-token-print", False, "Skip printing of the default bootstrap token generated by 'kubeadm init'."
+        "upload-certs",
+        False,
+        "Keep the CAs and their keys in an encrypted Secret for two hours, so that you need not copy them to further "
+        "control plane nodes.",
     )
+    flag_set.bool(
+        "skip-certificate-key-print",
+        False,
+        "Keep the key of --upload-certs out of the output, for example if that goes to a log.",
+    )
+    flag_set.bool("skip-token-print", False, "Keep the token out of the output, for example if that goes to a log.")
     command_line.feature_gates_flag(flag_set)
     if phase:
         command_line.admin_flags(flag_set)
-        flag_set.string("kubeconfig-dir", config.KUBERNETES_DIR, "The path where to save the kubeconfig file.")
-        flag_set.bool("print-manifest", False, "Print the addon manifests to STDOUT instead of installing them")
+        flag_set.string(
+            "kubeconfig-dir",
+            config.KUBERNETES_DIR,
+            "The directory that receives admin.conf and the components' kubeconfigs.",
+        )
+        flag_set.bool(
+            "print-manifest", False, "Only show the addon's YAML, so that you can edit and apply it yourself."
+        )
     command_line.only_of_phase(flag_set, "init", phase)
 
 
@@ -270,34 +293,39 @@ def join_phase(flag_set: FlagSet, words: list[str]) -> int:
 
 def _join_context(flag_set: FlagSet, words: list[str], phase: Sequence[str] = ()) -> "tuple[Context, Options]":
     _local_flags(flag_set)
-    flag_set.bool("control-plane", False, "Create a new control plane instance on this node")
+    flag_set.bool(
+        "control-plane", False, "Also run the control plane's components here. Otherwise the machine becomes a worker."
+    )
     flag_set.string(
         "token",
         "",
-        "Use this token for both discovery-token and tls-bootstrap-token when those values are not provided.",
+        "The token from 'kubeadm init' or 'kubeadm token create'. With it, the node and the cluster prove to each "
+        "other who they are.",
     )
     flag_set.string(
         "discovery-token",
         "",
-        "For token-based discovery, the token used to validate cluster information fetched from the API server.",
+        "The token that checks the signature on the ConfigMap cluster-info, if it differs from --token.",
     )
     flag_set.string(
         "tls-bootstrap-token",
         "",
-        "Specify the token used to temporarily authenticate with the Kubernetes Control Plane while joining the node.",
+        "The token with which the kubelet asks for its first certificate, if it differs from --token.",
     )
     flag_set.string(
-        "discovery-file", "", "For file-based discovery, a file or URL from which to load cluster information."
+        "discovery-file",
+        "",
+        "Take the cluster's address and CA from this kubeconfig, a path or an HTTPS URL, and not by means of a token.",
     )
     flag_set.strings(
         "discovery-token-ca-cert-hash",
         (),
-        'For token-based discovery, validate that the root CA public key matches this hash (format: "<type>:<value>").',
+        "The fingerprint that the cluster's CA must have, as sha256:HEX. It keeps the node from joining an impostor.",
     )
     flag_set.bool(
         "discovery-token-unsafe-skip-ca-verification",
         False,
-        "For token-based discovery, allow joining without --discovery-token-ca-cert-hash pinning.",
+        "Join without the CA's fingerprint. Anyone who knows the token could then pose as the cluster.",
     )
     command_line.only_of_phase(flag_set, "join", phase)
     options = command_line.parse(flag_set, words, arguments=1)

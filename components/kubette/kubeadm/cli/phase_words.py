@@ -1,4 +1,4 @@
-"""Pure: what upstream says of the parts of each phase (kubeadm's reference, `kubeadm init phase … --help`)."""
+"""Pure: the help of the parts of each phase, as `kubeadm init phase … --help` shows it."""
 
 USES = {
     "init": "init",
@@ -9,50 +9,56 @@ USES = {
 }
 
 _ALL = {
-    "certs": "Generate all certificates",
-    "kubeconfig": "Generate all kubeconfig files",
-    "control-plane": "Generate all static Pod manifest files",
-    "upload-config": "Upload all configuration to a config map",
-    "kubelet-finalize": "Run all kubelet-finalize phases",
-    "addon": "Install all the addons",
-    "control-plane-prepare": "Prepare the machine for serving a control plane",
-    "control-plane-join": "Join a machine as a control plane instance",
+    "certs": "Create every CA, certificate and key that is missing",
+    "kubeconfig": "Write the kubeconfigs of the administrators and of all components",
+    "control-plane": "Write the manifests of all three components",
+    "upload-config": "Store both configurations",
+    "kubelet-finalize": "Take every step that finishes the kubelet's setup",
+    "addon": "Apply both CoreDNS and kube-proxy",
+    "control-plane-prepare": "Fetch the CAs, and write the certificates, kubeconfigs and manifests",
+    "control-plane-join": "Take every step that makes this node a part of the control plane",
 }
 
 _CHILDREN = {
-    "certs/ca": "Generate the self-signed Kubernetes CA to provision identities for other Kubernetes components",
-    "certs/apiserver": "Generate the certificate for serving the Kubernetes API",
-    "certs/apiserver-kubelet-client": "Generate the certificate for the API server to connect to kubelet",
-    "certs/front-proxy-ca": "Generate the self-signed CA to provision identities for front proxy",
-    "certs/front-proxy-client": "Generate the certificate for the front proxy client",
-    "certs/etcd-ca": "Generate the self-signed CA to provision identities for etcd",
-    "certs/etcd-server": "Generate the certificate for serving etcd",
-    "certs/etcd-peer": "Generate the certificate for etcd nodes to communicate with each other",
-    "certs/etcd-healthcheck-client": "Generate the certificate for liveness probes to healthcheck etcd",
-    "certs/apiserver-etcd-client": "Generate the certificate the apiserver uses to access etcd",
-    "certs/sa": "Generate a private key for signing service account tokens along with its public key",
-    "kubeconfig/admin": "Generate a kubeconfig file for the admin to use and for kubeadm itself",
-    "kubeconfig/super-admin": "Generate a kubeconfig file for the super-admin",
-    "kubeconfig/kubelet": "Generate a kubeconfig file for the kubelet to use *only* for cluster bootstrapping purposes",
-    "kubeconfig/controller-manager": "Generate a kubeconfig file for the controller manager to use",
-    "kubeconfig/scheduler": "Generate a kubeconfig file for the scheduler to use",
-    "etcd/local": "Generate the static Pod manifest file for a local, single-node local etcd instance",
-    "control-plane/apiserver": "Generates the kube-apiserver static Pod manifest",
-    "control-plane/controller-manager": "Generates the kube-controller-manager static Pod manifest",
-    "control-plane/scheduler": "Generates the kube-scheduler static Pod manifest",
-    "upload-config/kubeadm": "Upload the kubeadm ClusterConfiguration to a ConfigMap",
-    "upload-config/kubelet": "Upload the kubelet component config to a ConfigMap",
-    "kubelet-finalize/enable-client-cert-rotation": "Enable kubelet client certificate rotation",
-    "addon/coredns": "Install the CoreDNS addon to a Kubernetes cluster",
-    "addon/kube-proxy": "Install the kube-proxy addon to a Kubernetes cluster",
-    "control-plane-prepare/download-certs": (
-        "Download certificates shared among control-plane nodes from the kubeadm-certs Secret"
+    "certs/ca": "Create ca.crt, the CA that all nodes and clients of the cluster trust",
+    "certs/apiserver": "Create apiserver.crt, which the API server shows to its clients",
+    "certs/apiserver-kubelet-client": "Create the certificate that the API server shows to kubelets, for logs and exec",
+    "certs/front-proxy-ca": "Create the separate CA that aggregated API servers trust",
+    "certs/front-proxy-client": "Create the certificate with which the API server passes requests to aggregated ones",
+    "certs/etcd-ca": "Create etcd's own CA, so that other certificates give no access to etcd",
+    "certs/etcd-server": "Create etcd/server.crt, which etcd shows to its clients",
+    "certs/etcd-peer": "Create etcd/peer.crt, which this etcd member shows to the others",
+    "certs/etcd-healthcheck-client": "Create a client certificate for checking etcd, for example with etcdctl",
+    "certs/apiserver-etcd-client": "Create the certificate that the API server shows to etcd",
+    "certs/sa": "Create sa.key and sa.pub, which sign and verify the tokens of ServiceAccounts",
+    "kubeconfig/admin": "Write admin.conf, which you copy to ~/.kube/config",
+    "kubeconfig/super-admin": "Write super-admin.conf, which bypasses RBAC and is meant for emergencies",
+    "kubeconfig/kubelet": "Write kubelet.conf, with which the first node registers",
+    "kubeconfig/controller-manager": "Write controller-manager.conf, the controller manager's login",
+    "kubeconfig/scheduler": "Write scheduler.conf, the scheduler's login",
+    "etcd/local": "Write etcd.yaml, which starts an etcd cluster of one member",
+    "control-plane/apiserver": "Write kube-apiserver.yaml, the static pod that serves the API",
+    "control-plane/controller-manager": "Write kube-controller-manager.yaml, the static pod that runs the controllers",
+    "control-plane/scheduler": "Write kube-scheduler.yaml, the static pod that picks nodes for pods",
+    "upload-config/kubeadm": "Store the cluster's settings in the ConfigMap kubeadm-config",
+    "upload-config/kubelet": "Store the kubelets' settings in the ConfigMap kubelet-config",
+    "kubelet-finalize/enable-client-cert-rotation": (
+        "Point kubelet.conf at the certificate that the kubelet renews by itself"
     ),
-    "control-plane-prepare/certs": "Generate the certificates for the new control plane components",
-    "control-plane-prepare/kubeconfig": "Generate the kubeconfig for the new control plane components",
-    "control-plane-prepare/control-plane": "Generate the manifests for the new control plane components",
-    "control-plane-join/etcd": "Add a new local etcd member",
-    "control-plane-join/mark-control-plane": "Mark a node as a control-plane",
+    "addon/coredns": "Apply CoreDNS, which resolves the names of Services",
+    "addon/kube-proxy": "Apply kube-proxy, which forwards the traffic of Services on each node",
+    "control-plane-prepare/download-certs": (
+        "Fetch the CAs that --upload-certs stored, and decrypt them with --certificate-key"
+    ),
+    "control-plane-prepare/certs": "Sign this node's own certificates with the cluster's CAs",
+    "control-plane-prepare/kubeconfig": (
+        "Write the kubeconfigs of the administrator, the controller manager and the scheduler"
+    ),
+    "control-plane-prepare/control-plane": (
+        "Write the static pods of the API server, the controller manager and the scheduler"
+    ),
+    "control-plane-join/etcd": "On a control plane node, start etcd and make it a member of the etcd cluster",
+    "control-plane-join/mark-control-plane": "Label the Node with its role, and taint it to keep ordinary pods away",
 }
 
 

@@ -44,19 +44,21 @@ def reset_phase(flag_set: FlagSet, words: list[str]) -> int:
 
 def _options(flag_set: FlagSet, words: list[str], phase: Sequence[str] = ()) -> "tuple[Reset, Options]":
     command_line.admin_flags(flag_set)
-    flag_set.string(
-        "cert-dir",
-        config.PKI_DIR,
-        "The path to the directory where the certificates are stored. If specified, clean this directory.",
+    flag_set.string("cert-dir", config.PKI_DIR, "The directory whose certificates and keys are deleted.")
+    flag_set.bool(
+        "cleanup-tmp-dir", False, f"Also empty {config.KUBERNETES_DIR}/tmp, where upgrades leave their backups."
     )
-    flag_set.bool("cleanup-tmp-dir", False, f'Cleanup the "{config.KUBERNETES_DIR}/tmp" directory')
-    flag_set.string("config", "", "Path to a kubeadm configuration file.")
+    flag_set.string(
+        "config", "", "Read the settings from this YAML file. 'kubeadm config print' gives you one to start from."
+    )
     flag_set.string("cri-socket", "", command_line.CRI_SOCKET)
-    flag_set.bool("dry-run", False, "Don't apply any changes; just output what would be done.")
-    flag_set.bool("force", False, "Reset the node without prompting for confirmation.", shorthand="f")
+    flag_set.bool(
+        "dry-run", False, "Rehearse the command: report each step, and leave the node and the cluster as they are."
+    )
+    flag_set.bool("force", False, "Do not ask whether you are sure. Scripts need this.", shorthand="f")
     flag_set.strings("ignore-preflight-errors", (), command_line.IGNORED)
     if not flag_set.program.endswith("phase"):
-        flag_set.strings("skip-phases", (), "List of phases to be skipped")
+        flag_set.strings("skip-phases", (), "Leave out these steps, by their names in the list above.")
     command_line.only_of_phase(flag_set, "reset", phase)
     options = command_line.parse(flag_set, words)
     from kubette.kubeadm.phases.reset import Reset

@@ -26,7 +26,9 @@ _FORMS = r'"\\A([a-z0-9]{6})\\.([a-z0-9]{16})\\z" or "\\A([a-z0-9]{6})\\z"'
 def _flags(flag_set: FlagSet) -> None:
     """Declare the flags that all token commands have."""
     command_line.admin_flags(flag_set)
-    flag_set.bool("dry-run", False, "Whether to enable dry-run mode or not.")
+    flag_set.bool(
+        "dry-run", False, "Rehearse the command: report each step, and leave the node and the cluster as they are."
+    )
 
 
 def _kubeconfig(options: Options) -> Path:
@@ -42,28 +44,32 @@ def _kubeconfig(options: Options) -> Path:
 
 def create(flag_set: FlagSet, words: list[str]) -> int:
     _flags(flag_set)
-    flag_set.duration(
-        "ttl",
-        config.DEFAULT_TOKEN_TTL_S,
-        "The duration before the token is automatically deleted. If set to '0', the token will never expire.",
-    )
+    flag_set.duration("ttl", config.DEFAULT_TOKEN_TTL_S, "How long nodes can join with the token. 0 sets no limit.")
     flag_set.strings(
         "groups",
         (rbac.BOOTSTRAP_GROUP,),
-        f'Extra groups that this token will authenticate as when used for authentication. Must match "{_GROUP}"',
+        "The groups that RBAC sees for the token's holder. The default lets a node join. Each has the form "
+        f'"{_GROUP}".',
     )
-    flag_set.strings("usages", tokens.USAGES, "Describes the ways in which this token can be used.")
-    flag_set.string("config", "", "Path to a kubeadm configuration file.")
-    flag_set.string("description", "", "A human friendly description of how this token is used.")
+    flag_set.strings(
+        "usages",
+        tokens.USAGES,
+        "With 'signing', a node can verify the cluster by the token. With 'authentication', it can log in. A join "
+        "needs both.",
+    )
+    flag_set.string(
+        "config", "", "Read the settings from this YAML file. 'kubeadm config print' gives you one to start from."
+    )
+    flag_set.string("description", "", "A note for yourself, which 'kubeadm token list' shows.")
     flag_set.bool(
         "print-join-command",
         False,
-        "Instead of printing only the token, print the full 'kubeadm join' flag needed to join the cluster.",
+        "Print a command to paste on the new node, with the address, the token and the CA's fingerprint.",
     )
     flag_set.string(
         "certificate-key",
         "",
-        "When used together with '--print-join-command', print the full 'kubeadm join' flag for a control-plane node.",
+        "Put this key from --upload-certs into the printed command, so that it joins a control plane node.",
     )
     options = command_line.parse(flag_set, words, arguments=1)
     if options.certificate_key and not options.print_join_command:

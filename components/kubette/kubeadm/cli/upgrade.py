@@ -37,35 +37,42 @@ def _policy_flags(flag_set: FlagSet) -> None:
     flag_set.bool(
         "allow-experimental-upgrades",
         False,
-        "Show unstable versions of Kubernetes as an upgrade alternative and allow upgrading to them.",
+        "Also accept alpha and beta releases and release candidates as the target.",
     )
-    flag_set.bool(
-        "allow-release-candidate-upgrades",
-        False,
-        "Show release candidate versions as an upgrade alternative and allow upgrading to them.",
-    )
+    flag_set.bool("allow-release-candidate-upgrades", False, "Also accept a release candidate as the target.")
     flag_set.bool(
         "print-config",
         False,
-        "Specifies whether the configuration file that will be used in the upgrade should be printed or not.",
+        "First print the cluster's configuration, so that you can check what the upgrade starts from.",
     )
 
 
 def _config_flag(flag_set: FlagSet) -> None:
-    flag_set.string("config", "", "Path to a kubeadm configuration file.")
+    flag_set.string(
+        "config", "", "Read the settings from this YAML file. 'kubeadm config print' gives you one to start from."
+    )
 
 
 def _work_flags(flag_set: FlagSet) -> None:
     flag_set.string(
-        "patches", "", 'Path to a directory that contains files named "target[suffix][+patchtype].extension".'
+        "patches",
+        "",
+        "A directory of patches for the static pods and the kubelet's configuration, with names such as "
+        "etcd+merge.yaml. Pass it again at each upgrade.",
     )
     flag_set.bool(
-        "certificate-renewal", True, "Perform the renewal of certificates used by component changed during upgrades."
+        "certificate-renewal",
+        True,
+        "Also renew the certificates of each upgraded component. Turn it off if you manage them yourself.",
     )
-    flag_set.bool("dry-run", False, "Do not change any state, just output what actions would be performed.")
-    flag_set.bool("etcd-upgrade", True, "Perform the upgrade of etcd.")
+    flag_set.bool(
+        "dry-run", False, "Rehearse the command: report each step, and leave the node and the cluster as they are."
+    )
+    flag_set.bool(
+        "etcd-upgrade", True, "Include the etcd that kubeadm runs on this node. Turn it off to keep etcd's release."
+    )
     if not flag_set.program.endswith("phase"):
-        flag_set.strings("skip-phases", (), "List of phases to be skipped")
+        flag_set.strings("skip-phases", (), "Leave out these steps, by their names in the list above.")
 
 
 # What may stand beside --config, and the fields of the configuration that say the same as a flag.
@@ -129,7 +136,9 @@ def plan(flag_set: FlagSet, words: list[str]) -> int:
     _common_flags(flag_set)
     _policy_flags(flag_set)
     _config_flag(flag_set)
-    flag_set.bool("etcd-upgrade", True, "Perform the upgrade of etcd.")
+    flag_set.bool(
+        "etcd-upgrade", True, "Include the etcd that kubeadm runs on this node. Turn it off to keep etcd's release."
+    )
     command_line.output_flag(flag_set)
     options = command_line.parse(flag_set, words, arguments=1)
     command_line.check_output(options)
@@ -211,13 +220,11 @@ def _apply_options(flag_set: FlagSet, words: list[str], phase: Sequence[str] = (
     _policy_flags(flag_set)
     _config_flag(flag_set)
     _work_flags(flag_set)
-    flag_set.bool(
-        "yes", False, "Perform the upgrade and do not prompt for confirmation (non-interactive mode).", shorthand="y"
-    )
+    flag_set.bool("yes", False, "Do not ask whether you are sure. Scripts need this.", shorthand="y")
     flag_set.bool(
         "force",
         False,
-        "Force upgrading although some requirements might not be met. This also implies non-interactive mode.",
+        "Go on despite the version errors that can be bypassed, and do not ask first.",
         shorthand="f",
     )
     command_line.only_of_phase(flag_set, "upgrade apply", phase)
@@ -313,7 +320,7 @@ def node_phase(flag_set: FlagSet, words: list[str]) -> int:
 
 
 def _node_options(flag_set: FlagSet, words: list[str], phase: Sequence[str] = ()) -> Options:
-    flag_set.string("kubeconfig", "", "The kubeconfig file to use when talking to the cluster.")
+    flag_set.string("kubeconfig", "", "The kubeconfig with which kubeadm reaches the API server.")
     flag_set.strings("ignore-preflight-errors", (), command_line.IGNORED)
     _config_flag(flag_set)
     _work_flags(flag_set)
@@ -327,7 +334,7 @@ def node_config(flag_set: FlagSet, words: list[str]) -> int:
     """Upgrade only the kubelet's configuration, as this command did before v1.15."""
     from kubette.kubeadm.phases import upgrade, workflow
 
-    flag_set.string("kubelet-version", "", "The *desired* version for the kubelet config after the upgrade.")
+    flag_set.string("kubelet-version", "", "The release that this node's kubelet is going to run.")
     options = _node_options(flag_set, words)
     command_line.required(options, "kubelet-version")
     _node(
@@ -374,7 +381,7 @@ def _node(options: Options, work: "Callable[[Upgrade], Awaitable[None]]", kubele
 def diff(flag_set: FlagSet, words: list[str]) -> int:
     command_line.admin_flags(flag_set)
     _config_flag(flag_set)
-    flag_set.int("context-lines", 3, "How many lines of context in the diff.", shorthand="c")
+    flag_set.int("context-lines", 3, "Show this many unchanged lines around each change.", shorthand="c")
     options = command_line.parse(flag_set, words, arguments=1)
     _configure(options, "diff")
     command_line.run(_diff(options))

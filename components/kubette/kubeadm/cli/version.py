@@ -10,7 +10,9 @@ from kubette.kubeadm.configuration.config import ConfigError
 
 
 def show(flag_set: FlagSet, words: list[str]) -> int:
-    flag_set.string("output", "", "Output format; available options are 'yaml', 'json' and 'short'.", shorthand="o")
+    flag_set.string(
+        "output", "", "Print only the number with 'short', or all details as 'json' or 'yaml'.", shorthand="o"
+    )
     options = command_line.parse(flag_set, words)
     info = version.version_info()
     match options.output:

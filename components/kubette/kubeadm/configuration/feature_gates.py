@@ -57,9 +57,7 @@ def explained(minor: int) -> str:
         for name, gate in sorted(GATES.items())
         if (found := gate.at(minor))
     ]
-    return "\n".join(
-        ("A set of key=value pairs that describe feature gates for various features. Options are:", *options)
-    )
+    return "\n".join(("Turn features on or off, as in Name=true,Other=false. This release has these gates:", *options))
 
 
 def parse(text: str, minor: int) -> dict[str, bool]:

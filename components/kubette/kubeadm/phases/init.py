@@ -86,58 +86,58 @@ def _as_admin(
 
 
 PHASES = (
-    Phase("preflight", "Run pre-flight checks", _preflight),
-    Phase("certs", "Certificate generation", _certs, tuple(certs.STEMS)),
+    Phase("preflight", "Check that this machine is fit to become a node", _preflight),
+    Phase("certs", "Create the CAs, certificates and keys in /etc/kubernetes/pki", _certs, tuple(certs.STEMS)),
     Phase(
         "kubeconfig",
-        "Generate all kubeconfig files necessary to establish the control plane and the admin kubeconfig file",
+        "Write the files with which administrators and components log in to the API server",
         _kubeconfig,
         tuple(kubeconfig.PHASES),
     ),
-    Phase("etcd", "Generate static Pod manifest file for local etcd", _etcd, ("local",)),
+    Phase("etcd", "Write etcd's static pod, unless the cluster uses an external etcd", _etcd, ("local",)),
     Phase(
         "control-plane",
-        "Generate all static Pod manifest files necessary to establish the control plane",
+        "Write the static pods of the API server, the controller manager and the scheduler",
         _control_plane,
         tuple(control_plane.PHASES),
     ),
-    Phase("kubelet-start", "Write kubelet settings and (re)start the kubelet", _kubelet_start),
-    Phase("wait-control-plane", "Wait for the control plane to start", _wait),
+    Phase("kubelet-start", "Configure and start the kubelet, which then runs the static pods", _kubelet_start),
+    Phase("wait-control-plane", "Wait until this node's control plane passes its health checks", _wait),
     Phase(
         "upload-config",
-        "Upload the kubeadm and kubelet configuration to a ConfigMap",
+        "Store the settings in the cluster, where later joins and upgrades read them",
         _as_admin(upload.upload_config),
         tuple(upload.CONFIG_MAPS),
     ),
     Phase(
         "upload-certs",
-        "Upload certificates to kubeadm-certs",
+        "With --upload-certs, store the encrypted CAs for further control plane nodes",
         _as_admin(lambda context, client, _: upload.upload_certs(context, client)),
     ),
     Phase(
         "mark-control-plane",
-        "Mark a node as a control-plane",
+        "Label the Node with its role, and taint it to keep ordinary pods away",
         _as_admin(lambda context, client, _: upload.mark_control_plane(context, client)),
     ),
     Phase(
         "bootstrap-token",
-        "Generates bootstrap tokens used to join a node to a cluster",
+        "Create the token, the RBAC rules and the ConfigMap cluster-info that joining nodes need",
         _as_admin(lambda context, client, _: upload.bootstrap_token(context, client)),
         beside=True,
     ),
     Phase(
         "kubelet-finalize",
-        "Updates settings relevant to the kubelet after TLS bootstrap",
+        "Finish the kubelet's setup, once it has a certificate of its own",
         _finalize,
         ("enable-client-cert-rotation",),
     ),
     Phase(
         "addon",
-        "Install required addons for passing conformance tests",
+        "Deploy CoreDNS and kube-proxy; a network plugin is not included",
         _as_admin(upload.apply_addons),
         tuple(upload.ADDONS),
     ),
-    Phase("show-join-command", "Show the join command for control-plane and worker node", _show_join_command),
+    Phase("show-join-command", "Print what to run on the other machines", _show_join_command),
 )
 
 

@@ -196,24 +196,28 @@ async def _control_plane_join(context: Context, chosen: Sequence[str]) -> None:
 
 
 PHASES = (
-    Phase("preflight", "Run join pre-flight checks", _preflight),
+    Phase("preflight", "Check that this machine is fit to become a node", _preflight),
     Phase(
         "control-plane-prepare",
-        "Prepare the machine for serving a control plane",
+        "With --control-plane, write the files that its components need",
         _prepare,
         ("download-certs", "certs", "kubeconfig", "control-plane"),
     ),
     Phase("check-etcd", "", _check_etcd),
-    Phase("kubelet-start", "Write kubelet settings, certificates and (re)start the kubelet", _kubelet_start),
-    Phase("etcd-join", "Join etcd for control plane nodes", _etcd_join),
-    Phase("kubelet-wait-bootstrap", "Wait for the kubelet to bootstrap itself", _kubelet_wait_bootstrap),
+    Phase("kubelet-start", "Configure the kubelet, and start it with the token as its login", _kubelet_start),
+    Phase("etcd-join", "On a control plane node, start etcd and make it a member of the etcd cluster", _etcd_join),
+    Phase(
+        "kubelet-wait-bootstrap",
+        "Wait until the kubelet has traded the token for a certificate",
+        _kubelet_wait_bootstrap,
+    ),
     Phase(
         "control-plane-join",
-        "Join a machine as a control plane instance",
+        "With --control-plane, finish making this node a part of it",
         _control_plane_join,
         ("etcd", "mark-control-plane"),
     ),
-    Phase("wait-control-plane", "Wait for the control plane to start", _wait),
+    Phase("wait-control-plane", "Wait until this node's control plane passes its health checks", _wait),
 )
 
 

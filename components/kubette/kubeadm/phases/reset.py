@@ -157,9 +157,17 @@ async def _cleanup_node(reset: Reset, _: Sequence[str]) -> None:
 
 
 PHASES: tuple[Phase[Reset], ...] = (
-    Phase("preflight", "Run reset pre-flight checks", _preflight),
-    Phase("remove-etcd-member", "Remove a local etcd member.", _remove_etcd_member),
-    Phase("cleanup-node", "Run cleanup node.", _cleanup_node),
+    Phase("preflight", "Ask whether you are sure, and check that you are root", _preflight),
+    Phase(
+        "remove-etcd-member",
+        "Take this node's member out of etcd, so that it no longer counts for the quorum",
+        _remove_etcd_member,
+    ),
+    Phase(
+        "cleanup-node",
+        "Stop the kubelet, and delete the containers, manifests, kubeconfigs and certificates",
+        _cleanup_node,
+    ),
 )
 
 

@@ -283,28 +283,34 @@ async def _post_upgrade(upgrade: Upgrade, _: Sequence[str]) -> None:
         kubelet_start.write_flags(context, environment)
 
 
-_ADDON = Phase("addon", "Upgrade the default kubeadm addons", _addon, tuple(upload.ADDONS))
-_KUBELET = Phase("kubelet-config", "Upgrade the kubelet configuration for this node", _kubelet_config)
-_POST = Phase("post-upgrade", "Run post upgrade tasks", _post_upgrade)
-_CONTROL_PLANE = Phase("control-plane", "Upgrade the control plane", _control_plane)
+_ADDON = Phase(
+    "addon", "Update CoreDNS and kube-proxy, once all control plane nodes are upgraded", _addon, tuple(upload.ADDONS)
+)
+_KUBELET = Phase(
+    "kubelet-config", "Rewrite this kubelet's config.yaml from the settings stored in the cluster", _kubelet_config
+)
+_POST = Phase("post-upgrade", "Remove leftover files, and a flag that the new kubelet would refuse", _post_upgrade)
+_CONTROL_PLANE = Phase(
+    "control-plane", "Replace the static pods one by one, and put the old ones back if one fails", _control_plane
+)
 
 APPLY: tuple[Phase[Upgrade], ...] = (
-    Phase("preflight", "Run preflight checks before upgrade", _apply_preflight),
+    Phase("preflight", "Check that the cluster is healthy and may move to this release", _apply_preflight),
     _CONTROL_PLANE,
     Phase(
         "upload-config",
-        "Upload the kubeadm and kubelet configurations to ConfigMaps",
+        "Store the settings in the cluster, where later joins and upgrades read them",
         _upload_config,
         tuple(upload.CONFIG_MAPS),
     ),
     _KUBELET,
-    Phase("bootstrap-token", "Configures bootstrap token and cluster-info RBAC rules", _bootstrap_token),
+    Phase("bootstrap-token", "Update the permissions that joining nodes rely on", _bootstrap_token),
     _ADDON,
     _POST,
 )
 NODE: tuple[Phase[Upgrade], ...] = (
-    Phase("preflight", "Run upgrade node pre-flight checks", _node_preflight),
-    replace(_CONTROL_PLANE, short="Upgrade the control plane instance deployed on this node, if any"),
+    Phase("preflight", "Check that this node can be upgraded", _node_preflight),
+    replace(_CONTROL_PLANE, short="Replace the static pods of the control plane; a worker skips this"),
     _KUBELET,
     _ADDON,
     _POST,

@@ -43,7 +43,7 @@ def durations_in(registry: Registry) -> Histogram:
     """Register the metric of the calls to all drivers."""
     return registry.histogram(
         "csi_operations_seconds",
-        "[ALPHA] Container Storage Interface operation duration with gRPC error code status total",
+        "[ALPHA] Seconds that a CSI driver took to respond to a call.",
         ("driver_name", "grpc_status_code", "method_name", "migrated"),
         OPERATION_BUCKETS,
     )

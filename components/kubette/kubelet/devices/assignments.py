@@ -51,7 +51,7 @@ class Assignments:
         self._locks: defaultdict[str, asyncio.Lock] = defaultdict(asyncio.Lock)
         self._durations = services.metrics.histogram(
             "kubelet_device_plugin_alloc_duration_seconds",
-            "[ALPHA] Duration in seconds to serve a device plugin Allocation request. Broken down by resource name.",
+            "[ALPHA] Seconds that a device plugin took to respond to Allocate.",
             ("resource_name",),
         )
         checkpoint.read(services.assignments_checkpoint, self._restore)

@@ -82,9 +82,7 @@ class Claims:
             ("is_error", "operation_name"),
             DURATION_BUCKETS,
         )
-        text = (
-            "[ALPHA] The number of ResourceClaims that are in use on the node, by driver and for all drivers (<any>)."
-        )
+        text = "[ALPHA] ResourceClaims that this node's pods are using, by driver and for all drivers (<any>)."
         services.metrics.add(Table("dra_resource_claims_in_use", text, ("driver_name",), "gauge", self._count_in_use))
 
     def _count_in_use(self) -> Mapping[tuple[str, ...], float]:

@@ -54,7 +54,7 @@ class DevicePlugins:
         self._tasks: dict[str, asyncio.Task[None]] = {}
         self._registrations = services.metrics.counter(
             "kubelet_device_plugin_registration_total",
-            "[ALPHA] Cumulative number of device plugin registrations. Broken down by resource name.",
+            "[ALPHA] How often a device plugin has announced each resource to the kubelet.",
             ("resource_name",),
         )
 

@@ -61,7 +61,7 @@ class Drivers:
         self._health_watches: dict[Plugin, asyncio.Task[None]] = {}
         self._durations = services.metrics.histogram(
             "dra_grpc_operations_duration_seconds",
-            "[ALPHA] Duration in seconds of the DRA gRPC operations",
+            "[ALPHA] Seconds that a DRA driver took to respond to a call.",
             ("driver_name", "grpc_status_code", "method_name"),
             DURATION_BUCKETS,
         )

@@ -12,7 +12,11 @@ from kubette.component_base.cli import option
 def main(argv: Sequence[str] | None = None) -> int:
     from kubette.kubelet.hollow import app
 
-    flags = option.flag_set(app.Options, "hollow-nodes", "Plays many kubelets whose pods run in name only.")
+    flags = option.flag_set(
+        app.Options,
+        "hollow-nodes",
+        "Simulates many nodes in one process. Their pods are reported as running, but have no containers.",
+    )
     run.collect_seldom()
     # Nodes are other computers: an answer that wakes them must not take the core from the API server that is sending
     # it.

@@ -27,16 +27,18 @@ from kubette.stdx.tasks import Scope
 class Options(flags.Options):
     """The command line of hollow-nodes."""
 
-    kubeconfig: str = option.string(help="Path to a kubeconfig file, specifying how to connect to the API server.")
-    nodes: int = option.unsigned(1, "How many nodes.")
+    kubeconfig: str = option.string(
+        help="The kubeconfig that says where the API server is and which credentials to show it."
+    )
+    nodes: int = option.unsigned(1, "How many nodes to simulate.")
     config: str = option.string(help="A file of pools and stages.")
     node_ip: str = option.string(
         "127.0.0.1", "The address that all the nodes report, and on which their logs are served."
     )
     port: int = option.unsigned(0, "The port for logs; 0 serves none.")
-    tls_cert_file: str = option.string(help="File containing the x509 certificate of that port.")
-    tls_private_key_file: str = option.string(help="File containing the x509 private key matching --tls-cert-file.")
-    client_ca_file: str = option.string(help="A client certificate signed by one of these authorities is an identity.")
+    tls_cert_file: str = option.string(help="The PEM certificate that --port shows to clients.")
+    tls_private_key_file: str = option.string(help="The PEM key that belongs to --tls-cert-file.")
+    client_ca_file: str = option.string(help="The CAs whose client certificates are accepted on --port.")
     v: int = option.verbosity()
 
 

@@ -17,12 +17,12 @@ class _OfPod:
 def _empty() -> _OfPod:
     results = Counter(
         "prober_probe_total",
-        "[BETA] Cumulative number of a liveness, readiness or startup probe for a container by result.",
+        "[BETA] Probes that the kubelet has run on each container, by their type and outcome.",
         ("container", "namespace", "pod", "pod_uid", "probe_type", "result"),
     )
     durations = Histogram(
         "prober_probe_duration_seconds",
-        "[ALPHA] Duration in seconds for a probe response.",
+        "[ALPHA] Seconds that a probe took.",
         ("container", "namespace", "pod", "probe_type"),
     )
     return _OfPod(results, durations)

@@ -19,33 +19,37 @@ from kubette.kubelet.volumes import usage
 from kubette.stdx import control_groups
 
 _FAMILIES = {
-    "container_cpu_usage_seconds_total": counter("Cumulative cpu time consumed in seconds."),
-    "container_fs_limit_bytes": gauge("Number of bytes that can be consumed by the container on this filesystem."),
-    "container_fs_usage_bytes": gauge("Number of bytes that are consumed by the container on this filesystem."),
-    "container_last_seen": gauge("Last time a container was seen by the exporter"),
-    "container_memory_cache": gauge("Number of bytes of page cache memory."),
-    "container_memory_failures_total": counter("Cumulative count of memory allocation failures."),
-    "container_memory_rss": gauge("Size of RSS in bytes."),
-    "container_memory_swap": gauge("Container swap usage in bytes."),
-    "container_memory_usage_bytes": gauge(
-        "Current memory usage in bytes, including all memory regardless of when it was accessed"
+    "container_cpu_usage_seconds_total": counter(
+        "CPU seconds that the container has used. Its rate is the number of busy cores."
     ),
-    "container_memory_working_set_bytes": gauge("Current working set in bytes."),
-    "container_scrape_error": gauge("1 if there was an error while getting container metrics, 0 otherwise"),
-    "container_spec_cpu_period": gauge("CPU period of the container."),
-    "container_spec_cpu_quota": gauge("CPU quota of the container."),
-    "container_spec_cpu_shares": gauge("CPU share of the container."),
-    "container_spec_memory_limit_bytes": gauge("Memory limit for the container."),
-    "container_start_time_seconds": gauge("Start time of the container since unix epoch in seconds."),
+    "container_fs_limit_bytes": gauge("The size in bytes of the file system that the container writes to."),
+    "container_fs_usage_bytes": gauge("Bytes of disk space that the container's own files take."),
+    "container_last_seen": gauge("When the kubelet last found the container, as a Unix time."),
+    "container_memory_cache": gauge("Bytes of files that the kernel caches for the container."),
+    "container_memory_failures_total": counter("Page faults of the container's processes."),
+    "container_memory_rss": gauge("Bytes of the container's memory that no file backs, such as heaps and stacks."),
+    "container_memory_swap": gauge("Bytes of the container's memory that are swapped out."),
+    "container_memory_usage_bytes": gauge(
+        "Bytes of memory that are charged to the container, with caches that the kernel could drop."
+    ),
+    "container_memory_working_set_bytes": gauge(
+        "Bytes of the container's memory, without inactive caches. This is what kubectl top shows."
+    ),
+    "container_scrape_error": gauge("0 if the containers' usage could be read."),
+    "container_spec_cpu_period": gauge("The microseconds over which the CPU limit is enforced."),
+    "container_spec_cpu_quota": gauge("The CPU microseconds that the container's limit allows in each period."),
+    "container_spec_cpu_shares": gauge("The container's weight when CPU is scarce, which follows from its request."),
+    "container_spec_memory_limit_bytes": gauge("Bytes of memory beyond which the container is killed."),
+    "container_start_time_seconds": gauge("When the container started, as a Unix time."),
     **{
-        f"container_network_{name}_total": counter(f"Cumulative count of {name.replace('_', ' ')}")
+        f"container_network_{name}_total": counter(f"The {name.replace('_', ' ')} counter of a network interface.")
         for name in kernel_counters.TRAFFIC
     },
     **kernel_counters.METRICS,
-    "machine_cpu_cores": gauge("Number of logical CPU cores."),
-    "machine_memory_bytes": gauge("Amount of memory installed on the machine."),
-    "machine_scrape_error": gauge("1 if there was an error while getting machine metrics, 0 otherwise."),
-    "machine_swap_bytes": gauge("Amount of swap memory available on the machine."),
+    "machine_cpu_cores": gauge("How many CPUs the node has."),
+    "machine_memory_bytes": gauge("Bytes of RAM that the node has."),
+    "machine_scrape_error": gauge("0 if the node's capacity could be read."),
+    "machine_swap_bytes": gauge("Bytes of swap space that the node has."),
 }
 _UNNAMED = {"container": "", "image": "", "name": "", "namespace": "", "pod": ""}
 

@@ -20,26 +20,26 @@ def register(metrics: Registry, agent: Agent, pods: PodManager, node_name: str, 
     def ephemeral() -> int:
         return sum(len(pod_spec.ephemeral_containers(pod)) for pod in pods.pods())
 
-    metrics.gauge("kubelet_node_name", "The node's name. The count is always 1.", ("node",)).set(1, node_name)
-    metrics.gauge("kubelet_cgroup_version", "[ALPHA] cgroup version on the hosts.").set(
+    metrics.gauge("kubelet_node_name", "Always 1. The label says which Node this kubelet runs.", ("node",)).set(
+        1, node_name
+    )
+    metrics.gauge("kubelet_cgroup_version", "[ALPHA] Whether the node has cgroup v1 or v2.").set(
         control_groups.Tree(control_groups.MOUNT_POINT).version
     )
-    metrics.function(
-        "kubelet_running_pods", "Number of pods that have a running pod sandbox", lambda: agent.running()[0]
-    )
+    metrics.function("kubelet_running_pods", "Pods whose sandbox is up.", lambda: agent.running()[0])
     metrics.function(
         "kubelet_mirror_pods",
-        "[ALPHA] The number of mirror pods the kubelet will try to create",
+        "[ALPHA] Static pods, each of which should have a mirror pod in the API.",
         lambda: len(pods.mirrors()),
     )
     metrics.function(
         "kubelet_managed_ephemeral_containers",
-        "[ALPHA] Current number of ephemeral containers in pods of this kubelet.",
+        "[ALPHA] Ephemeral containers in this node's pods, as kubectl debug adds them.",
         ephemeral,
     )
     metrics.function(
         "kubelet_pod_workers",
-        "Number of pod streams that are not finished",
+        "Pod workers that have not finished.",
         lambda: float(sum(agent.workers.statistics().values())),
     )
     metrics.function(
@@ -48,19 +48,19 @@ def register(metrics: Registry, agent: Agent, pods: PodManager, node_name: str, 
     for name, text, labels, read in (
         (
             "kubelet_desired_pods",
-            "The number of pods the kubelet is being instructed to run.",
+            "Pods that the API server and the static manifests assign to this node.",
             ("static",),
             lambda: _by_source(pods.pods()),
         ),
         (
             "kubelet_active_pods",
-            "The number of pods the kubelet considers active.",
+            "Pods of this node that have not ended, and so hold resources.",
             ("static",),
             lambda: _by_source(agent.active()),
         ),
         (
             "kubelet_working_pods",
-            "Number of pods the kubelet is actually running.",
+            "Pods that have a worker, by the stage of their life.",
             ("config", "lifecycle", "static"),
             lambda: _working(agent, pods),
         ),
@@ -89,7 +89,9 @@ def _working(agent: Agent, pods: PodManager) -> Counts:
 
 def of_containers(containers: list[api_pb2.Container]) -> str:
     """Render `kubelet_running_containers`, which despite its name counts containers in every state."""
-    exposition = Exposition({"kubelet_running_containers": gauge("[ALPHA] Number of containers currently running")})
+    exposition = Exposition(
+        {"kubelet_running_containers": gauge("[ALPHA] Containers that the runtime has, by their state.")}
+    )
     counts = Counter(
         api_pb2.ContainerState.Name(container.state).removeprefix("CONTAINER_").lower() for container in containers
     )

@@ -10,24 +10,26 @@ from kubette.kubelet.serving.exposition import counter, gauge
 from kubette.stdx import control_groups
 
 _THROTTLING = {
-    "container_cpu_cfs_periods_total": "Number of elapsed enforcement period intervals.",
-    "container_cpu_cfs_throttled_periods_total": "Number of throttled period intervals.",
-    "container_cpu_cfs_throttled_seconds_total": "Total time duration the container has been throttled.",
+    "container_cpu_cfs_periods_total": "Periods of the CPU limit in which the container wanted to run.",
+    "container_cpu_cfs_throttled_periods_total": (
+        "Periods in which the container used up its CPU limit. A large share means that the limit is too low."
+    ),
+    "container_cpu_cfs_throttled_seconds_total": "Seconds for which the CPU limit has held the container back.",
 }
 _DISKS = {
-    "rios": ("container_fs_reads_total", "Cumulative count of reads completed"),
-    "wios": ("container_fs_writes_total", "Cumulative count of writes completed"),
-    "rbytes": ("container_fs_reads_bytes_total", "Cumulative count of bytes read"),
-    "wbytes": ("container_fs_writes_bytes_total", "Cumulative count of bytes written"),
+    "rios": ("container_fs_reads_total", "Reads that the container has made from each disk."),
+    "wios": ("container_fs_writes_total", "Writes that the container has made to each disk."),
+    "rbytes": ("container_fs_reads_bytes_total", "Bytes that the container has read from each disk."),
+    "wbytes": ("container_fs_writes_bytes_total", "Bytes that the container has written to each disk."),
 }
 METRICS = {
     **{name: counter(meaning) for name, meaning in (*_THROTTLING.items(), *_DISKS.values())},
-    "container_cpu_system_seconds_total": counter("Cumulative system cpu time consumed in seconds."),
-    "container_cpu_user_seconds_total": counter("Cumulative user cpu time consumed in seconds."),
-    "container_file_descriptors": gauge("Number of open file descriptors for the container."),
-    "container_oom_events_total": counter("Count of out of memory events observed for the container"),
-    "container_processes": gauge("Number of processes running inside the container."),
-    "container_threads": gauge("Number of threads running inside the container"),
+    "container_cpu_system_seconds_total": counter("CPU seconds that the container has used in the kernel."),
+    "container_cpu_user_seconds_total": counter("CPU seconds that the container has used in its own code."),
+    "container_file_descriptors": gauge("Files and sockets that the container's processes have open."),
+    "container_oom_events_total": counter("How often the container has run out of memory."),
+    "container_processes": gauge("How many processes the container has."),
+    "container_threads": gauge("How many threads the container's processes have."),
 }
 INTERFACE = "eth0"
 # The columns of /proc/net/dev.

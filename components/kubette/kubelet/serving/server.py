@@ -446,10 +446,7 @@ async def start(
     for name, path in (("server", cert_file), ("client", str(Path(config.cert_dir) / "kubelet-client-current.pem"))):
         metrics.function(
             f"kubelet_certificate_manager_{name}_ttl_seconds",
-            (
-                f"[ALPHA] Gauge of the shortest TTL of the Kubelet's {name} certificate, in seconds; +Inf if it is "
-                "invalid or unused."
-            ),
+            f"[ALPHA] Seconds until the kubelet's {name} certificate expires, or +Inf without a usable one.",
             functools.partial(_certificate_ttl, path),
         )
     log.info("Starting to listen", address=config.address, port=config.port)

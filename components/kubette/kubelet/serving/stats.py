@@ -22,18 +22,20 @@ from kubette.stdx.clock import Clock
 _RATES_MAX = 8192
 _RESOURCE_METRICS = {
     "container_cpu_usage_seconds_total": counter(
-        "[STABLE] Cumulative cpu time consumed by the container in core-seconds"
+        "[STABLE] CPU seconds that the container has used. Its rate is the number of busy cores."
     ),
-    "container_memory_working_set_bytes": gauge("[STABLE] Current working set of the container in bytes"),
-    "container_start_time_seconds": gauge("[STABLE] Start time of the container since unix epoch in seconds"),
-    "container_swap_usage_bytes": gauge("[ALPHA] Current amount of the container swap usage in bytes."),
-    "node_cpu_usage_seconds_total": counter("[STABLE] Cumulative cpu time consumed by the node in core-seconds"),
-    "node_memory_working_set_bytes": gauge("[STABLE] Current working set of the node in bytes"),
-    "node_swap_usage_bytes": gauge("[ALPHA] Current swap usage of the node in bytes."),
-    "pod_cpu_usage_seconds_total": counter("[STABLE] Cumulative cpu time consumed by the pod in core-seconds"),
-    "pod_memory_working_set_bytes": gauge("[STABLE] Current working set of the pod in bytes"),
-    "pod_swap_usage_bytes": gauge("[ALPHA] Current amount of the pod swap usage in bytes."),
-    "resource_scrape_error": gauge("[STABLE] 1 if there was an error while getting container metrics, 0 otherwise"),
+    "container_memory_working_set_bytes": gauge(
+        "[STABLE] Bytes of the container's memory, without inactive caches. This is what kubectl top shows."
+    ),
+    "container_start_time_seconds": gauge("[STABLE] When the container started, as a Unix time."),
+    "container_swap_usage_bytes": gauge("[ALPHA] Bytes of the container's memory that are swapped out."),
+    "node_cpu_usage_seconds_total": counter("[STABLE] CPU seconds that the whole node has used."),
+    "node_memory_working_set_bytes": gauge("[STABLE] Bytes of memory that the node uses, without inactive caches."),
+    "node_swap_usage_bytes": gauge("[ALPHA] Bytes of the node's memory that are swapped out."),
+    "pod_cpu_usage_seconds_total": counter("[STABLE] CPU seconds that the pod's containers have used together."),
+    "pod_memory_working_set_bytes": gauge("[STABLE] Bytes of memory that the pod uses, without inactive caches."),
+    "pod_swap_usage_bytes": gauge("[ALPHA] Bytes of the pod's memory that are swapped out."),
+    "resource_scrape_error": gauge("[STABLE] 0 if the containers' usage could be read."),
 }
 _LOG_METRIC = "kubelet_container_log_filesystem_used_bytes"
 # The fields of which a pod has the sum of its containers'.
@@ -243,7 +245,9 @@ class Statistics:
 
     async def log_metrics(self, containers: list[api_pb2.Container]) -> str:
         """Return the part of /metrics that says how large the logs of the running containers are."""
-        exposition = Exposition({_LOG_METRIC: gauge("[ALPHA] Bytes used by the container's logs on the filesystem.")})
+        exposition = Exposition(
+            {_LOG_METRIC: gauge("[ALPHA] Bytes of disk space that the container's log files take.")}
+        )
         for container in containers:
             if container.state == api_pb2.CONTAINER_RUNNING:
                 labels = {

@@ -41,14 +41,14 @@ class VolumeMeasures:
         self._volumes: dict[str, dict[str, tuple[str, bool]]] = {}
         self._mounts = registry.histogram(
             "storage_operation_duration_seconds",
-            "[ALPHA] Storage operation duration",
+            "[ALPHA] Seconds that an operation on a volume, such as mounting it, took.",
             ("migrated", "operation_name", "status", "volume_plugin"),
             OPERATION_BUCKETS,
         )
         registry.add(
             Table(
                 "volume_manager_total_volumes",
-                "[ALPHA] Number of volumes in Volume Manager",
+                "[ALPHA] Volumes that the node's pods need, and volumes that are set up.",
                 ("plugin_name", "state"),
                 "gauge",
                 self._count,

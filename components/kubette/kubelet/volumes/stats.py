@@ -8,12 +8,12 @@ from kubette.apimachinery import meta, timestamps
 from kubette.kubelet.volumes.persistent import Claimed
 
 _METRICS = {
-    "capacity_bytes": ("Capacity in bytes of the volume", "capacity"),
-    "available_bytes": ("Number of available bytes in the volume", "available"),
-    "used_bytes": ("Number of used bytes in the volume", "used"),
-    "inodes": ("Maximum number of inodes in the volume", "inodes"),
-    "inodes_free": ("Number of free inodes in the volume", "inodes_free"),
-    "inodes_used": ("Number of used inodes in the volume", "inodes_used"),
+    "capacity_bytes": ("Bytes that the volume can hold.", "capacity"),
+    "available_bytes": ("Bytes that can still be written to the volume.", "available"),
+    "used_bytes": ("Bytes that the volume's files take.", "used"),
+    "inodes": ("How many files and directories the volume can hold.", "inodes"),
+    "inodes_free": ("How many more files and directories fit into the volume.", "inodes_free"),
+    "inodes_used": ("How many files and directories the volume holds.", "inodes_used"),
 }
 
 

@@ -43,7 +43,11 @@ REFUSED: dict[str, tuple[tuple[str, ...], str]] = {
 def flag_set() -> FlagSet:
     """Return the flags that the command line, the environment and the configuration file may set."""
     flags = option.flag_set(
-        Options, "etcd", "etcd: a distributed reliable key-value store.", single_dash=True, positional=True
+        Options,
+        "etcd",
+        "etcd keeps a cluster's data on several members, which agree on every write.",
+        single_dash=True,
+        positional=True,
     )
     for name, newer in RENAMED.items():
         known = flags.flags[newer]
@@ -125,194 +129,246 @@ def _uint32(text: str) -> int:
 
 class _Member(BaseOptions):
     config_file: str = option.string(
-        "", "Path to the server configuration file. If it is given, other flags and environment variables are ignored."
+        "", "Take all settings from this YAML file, and none from flags or ETCD_* variables."
     )
-    name: str = option.string("default", "Human-readable name for this member.")
-    data_dir: str = option.string("", "Path to the data directory.")
-    wal_dir: str = option.string("", "Path to the dedicated wal directory.")
+    name: str = option.string(
+        "default", "What this member is called in --initial-cluster. Each member needs its own name."
+    )
+    data_dir: str = option.string(
+        "", "Where the member keeps its database and its log. After a restore, point it at the new directory."
+    )
+    wal_dir: str = option.string(
+        "",
+        "Keep the write-ahead log here, and not in --data-dir. Every write waits for this log, so a fast disk helps.",
+    )
     snapshot_count: int = option.unsigned(
-        DEFAULT_SNAPSHOT_COUNT, "Number of committed transactions to trigger a snapshot to disk."
+        DEFAULT_SNAPSHOT_COUNT,
+        "Take a Raft snapshot after this many entries, so that older ones can be dropped. This is not a backup.",
     )
     snapshot_catchup_entries: int = option.unsigned(
-        DEFAULT_CATCH_UP_ENTRIES, "Number of entries kept behind a snapshot for a slow follower."
+        DEFAULT_CATCH_UP_ENTRIES,
+        "How many entries to keep after a snapshot. A follower that is further behind is sent the whole database.",
     )
-    heartbeat_interval: int = option.unsigned(100, "Time (in milliseconds) of a heartbeat interval.")
-    election_timeout: int = option.unsigned(1000, "Time (in milliseconds) for an election to timeout.")
+    heartbeat_interval: int = option.unsigned(
+        100,
+        "The milliseconds between the leader's signs of life. Raise it if a round trip between members takes longer.",
+    )
+    election_timeout: int = option.unsigned(
+        1000,
+        "A follower calls an election after at least this many milliseconds without a leader. Raise it if slow disks "
+        "or networks cause needless elections.",
+    )
     initial_election_tick_advance: bool = option.boolean(
-        True, "Whether to fast-forward initial election ticks on boot for faster election."
+        True, "Skip most of the first election timeout, so that a cluster has a leader sooner after it starts."
     )
-    pre_vote: bool = option.boolean(True, "Enable to run an additional Raft election phase.")
+    pre_vote: bool = option.boolean(
+        True,
+        "Ask whether an election could be won before calling it, so that a member that was cut off does not unseat "
+        "the leader.",
+    )
     listen_peer_urls: tuple[str, ...] = option.custom(
-        urls("http://localhost:2380"), urls, "List of URLs to listen on for peer traffic."
+        urls("http://localhost:2380"),
+        urls,
+        "Where to accept connections from other members. On several machines, localhost is not enough.",
     )
     listen_client_urls: tuple[str, ...] = option.custom(
-        urls("http://localhost:2379"), urls, "List of URLs to listen on for client traffic."
+        urls("http://localhost:2379"),
+        urls,
+        "Where to accept connections from clients, such as the API server and etcdctl.",
     )
     listen_client_http_urls: tuple[str, ...] = option.custom(
-        (), urls, "List of URLs to listen on for http only client traffic; --listen-client-urls then has gRPC only."
+        (), urls, "Move the plain HTTP requests of clients to these URLs. --listen-client-urls then serves only gRPC."
     )
-    max_snapshots: int = option.unsigned(5, "Maximum number of snapshot files to retain (0 is unlimited).")
-    max_wals: int = option.unsigned(5, "Maximum number of wal files to retain (0 is unlimited).")
+    max_snapshots: int = option.unsigned(
+        5, "Delete the oldest Raft snapshots when there are more than this. 0 keeps all."
+    )
+    max_wals: int = option.unsigned(
+        5,
+        "Delete segments of the write-ahead log that are no longer needed when there are more than this. 0 keeps all.",
+    )
     quota_backend_bytes: int = option.integer(
-        0, "Raise alarms when backend size exceeds the given quota (0 defaults to low space quota)."
+        0, "When the database grows beyond this, the alarm NOSPACE blocks writes. 0 means 2 GiB."
     )
-    max_txn_ops: int = option.unsigned(128, "Maximum number of operations permitted in a transaction.")
+    max_txn_ops: int = option.unsigned(
+        128, "Refuse a transaction that has more comparisons, or more requests in a branch, than this."
+    )
     max_request_bytes: int = option.unsigned(
-        1536 * 1024, "Maximum client request size in bytes the server will accept."
+        1536 * 1024, "Refuse a larger write. This is what limits the size of a Kubernetes object."
     )
     max_concurrent_streams: int = option.custom(
-        MAX_UINT32, _uint32, "Maximum concurrent streams that each client can open at a time."
+        MAX_UINT32, _uint32, "How many calls one connection may have under way. Lower it to restrain a greedy client."
     )
     grpc_keepalive_min_time: float = option.duration(
-        5.0, "Minimum interval that a client should wait before pinging server."
+        5.0, "Disconnect a client that keeps pinging at shorter intervals than this."
     )
     grpc_keepalive_interval: float = option.duration(
-        7200.0, "Frequency of server-to-client ping to check if a connection is alive (0 to disable)."
+        7200.0, "Ping a client that has been silent for this long, to find dead connections. 0 sends no pings."
     )
     grpc_keepalive_timeout: float = option.duration(
-        20.0, "Additional wait before closing a non-responsive connection (0 to disable)."
+        20.0, "Disconnect a client that leaves a ping unanswered for this long. 0 sends no pings."
     )
-    socket_reuse_port: bool = option.boolean(False, "Set SO_REUSEPORT on listeners, allowing a port already in use.")
+    socket_reuse_port: bool = option.boolean(
+        False, "Share the ports with other processes that also ask for SO_REUSEPORT."
+    )
     socket_reuse_address: bool = option.boolean(
-        False, "Set SO_REUSEADDR on listeners (which Go's and our listeners always do)."
+        False, "Changes nothing, because the listeners always have SO_REUSEADDR."
     )
-    raft_read_timeout: float = option.duration(5.0, "Read timeout set on each connection between members.")
-    raft_write_timeout: float = option.duration(5.0, "Write timeout set on each connection between members.")
-    memory_mlock: bool = option.boolean(False, "Enable to enforce etcd pages to stay in RAM.")
+    raft_read_timeout: float = option.duration(
+        5.0, "Give up a connection to another member when nothing arrives for this long. Less than 5s counts as 5s."
+    )
+    raft_write_timeout: float = option.duration(
+        5.0, "Give up a connection to another member when sending stalls for this long. Less than 5s counts as 5s."
+    )
+    memory_mlock: bool = option.boolean(False, "Lock the process's memory, so that swapping cannot slow it down.")
 
 
 class _Clustering(BaseOptions):
     initial_advertise_peer_urls: tuple[str, ...] = option.custom(
-        urls("http://localhost:2380"), urls, "List of this member's peer URLs to advertise to the rest of the cluster."
+        urls("http://localhost:2380"),
+        urls,
+        "Where the others reach this member. It must agree with --initial-cluster. Change it later with 'etcdctl "
+        "member update'.",
     )
-    initial_cluster: str = option.string("", "Initial cluster configuration for bootstrapping.")
+    initial_cluster: str = option.string(
+        "", "Every member as NAME=PEER_URL, with commas between them. It counts only while the data directory is empty."
+    )
     initial_cluster_state: str = option.custom(
-        "new", _cluster_state, "Initial cluster state ('new' when bootstrapping a new cluster, or 'existing')."
+        "new",
+        _cluster_state,
+        "Say 'new' if the members found a cluster together, and 'existing' if this one joins after 'etcdctl member "
+        "add'.",
     )
     initial_cluster_token: str = option.string(
-        "etcd-cluster", "Initial cluster token for the etcd cluster during bootstrap."
+        "etcd-cluster",
+        "A word from which a new cluster's IDs are derived. Give each cluster its own, so that their members cannot "
+        "mix.",
     )
     advertise_client_urls: tuple[str, ...] = option.custom(
         urls("http://localhost:2379"),
         urls,
-        "List of this member's client URLs to advertise to the rest of the cluster.",
+        "Where clients are told to reach this member, as 'etcdctl member list' shows it.",
     )
-    strict_reconfig_check: bool = option.boolean(True, "Reject reconfiguration requests that would cause quorum loss.")
-    max_learners: int = option.integer(1, "The maximum number of learners in the cluster.")
+    strict_reconfig_check: bool = option.boolean(
+        True, "Refuse to add or remove a member if too few running ones would be left for a majority."
+    )
+    max_learners: int = option.integer(1, "How many members may be catching up without a vote at one time.")
     auto_compaction_mode: str = option.string(
-        "periodic", "Interpret 'auto-compaction-retention' one of: 'periodic', 'revision'."
+        "periodic", "Whether --auto-compaction-retention is a time ('periodic') or a number of revisions ('revision')."
     )
     auto_compaction_retention: str = option.string(
-        "0", "Auto compaction retention length. 0 means disable auto compaction."
+        "0",
+        "How much history to keep, such as 1h. With 0, etcd leaves compaction to its clients, as Kubernetes expects.",
     )
-    enable_v2: bool = option.boolean(True, "Accept etcd V2 client requests.")
-    enable_grpc_gateway: bool = option.boolean(True, "Enable GRPC gateway.")
+    enable_v2: bool = option.boolean(
+        True, "Also serve the old v2 API, which has its own keys. Kubernetes does not use it."
+    )
+    enable_grpc_gateway: bool = option.boolean(
+        True, "Also serve the v3 API as JSON under /v3/, so that you can use it with curl."
+    )
 
 
 class _Security(BaseOptions):
-    cert_file: str = option.string("", "Path to the client server TLS cert file.")
-    key_file: str = option.string("", "Path to the client server TLS key file.")
-    client_cert_auth: bool = option.boolean(False, "Enable client cert authentication.")
-    client_crl_file: str = option.string("", "Path to the client certificate revocation list file.")
+    cert_file: str = option.string(
+        "", "The certificate that clients see on https URLs. It must name the addresses that they connect to."
+    )
+    key_file: str = option.string("", "The private key that belongs to --cert-file.")
+    client_cert_auth: bool = option.boolean(
+        False,
+        "Admit only clients with a certificate from --trusted-ca-file. This is what protects the data of Kubernetes.",
+    )
+    client_crl_file: str = option.string("", "Turn away the clients whose certificates this CRL has revoked.")
     client_cert_allowed_hostname: tuple[str, ...] = option.custom(
-        (), strings, "Comma-separated list of SAN hostnames for client cert authentication."
+        (), strings, "Admit a client only if its certificate is valid for one of these names."
     )
-    trusted_ca_file: str = option.string("", "Path to the client server TLS trusted CA cert file.")
-    auto_tls: bool = option.boolean(False, "Client TLS using generated certificates.")
-    peer_cert_file: str = option.string("", "Path to the peer server TLS cert file.")
-    peer_key_file: str = option.string("", "Path to the peer server TLS key file.")
-    peer_client_cert_auth: bool = option.boolean(False, "Enable peer client cert authentication.")
+    trusted_ca_file: str = option.string("", "The CAs that sign the certificates of clients.")
+    auto_tls: bool = option.boolean(
+        False, "Make a self-signed certificate for clients to see. It encrypts the traffic, but proves nothing."
+    )
+    peer_cert_file: str = option.string("", "The certificate that this member shows to the other members.")
+    peer_key_file: str = option.string("", "The private key that belongs to --peer-cert-file.")
+    peer_client_cert_auth: bool = option.boolean(
+        False, "Admit only members with a certificate from --peer-trusted-ca-file."
+    )
     peer_client_cert_file: str = option.string(
-        "", "Path to an explicit peer client TLS cert file, otherwise the peer cert file is used."
+        "", "A second certificate for calling other members, in case --peer-cert-file is valid only for a server."
     )
-    peer_client_key_file: str = option.string(
-        "", "Path to an explicit peer client TLS key file, otherwise the peer key file is used."
-    )
-    peer_trusted_ca_file: str = option.string("", "Path to the peer server TLS trusted CA file.")
-    peer_crl_file: str = option.string("", "Path to the peer certificate revocation list file.")
+    peer_client_key_file: str = option.string("", "The private key that belongs to --peer-client-cert-file.")
+    peer_trusted_ca_file: str = option.string("", "The CAs that sign the certificates of members.")
+    peer_crl_file: str = option.string("", "Turn away the members whose certificates this CRL has revoked.")
     peer_cert_allowed_cn: tuple[str, ...] = option.custom(
-        (), strings, "Comma-separated list of allowed CNs for inter-peer TLS authentication."
+        (),
+        strings,
+        "Admit a member only if its certificate has one of these CNs. Use it if the CA also signs for others.",
     )
     peer_cert_allowed_hostname: tuple[str, ...] = option.custom(
-        (), strings, "Comma-separated list of allowed SAN hostnames for inter-peer TLS authentication."
+        (), strings, "Admit a member only if its certificate is valid for one of these names."
     )
     peer_auto_tls: bool = option.boolean(
-        False, "Peer TLS using self-generated certificates if --peer-key-file and --peer-cert-file are not provided."
+        False, "Make a self-signed certificate for other members to see. It encrypts the traffic, but proves nothing."
     )
     peer_skip_client_san_verification: bool = option.boolean(
-        False, "Skip verification of SAN field in client certificate for peer connections."
+        False, "Admit a member that calls from an address which its certificate does not name, as happens behind NAT."
     )
     self_signed_cert_validity: int = option.unsigned(
-        1, "The validity period of the certificates that --auto-tls and --peer-auto-tls make, in years."
+        1, "How many years the certificates of --auto-tls and --peer-auto-tls last."
     )
     cipher_suites: tuple[str, ...] = option.custom(
-        (), strings, "Comma-separated list of supported TLS cipher suites between client/server and peers."
+        (), strings, "Accept only these cipher suites for TLS 1.2, from clients and from members."
     )
-    tls_min_version: str = option.string(
-        "TLS1.2", "Minimum TLS version supported by etcd. Possible values: TLS1.2, TLS1.3."
-    )
-    tls_max_version: str = option.string("", "Maximum TLS version supported by etcd. Possible values: TLS1.2, TLS1.3.")
+    tls_min_version: str = option.string("TLS1.2", "Refuse connections whose TLS is older than this: TLS1.2 or TLS1.3.")
+    tls_max_version: str = option.string("", "Offer no TLS that is newer than this: TLS1.2 or TLS1.3.")
     cors: tuple[str, ...] = option.custom(
-        ("*",),
-        _origins,
-        (
-            "Comma-separated whitelist of origins for CORS, or cross-origin resource sharing, (empty or * "
-            "means allow all)."
-        ),
+        ("*",), _origins, "The web origins whose pages may call etcd from a browser. * admits all."
     )
     host_whitelist: tuple[str, ...] = option.custom(
         ("*",),
         strings,
-        "Acceptable hostnames from HTTP client requests, if server is not secure (empty or * means allow all).",
+        "Without TLS, serve only HTTP requests whose Host header is in this list, which stops DNS rebinding. * admits "
+        "all.",
     )
 
 
 class _Auth(BaseOptions):
     auth_token: str = option.string(
-        "simple", "Specify a v3 authentication token type and its options ('simple' or 'jwt')."
+        "simple",
+        "What a user gets for logging in: 'simple' is a random token that members remember, and 'jwt,OPTIONS' is a "
+        "signed one.",
     )
-    auth_token_ttl: int = option.unsigned(300, "Time (in seconds) of the auth-token-ttl.")
+    auth_token_ttl: int = option.unsigned(
+        300, "A simple token expires when it has not been used for this many seconds."
+    )
     bcrypt_cost: int = option.unsigned(
-        10, "Specify the cost of the bcrypt algorithm for hashing auth passwords. Valid values are between 4 and 31."
+        10, "How slowly passwords are hashed, from 4 to 31. Each step doubles the time of a guess, and of a login."
     )
 
 
 class _Monitoring(BaseOptions):
-    enable_pprof: bool = option.boolean(
-        False, 'Enable runtime profiling data via HTTP server. Address is at client URL + "/debug/pprof/"'
-    )
+    enable_pprof: bool = option.boolean(False, "Show what the process is doing under /debug/pprof/ on the client URLs.")
     metrics: str = option.string(
-        "basic",
-        "Set level of detail for exported metrics, specify 'extensive' to include server side grpc histogram metrics.",
+        "basic", "'basic' only counts gRPC calls, and 'extensive' also records how long they take."
     )
     listen_metrics_urls: tuple[str, ...] = option.custom(
-        (), urls, "List of URLs to listen on for the metrics and health endpoints."
+        (), urls, "Extra URLs that serve only metrics and health checks, so that probes need no client certificate."
     )
-    warning_apply_duration: float = option.duration(
-        0.1, "Warning is generated if requests take more than this duration to be applied."
-    )
+    warning_apply_duration: float = option.duration(0.1, "Log a request as slow if applying it takes longer than this.")
     warning_unary_request_duration: float = option.duration(
-        0.3, "Warning is generated if a unary request takes more time."
+        0.3, "Log a call as slow if its client waits longer than this. Streams do not count."
     )
 
 
 class _Logging(BaseOptions):
-    logger: str = option.string("zap", "Currently only supports 'zap' for structured logging.")
+    logger: str = option.string("zap", "The kind of logger, which must be 'zap'.")
     log_outputs: tuple[str, ...] = option.custom(
-        ("default",), strings, "Specify 'stdout' or 'stderr', or a list of comma separated output targets."
+        ("default",), strings, "Where the log goes: stderr, stdout, the path of a file, or several of these."
     )
-    log_level: str = option.string(
-        "info", "Configures log level. Only supports debug, info, warn, error, panic, or fatal."
-    )
-    log_format: str = option.string("json", "Configures log format. Only supports json, console.")
+    log_level: str = option.string("info", "The least serious lines to log: debug, info, warn, error, panic or fatal.")
+    log_format: str = option.string("json", "Write the log as 'json' for programs, or as 'console' for people.")
 
 
 class _Features(BaseOptions):
-    feature_gates: dict[str, str] = option.mapping(
-        help="A set of key=value pairs that describe server level feature gates."
-    )
+    feature_gates: dict[str, str] = option.mapping(help="Turn features on or off, as in InitialCorruptCheck=true.")
     initial_corrupt_check: bool = option.boolean(
-        False, "Enable to check data corruption before serving any client/peer traffic."
+        False, "At the start, compare a checksum of the data with the other members, and exit if it differs."
     )
     experimental_initial_corrupt_check: bool = option.boolean(
         False, "Use --feature-gates=InitialCorruptCheck=true instead."
@@ -320,16 +376,30 @@ class _Features(BaseOptions):
     experimental_compact_hash_check_enabled: bool = option.boolean(
         False, "Use --feature-gates=CompactHashCheck=true instead."
     )
-    corrupt_check_time: float = option.duration(0.0, "Duration of time between cluster corruption check passes.")
-    compact_hash_check_time: float = option.duration(
-        60.0, "Duration of time between leader checks followers compaction hashes."
+    corrupt_check_time: float = option.duration(
+        0.0,
+        "How often the leader compares checksums of all members' data. A difference raises the alarm CORRUPT. 0s "
+        "means never.",
     )
-    watch_progress_notify_interval: float = option.duration(600.0, "Duration of periodic watch progress notifications.")
+    compact_hash_check_time: float = option.duration(
+        60.0,
+        "With the gate CompactHashCheck, how often the leader compares the checksums that members took while "
+        "compacting.",
+    )
+    watch_progress_notify_interval: float = option.duration(
+        600.0, "How often an idle watch is told the current revision, if it has asked for that."
+    )
 
 
 class _Unsafe(BaseOptions):
-    force_new_cluster: bool = option.boolean(False, "Force to create a new one-member cluster.")
-    unsafe_no_fsync: bool = option.boolean(False, "Disables fsync, unsafe, will cause data loss.")
+    force_new_cluster: bool = option.boolean(
+        False,
+        "Keep the data, but forget all other members. This is the last resort when a majority is lost for good. "
+        "Remove the flag afterwards.",
+    )
+    unsafe_no_fsync: bool = option.boolean(
+        False, "Acknowledge writes before they are on the disk. That speeds up tests, but a power cut loses data."
+    )
 
 
 class Options(_Member, _Clustering, _Security, _Auth, _Monitoring, _Logging, _Features, _Unsafe):

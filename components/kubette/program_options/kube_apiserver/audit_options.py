@@ -15,8 +15,8 @@ API_VERSION = "audit.k8s.io/v1"
 LIMITED_LOGS_SINCE = 36
 
 _MODE = (
-    "Strategy for sending audit events. Blocking indicates sending events should block server responses. Batch causes "
-    "the backend to buffer and write events asynchronously. Known modes are batch,blocking,blocking-strict."
+    "With 'batch', events are queued and written later. With 'blocking', a request waits for its events. With "
+    "'blocking-strict', it also fails if its first event cannot be written."
 )
 _BUFFER_SIZE = "How many events may wait in batch mode. Further events are dropped."
 _MAX_SIZE = "The largest number of events in one batch."
@@ -44,7 +44,11 @@ def _log_limit(newer_default: int, help: str) -> int:
 class AuditOptions(flags.Options):
     """A part of kube-apiserver's command line."""
 
-    audit_policy_file: str = option.string("", "Path to the file that defines the audit policy configuration.")
+    audit_policy_file: str = option.string(
+        "",
+        "A file with a Policy, whose rules say which requests are audited and in how much detail. Without it, none "
+        "are.",
+    )
 
     audit_log_batch_buffer_size: int = option.integer(10_000, _BUFFER_SIZE)
     audit_log_batch_max_size: int = option.integer(1, _MAX_SIZE)
@@ -53,15 +57,15 @@ class AuditOptions(flags.Options):
     audit_log_batch_throttle_enable: bool = option.boolean(False, _THROTTLE)
     audit_log_batch_throttle_qps: float = option.number(0, _THROTTLE_QPS)
     audit_log_compress: bool = option.boolean(False, "Whether rotated log files are compressed with gzip.")
-    audit_log_format: str = option.string(
-        "json", 'Format of saved audits: "legacy" is one line of text for each event, and "json" is structured.'
-    )
+    audit_log_format: str = option.string("json", 'Write each event as a "json" object, or as a short "legacy" line.')
     audit_log_maxage: int = _log_limit(366, "How many days old audit log files are kept. 0 keeps them for ever.")
     audit_log_maxbackup: int = _log_limit(100, "How many old audit log files are kept. 0 keeps all of them.")
     audit_log_maxsize: int = _log_limit(100, "The size in megabytes at which the audit log file is rotated.")
     audit_log_mode: str = option.string(BLOCKING, _MODE)
     audit_log_path: str = option.string(
-        "", "If set, all requests coming to the apiserver will be logged to this file.  '-' means standard out."
+        "",
+        "The file that receives the audit events, or '-' for standard output. In a static pod, put it on a hostPath "
+        "volume.",
     )
     audit_log_truncate_enabled: bool = option.boolean(False, _TRUNCATE)
     audit_log_truncate_max_batch_size: int = option.integer(10 << 20, _TRUNCATE_BATCH)

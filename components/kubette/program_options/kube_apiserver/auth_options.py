@@ -33,7 +33,8 @@ class AuthOptions(flags.Options):
         "--authorization-webhook-* flags.",
     )
     authorization_mode: list[str] = option.strings(
-        ("AlwaysAllow",), f"Ordered list of plug-ins to do authorization on secure port: {','.join(MODES)}."
+        ("AlwaysAllow",),
+        f"The authorizers to ask in turn, until one decides. kubeadm sets Node,RBAC. Choose from {','.join(MODES)}.",
     )
     authorization_policy_file: str = option.string(
         "", "File with one JSON policy on each line, for --authorization-mode=ABAC."
@@ -69,7 +70,9 @@ class AuthOptions(flags.Options):
         "A prefix for all user names from ID tokens. The default is the issuer URL and '#', except for the claim "
         "'email'. The value '-' turns the prefix off.",
     )
-    requestheader_uid_headers: list[str] = option.strings((), "List of request headers to inspect for UIDs.")
+    requestheader_uid_headers: list[str] = option.strings(
+        (), "The headers in which a front proxy passes the user's UID, usually X-Remote-Uid."
+    )
     service_account_jwks_uri: str = option.string(
         "", "The URL of the key set that /.well-known/openid-configuration names, if not this server's own."
     )

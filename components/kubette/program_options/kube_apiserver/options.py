@@ -1,4 +1,4 @@
-"""The flags of kube-apiserver, with upstream's names, defaults and help."""
+"""The flags of kube-apiserver, with upstream's names and defaults."""
 
 from kubette.component_base.cli import common_options, flags, option
 from kubette.component_base.cli.common_options import ComponentOptions, ProfilingOptions
@@ -14,87 +14,121 @@ class Options(AuditOptions, AuthOptions, ComponentOptions, ProfilingOptions):
     """The command line of kube-apiserver. `config.load` checks the flags against each other."""
 
     admission_control: list[str] = option.strings((), "The admission plugins that run. All others are disabled.")
-    admission_control_config_file: str = option.string("", "File with admission control configuration.")
-    advertise_address: str = option.ip(
-        "", "The IP address on which to advertise the apiserver to members of the cluster."
+    admission_control_config_file: str = option.string(
+        "", "A file with an AdmissionConfiguration, for plugins that take settings, such as PodSecurity."
     )
-    allow_privileged: bool = option.boolean(False, "If true, allow privileged containers.")
-    anonymous_auth: bool = option.boolean(True, "Enables anonymous requests to the secure port of the API server.")
+    advertise_address: str = option.ip(
+        "",
+        "The address that this server publishes as an endpoint of the Service `kubernetes`. Set it on a machine with "
+        "several networks.",
+    )
+    allow_privileged: bool = option.boolean(
+        False, "Accept pods with securityContext.privileged, which kube-proxy and most network plugins need."
+    )
+    anonymous_auth: bool = option.boolean(
+        True,
+        "Treat a request without credentials as the user system:anonymous. If you turn it off, kubeadm's probes and "
+        "joins get 401.",
+    )
     api_audiences: list[str] = option.strings(
-        (), "Identifiers of the API. Defaults to the issuers of service account tokens."
+        (),
+        "Accept only tokens that were issued for one of these audiences. Unset, they are those of "
+        "--service-account-issuer.",
     )
     apiserver_count: int = option.integer(
-        1,
-        (
-            "The number of apiservers running in the cluster, must be a positive number. (In use when "
-            "--endpoint-reconciler-type=master-count is enabled.)"
-        ),
+        1, "Changes nothing, because the API servers find each other through leases. It must be at least 1."
     )
-    bind_address: str = option.ip("0.0.0.0", "The IP address on which to listen for the --secure-port port.")
+    bind_address: str = option.ip(
+        "0.0.0.0", "The local address that accepts connections. 0.0.0.0 stands for all of the machine's addresses."
+    )
     cert_dir: str = option.string(
-        "/var/run/kubernetes", "The directory where the TLS certs are located when none are given."
+        "/var/run/kubernetes",
+        "Where the server keeps the certificate that it signs for itself if there is no --tls-cert-file.",
     )
     client_ca_file: str = option.string(
-        "", "Any request presenting a client certificate signed by one of these authorities is authenticated by it."
+        "",
+        "The CAs whose client certificates are accepted. A certificate's CN becomes the user, and each O becomes a "
+        "group.",
     )
     cors_allowed_origins: list[str] = option.strings((), "Regular expressions for the origins that CORS allows.")
     default_not_ready_toleration_seconds: int = option.integer(
         300,
-        (
-            "Indicates the tolerationSeconds of the toleration for notReady:NoExecute that is added by default to "
-            "every pod that does not already have such a toleration."
-        ),
+        "How many seconds a pod stays on a node that reports NotReady, unless the pod says otherwise. It applies to "
+        "new pods.",
     )
     default_unreachable_toleration_seconds: int = option.integer(
         300,
-        (
-            "Indicates the tolerationSeconds of the toleration for unreachable:NoExecute that is added by default to "
-            "every pod that does not already have such a toleration."
-        ),
+        "How many seconds a pod stays on a node that has gone silent, unless the pod says otherwise. Lower it to have "
+        "new pods replaced sooner.",
     )
-    default_watch_cache_size: int = option.integer(100, "Default watch cache size.")
+    default_watch_cache_size: int = option.integer(
+        100,
+        "Remember at least this many changes of each resource. A watcher that falls further behind may have to list "
+        "again.",
+    )
     disable_admission_plugins: list[str] = option.strings(
-        (), "Admission plugins that should be disabled although they are in the default enabled plugins list."
+        (), "Turn off these admission plugins, which would run by default, such as DefaultStorageClass."
     )
     enable_admission_plugins: list[str] = option.strings(
-        (), "Admission plugins that should be enabled in addition to default enabled ones."
+        (), "Also run these admission plugins, such as NodeRestriction. The default ones stay on."
     )
     enable_bootstrap_token_auth: bool = option.boolean(
-        False, "Allow secrets of type 'bootstrap.kubernetes.io/token' in kube-system to be used for TLS bootstrapping."
+        False, "Let clients log in with the tokens of 'kubeadm token'. A joining node needs this."
     )
     encryption_provider_config: str = option.string(
-        "", "The file containing configuration for encryption providers to be used for storing secrets in etcd"
+        "",
+        "A file with an EncryptionConfiguration, which says what to encrypt in etcd and with which keys. An existing "
+        "object is encrypted at its next write.",
     )
     encryption_provider_config_automatic_reload: bool = option.boolean(
         False,
-        "Determines if the file set by --encryption-provider-config should be automatically reloaded if the disk "
-        "contents change. Setting this to true disables the ability to uniquely identify distinct KMS plugins via the "
-        "API server healthz endpoints.",
+        "Notice changes to the encryption file, so that you can rotate keys without a restart. All KMS plugins then "
+        "share one health check.",
     )
-    endpoint_reconciler_type: str = option.string("lease", "Use an endpoint reconciler (lease, none).")
-    etcd_cafile: str = option.string("", "SSL Certificate Authority file used to secure etcd communication.")
-    etcd_certfile: str = option.string("", "SSL certification file used to secure etcd communication.")
+    endpoint_reconciler_type: str = option.string(
+        "lease",
+        "With 'lease', the running API servers list themselves as the endpoints of the Service `kubernetes`. With "
+        "'none', that is left to you.",
+    )
+    etcd_cafile: str = option.string(
+        "", "The CA that signed etcd's certificate. With kubeadm, it is not the cluster's main CA."
+    )
+    etcd_certfile: str = option.string("", "The client certificate that this server shows to etcd.")
     etcd_compaction_interval: float = option.duration(
-        300, "The interval of compaction requests. If 0, the compaction request from apiserver is disabled."
+        300,
+        "How often to make etcd discard old revisions. With 0, the database keeps growing unless etcd compacts by "
+        "itself.",
     )
     etcd_healthcheck_timeout: float = option.duration(2, "How long /healthz and /livez wait for etcd.")
     etcd_readycheck_timeout: float = option.duration(2, "How long /readyz waits for etcd.")
-    etcd_keyfile: str = option.string("", "SSL key file used to secure etcd communication.")
-    etcd_prefix: str = option.string("/registry", "The prefix to prepend to all resource paths in etcd.")
+    etcd_keyfile: str = option.string("", "The private key that belongs to --etcd-certfile.")
+    etcd_prefix: str = option.string(
+        "/registry", "The beginning of every key in etcd. Clusters that share an etcd each need their own."
+    )
     etcd_servers: list[str] = option.strings(
-        (), "List of etcd servers to connect with (scheme://ip:port), comma separated."
+        (),
+        "The client URLs of etcd, such as https://127.0.0.1:2379. Name all members of an external etcd, so that one "
+        "may fail.",
     )
-    event_ttl: float = option.duration(3600, "Amount of time to retain events.")
-    external_hostname: str = option.string("", "The hostname to use when generating externalized URLs for this master.")
+    event_ttl: float = option.duration(
+        3600, "How long an Event stays after its last change. Raise it to look further back with 'kubectl get events'."
+    )
+    external_hostname: str = option.string(
+        "", "One more DNS name for the certificate that the server signs for itself."
+    )
     kubelet_certificate_authority: str = option.string(
-        "", "Path to a cert file for the certificate authority of kubelets."
+        "", "The CA that must have signed the kubelets' serving certificates. Without it, they are not verified."
     )
-    kubelet_client_certificate: str = option.string("", "Path to a client cert file for TLS.")
-    kubelet_client_key: str = option.string("", "Path to a client key file for TLS.")
+    kubelet_client_certificate: str = option.string(
+        "", "The certificate that this server shows to kubelets, for 'kubectl logs', 'exec' and 'port-forward'."
+    )
+    kubelet_client_key: str = option.string("", "The private key that belongs to --kubelet-client-certificate.")
     kubelet_preferred_address_types: list[str] = option.strings(
-        ADDRESS_TYPES, "List of the preferred NodeAddressTypes to use for kubelet connections."
+        ADDRESS_TYPES,
+        "Which of a Node's addresses to call its kubelet at, best first. Begin with InternalIP if the nodes' names do "
+        "not resolve.",
     )
-    kubelet_timeout: float = option.duration(5, "Timeout for kubelet operations.")
+    kubelet_timeout: float = option.duration(5, "How long to try to connect to a kubelet.")
     kubernetes_service_node_port: int = option.integer(
         0, "If not 0, the Service `kubernetes` is created with the type NodePort and this port."
     )
@@ -102,13 +136,19 @@ class Options(AuditOptions, AuthOptions, ComponentOptions, ProfilingOptions):
         True, "If true, the sum of the two limits of requests in flight is shared out among priority levels."
     )
     max_mutating_requests_inflight: int = option.integer(
-        200, "The maximum number of mutating requests in flight at a given time. 0 for no limit."
+        200,
+        "How many writes are served at once; 0 sets no limit. With priority and fairness, it is added to "
+        "--max-requests-inflight.",
     )
     max_requests_inflight: int = option.integer(
-        400, "The maximum number of non-mutating requests in flight at a given time. 0 for no limit."
+        400,
+        "How many reads are served at once, apart from watches; 0 sets no limit. Raise it if clients get 429 from a "
+        "server with CPU to spare.",
     )
     min_request_timeout: int = option.integer(
-        1800, "The minimum number of seconds a handler must keep a watch open before timing it out."
+        1800,
+        "A watch without a timeout of its own ends after between one and two times this many seconds. Its client then "
+        "reconnects.",
     )
     enable_aggregator_routing: bool = option.boolean(
         False, "A webhook's Service without endpoints fails as such, and not as its cluster IP would."
@@ -117,65 +157,92 @@ class Options(AuditOptions, AuthOptions, ComponentOptions, ProfilingOptions):
         True, "Redirections by aggregated API servers are not passed on to clients."
     )
     proxy_client_cert_file: str = option.string(
-        "", "Client certificate used to prove the identity of the aggregator when it must call out during a request."
+        "",
+        "The certificate that this server shows when it passes a request to an aggregated API server, such as "
+        "metrics-server.",
     )
-    proxy_client_key_file: str = option.string("", "Private key for the client certificate of the aggregator.")
+    proxy_client_key_file: str = option.string("", "The private key that belongs to --proxy-client-cert-file.")
     request_timeout: float = option.duration(
-        60, "The duration a handler must keep a request open before timing it out."
+        60, "Give up on a request after this long. Watches and streams such as exec are exempt."
     )
     requestheader_allowed_names: list[str] = option.strings(
-        (), "Client certificate common names allowed to provide usernames in headers."
+        (),
+        "Trust a front proxy only if its certificate has one of these CNs. An empty list trusts every certificate "
+        "from --requestheader-client-ca-file.",
     )
     requestheader_client_ca_file: str = option.string(
-        "", "Root certificate bundle to verify client certificates before trusting usernames in headers."
+        "",
+        "The CAs that sign the certificates of front proxies. Such a proxy may name any user in a header, so do not "
+        "use the CA of ordinary clients.",
     )
-    requestheader_extra_headers_prefix: list[str] = option.strings((), "List of request header prefixes to inspect.")
-    requestheader_group_headers: list[str] = option.strings((), "List of request headers to inspect for groups.")
-    requestheader_username_headers: list[str] = option.strings((), "List of request headers to inspect for usernames.")
+    requestheader_extra_headers_prefix: list[str] = option.strings(
+        (),
+        "A front proxy's headers that begin like this become extra attributes of the user. The usual prefix is "
+        "X-Remote-Extra-.",
+    )
+    requestheader_group_headers: list[str] = option.strings(
+        (), "The headers in which a front proxy names the user's groups, usually X-Remote-Group."
+    )
+    requestheader_username_headers: list[str] = option.strings(
+        (), "The headers in which a front proxy names the user, usually X-Remote-User."
+    )
     runtime_config: dict[str, str] = option.configuration_map(
-        "A set of key=value pairs that enable or disable built-in APIs."
+        "Turn versions of API groups on or off, as in batch/v1=false. An alpha or beta API often needs this beside "
+        "its feature gate."
     )
-    secure_port: int = option.integer(6443, "The port on which to serve HTTPS with authentication and authorization.")
+    secure_port: int = option.integer(
+        6443, "The HTTPS port of the API. If you change it, change the kubeconfigs and the probes too."
+    )
     service_account_extend_token_expiration: bool = option.boolean(
         True, "Make the tokens that are projected into pods good for a year, for old clients."
     )
     service_account_issuer: list[str] = option.strings(
-        (), "Identifier of the service account token issuer; the first is used to issue, all are accepted."
+        (),
+        "The 'iss' claim of ServiceAccount tokens. To change it, put the new value first and keep the old one, whose "
+        "tokens then stay valid.",
     )
     service_account_key_file: list[str] = option.strings(
-        (), "File containing PEM-encoded x509 keys, used to verify ServiceAccount tokens."
+        (),
+        "The PEM keys that check the signatures of ServiceAccount tokens. While you rotate the key, give both the old "
+        "and the new one.",
     )
     service_account_lookup: bool = option.boolean(
-        True, "If true, validate ServiceAccount tokens exist in etcd as part of authentication."
+        True, "Reject a token from a Secret once that Secret or its ServiceAccount is deleted."
     )
     service_account_signing_key_file: str = option.string(
-        "", "Path to the file that contains the current private key of the service account token issuer."
+        "",
+        "The private key that signs new ServiceAccount tokens. Its public half belongs in --service-account-key-file.",
     )
     service_cluster_ip_range: str = option.string(
-        "10.0.0.0/24", "A CIDR notation IP range from which to assign service cluster IPs."
+        "10.0.0.0/24",
+        "The network from which Services get their cluster IPs, or two for dual stack. Keep it apart from the "
+        "networks of pods and nodes.",
     )
     service_node_port_range: str = option.string(
-        "30000-32767", "A port range to reserve for services with NodePort visibility."
+        "30000-32767",
+        "The ports that a Service may open on the nodes, as FIRST-LAST. Widen it if you need a nodePort outside it.",
     )
     shutdown_delay_duration: float = option.duration(
-        0, "Time to delay the termination. During that time the server keeps serving requests normally."
+        0, "After SIGTERM, fail /readyz but go on serving for this long, so that a load balancer can turn away first."
     )
-    storage_backend: str = option.string("etcd3", "The storage backend for persistence. Options: 'etcd3' (default).")
+    storage_backend: str = option.string("etcd3", "Where objects are stored. It must be 'etcd3'.")
     strict_transport_security_directives: list[str] = option.strings(
         (), "The directives of the HSTS header, for example max-age=31536000,includeSubDomains."
     )
-    tls_cert_file: str = option.string("", "File containing the default x509 Certificate for HTTPS.")
+    tls_cert_file: str = option.string(
+        "", "The PEM certificate that clients see. It must have every name and address that they connect to."
+    )
     tls_cipher_suites: list[str] = option.strings(
-        (), "Comma-separated list of cipher suites for the server. If omitted, those of the TLS library are used."
+        (), "Accept only these cipher suites up to TLS 1.2, as hardening guides ask. Otherwise the TLS library chooses."
     )
     tls_min_version: str = option.string(
-        "", f"Minimum TLS version supported. Possible values: {', '.join(tls_names.VERSIONS)}"
+        "", f"Refuse clients whose TLS is older than this: {', '.join(tls_names.VERSIONS)}."
     )
-    tls_private_key_file: str = option.string(
-        "", "File containing the default x509 private key matching --tls-cert-file."
-    )
+    tls_private_key_file: str = option.string("", "The PEM key that belongs to --tls-cert-file.")
     token_auth_file: str = option.string(
-        "", "If set, the file that will be used to secure the secure port of the API server via token authentication."
+        "",
+        "A CSV file of fixed bearer tokens, with the columns token, user, UID and groups. They never expire, so use "
+        "it only for experiments.",
     )
 
     # Upstream has removed these.
@@ -188,9 +255,9 @@ def flag_set() -> flags.FlagSet:
     known = option.flag_set(
         Options,
         "kube-apiserver",
-        "The Kubernetes API server validates and configures data for the api objects which include pods, services, "
-        "replicationcontrollers, and others. The API Server services REST operations and provides the frontend to the "
-        "cluster's shared state through which all other components interact.",
+        "kube-apiserver is what kubectl and all other components talk to, and the only one that talks to etcd. It "
+        "checks who sent a request, whether they may do that, and whether the object is valid. Then it stores the "
+        "object and tells everyone who is watching.",
     )
     known.takes_version = True
     known.deprecate("apiserver-count", "apiserver-count is deprecated and will be removed in a future version.")

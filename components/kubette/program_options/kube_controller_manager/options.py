@@ -1,4 +1,4 @@
-"""The flags of kube-controller-manager, with upstream's names, defaults and help."""
+"""The flags of kube-controller-manager, with upstream's names and defaults."""
 
 from collections.abc import Iterable
 
@@ -12,14 +12,17 @@ PORT = 10257
 
 
 def _workers(default: int, what: str) -> int:
-    return option.integer(default, f"The number of {what} that are allowed to sync concurrently.")
+    return option.integer(default, f"How many {what} are handled at once. Raise it if their queue grows.")
 
 
 def _add_grace_period(flags: FlagSet, name: str) -> None:
     # 40 s until v1.31, 50 s from v1.32 on (kubernetes/kubernetes#126287): five missed kubelet status updates.
     default_s = 50.0 if version.major_minor() >= (1, 32) else 40.0
     flags.duration(
-        name, default_s, "Amount of time which we allow running Node to be unresponsive before marking it unhealthy."
+        name,
+        default_s,
+        "How long a kubelet may be silent before its Node's Ready condition becomes Unknown. Lower it to notice a "
+        "dead node sooner.",
     )
 
 
@@ -29,93 +32,93 @@ class Options(ElectedOptions):
     # `config.flag_set` adds the names of the controllers to the help.
     controllers: list[str] = option.strings(
         ["*"],
-        "A list of controllers to enable. '*' enables all on-by-default controllers, 'foo' enables the controller "
-        "named 'foo', '-foo' disables the controller named 'foo'.",
+        "Which controllers run. '*' stands for the usual ones, NAME adds one, and -NAME leaves one out. Try "
+        "'*,-replicaset-controller' to see what that one does.",
     )
     use_service_account_credentials: bool = option.boolean(
-        help="If true, use individual service account credentials for each controller."
-    )
-    cluster_name: str = option.string("kubernetes", "The instance prefix for the cluster.")
-    root_ca_file: str = option.string(
         help=(
-            "If set, this root certificate authority is published as kube-root-ca.crt and put into service "
-            "account's token secrets."
+            "Let each controller act as its own ServiceAccount in kube-system. The default RBAC roles are made for "
+            "this."
         )
     )
+    cluster_name: str = option.string(
+        "kubernetes",
+        "Changes nothing in kubette, where no cloud resources are named after the cluster. kubeadm passes it.",
+    )
+    root_ca_file: str = option.string(
+        help="The CA with which pods verify the API server. Every namespace gets it as the ConfigMap kube-root-ca.crt."
+    )
     service_account_private_key_file: str = option.string(
-        help="Filename containing a PEM-encoded private RSA or ECDSA key used to sign service account tokens."
+        help="The key that signs the long-lived tokens in Secrets. The API server needs its public half."
     )
     terminated_pod_gc_threshold: int = option.integer(
-        12500,
-        "Number of terminated pods that can exist before the garbage collector starts deleting them. <= 0 disables it.",
+        12500, "When more pods than this have succeeded or failed, the surplus is deleted. 0 keeps them all."
     )
     legacy_service_account_token_clean_up_period: float = option.duration(
         8760 * 3600.0,
-        "The period of time since the last usage of an legacy service account token before it can be deleted.",
+        "A generated token Secret that nobody uses for this long is made invalid. After the same time again, it is "
+        "deleted.",
     )
     enable_garbage_collector: bool = option.boolean(
-        True, "Enables the generic garbage collector. MUST be synced with the kube-apiserver's flag."
+        True,
+        "Delete objects whose owners are gone. Without this, a deleted Deployment leaves its ReplicaSets and pods "
+        "behind.",
     )
-    namespace_sync_period: float = option.duration(300.0, "The period for syncing namespace life-cycle updates")
+    namespace_sync_period: float = option.duration(
+        300.0, "Changes nothing in kubette, which retries a terminating namespace until it is empty."
+    )
     resource_quota_sync_period: float = option.duration(
-        300.0, "The period for syncing quota usage status in the system"
+        300.0, "How often the usage of every ResourceQuota is counted afresh."
     )
     pvclaimbinder_sync_period: float = option.duration(
-        15.0, "The period for syncing persistent volumes and persistent volume claims"
+        15.0, "How often all volumes and claims are looked at again, even if none has changed."
     )
     horizontal_pod_autoscaler_sync_period: float = option.duration(
-        15.0, "The period for syncing the number of pods in horizontal pod autoscaler."
+        15.0, "How often each autoscaler reads its metrics and decides. Lower it for faster reactions."
     )
     horizontal_pod_autoscaler_downscale_stabilization: float = option.duration(
-        300.0,
-        (
-            "The period for which autoscaler will look backwards and not scale down below any recommendation it made "
-            "during that period."
-        ),
+        300.0, "How long the load must stay low before an autoscaler removes pods. Lower it to see a scale-down sooner."
     )
     horizontal_pod_autoscaler_cpu_initialization_period: float = option.duration(
-        300.0, "The period after pod start when CPU samples might be skipped."
+        300.0,
+        "While a pod is younger than this, its CPU usage counts only once it is ready. Raise it for programs that "
+        "warm up slowly.",
     )
     horizontal_pod_autoscaler_initial_readiness_delay: float = option.duration(
-        30.0, "The period after pod start during which readiness changes will be treated as initial readiness."
+        30.0,
+        "An unready pod whose readiness last changed this soon after its start counts as never ready, and its CPU "
+        "usage is left out.",
     )
     horizontal_pod_autoscaler_tolerance: float = option.number(
-        0.1,
-        (
-            "The minimum change (from 1.0) in the desired-to-actual metrics ratio for the horizontal pod autoscaler to "
-            "consider scaling."
-        ),
+        0.1, "How far a metric may be from its target before an autoscaler acts. 0.1 is ten percent."
     )
 
     # Workers
-    concurrent_deployment_syncs: int = _workers(5, "deployment objects")
-    concurrent_replicaset_syncs: int = _workers(5, "replica sets")
-    concurrent_rc_syncs: int = _workers(5, "replication controllers")
-    concurrent_daemonset_syncs: int = _workers(2, "daemonset objects")
-    concurrent_disruption_syncs: int = _workers(1, "pod disruption budgets")
-    concurrent_statefulset_syncs: int = _workers(5, "statefulset objects")
-    concurrent_job_syncs: int = _workers(5, "job objects")
-    concurrent_cron_job_syncs: int = _workers(5, "cron job objects")
-    concurrent_endpoint_syncs: int = _workers(5, "endpoint syncing operations")
-    concurrent_service_endpoint_syncs: int = _workers(5, "service endpoint syncing operations")
-    concurrent_namespace_syncs: int = _workers(10, "namespace objects")
-    concurrent_serviceaccount_syncs: int = _workers(5, "service accounts")
-    concurrent_gc_syncs: int = _workers(20, "garbage collector workers")
-    concurrent_horizontal_pod_autoscaler_syncs: int = _workers(5, "horizontal pod autoscaler objects")
-    concurrent_resource_quota_syncs: int = _workers(5, "resource quotas")
-    concurrent_ttl_after_finished_syncs: int = _workers(5, "ttl-after-finished-controller workers")
+    concurrent_deployment_syncs: int = _workers(5, "Deployments")
+    concurrent_replicaset_syncs: int = _workers(5, "ReplicaSets")
+    concurrent_rc_syncs: int = _workers(5, "ReplicationControllers")
+    concurrent_daemonset_syncs: int = _workers(2, "DaemonSets")
+    concurrent_disruption_syncs: int = _workers(1, "PodDisruptionBudgets")
+    concurrent_statefulset_syncs: int = _workers(5, "StatefulSets")
+    concurrent_job_syncs: int = _workers(5, "Jobs")
+    concurrent_cron_job_syncs: int = _workers(5, "CronJobs")
+    concurrent_endpoint_syncs: int = _workers(5, "Services' Endpoints")
+    concurrent_service_endpoint_syncs: int = _workers(5, "Services' EndpointSlices")
+    concurrent_namespace_syncs: int = _workers(10, "terminating namespaces")
+    concurrent_serviceaccount_syncs: int = _workers(5, "ServiceAccounts")
+    concurrent_gc_syncs: int = _workers(20, "candidates for garbage collection")
+    concurrent_horizontal_pod_autoscaler_syncs: int = _workers(5, "HorizontalPodAutoscalers")
+    concurrent_resource_quota_syncs: int = _workers(5, "ResourceQuotas")
+    concurrent_ttl_after_finished_syncs: int = _workers(5, "finished Jobs with a TTL")
     mirroring_concurrent_service_endpoint_syncs: int = option.integer(
-        5,
-        (
-            "The number of service endpoint syncing operations that will be done concurrently by the "
-            "endpointslice-mirroring-controller."
-        ),
+        5, "How many hand-made Endpoints objects are copied to EndpointSlices at once."
     )
     mirroring_max_endpoints_per_subset: int = option.integer(
-        1000, "The maximum number of endpoints that will be mirrored from one subset of an Endpoints object."
+        1000, "Copy at most this many addresses from each subset of a hand-made Endpoints object."
     )
     max_endpoints_per_slice: int = option.integer(
-        100, "The maximum number of endpoints that will be added to an EndpointSlice."
+        100,
+        "A Service with more endpoints than this gets another EndpointSlice. Smaller slices make each update cheaper.",
     )
 
     # Volumes
@@ -124,45 +127,56 @@ class Options(ElectedOptions):
     )
 
     # Nodes
-    allocate_node_cidrs: bool = option.boolean(False, "Should CIDRs for Pods be allocated.")
-    cluster_cidr: str = option.string(help="CIDR Range for Pods in cluster. Requires --allocate-node-cidrs to be true")
+    allocate_node_cidrs: bool = option.boolean(
+        False,
+        "Give each Node a part of --cluster-cidr as its spec.podCIDR. Many network plugins take the pods' addresses "
+        "from there.",
+    )
+    cluster_cidr: str = option.string(
+        help="The pod network that --allocate-node-cidrs divides among the nodes, or two for dual stack."
+    )
     service_cluster_ip_range: str = option.string(
-        help="CIDR Range for Services in cluster. Requires --allocate-node-cidrs to be true"
+        help="The network of the Services, which --allocate-node-cidrs gives to no node."
     )
     node_cidr_mask_size: int = option.integer(
-        0, "Mask size for node cidr in cluster. Default is 24 for IPv4 and 64 for IPv6."
+        0,
+        "The prefix length of each node's pod range. A longer one allows more nodes with fewer pods. Unset, IPv4 gets "
+        "/24 and IPv6 gets /64.",
     )
     node_cidr_mask_size_ipv4: int = option.integer(
-        0, "Mask size for IPv4 node cidr in dual-stack cluster. Default is 24."
+        0, "With dual stack, the prefix length of each node's IPv4 range. Unset, it is 24."
     )
     node_cidr_mask_size_ipv6: int = option.integer(
-        0, "Mask size for IPv6 node cidr in dual-stack cluster. Default is 64."
+        0, "With dual stack, the prefix length of each node's IPv6 range. Unset, it is 64."
     )
-    node_monitor_period: float = option.duration(5.0, "The period for syncing NodeStatus.")
+    node_monitor_period: float = option.duration(5.0, "How often to look for nodes whose kubelet has gone silent.")
     node_monitor_grace_period: float = option.added_by(_add_grace_period)
-    node_startup_grace_period: float = option.duration(
-        60.0, "Amount of time which we allow starting Node to be unresponsive before marking it unhealthy."
-    )
+    node_startup_grace_period: float = option.duration(60.0, "How long a new Node may take to report its first status.")
     node_eviction_rate: float = option.number(
-        0.1, "Number of nodes per second on which pods are deleted in case of node failure when a zone is healthy."
+        0.1, "How many failed nodes are tainted for eviction each second. 0.1 is one in ten seconds."
     )
     secondary_node_eviction_rate: float = option.number(
-        0.01, "Number of nodes per second on which pods are deleted when a zone is unhealthy."
+        0.01,
+        "Replaces --node-eviction-rate in a large zone that is unhealthy, where the network is the more likely "
+        "culprit.",
     )
     large_cluster_size_threshold: int = option.integer(
-        50, "Number of nodes from which the cluster is treated as large for the eviction logic."
+        50, "An unhealthy zone with more nodes than this evicts slowly. A smaller one stops evicting."
     )
     unhealthy_zone_threshold: float = option.number(
-        0.55, "Fraction of Nodes in a zone which needs to be not Ready (minimum 3) for zone to be treated as unhealthy."
+        0.55,
+        "A zone is unhealthy once this share of its nodes, and at least three, are not ready. Evictions then slow "
+        "down or stop.",
     )
 
     # Certificates
     cluster_signing_cert_file: str = option.string(
-        help="Filename containing a PEM-encoded X509 CA certificate used to issue cluster-scoped certificates."
+        help=(
+            "The CA that signs approved CertificateSigningRequests. Without a CA, they stay approved but get no "
+            "certificate."
+        )
     )
-    cluster_signing_key_file: str = option.string(
-        help="Filename containing a PEM-encoded private key used to sign cluster-scoped certificates."
-    )
+    cluster_signing_key_file: str = option.string(help="The private key that belongs to --cluster-signing-cert-file.")
     cluster_signing_kube_apiserver_client_cert_file: str = option.string(
         help="The CA certificate of the signer kubernetes.io/kube-apiserver-client."
     )
@@ -188,7 +202,9 @@ class Options(ElectedOptions):
         help="The CA key of the signer kubernetes.io/legacy-unknown."
     )
     cluster_signing_duration: float = option.duration(
-        8760 * 3600.0, "The max length of duration signed certificates will be given."
+        8760 * 3600.0,
+        "How long a signed certificate lasts, unless its request asks for less. Shorten it to watch kubelets rotate "
+        "theirs.",
     )
 
     # Upstream has removed these. `address` belonged to a port without TLS.
@@ -201,9 +217,9 @@ def flag_set() -> FlagSet:
     flags = option.flag_set(
         Options,
         "kube-controller-manager",
-        "The Kubernetes controller manager is a daemon that embeds the core control loops shipped with Kubernetes: "
-        "each watches the shared state of the cluster through the apiserver and makes changes attempting to move the "
-        "current state towards the desired state.",
+        "kube-controller-manager runs the controllers that turn what you ask for into what exists. For example, they "
+        "create the pods of a Deployment, list the endpoints of a Service, and evict pods from a dead node. While it "
+        "is down, running pods go on, but nothing replaces them.",
     )
     flags.set_default("secure-port", PORT)
     flags.set_default("leader-elect-resource-name", "kube-controller-manager")

@@ -6,7 +6,7 @@ from kubette.apimachinery import k8s
 from kubette.apimachinery.objects import Object
 from kubette.component_base import feature_gates, version
 from kubette.component_base.cli import common_options, flags, option
-from kubette.program_options.kubelet import config_fields
+from kubette.program_options.kubelet import config_fields, field_help
 from kubette.program_options.kubelet.credential_provider_options import CredentialProviderOptions
 
 # The sandbox image is the runtime's business; the flag went away in this release.
@@ -25,29 +25,38 @@ class Options(CredentialProviderOptions):
     The flags that stand for a field of the configuration file are added and read through `config_fields`.
     """
 
-    config: str = option.string("", "The Kubelet will load its initial configuration from this file.")
-    config_dir: str = option.string(
+    config: str = option.string(
         "",
-        (
-            "Path to a directory of drop-in files (*.conf) that are merged over the configuration file in the "
-            "order of their names."
-        ),
+        "A file with a KubeletConfiguration, which kubeadm puts at /var/lib/kubelet/config.yaml. Flags win over it. "
+        "Restart the kubelet after you edit it.",
+    )
+    config_dir: str = option.string(
+        "", "A directory of *.conf files that override parts of --config, in the order of their names."
     )
     kubeconfig: str = option.string(
         "",
-        "Path to a kubeconfig file, specifying how to connect to the API server. Omitting it enables standalone mode.",
+        "The kubeconfig with which the kubelet reaches the API server. Without one, it registers no Node and runs "
+        "only static pods.",
     )
     bootstrap_kubeconfig: str = option.string(
-        "", "Path to a kubeconfig file that will be used to get client certificate for kubelet."
+        "",
+        "A kubeconfig for the first contact, usually with a token. The kubelet uses it to ask for a certificate, and "
+        "then writes --kubeconfig.",
     )
-    cert_dir: str = option.string("/var/lib/kubelet/pki", "The directory where the TLS certs are located.")
-    root_dir: str = option.string("/var/lib/kubelet", "Directory path for managing kubelet files (volume mounts, etc).")
+    cert_dir: str = option.string(
+        "/var/lib/kubelet/pki", "Where the kubelet keeps the certificates that it has requested or signed for itself."
+    )
+    root_dir: str = option.string(
+        "/var/lib/kubelet", "Where the kubelet keeps the pods' volumes, the plugins' sockets and its own state."
+    )
     hostname_override: str = option.string(
-        "", "If non-empty, will use this string as identification instead of the actual hostname."
+        "", "What the Node is called, if not by the hostname. The kubelet's certificate must be for the same name."
     )
-    node_ip: str = option.string("", "IP address (or comma-separated dual-stack IP addresses) of the node.")
+    node_ip: str = option.string(
+        "", "The Node's InternalIP, or one of each family. Set it if the kubelet picks the wrong network."
+    )
     node_labels: dict[str, str] = option.mapping(
-        None, "Labels to add when registering the node in the cluster. Labels must be key=value pairs separated by ','."
+        None, "The labels that a new Node starts with, as in disk=ssd,rack=2. Use 'kubectl label' for one that exists."
     )
     v: int = option.verbosity()
     pod_infra_container_image: str  # `flag_set` adds it for the releases that have it
@@ -55,14 +64,23 @@ class Options(CredentialProviderOptions):
 
 def flag_set(release: tuple[int, int]) -> flags.FlagSet:
     """Return the flags of the release."""
-    known = option.flag_set(Options, "kubelet", 'The kubelet is the primary "node agent" that runs on each node.')
+    known = option.flag_set(
+        Options,
+        "kubelet",
+        "The kubelet runs the pods of one node. It takes them from the API server and from a directory of static "
+        "pods, has the container runtime start them, probes them, and reports their status.",
+    )
     for path, one in config_fields.flags_of(release[1]):
-        _add_field_flag(known, one.flag, one.kind, f"Sets {'.'.join(path)} of the configuration file.")
+        if one.flag == "feature-gates":
+            feature_gates.add_flag(known, version.git_version())
+            known.flags[one.flag].notices = None  # `load` reports them together with the gates of the file.
+        else:
+            _add_field_flag(known, one.flag, one.kind, field_help.text(path, one))
         known.deprecate(one.flag, _SET_IN_FILE)
     if release < POD_INFRA_IMAGE_UNTIL:
         text = (
-            "Specified image will not be pruned by the image garbage collector. CRI implementations have their own "
-            "configuration to set this image."
+            "The pause image, which the kubelet spares when it deletes unused images. It is the runtime that chooses "
+            "which one pods use."
         )
         known.string("pod-infra-container-image", "", text)
         known.deprecate(
@@ -74,10 +92,7 @@ def flag_set(release: tuple[int, int]) -> flags.FlagSet:
 
 def _add_field_flag(known: flags.FlagSet, name: str, kind: Any, text: str) -> None:
     """Add a flag whose type matches its configuration field."""
-    if name == "feature-gates":
-        feature_gates.add_flag(known, version.git_version())
-        known.flags[name].notices = None  # `load` reports them together with the gates of the file.
-    elif name in ("eviction-hard", "eviction-soft"):
+    if name in ("eviction-hard", "eviction-soft"):
         known.custom(name, {}, parse_pairs, text, kind="mapStringString")
     elif name == "register-with-taints":
         known.custom(name, [], _parse_taints, text, kind="string")

@@ -56,6 +56,6 @@ class Parser:
             flag = self._flag_set.flags[spellings[0]]
             value = "" if flag.kind == "bool" else " value"
             rows.append((", ".join(f"{'-' * min(len(name), 2)}{name}{value}" for name in spellings), flag.help))
-        rows.append(("--help, -h", "Show help"))
+        rows.append(("--help, -h", "Print this text"))
         width = max(len(names) for names, _ in rows)
         return [f"   {names.ljust(width)}  {text}" for names, text in rows]

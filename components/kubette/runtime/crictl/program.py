@@ -16,7 +16,7 @@ from kubette.runtime.crictl.settings import GlobalOptions
 from kubette.runtime.crictl_options import Options
 
 USAGE = """NAME:
-   crictl - client for CRI
+   crictl - inspect this node's pods, containers and images without the API server
 
 USAGE:
    crictl [global options] command [command options] [arguments...]

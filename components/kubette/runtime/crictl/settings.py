@@ -26,12 +26,16 @@ _TIMEOUT_S = 2.0
 class GlobalOptions(flags.Options):
     """The flags that stand before the command."""
 
-    config: str = option.string("", f"Location of the client config file (default: {DEFAULT_FILE})", shorthand="c")
+    config: str = option.string(
+        "", f"The file with crictl's own settings, such as the endpoints (default: {DEFAULT_FILE})", shorthand="c"
+    )
     debug: bool = option.boolean(False, "Print every request and response", shorthand="D")
-    runtime_endpoint: str = option.string(services.SOCKET, "Endpoint of CRI container runtime service", shorthand="r")
-    image_endpoint: str = option.string("", "Endpoint of CRI image manager service", shorthand="i")
-    timeout: float = option.duration(_TIMEOUT_S, "Timeout of connecting to the server")
-    version: bool = option.boolean(False, "Print the version", shorthand="v")
+    runtime_endpoint: str = option.string(
+        services.SOCKET, "The runtime's socket, such as unix:///run/containerd/containerd.sock", shorthand="r"
+    )
+    image_endpoint: str = option.string("", "The socket for images, if it is not the runtime's", shorthand="i")
+    timeout: float = option.duration(_TIMEOUT_S, "How long to wait for the runtime before giving up")
+    version: bool = option.boolean(False, "Show which release crictl is", shorthand="v")
 
 
 def path_of(options: GlobalOptions) -> str:

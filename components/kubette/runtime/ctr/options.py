@@ -6,8 +6,8 @@ NAMESPACE = "k8s.io"
 
 
 class Options(flags.Options):
-    address: str = option.string("", "Address for containerd's GRPC server")
-    namespace: str = option.string("", "Namespace to use with commands")
+    address: str = option.string("", "The socket on which the runtime listens")
+    namespace: str = option.string("", "The runtime's namespace; all that Kubernetes runs is in k8s.io")
     quiet: bool = option.boolean(False, "Print only the names")
     user: str = option.string("", "The user and the password for the registry, as USER:PASSWORD")
     force: bool = option.boolean(False, "Move the name if another image has it")
@@ -18,4 +18,4 @@ class Options(flags.Options):
     no_unpack: bool = option.boolean(False, "Accepted with a warning, because images are always unpacked")
     label: list[str] = option.array("Accepted with a warning, because images have no labels of their own")
     all: bool = option.boolean(False, "Send the signal to all processes of the container")
-    signal: str = option.string("SIGTERM", "Signal to send to the container")
+    signal: str = option.string("SIGTERM", "Which signal the container gets, such as SIGKILL")

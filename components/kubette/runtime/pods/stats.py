@@ -20,8 +20,10 @@ SCAN_S = 1.0
 _CPU = "container_cpu_usage_seconds_total"
 _MEMORY = "container_memory_working_set_bytes"
 DESCRIPTORS = [
-    api_pb2.MetricDescriptor(name=_CPU, help="Cumulative cpu time consumed in seconds.", label_keys=["id", "name"]),
-    api_pb2.MetricDescriptor(name=_MEMORY, help="Current working set in bytes.", label_keys=["id", "name"]),
+    api_pb2.MetricDescriptor(name=_CPU, help="CPU seconds that the container has used.", label_keys=["id", "name"]),
+    api_pb2.MetricDescriptor(
+        name=_MEMORY, help="Bytes of the container's memory, without inactive caches.", label_keys=["id", "name"]
+    ),
 ]
 
 

@@ -51,20 +51,17 @@ class PodSecurity(Plugin):
         resource = ("request_operation", "resource", "subresource")
         self._evaluations = registry.counter(
             "pod_security_evaluations_total",
-            "[ALPHA] Number of policy evaluations that occurred, not counting ignored or exempt requests.",
+            "[ALPHA] Checks of a pod or a pod template against a Pod Security level, by their verdict.",
             ("decision", "policy_level", "policy_version", "mode", *resource),
         )
         self._exemptions = registry.counter(
             "pod_security_exemptions_total",
-            "[ALPHA] Number of exempt requests, not counting ignored or out of scope requests.",
+            "[ALPHA] Requests that skipped Pod Security because its configuration exempts them.",
             resource,
         )
         self._errors = registry.counter(
             "pod_security_errors_total",
-            (
-                "[ALPHA] Number of errors preventing normal evaluation. Non-fatal errors may result in the latest "
-                "restricted profile being used for evaluation."
-            ),
+            "[ALPHA] Pod Security checks that met an error, such as an invalid label on the namespace.",
             ("fatal", *resource),
         )
 

@@ -52,7 +52,9 @@ class Aggregator:
         self._remotes: dict[str, Remote] = {}
         self._probes: dict[str, asyncio.Task[None]] = {}
         self._losses = core.metrics.counter(
-            "aggregator_unavailable_apiservice_total", "How often one became unavailable.", ("name", "reason")
+            "aggregator_unavailable_apiservice_total",
+            "How often each APIService has become unavailable.",
+            ("name", "reason"),
         )
 
     def route(self, group: str, version: str) -> Route | None:

@@ -35,7 +35,7 @@ def definition(column: k8s.CustomResourceColumnDefinition) -> ColumnDefinition:
         "name": column["name"],
         "type": column["type"],
         "format": column.get("format", ""),
-        "description": description or f"Custom resource definition column (in JSONPath format): {column['jsonPath']}",
+        "description": description or f"The value at {column['jsonPath']}",
         "priority": column.get("priority", 0),
     }
 

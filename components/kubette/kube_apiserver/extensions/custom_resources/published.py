@@ -13,10 +13,8 @@ from kubette.kube_apiserver.custom_schemas.keywords import EMBEDDED, INT_OR_STRI
 
 _CONVENTIONS = "More info: https://git.k8s.io/community/contributors/devel/sig-architecture/api-conventions.md"
 _EMBEDDED_FIELDS = {
-    "kind": f"kind is a string value representing the type of this object. In CamelCase. {_CONVENTIONS}#types-kinds",
-    "apiVersion": (
-        f"apiVersion defines the versioned schema of this representation of an object. {_CONVENTIONS}#resources"
-    ),
+    "kind": "What the embedded object is, such as Deployment.",
+    "apiVersion": "The API group and version of the embedded object, such as apps/v1.",
 }
 
 
