@@ -39,16 +39,20 @@ VOLATILE = re.compile(
 
 
 def steady(value: Any, name: str = "") -> Any:
-    """Without what differs from run to run.
+    """Without what differs from run to run, and the descriptions that we word ourselves.
 
     Upstream finds errors in the random order of its maps, and conditions come from several controllers.
     """
     if isinstance(value, dict):
         if len(get_in(value, "details", "causes", default=())) > 1:
             value = {**value, "message": value["message"].partition("[")[0]}
+        if name in ("kind", "apiVersion") and "description" in value:  # the schemas of these two fields
+            value = {**value, "description": "…"}
         return {key: steady(item, key) for key, item in value.items()}
     if isinstance(value, list):
         items = [steady(item) for item in value]
+        if name == "columnDefinitions":  # A column that has no description gets one that ends with its JSONPath.
+            return [{**item, "description": re.sub(r".* (?=\.\w)", "", item["description"])} for item in items]
         return (
             sorted(items, key=lambda item: json.dumps(item, sort_keys=True))
             if name in ("causes", "conditions", "managedFields")

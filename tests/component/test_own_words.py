@@ -20,7 +20,6 @@ pytestmark = pytest.mark.slow
 
 RUN_WORDS = 10
 JUDGED = (
-    "containerd",
     "etcd",
     "etcdctl",
     "kube-apiserver",

@@ -19,13 +19,13 @@ _SYNC_TIMEOUT_S = 5.0
 
 
 def _add_port(flag_set: flags.FlagSet, name: str) -> None:
-    flag_set.string("dns.port", "", "Default port, when the Corefile names none")
+    flag_set.string("dns.port", "", "The port for server blocks that name none, in place of 53")
 
 
 class CommandLine(flags.Options):
     """The command line of coredns."""
 
-    conf: str = option.string("Corefile", "Corefile to load")
+    conf: str = option.string("Corefile", "The Corefile, which lists the zones and their plugins")
     dns_port: str = option.added_by(_add_port)  # its name has a dot
 
 
@@ -54,7 +54,7 @@ class _Server:
         self._listeners = listeners
         self._metrics = QueryMetrics(registry)
         self._failed_reloads = registry.counter(
-            "coredns_reload_failed_total", "Counter of the number of failed reload attempts."
+            "coredns_reload_failed_total", "How often a changed Corefile could not be loaded."
         )
         self._tasks: list[asyncio.Task[None]] = []
         self._last_read = ""  # A bad edit is reported once, and not at every look.

@@ -39,40 +39,44 @@ class QueryMetrics:
         self._where = ("dns://:53", ".", "")
         self._requests = registry.counter(
             "coredns_dns_requests_total",
-            "Counter of DNS requests made per zone, protocol and family.",
+            "Queries that the server has received.",
             (*_WHERE, "proto", "family", "type"),
         )
         self._responses = registry.counter(
-            "coredns_dns_responses_total", "Counter of response status codes.", (*_WHERE, "rcode", "plugin")
+            "coredns_dns_responses_total",
+            "Responses that the server has sent, by their code, such as NXDOMAIN.",
+            (*_WHERE, "rcode", "plugin"),
         )
         self._duration = registry.histogram(
             "coredns_dns_request_duration_seconds",
-            "Histogram of the time (in seconds) each request took per zone.",
+            "Seconds from a query to its response.",
             _WHERE,
             _TIME_BUCKETS,
         )
         self._request_size = registry.histogram(
             "coredns_dns_request_size_bytes",
-            "Size of the EDNS0 UDP buffer in bytes (64K for TCP) per zone and protocol.",
+            "Bytes in each query.",
             (*_WHERE, "proto"),
             _SIZE_BUCKETS,
         )
         self._response_size = registry.histogram(
             "coredns_dns_response_size_bytes",
-            "Size of the returned response in bytes.",
+            "Bytes in each response.",
             (*_WHERE, "proto"),
             _SIZE_BUCKETS,
         )
         self._hits = registry.counter(
-            "coredns_cache_hits_total", "The count of cache hits.", ("server", "type", "zones", "view")
+            "coredns_cache_hits_total",
+            "Queries that were answered from the cache.",
+            ("server", "type", "zones", "view"),
         )
         self._misses = registry.counter(
             "coredns_cache_misses_total",
-            "The count of cache misses. Deprecated, derive misses from cache hits/requests counters.",
+            "Queries for which the cache had no answer.",
             ("server", "zones", "view"),
         )
         self._cached = registry.counter(
-            "coredns_cache_requests_total", "The count of cache requests.", ("server", "zones", "view")
+            "coredns_cache_requests_total", "Queries that were looked up in the cache.", ("server", "zones", "view")
         )
 
     def at(self, server: str, zone: str) -> "QueryMetrics":

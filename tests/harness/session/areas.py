@@ -86,7 +86,7 @@ AREAS = {
     """,
     "base": """
         unit/component_base/* unit/stdx/* unit/test_* component/test_feature_gates component/test_wrong_starts
-        e2e/test_leaks e2e/test_metrics
+        component/test_own_words e2e/test_leaks e2e/test_metrics
     """,
     "manual": """
         unit/*/test_reference unit/harness/test_documentation unit/test_tidy e2e/test_documentation

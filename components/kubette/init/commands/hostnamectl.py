@@ -30,27 +30,25 @@ _SETTINGS = {
 }
 _HELP = """hostnamectl [OPTIONS...] COMMAND ...
 
-Query or change system hostname.
+Show or change what this machine is called. A kubelet names its Node after the hostname.
 
 Commands:
-  status                 Show current hostname settings
-  hostname [NAME]        Get/set system hostname
-  icon-name [NAME]       Get/set icon name for host
-  chassis [NAME]         Get/set chassis type for host
-  deployment [NAME]      Get/set deployment environment for host
-  location [NAME]        Get/set location for host
+  status                 Print the machine's names and its operating system
+  hostname [NAME]        Print the hostname, or change it to NAME
+  icon-name [NAME]       Print or change the icon that desktops would show
+  chassis [NAME]         Print or change the kind of machine, such as server or vm
+  deployment [NAME]      Print or change its purpose, such as staging
+  location [NAME]        Print or change a note on where it stands
 
 Options:
-  -h --help              Show this help
-     --version           Show package version
-     --no-ask-password   Do not prompt for password
-     --transient         Only set transient hostname
-     --static            Only set static hostname
-     --pretty            Only set pretty hostname
+  -h --help              Print this text
+     --version           Print which release this is
+     --no-ask-password   Changes nothing, because this command never asks
+     --transient         Use just the kernel's name, which lasts until a reboot
+     --static            Use just the name in /etc/hostname
+     --pretty            Use just the name for people, which may be any text
      --json=pretty|short|off
-                         Generate JSON output
-
-See the hostnamectl(1) man page for details."""
+                         Print the status for a program to read"""
 
 
 def main(argv: Sequence[str] | None = None) -> int:

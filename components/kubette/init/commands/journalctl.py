@@ -12,7 +12,7 @@ import time
 from collections.abc import Iterable, Iterator, Sequence
 from pathlib import Path
 
-from kubette.init.commands import bus, catalog
+from kubette.init.commands import bus, catalog, help_texts
 from kubette.init.commands.systemctl_options import UsageError, mangle
 from kubette.init.output import journal, journal_text
 from kubette.init.output.journal_text import Filter, Record
@@ -138,7 +138,7 @@ def main(argv: Sequence[str] | None = None) -> int:
         print("systemd 252 (kubette-init)")
         return 0
     if "--help" in words or "-h" in words:
-        print("journalctl [OPTIONS...] [MATCHES...]\n\nOptions: " + " ".join(sorted(_OPTIONS)))
+        print(help_texts.JOURNALCTL)
         return 0
     try:
         options, matches = parse_options(words)

@@ -21,33 +21,29 @@ _TITLES = {"reboot": "Reboot", "poweroff": "Shutdown", "halt": "Shutdown"}
 
 _HELP = """{name} [OPTIONS...]
 
-{title} the system.
+{title} this machine of the cluster. Your own computer keeps running.
 
 Options:
-     --help      Show this help
-     --halt      Halt the machine
-  -p --poweroff  Switch off the machine
-     --reboot    Reboot the machine
-  -f --force     Force immediate halt/power-off/reboot
-  -d --no-wtmp   Don't write wtmp record
-     --no-wall   Don't send wall message before halt/power-off/reboot
-
-See the halt(8) man page for details."""
+     --help      Print this text
+     --halt      Act as the command halt
+  -p --poweroff  Act as the command poweroff
+     --reboot    Act as the command reboot
+  -f --force     Do not stop the units in order first
+  -d --no-wtmp   Changes nothing, because no logins are recorded
+     --no-wall   Changes nothing, because no users are warned"""
 _SHUTDOWN_HELP = """shutdown [OPTIONS...] [TIME]
 
-Shut down the system.
+Stop this machine of the cluster. TIME is now, +MINUTES or HH:MM, and +1 if you leave it out.
 
 Options:
-     --help      Show this help
-  -H --halt      Halt the machine
-  -P --poweroff  Power-off the machine
-  -r --reboot    Reboot the machine
-  -h             Equivalent to --poweroff, overridden by --halt
-     --no-wall   Don't send wall message before halt/power-off/reboot
-  -c             Cancel a pending shutdown
-     --show      Show pending shutdown
-
-See the shutdown(8) man page for details."""
+     --help      Print this text
+  -H --halt      End with the command halt
+  -P --poweroff  End with the command poweroff, which is the default
+  -r --reboot    Start again afterwards
+  -h             Another way to ask for the default
+     --no-wall   Changes nothing, because no users are warned
+  -c             Call off a shutdown that is still waiting
+     --show      Print when a waiting shutdown is due"""
 
 
 def main(name: str, argv: Sequence[str]) -> int:

@@ -8,7 +8,7 @@ import os
 import sys
 from collections.abc import Callable, Sequence
 
-from kubette.init.commands import status_text, unit_file_commands
+from kubette.init.commands import help_texts, status_text, unit_file_commands
 from kubette.init.commands.bus import Bus, BusError, NotBooted
 from kubette.init.commands.systemctl_options import Options, UsageError, mangle, need
 from kubette.stdx.clock import SYSTEM_CLOCK
@@ -37,7 +37,7 @@ def main(argv: Sequence[str] | None = None) -> int:
         print("systemd 252 (kubette-init)")
         return 0
     if "--help" in words or "-h" in words:
-        print("systemctl [OPTIONS...] COMMAND ...\n\nCommands: " + " ".join(sorted(COMMANDS)))
+        print(help_texts.SYSTEMCTL)
         return 0
     try:
         options = Options(words)

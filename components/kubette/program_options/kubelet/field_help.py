@@ -46,7 +46,7 @@ _BY_FLAG = {
     "http-check-frequency": "How often --manifest-url is fetched again.",
     "image-gc-high-threshold": "Begin to delete unused images when their disk is this many percent full.",
     "image-gc-low-threshold": "Stop deleting unused images when their disk is only this many percent full.",
-    "image-service-endpoint": "The socket for images, if it is not the runtime's.",
+    "image-service-endpoint": "Changes nothing in kubette, which asks the runtime's socket for images too.",
     "kube-reserved": "What to keep from pods for the kubelet and the runtime, as in cpu=100m,memory=256Mi.",
     "kube-reserved-cgroup": "The cgroup that is held to --kube-reserved, if that is enforced.",
     "local-storage-capacity-isolation": "Evict a pod that writes more than its ephemeral-storage limit allows.",
@@ -68,9 +68,7 @@ _BY_FLAG = {
     "pod-max-pids": "How many processes and threads one pod may have, so that it cannot use up the node's.",
     "pods-per-core": "Lower --max-pods to this many for each CPU. 0 leaves it as it is.",
     "port": "The HTTPS port at which the API server and metrics scrapers call the kubelet.",
-    "protect-kernel-defaults": (
-        "Refuse to start unless the kernel's sysctls already have the values that a kubelet wants."
-    ),
+    "protect-kernel-defaults": "Forbid the kubelet to change the kernel's sysctls, which this one never does.",
     "provider-id": "The Node's spec.providerID, by which a cloud's controllers find its machine.",
     "read-only-port": (
         "A plain HTTP port on which anyone can read the pods and the metrics. Hardening guides ask for 0."
