@@ -120,7 +120,7 @@ class LeaderElectionOptions(flags.Options):
     leader_elect_resource_name: str = option.string(
         "", "Which Lease the instances compete for. A second scheduler that works beside the first needs its own."
     )
-    leader_elect_resource_namespace: str = option.string("kube-system", "Where that Lease is kept.")
+    leader_elect_resource_namespace: str = option.string("kube-system", "The namespace that holds the Lease.")
 
 
 class ElectedOptions(ComponentOptions, ProfilingOptions, ServingOptions, LeaderElectionOptions):

@@ -78,7 +78,7 @@ Options that select lines:
      --after-cursor=CURSOR  Those behind such a position
      --cursor-file=FILE     Those that are new since the last call with this file
   -D --directory=DIR        Those of a journal in another place, such as a copy
-  -k --dmesg                Those of the kernel, of which a machine has none
+  -k --dmesg                Fails, because the kernel's log is the host's
 
 Options for the output:
   -f --follow               Keep printing new lines, until Ctrl-C

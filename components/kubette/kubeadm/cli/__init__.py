@@ -52,7 +52,7 @@ _COMMANDS = {
     "config images pull": (
         "config",
         "images_pull",
-        "Download those images now, so that init or an upgrade need not wait for them",
+        "Download the control plane's images now, so that init or an upgrade need not wait",
     ),
     "config migrate": (
         "config",
@@ -256,7 +256,7 @@ def _tree() -> "command_tree.Node":
     tree = command_tree.tree(_GROUPS, _COMMANDS)
     renew = tree.children["certs"].children["renew"]
     for name, text in (
-        ("all", "Sign all of these again; the CAs stay as they are"),
+        ("all", "Sign every certificate on this node again, except those of the CAs and the kubelet"),
         *((one.name, f"Sign the certificate in {one.file_name} again") for one in expiration.MANAGED),
     ):
         renew.children[name] = command_tree.Node((*renew.path, name), text, runs=True)

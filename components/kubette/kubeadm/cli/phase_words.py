@@ -12,7 +12,7 @@ _ALL = {
     "certs": "Create every CA, certificate and key that is missing",
     "kubeconfig": "Write the kubeconfigs of the administrators and of all components",
     "control-plane": "Write the manifests of all three components",
-    "upload-config": "Store both configurations",
+    "upload-config": "Store both the cluster's and the kubelets' settings",
     "kubelet-finalize": "Take every step that finishes the kubelet's setup",
     "addon": "Apply both CoreDNS and kube-proxy",
     "control-plane-prepare": "Fetch the CAs, and write the certificates, kubeconfigs and manifests",

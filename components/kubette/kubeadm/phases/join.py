@@ -213,7 +213,7 @@ PHASES = (
     ),
     Phase(
         "control-plane-join",
-        "With --control-plane, finish making this node a part of it",
+        "With --control-plane, finish this node's entry into the control plane",
         _control_plane_join,
         ("etcd", "mark-control-plane"),
     ),
