@@ -236,7 +236,7 @@ $ etcdctl put -- temperature -5
 """
 
 PUT = Command(
-    "put [options] <key> <value> (<value> can also be given from stdin)",
+    "put [options] <key> <value> (or pipe the value in)",
     "Write a value, and create its key if necessary",
     _put,
     put_flags,

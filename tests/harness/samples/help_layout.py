@@ -27,6 +27,8 @@ def without_descriptions(output: str) -> str:
 def _masked(line: str, section: str) -> str:
     if section == "NAME:":
         return re.sub(r" - .+", " - TEXT", line)
+    if section == "USAGE:":
+        return re.sub(r"\(.+\)", "(TEXT)", line)
     if section not in _TABLES:
         return line
     if "\t" in line:
