@@ -58,7 +58,7 @@ def shared_runs(ours: str, theirs: str) -> list[str]:
 
 
 def our_help(program: str, api: str, words: Sequence[str]) -> str:
-    module = PROGRAMS[program].partition(":")[0].removesuffix(".__main__")
+    module = PROGRAMS[program].partition(":")[0]
     code, stdout, stderr = warm_programs.run(
         module, [*words, "--help"], stdin=b"", environment=etcd.environment(api=api)
     )
