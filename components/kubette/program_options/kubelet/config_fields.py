@@ -226,7 +226,9 @@ FIELDS: dict[str, Field] = {
     "tracing": Field(ANY, idle="there are no traces to export"),
     "localStorageCapacityIsolation": Field(BOOL, "local-storage-capacity-isolation"),
     "containerRuntimeEndpoint": Field(TEXT, "container-runtime-endpoint"),
-    "imageServiceEndpoint": Field(TEXT, "image-service-endpoint"),
+    "imageServiceEndpoint": Field(
+        TEXT, "image-service-endpoint", idle="the runtime's socket serves images too", default=""
+    ),
     "failCgroupV1": Field(BOOL, "fail-cgroupv1", since=31, idle=_NO_GROUPS, default=False),
     "userNamespaces": Field({"idsPerPod": Field(INT64)}, since=33),
     "podHousekeepingPeriod": Field(DURATION, since=37, idle="pods are tidied up as they end", default="2s"),

@@ -46,7 +46,6 @@ _BY_FLAG = {
     "http-check-frequency": "How often --manifest-url is fetched again.",
     "image-gc-high-threshold": "Begin to delete unused images when their disk is this many percent full.",
     "image-gc-low-threshold": "Stop deleting unused images when their disk is only this many percent full.",
-    "image-service-endpoint": "Changes nothing in kubette, which asks the runtime's socket for images too.",
     "kube-reserved": "What to keep from pods for the kubelet and the runtime, as in cpu=100m,memory=256Mi.",
     "kube-reserved-cgroup": "The cgroup that is held to --kube-reserved, if that is enforced.",
     "local-storage-capacity-isolation": "Evict a pod that writes more than its ephemeral-storage limit allows.",
