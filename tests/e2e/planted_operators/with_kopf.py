@@ -36,6 +36,13 @@ else:
     def finalize(name, **_):
         databases.call("DELETE", f"{databases.ENTRIES}/{name}")
 
+    # If kopf 1.45 loses the response to adding its finalizer, it skips the handlers above until the object changes
+    # again. It still calls this one, whose write of the status is such a change.
+    @kopf.on.event("databases")
+    def begin(name, meta, status, **_):
+        if meta.get("finalizers") and not status and "deletionTimestamp" not in meta:
+            databases.reconcile(name)
+
 
 kopf.configure()
 kopf.run(standalone=True, clusterwide=True)
