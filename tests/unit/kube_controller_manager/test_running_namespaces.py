@@ -30,6 +30,27 @@ async def test_the_contents_outlast_each_deletion_of_their_namespace_by_the_grac
             await cluster.until(lambda: not cluster.get(NAMESPACES, "shop"))
 
 
+async def test_the_sync_period_limits_the_pause_before_a_namespace_is_checked_again(
+    tmp_path: Path, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    monkeypatch.setattr(controller, "GRACE_PERIOD_S", 0.01)
+    monkeypatch.setattr(controller, "RECHECK_S", 3600.0)
+    monkeypatch.setattr(controller, "RECHECK_S_MAX", 3600.0)
+    async with running(tmp_path, "namespace", flags=["--namespace-sync-period=50ms"]) as cluster:
+        await cluster.create(NAMESPACES, {"metadata": {"name": "shop"}})
+        # Each ConfigMap is noticed by a later check, and no change of the namespace prompts that check.
+        names = ["first", "second", "third"]
+        for name in names:
+            held = {"metadata": {"name": name, "finalizers": ["shop.example/hold"]}}
+            await cluster.client.create(CONFIGMAPS, "shop", held)
+        await cluster.delete(NAMESPACES, "shop")
+        for done, name in enumerate(names):
+            left = f"configmaps. has {len(names) - done} resource instances"
+            await cluster.until(lambda left=left: left in str(cluster.status(NAMESPACES, "shop")))
+            await cluster.client.patch(CONFIGMAPS, "shop", name, {"metadata": {"finalizers": None}})
+        await cluster.until(lambda: not cluster.get(NAMESPACES, "shop"))
+
+
 async def test_a_patch_for_a_replaced_namespace_is_a_conflict_for_a_controller(tmp_path: Path) -> None:
     async with running(tmp_path, "namespace") as cluster:
         made = await cluster.create(NAMESPACES, {"metadata": {"name": "shop"}})

@@ -38,6 +38,15 @@ class _Deletion:
     attempts: int = 0
 
 
+def _recheck_backoff(sync_period_s: float) -> Backoff:
+    """Return the pauses between the attempts to empty a namespace. A period of zero turns upstream's resync off."""
+    pause_s_max = RECHECK_S_MAX
+    if sync_period_s > 0:
+        resync_s = max(sync_period_s, GRACE_PERIOD_S)  # Upstream waits for the grace period after each resync too.
+        pause_s_max = min(pause_s_max, resync_s)
+    return Backoff(RECHECK_S, pause_s_max, factor=1.5)
+
+
 class NamespaceController(QueueController):
     def __init__(self, context: Context) -> None:
         self._client = context.client_of("namespace-controller")
@@ -50,6 +59,7 @@ class NamespaceController(QueueController):
         self._namespaces.add_handler(Handler(self._changed, lambda _, new: self._changed(new), self._changed))
         self._queue_clock = ClusterClock(context.clock)
         self._deletions = derived.Dict[str, _Deletion]()
+        self._rechecks = _recheck_backoff(context.options.namespace_sync_period)
 
     def _changed(self, namespace: k8s.Namespace) -> None:
         if meta.is_being_deleted(namespace):
@@ -84,7 +94,7 @@ class NamespaceController(QueueController):
             self._deletions.pop(name, None)
             return DONE
         deletion.attempts += 1
-        return Result(Backoff(RECHECK_S, RECHECK_S_MAX, factor=1.5).delay(deletion.attempts - 1))
+        return Result(self._rechecks.delay(deletion.attempts - 1))
 
     async def _empty(self, namespace: str) -> plan.Remains:
         remains = plan.Remains()

@@ -5,8 +5,7 @@ from collections.abc import Iterable
 from kubette.client.options import ElectedOptions
 from kubette.component_base import version
 from kubette.component_base.cli import common_options, option
-from kubette.component_base.cli.flags import FlagSet, Notice
-from kubette.component_base.upstream import support
+from kubette.component_base.cli.flags import FlagSet
 from kubette.program_options.kube_controller_manager import controllers
 
 PORT = 10257
@@ -66,7 +65,9 @@ class Options(ElectedOptions):
         "behind.",
     )
     namespace_sync_period: float = option.duration(
-        300.0, "Changes nothing in kubette, which retries a terminating namespace until it is empty."
+        300.0,
+        "The longest pause between two attempts to empty a terminating namespace. A value below five seconds counts "
+        "as five, and kubette tries at least every 15 seconds anyway.",
     )
     resource_quota_sync_period: float = option.duration(
         300.0, "How often the usage of every ResourceQuota is counted afresh."
@@ -227,8 +228,6 @@ def flag_set() -> FlagSet:
     disabled = [one for one in controllers.CONTROLLERS if not one.by_default]
     flags.flags["controllers"].help += f"\nAll controllers: {_names(controllers.CONTROLLERS)}"
     flags.flags["controllers"].help += f"\nDisabled-by-default controllers: {_names(disabled)}"
-    no_resync = Notice(support.NO_EFFECT, "--namespace-sync-period", "a namespace is retried until it is empty")
-    flags.flags["namespace-sync-period"].notices = lambda _: [no_resync]
     _removed(flags)
     return common_options.know_upstream_flags(flags)
 
