@@ -104,6 +104,7 @@ def test_a_file_with_every_field_of_the_release_is_accepted_and_what_has_no_effe
     assert told.count("has no effect on this node") == 1
     assert "kubeAPIQPS: the client of the API is not limited" in told
     assert "clientCertificateKeyAlgorithm: keys are ECDSA P-256" in told
+    assert "imageServiceEndpoint: the runtime's socket serves images too" in told
     assert "seccompDefault" not in told
 
 
