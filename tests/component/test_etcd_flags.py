@@ -107,6 +107,7 @@ REFUSED_VALUES = [
     (("--auto-compaction-mode=revision", "--auto-compaction-retention=1h"), "error parsing auto-compaction-retention"),
     (("--bcrypt-cost=3",), "--bcrypt-cost must be between 4 and 31 (set to 3)"),
     (("--compact-hash-check-time=0s",), "--compact-hash-check-time must be >0 (set to 0s)"),
+    (("--compact-hash-check-time=-90s",), "--compact-hash-check-time must be >0 (set to -1m30s)"),
     (("--watch-progress-notify-interval=0s",), "--watch-progress-notify-interval must be >0"),
     (("--auto-tls", "--self-signed-cert-validity=0"), "selfSignedCertValidity is invalid,it should be greater than 0"),
     (

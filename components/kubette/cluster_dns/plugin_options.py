@@ -97,7 +97,7 @@ def reload_interval_s(directive: Directive) -> float:
             raise directive.wrong_count()
         interval_s, *_ = [flags.parse_duration(word) for word in directive.arguments] or [_RELOAD_S]
         if interval_s < _RELOAD_S_MIN:
-            raise ValueError(f"interval value must be greater or equal to {_RELOAD_S_MIN:g}s")
+            raise ValueError(f"interval value must be greater or equal to {flags.format_duration(_RELOAD_S_MIN)}")
     return interval_s
 
 

@@ -83,7 +83,8 @@ class ZoneFile:
         if path.exists() or not self._reload_s:
             self.data = self._read()
         else:
-            output.warning(f'plugin/file: Failed to open "{path}": trying again in {self._reload_s:g}s')
+            pause = flags.format_duration(self._reload_s)
+            output.warning(f'plugin/file: Failed to open "{path}": trying again in {pause}')
 
     def _read_option(self, line: list[str]) -> None:
         match line:

@@ -5,6 +5,7 @@ import heapq
 from collections.abc import Callable, Sequence
 
 from kubette.component_base import logs
+from kubette.component_base.cli.flags import format_duration
 from kubette.etcd.member import futures
 from kubette.etcd.member.measures import Measures
 from kubette.etcd.state.apply import State
@@ -80,7 +81,7 @@ class LinearizableReads:
             futures.fail(future, errors.error(errors.TIMEOUT if has_leader else errors.NO_LEADER))
         if overdue:
             self.failed += 1
-            timeout = f"{self._timeout_s:g}s"
+            timeout = format_duration(self._timeout_s)
             log.warning(
                 "timed out waiting for read index response (local node might have slow network)", timeout=timeout
             )
@@ -90,7 +91,7 @@ class LinearizableReads:
         log.warning(
             "waiting for ReadIndex response took too long, retrying",
             sent_request_id=int.from_bytes(context, "big"),
-            retry_timeout=f"{RETRY_S * 1000:g}ms",
+            retry_timeout=format_duration(RETRY_S),
         )
         # The same question again: where members are far apart, the response to the first one is still on its way.
         self._flight = (context, now, reads)

@@ -10,6 +10,7 @@ from collections.abc import Callable, Sequence
 from pathlib import Path
 
 from kubette.component_base import logs
+from kubette.component_base.cli.flags import format_duration
 from kubette.etcd.member import passwords
 from kubette.etcd.member.callers import Callers
 from kubette.etcd.member.departure import Departure
@@ -168,8 +169,8 @@ class Server:
             self.slow_applies += 1
             log.warning(
                 "apply request took too long",
-                took=f"{took * 1000:.3f}ms",
-                expected_duration=f"{self.limits.slow_apply_s:g}s",
+                took=format_duration(took),
+                expected_duration=format_duration(self.limits.slow_apply_s),
                 requests=len(entries),
             )
         self.snapshots.passed(entries[-1].index)
@@ -186,7 +187,7 @@ class Server:
             self.measures.counts["last_compaction"] = int(self.clock.wall())
             if not isinstance(result, RpcError):
                 revision = request.compaction.revision
-                log.info("finished scheduled compaction", compact_revision=revision, took=f"{took * 1000:.3f}ms")
+                log.info("finished scheduled compaction", compact_revision=revision, took=format_duration(took))
         # Every member applies the entry, but only the one that proposed it has a client waiting.
         self.proposals.answer(request.header.ID, result)
         if operation == "DowngradeInfoSet":
@@ -280,7 +281,7 @@ class Server:
         request = V2Request(Method="PUT", Path=f"/0/members/{self.member_id:x}/attributes", Val=value)
         attributes = f"{{Name:{name} ClientURLs:[{' '.join(client_urls)}]}}"
         who = {"local_member_id": f"{self.member_id:x}", "local_member_attributes": attributes}
-        timeout = f"{self.limits.request_timeout_s:g}s"
+        timeout = format_duration(self.limits.request_timeout_s)
         async for _ in polling.Attempts(pause=self._election_s):
             try:
                 await self.proposals.propose(2, request.SerializeToString())

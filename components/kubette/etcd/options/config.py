@@ -9,7 +9,7 @@ from dataclasses import dataclass
 from typing import Any
 from urllib.parse import urlsplit
 
-from kubette.component_base.cli.flags import FlagError, parse_bool, parse_duration
+from kubette.component_base.cli.flags import FlagError, format_duration, parse_bool, parse_duration
 from kubette.component_base.crypto import tls_names
 from kubette.component_base.upstream import support
 from kubette.program_options.etcd import flag_table
@@ -292,7 +292,8 @@ def _check_words(options: Options) -> None:
     if not 4 <= options.bcrypt_cost <= 31:
         raise FlagError(f"--bcrypt-cost must be between 4 and 31 (set to {options.bcrypt_cost})")
     if options.compact_hash_check_time <= 0:
-        raise FlagError(f"--compact-hash-check-time must be >0 (set to {options.compact_hash_check_time:g}s)")
+        period = format_duration(options.compact_hash_check_time)
+        raise FlagError(f"--compact-hash-check-time must be >0 (set to {period})")
     if options.watch_progress_notify_interval <= 0:
         raise FlagError("--watch-progress-notify-interval must be >0")
     if (options.auto_tls or options.peer_auto_tls) and options.self_signed_cert_validity == 0:

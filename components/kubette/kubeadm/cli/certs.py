@@ -3,7 +3,7 @@
 import datetime
 from pathlib import Path
 
-from kubette.component_base.cli.flags import FlagError, FlagSet
+from kubette.component_base.cli.flags import FlagError, FlagSet, format_duration
 from kubette.kubeadm.cli import command_line
 from kubette.kubeadm.cli.command_line import say
 from kubette.kubeadm.cli.options import Options
@@ -97,9 +97,8 @@ def kubeconfig_user(flag_set: FlagSet, words: list[str]) -> int:
     options = command_line.parse(flag_set, words)
     command_line.required(options, "client-name")
     if options.validity_period <= 0:
-        raise ConfigError(
-            f"the validity period of a client certificate must be positive, not {options.validity_period:g}s"
-        )
+        period = format_duration(options.validity_period)
+        raise ConfigError(f"the validity period of a client certificate must be positive, not {period}")
     cluster = _cluster(options, "kubeconfig", quiet=True)
     from kubette.kubeadm.certificates import kubeconfigs, pki
     from kubette.kubeadm.host import local_address

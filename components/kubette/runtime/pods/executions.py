@@ -13,6 +13,7 @@ import termios
 from collections.abc import AsyncIterator, Collection
 from pathlib import Path
 
+from kubette.component_base.cli.flags import format_duration
 from kubette.kernel import descriptors
 from kubette.runtime import exec_helper
 from kubette.runtime.errors import CriError
@@ -218,8 +219,6 @@ class Executor:
                     collected[stream] += data[: max(0, OUTPUT_BYTES_MAX - len(collected[stream]))]
                 code = await execution.wait()
         except TimeoutError as error:
-            raise CriError(
-                "DEADLINE_EXCEEDED",
-                f"failed to exec in container: timeout {timeout_s:g}s exceeded: context deadline exceeded",
-            ) from error
+            cause = f"timeout {format_duration(timeout_s)} exceeded: context deadline exceeded"
+            raise CriError("DEADLINE_EXCEEDED", f"failed to exec in container: {cause}") from error
         return bytes(collected["stdout"]), bytes(collected["stderr"]), code

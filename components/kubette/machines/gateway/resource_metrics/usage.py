@@ -5,6 +5,7 @@ from typing import NamedTuple
 from kubette.apimachinery import quantity, timestamps
 from kubette.apimachinery.objects import Object
 from kubette.apimachinery.quantity import Quantity
+from kubette.component_base.cli.flags import format_duration
 
 STAMP_ERROR_S = 2.0  # between two times that are told in whole seconds
 
@@ -32,7 +33,7 @@ def between(first: Reading, last: Reading) -> Usage:
     used = _used(first.summary["node"], node, window_s, has_true_stamps)
     if used is None:
         return Usage(None, {})
-    when = {"timestamp": node["cpu"]["time"], "window": f"{round(window_s, 3):g}s"}
+    when = {"timestamp": node["cpu"]["time"], "window": format_duration(round(window_s, 3))}
     before = {
         (pod["podRef"]["uid"], one["name"]): one
         for pod in first.summary.get("pods") or ()
