@@ -33,9 +33,11 @@ TTYPath=/dev/console
 
 def build_wheel(checkout: Path, directory: Path) -> Path:
     """Build from a copy, because setuptools writes beside the source."""
+    import wheel_contents  # scripts/hosts imports this module before it enters the virtual environment.
+
     source = directory / "source"
     ignored = shutil.ignore_patterns("__pycache__", "*.egg-info")
-    for name in ("components", "manifests", "systemd"):
+    for name in ("components", *wheel_contents.DIRECTORIES):
         shutil.copytree(checkout / name, source / name, symlinks=True, ignore=ignored)
     for name in ("pyproject.toml", "README.md", "LICENSE"):
         shutil.copy(checkout / name, source)

@@ -19,23 +19,12 @@ import pytest
 from harness.clusters.cluster import Cluster
 from harness.documents import documentation, github_action
 from harness.processes.eventually import eventually
+from harness.samples.checkout import copy_checkout
 from harness.session import isolation
 
 pytestmark = [pytest.mark.online, pytest.mark.needs("git")]
 
 CHECKOUT = Path(__file__).parents[2]
-PARTS = (
-    "components",
-    "go",
-    "manifests",
-    "requirements",
-    "scripts",
-    "systemd",
-    ".gitattributes",
-    "pyproject.toml",
-    "README.md",
-    "LICENSE",
-)
 TIMEOUT_S = 600.0
 
 
@@ -46,17 +35,7 @@ def installed(new_cluster: Callable[..., Cluster]) -> Cluster:
     """
     cluster = new_cluster("installed")
     source = cluster.directory / "source"
-    source.mkdir()
-    for part in PARTS:
-        if (CHECKOUT / part).is_dir():
-            shutil.copytree(
-                CHECKOUT / part,
-                source / part,
-                symlinks=True,
-                ignore=shutil.ignore_patterns("__pycache__", "*.egg-info"),
-            )
-        else:
-            shutil.copy(CHECKOUT / part, source / part)
+    copy_checkout(source, with_bytecode=False)
     for words in (
         ["init", "-q"],
         ["add", "."],

@@ -24,13 +24,13 @@ from harness.images.oci_images import Layout, skopeo
 from harness.processes import users
 from harness.processes.eventually import eventually
 from harness.processes.ports import free_port
+from harness.samples.checkout import copy_checkout
 from harness.session import isolation, judges
 
 pytestmark = [pytest.mark.root, pytest.mark.needs("useradd", "curl"), pytest.mark.timeout(1500)]
 
 USER = "kubette-e2e"
 CHECKOUT = Path(__file__).parents[2]
-PARTS = ("components", "manifests", "requirements", "scripts", "systemd", "pyproject.toml", "README.md", "LICENSE")
 INSTALL_TIMEOUT_S = 1200.0  # pip gets a small share of the CPU while other workers run clusters.
 USERS_TEST = """
 def test_it(kubette_cluster, chaos):
@@ -51,14 +51,7 @@ def home() -> Iterator[Path]:
 def mine(home: Path, new_cluster: Callable[..., Cluster]) -> Cluster:
     """A cluster of that user, from a checkout of its own, started by `scripts/up`."""
     checkout = home / "kubette"
-    checkout.mkdir()
-    for part in filter(lambda name: (CHECKOUT / name).exists(), PARTS):
-        source = CHECKOUT / part
-        if source.is_dir():
-            # The bytecode comes along. test_installation.py covers sources that were never compiled.
-            shutil.copytree(source, checkout / part, ignore=shutil.ignore_patterns("*.egg-info"))
-        else:
-            shutil.copy(source, checkout / part)
+    copy_checkout(checkout, with_bytecode=True)  # test_installation.py covers sources that were never compiled.
     subprocess.run(["chown", "-R", f"{USER}:", str(home)], check=True)
     # As an administrator may have installed them, with a generous umask.
     for change in (["chown", "-R", "root:"], ["chmod", "-R", "g+w"]):

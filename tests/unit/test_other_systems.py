@@ -12,6 +12,8 @@ from pathlib import Path
 import pytest
 from packaging.requirements import Requirement
 
+from harness.samples.checkout import built_directories
+
 pytestmark = pytest.mark.slow
 
 ROOT = Path(__file__).parents[2]
@@ -119,6 +121,28 @@ def test_a_directory_of_the_users_is_not_cleared_for_the_environment(tmp_path: P
     script(tmp_path / "checkout/.venv/mine", "true")
     assert "kubette did not make it" in install(tmp_path, PYTHON="python3.14").stderr
     assert os.listdir(tmp_path / "checkout/.venv") == ["mine"]
+
+
+def test_a_read_only_checkout_is_copied_with_all_that_the_build_needs(tmp_path: Path) -> None:
+    checkout = tmp_path / "checkout"
+    needed = [f"{name}/file" for name in built_directories()] + ["README.md", "LICENSE"]
+    for name in needed:
+        script(checkout / name, "")
+    install(tmp_path, PYTHON="/bin/false")  # This adds the script and the files that it reads.
+    checkout.chmod(0o555)
+    # In a user namespace without mapped IDs, even root cannot write to the checkout.
+    environment = {"PATH": os.defpath, "HOME": str(tmp_path), "PYTHON": "/bin/false"}
+    command = ["unshare", "--user", checkout / "scripts/install"]
+    done = subprocess.run(command, env=environment, capture_output=True, text=True, check=False)
+    checkout.chmod(0o755)
+    assert "PYTHON=/bin/false is not a CPython" in done.stderr
+    (copy,) = tmp_path.glob(".cache/kubette/*/source")
+    assert [name for name in needed if not (copy / name).exists()] == []
+
+
+def test_the_image_of_the_container_gets_all_that_the_build_needs() -> None:
+    rules = (ROOT / ".dockerignore").read_text().splitlines()
+    assert [name for name in built_directories() if f"!{name}" not in rules] == []
 
 
 def test_after_a_failure_with_a_new_python_another_can_be_used(tmp_path: Path) -> None:
