@@ -376,17 +376,17 @@ class AtTheEnd:
     def test_a_bad_disk_a_wrong_clock_and_a_change_of_user_hold_at_once(self, mine: Cluster, world: World) -> None:
         def observed() -> tuple[str, int, bool]:
             script = "id -un; timekeeper; if echo some > /tmp/file; then echo written; else echo refused; fi"
-            user, _, began, outcome = mine.kubectl.exec("all", f"gosu postgres sh -c '{script}'").split()
-            assert mine.kubectl.exec("all", "su postgres -c 'id -un'") == "postgres\n"
+            user, _, began, outcome = mine.kubectl.exec("faulted", f"gosu postgres sh -c '{script}'").split()
+            assert mine.kubectl.exec("faulted", "su postgres -c 'id -un'") == "postgres\n"
             return user, round((int(began) - time.time() - lead_s) / 60), outcome == "refused"
 
         program = timekeeper.build(Path(tempfile.mkdtemp(dir=world.folder)))
         programs = {"bin/timekeeper": program, "bin/gosu": debian_images.PROGRAMS / "usr/sbin/gosu"}
         own = layer(*(file(name, path.read_bytes(), 0o755) for name, path in programs.items()))
-        registries.push(world.layout.add("all", [debian_images.base(), own]), f"{LOCAL}/all:1")
+        registries.push(world.layout.add("faulted", [debian_images.base(), own]), f"{LOCAL}/faulted:1")
         filtered = {"seccompProfile": {"type": "RuntimeDefault"}}
-        run(mine, "all", f"{LOCAL}/all:1", {"command": ["sleep", "3600"]}, securityContext=filtered)
-        mine.kubectl.wait("condition=Ready", "pod/all")
+        run(mine, "faulted", f"{LOCAL}/faulted:1", {"command": ["sleep", "3600"]}, securityContext=filtered)
+        mine.kubectl.wait("condition=Ready", "pod/faulted")
         lead_s = json.loads(mine("clock", "-o", "json"))["offsetSeconds"]
         faults = {"disk": ("disk", "cp1", "full", "--path=/var/lib/containerd"), "clock": ("clock", "cp1", "+10m")}
         for starts, heals in itertools.product(itertools.permutations(faults), repeat=2):
@@ -397,7 +397,7 @@ class AtTheEnd:
                 else:
                     in_force[kind] = mine("chaos", *faults[kind]).split()[1]
                 assert observed() == ("postgres", 10 * ("clock" in in_force), "disk" in in_force)
-        mine.kubectl("delete", "pod", "all")
+        mine.kubectl("delete", "pod", "faulted")
 
     def test_pruning_spares_what_runs_and_purging_spares_the_store(self, mine: Cluster) -> None:
         run(mine, "stays", "odd:1")
