@@ -16,5 +16,5 @@ def attachment_name(driver: str, handle: str, node: str) -> str:
 
 
 def requires_attachment(driver: k8s.CSIDriver | None) -> bool:
-    """Volumes are attached unless the driver's CSIDriver object says otherwise."""
+    """Return whether a driver's volumes must be attached. They must unless its CSIDriver says otherwise."""
     return get_in(driver, "spec", "attachRequired") is not False

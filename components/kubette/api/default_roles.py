@@ -24,7 +24,7 @@ _EVENTS = {"apiGroups": ["", "events.k8s.io"], "resources": ["events"], "verbs":
 
 
 def load(minor: int = 34) -> list[Object]:
-    """Every default object of release 1.`minor`, roles before the bindings that name them."""
+    """Return the default objects of release 1.`minor`, with roles before the bindings that name them."""
     text = resources.files("kubette.api").joinpath("default_roles.txt").read_text()
     lines = []
     for line in text.splitlines():

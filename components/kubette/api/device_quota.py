@@ -66,7 +66,10 @@ def owner_name(claim: k8s.ResourceClaim) -> str:
 
 
 def _paying_pod(claim: k8s.ResourceClaim, around: Surroundings) -> k8s.Pod | None:
-    """Anyone can annotate a claim, so a pod pays for one only: the claim in its status, or else its oldest."""
+    """Return the pod that has already been charged for a claim, if any.
+
+    Anyone can annotate a claim, so a pod pays for only one: the claim in its status, or else its oldest.
+    """
     name = owner_name(claim)
     pod = around.find_pod(name) if name else None
     if pod is None or not meta.is_controlled_by(claim, pod):

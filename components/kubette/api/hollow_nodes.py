@@ -1,8 +1,7 @@
-"""Pure: what hollow nodes there are, and how they and their pods behave: the file of `--hollow-config`, and the
-annotations.
+"""Pure: reads `--hollow-config` and the annotations, which define hollow nodes and how they and their pods behave.
 
-A behaviour is a few settings. Stages give them to what they select, at times counted from its creation; an annotation
-has the last word.
+A behaviour consists of a few settings. A stage applies them to the objects that it selects, at times counted from each
+object's creation. An annotation overrides the stages.
 """
 
 import hashlib
@@ -105,14 +104,14 @@ class Node:
     labels: dict[str, str]
     taints: list[k8s.Taint]
     capacity: dict[str, str]
-    devices: Sequence[Object] = ()  # Groups of alike devices, which are published in ResourceSlices.
+    devices: Sequence[Object] = ()  # Groups of identical devices, which are published in ResourceSlices.
 
 
 @dataclass(frozen=True, slots=True)
 class Behaviour:
     settings: Object
     until: float  # when a stage begins or ends next
-    mistakes: tuple[str, ...]  # annotations that were passed over
+    mistakes: tuple[str, ...]  # annotations that were ignored
 
 
 @dataclass(frozen=True, slots=True)

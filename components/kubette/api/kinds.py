@@ -53,7 +53,7 @@ class Kind:
     until: int = 99
     # Deleting it may wait for a grace period (pods alone, of the built-in kinds).
     graceful: bool = False
-    # Of a CustomResourceDefinition, which also chooses what its lists are called.
+    # Whether the kind comes from a CustomResourceDefinition, which also names its list kind.
     is_custom: bool = False
     custom_list_kind: str = ""
     is_terminating: bool = False  # its definition is being deleted
@@ -90,7 +90,7 @@ class Kind:
 
     @property
     def stored(self) -> bool:
-        """False for kinds that are only ever answered (reviews, componentstatuses)."""
+        """Return False for kinds that exist only in responses, such as reviews and componentstatuses."""
         return bool(self.storage_prefix)
 
     @property
@@ -104,7 +104,7 @@ class Kind:
         return self.subresource("status") is not None
 
     def storage_key(self, namespace: str, name: str) -> str:
-        """etcd's key of an object."""
+        """Return an object's key in etcd."""
         return "/".join(part for part in (self.storage_prefix, namespace if self.namespaced else "", name) if part)
 
 
@@ -503,7 +503,7 @@ class KindTable:
         )
 
     def of_group_version(self, group: str, version: str) -> tuple[Kind, ...]:
-        """Sorted by resource, as discovery lists them."""
+        """Return the kinds of a group-version, sorted by resource as in discovery."""
         return tuple(
             sorted(
                 (kind for kind in self.kinds if (kind.group, kind.version) == (group, version)),

@@ -7,7 +7,7 @@ from kubette.api.volumes import ephemeral_claim
 from kubette.apimachinery import k8s
 from kubette.stdx.mappings import get_in
 
-# What a volume, or a source of a projected one, needs of the API, in upstream's words.
+# The API resource that each type of volume or projected source needs, as upstream names it.
 _VOLUME_NEEDS = {
     "azureFile": "secrets",
     "csi": "csidrivers (via CSI volumes)",

@@ -40,7 +40,7 @@ def total(spec: k8s.PodSpec, field: str, *, with_overhead: bool = True) -> Amoun
     found |= _of(spec, field)
     if with_overhead:
         overhead = amounts(spec.get("overhead"))
-        # A limit is only raised where there is one: what has none is not limited by its overhead.
+        # Overhead is added only to existing limits. A resource without a limit stays unlimited.
         add(
             found,
             overhead if field == "requests" else {name: amount for name, amount in overhead.items() if found.get(name)},

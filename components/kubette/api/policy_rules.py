@@ -18,7 +18,7 @@ def path_matches(pattern: str, path: str) -> bool:
 
 
 def broken_down(rules: Iterable[Rule]) -> Iterator[Rule]:
-    """Each rule as the single-valued rules that it means together."""
+    """Split the rules into equivalent rules that have a single value in each field."""
     for rule in rules:
         verbs = rule.get("verbs") or ()
         for group, resource, verb in product(rule.get("apiGroups") or (), rule.get("resources") or (), verbs):

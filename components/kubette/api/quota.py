@@ -1,7 +1,7 @@
 """Pure: what objects count against a ResourceQuota, and which quotas they fall under (upstream:
 pkg/quota/v1/evaluator).
 
-The API server asks before an object is stored, the quota controller afterwards: both must count alike.
+The API server counts an object before it is stored, and the quota controller afterwards. Both must get the same result.
 """
 
 from collections.abc import Collection, Mapping
@@ -13,12 +13,12 @@ from kubette.api.pod_resources import Amounts
 from kubette.apimachinery import k8s, meta, quantity, timestamps
 from kubette.stdx.mappings import get_in
 
-# Resources that quotas knew before `count/…`: also by their bare name.
+# These resources predate `count/…`, so quotas also count them under their bare names.
 _BARE = frozenset(
     {"configmaps", "persistentvolumeclaims", "replicationcontrollers", "resourcequotas", "secrets", "services"}
 )
 _COMPUTE = frozenset({"cpu", "memory", "ephemeral-storage"})
-# With a quota on one of these every container must say what it needs.
+# If a quota limits one of these resources, every container must specify it.
 _MUST_BE_SAID = {
     f"{prefix}{name}": (field, name)
     for name in ("cpu", "memory")
@@ -31,7 +31,7 @@ _ALL_DEVICES = 32  # The most that a claim can get.
 
 
 def usage(group_resource: str, obj: Mapping[str, Any], now: float | None = None) -> Amounts:
-    """Return what one object counts, by the names that a quota's `hard` has.
+    """Return one object's usage, keyed by the names in a quota's `hard`.
 
     With `now`, a pod that is stuck terminating holds no resources.
     """
@@ -84,7 +84,7 @@ def _pod(pod: k8s.Pod) -> Amounts:
 
 
 def _service(spec: k8s.ServiceSpec) -> Amounts:
-    """Always with all three, so that a change of type is a difference."""
+    """Return a Service's usage. Zero counts are included, so that a change of type shows as a difference."""
     kind = spec.get("type")
     ports = (spec.get("ports") or []) if kind in ("NodePort", "LoadBalancer") else []
     if kind == "LoadBalancer" and spec.get("allocateLoadBalancerNodePorts") is False:
@@ -110,7 +110,7 @@ def _claim(claim: k8s.PersistentVolumeClaim) -> Amounts:
 
 
 def unsaid(names: Collection[str], spec: k8s.PodSpec) -> str:
-    """Return the compute resources of these names that containers leave open: `cpu for: a,b; limits.memory for: a`."""
+    """Describe which of these resources the containers do not specify: `cpu for: a,b; limits.memory for: a`."""
     pod_level = spec.get("resources") or {}
     if pod_level.get("requests") or pod_level.get("limits"):
         return ""

@@ -67,7 +67,7 @@ _LINES = {
     36: Line(6, "2027-06-28", Companions("3.6.8-0", "v1.14.2", "3.10.2", "1.36.0", "1.8.0")),
     37: Line(2, "2027-10-28", Companions("3.7.0-0", "v1.14.6", "3.10.2", "1.37.0", "1.9.1")),
 }
-# What comes before every vX.Y.0. In alpha releases new features are off and unfinished, in beta ones they are on.
+# The pre-releases before every vX.Y.0. In alpha releases new features are off and unfinished, in beta ones they are on.
 _STAGES = (("alpha", 1), ("alpha", 2), ("alpha", 3), ("beta", 0), ("rc", 0), ("rc", 1))
 
 RELEASES: tuple[Release, ...] = tuple(
@@ -108,7 +108,7 @@ def companions(minor: int) -> Companions:
 
 
 def end_of_life(minor: int) -> str:
-    """When a line's support ends: `2027-10-28`. Raises KeyError for a line we do not have."""
+    """Return the date when a line's support ends, such as `2027-10-28`. Raises KeyError for an unknown line."""
     return _LINES[minor].end_of_life
 
 
@@ -119,7 +119,7 @@ def is_supported(release: Release, newest: Release | None = None) -> bool:
 
 
 def is_newer_line(release: Release, than: Release) -> bool:
-    """Skew is counted in lines: v1.31.9 is not newer than v1.31.0."""
+    """Compare only the minor lines, as version skew does: v1.31.9 is not newer than v1.31.0."""
     return release[:2] > than[:2]
 
 

@@ -5,7 +5,7 @@ from kubette.stdx.mappings import get_in
 
 
 def toleration_matches(toleration: k8s.Toleration, taint: k8s.Taint) -> bool:
-    """core/v1's Toleration.ToleratesTaint."""
+    """Return whether a toleration matches a taint (upstream: core/v1's Toleration.ToleratesTaint)."""
     if toleration.get("effect") and toleration["effect"] != taint.get("effect"):
         return False
     if toleration.get("key") and toleration["key"] != taint["key"]:

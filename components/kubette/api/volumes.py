@@ -123,7 +123,7 @@ def reserved_for(volume: k8s.PersistentVolume, claim: k8s.PersistentVolumeClaim)
 
 
 def claim_ref(claim: k8s.PersistentVolumeClaim) -> k8s.ObjectReference:
-    """Return `spec.claimRef` of the volume that is the claim's."""
+    """Return the `spec.claimRef` that binds a volume to this claim."""
     return {
         "kind": "PersistentVolumeClaim",
         "namespace": meta.namespace(claim),

@@ -83,7 +83,7 @@ class _Conflicts(Exception):
 
 
 def decode(entries: list[dict[str, Any]] | None) -> Managed:
-    """managedFields → by manager; ValueError if they are not what we wrote."""
+    """Decode managedFields into entries by manager. Raises ValueError if they are malformed."""
     managed: Managed = {}
     for entry in entries or []:
         operation = entry.get("operation")
@@ -199,7 +199,7 @@ def track_update(
         return
     managed = (managers_of(new) if given else {}) or managers_of(old)
     if old is not None and not managed:
-        _set_managed(new, {})  # an object that has none is not tracked before somebody applies
+        _set_managed(new, {})  # An object without managedFields is not tracked until its first apply.
         return
     managed = _reconciled(_of_group(managed, api_version), api_version, schema)
     new_seen = _without_managed_fields(new)
@@ -223,7 +223,7 @@ def track_update(
 
 
 def _of_group(managed: Managed, api_version: str) -> Managed:
-    """Events are served in two API groups.
+    """Keep only the managers of one API group. This matters for Events, which are served in two.
 
     Upstream cannot convert managed fields between groups, and forgets those of the other one.
     """
@@ -232,7 +232,7 @@ def _of_group(managed: Managed, api_version: str) -> Managed:
 
 
 def _take(managed: Managed, taker: Manager | None, changed: Trie, removed: Trie) -> Managed:
-    """Others lose what somebody changed, everybody what is gone."""
+    """Take the `removed` fields from all managers, and the `changed` fields from all but `taker`."""
     out: Managed = {}
     for manager, entry in managed.items():
         fields = field_set.difference(entry.fields, removed)
@@ -343,8 +343,8 @@ def apply(
         else:
             kept = field_set.union(kept, here)
     if live is not None and not managed:
-        # Fields set before anybody applied are nobody's in particular: a manager of that name holds them, so that
-        # conflicts are seen.
+        # Fields that were set before the first apply have no owner. A placeholder manager gets them, so that conflicts
+        # are detected.
         compared = typed.compare(_empty_object(live_seen, schema), live_seen, schema)
         fields = field_set.difference(compared.added, _STRIPPED)
         if fields:

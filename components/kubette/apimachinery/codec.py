@@ -42,7 +42,7 @@ def encode(obj: object) -> bytes:
 
 
 def to_yaml(obj: object) -> str:
-    """sigs.k8s.io/yaml's form: keys sorted, two spaces, block style."""
+    """Encode YAML like sigs.k8s.io/yaml, with sorted keys, two-space indentation and block style."""
     return go_yaml.dump(obj)
 
 
@@ -59,7 +59,7 @@ def decode_json(body: bytes) -> Any:
         raise CodecError(why or f"json: {error.msg}") from None
 
 
-# An escape is one if an even number of backslashes stands before it.
+# A backslash begins an escape only if an even number of backslashes precedes it.
 _HALF_SURROGATE = re.compile(
     r"(?<!\\)((?:\\\\)*)\\u(?:[dD][89abAB][0-9a-fA-F]{2}(?!\\u[dD][c-fC-F])|"
     r"(?<!\\u[dD][89abAB]..\\u)[dD][c-fC-F][0-9a-fA-F]{2})"
@@ -67,7 +67,7 @@ _HALF_SURROGATE = re.compile(
 
 
 def _mended(body: bytes) -> str:
-    """Bytes that are no text become U+FFFD, and so do halves of surrogate pairs."""
+    """Replace invalid UTF-8 and unpaired surrogates with U+FFFD."""
     return _HALF_SURROGATE.sub(r"\1\\ufffd", body.decode("utf-8", "replace"))
 
 
@@ -98,7 +98,7 @@ def decode_yaml(body: bytes, duplicates: list[str] | None = None) -> Any:
     return found.value
 
 
-# What upstream reads version and kind into; its decoder prints the type.
+# The Go type into which upstream decodes the version and kind. Its decoder prints this type.
 _TYPE_META = r"""struct { APIVersion string "json:\"apiVersion,omitempty\""; Kind string "json:\"kind,omitempty\"" }"""
 
 
@@ -127,18 +127,19 @@ def clone(obj: Kind) -> Kind:
 
 
 def may_repeat(body: bytes, obj: object) -> bool:
-    """Each key has its colon: where the decoded value has as many as the text, none was lost.
+    """Return whether the body may contain duplicate keys.
 
-    An escape could hide one.
+    Each key has a colon, so no key was lost if the decoded value has as many colons as the text. An escaped colon could
+    spoil that count.
     """
     try:
         return b"\\u003" in body or orjson.dumps(obj).count(b":") != body.count(b":")
-    except orjson.JSONEncodeError:  # deeper than it writes
+    except orjson.JSONEncodeError:  # The value is nested too deeply for orjson.
         return True
 
 
 def duplicate_keys(body: bytes) -> tuple[str, ...]:
-    """Paths of repeated keys. Most bodies have none: the slower parser runs only to find out where."""
+    """Return the paths of duplicate keys. Most bodies have none, so this slower parser runs only to locate them."""
     repeated: list[tuple[int, str]] = []
 
     def pairs(items: list[tuple[str, Any]]) -> dict[str, Any]:

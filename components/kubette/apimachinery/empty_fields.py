@@ -2,7 +2,7 @@
 
 In upstream's structs an optional field is a value, which is left out when it is false, 0 or "", or a pointer, which
 keeps what it was given. The schemas do not tell the two apart, though "" or 0 is often a mistake that validation has to
-find. So what has to be known is here, by name; few names are both.
+find. So this module lists the fields that matter by name. Few names are used for both a value and a pointer.
 """
 
 # Numbers and booleans that are values.

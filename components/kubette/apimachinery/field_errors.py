@@ -28,14 +28,14 @@ _REASONS = {
 _VALUE_OMITTED = frozenset({"Required value", "Forbidden", "Too long", "Internal error"})
 
 IMMUTABLE = "field is immutable"
-# In place of a value that says nothing: it is not printed.
+# A placeholder for a value that should not be printed.
 OMITTED = object()
-# What Go's encoder keeps from browsers.
+# Go's JSON encoder escapes these characters to protect browsers.
 _ESCAPED = {ord(char): f"\\u{ord(char):04x}" for char in "<>&"}
 
 
 class Struct(dict[str, Any]):
-    """A value of Go's that has no JSON form of its own: printed with the names and in the order of its fields."""
+    """A Go struct without a JSON form of its own. It is printed with Go's field names, in their declared order."""
 
     def text(self, indent: int | None = None) -> str:
         return json.dumps(self, ensure_ascii=False, indent=indent, separators=(",", ": " if indent else ":")).translate(

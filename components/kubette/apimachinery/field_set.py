@@ -22,7 +22,7 @@ def leaf() -> Trie:
 
 
 def from_wire(fields: Trie) -> Trie:
-    """FieldsV1 → trie."""
+    """Convert FieldsV1 to a trie."""
     return {element: _node_from_wire(child) for element, child in fields.items() if element != MEMBER}
 
 
@@ -36,7 +36,7 @@ def _node_from_wire(node: Trie) -> Trie:
 
 
 def to_wire(trie: Trie) -> Trie:
-    """Trie → FieldsV1, sorted as upstream serialises it (members first, then fields, keys, values)."""
+    """Convert a trie to FieldsV1, in upstream's order: members first, then fields, keys and values."""
     out: Trie = {}
     for element in sorted(trie):
         child = trie[element]
@@ -149,8 +149,8 @@ def _compact(value: object) -> str:
 def key_element(keys: Mapping[str, object]) -> str:
     """Return the path element of a list item with these key fields."""
     if all(type(value) is int or (type(value) is str and value.isascii()) for value in keys.values()):
-        with contextlib.suppress(orjson.JSONEncodeError):  # beyond 64 bits
-            # the same text, in a fifth of the time
+        with contextlib.suppress(orjson.JSONEncodeError):  # orjson rejects integers beyond 64 bits.
+            # orjson produces the same text in a fifth of the time.
             return "k:" + orjson.dumps(keys, option=orjson.OPT_SORT_KEYS).decode()
     return "k:" + json.dumps(keys, separators=(",", ":"), sort_keys=True, ensure_ascii=False)
 

@@ -1,6 +1,6 @@
-"""Pure: where Go's encoding/json stops reading a text that is no JSON, and what it says there.
+"""Pure: finds the syntax error that Go's encoding/json reports for invalid JSON.
 
-Only for texts that were refused already.
+Use it only for texts that have already failed to parse.
 """
 
 import json
@@ -33,7 +33,7 @@ def fault(text: str) -> str:
 def _stop(text: str, at: int, where: str) -> _Fault:
     if at >= len(text):
         return _Fault(END)
-    char = text[at].encode()[:1].decode("latin-1")  # it reads bytes
+    char = text[at].encode()[:1].decode("latin-1")  # Go reads bytes, not characters.
     shown = {"'": r"'\''", '"': "'\"'"}.get(char) or f"'{json.dumps(char, ensure_ascii=False)[1:-1]}'"
     return _Fault(f"invalid character {shown} {where}")
 

@@ -1,9 +1,9 @@
 """Pure: objects as the structs that upstream's API server holds them in. Its errors print those, with Go's names and
 with every field, set or not.
 
-`go_structs.json` has the fields of each (`core.PodSpec`); `scripts/judge-api --write-structs` makes it of upstream's
-program. It is read when it is first needed, which is seldom before the first refusal. Fields of releases after that
-program's are printed last, where they are set.
+`go_structs.json` lists the fields of each struct, such as `core.PodSpec`. `scripts/judge-api --write-structs` generates
+it from upstream's program. It is read when it is first needed, which is seldom before the first refusal. Fields that
+are newer than that program are printed last, if they are set.
 """
 
 import functools
@@ -19,10 +19,10 @@ from kubette.apimachinery.objects import Object
 
 
 class Field(NamedTuple):
-    printed: str  # empty: its fields are printed among its owner's
-    source: str  # the name in a manifest; empty: its fields stand among its owner's there
+    printed: str  # The name in errors. If it is empty, the field is printed inline in its parent.
+    source: str  # The name in a manifest. If it is empty, the field is inlined there.
     zero: Any
-    struct: str = ""  # of the value, or of its items
+    struct: str = ""  # the struct of the value, or of its items
     shape: str = ""  # list, map
     omits_empty: bool = False
     named_type: str = ""  # `v1.ResourceList`

@@ -1,8 +1,8 @@
-"""Pure: Go's text/template as far as `-o go-template` needs it: fields, variables, pipelines, if, range, with, and the
+r"""Pure: Go's text/template as far as `-o go-template` needs it: fields, variables, pipelines, if, range, with, and the
 functions for data.
 
-`{{range .items}}{{.metadata.name}}{{"\\n"}}{{end}}`. There are no named templates (`define`, `block`) and no assignment
-to a variable that is there.
+`{{range .items}}{{.metadata.name}}{{"\n"}}{{end}}`. There are no named templates (`define`, `block`) and no assignment
+to an existing variable.
 """
 
 import base64
@@ -17,7 +17,7 @@ from typing import Any
 
 
 class GoTemplateError(ValueError):
-    """The template is none, or cannot be filled with this document."""
+    """The template is invalid, or cannot be rendered with this document."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -162,7 +162,7 @@ class _Body:
 
 
 def _split(template: str) -> Iterator[tuple[str, bool]]:
-    """Text (True) and what stands in braces; a minus at a brace has taken the white space beside it."""
+    """Split a template into texts (True) and actions (False). `{{-` and `-}}` trim the adjacent whitespace."""
     end = 0
     for match in _ACTION.finditer(template):
         yield template[end : match.start()], True
@@ -183,7 +183,7 @@ def _constant(text: str) -> Text:
 
 def _joined(parts: Sequence[Text]) -> Text:
     def fill(here: Here) -> str:
-        own = here.inside(here.dot)  # what is declared here ends here
+        own = here.inside(here.dot)  # Variables that are declared in this block are local to it.
         return "".join(part(own) for part in parts)
 
     return fill
@@ -202,7 +202,7 @@ def _declaration(name: str, value: Value) -> Text:
 
 
 def _pipeline(text: str, functions: Functions) -> Value:
-    """Commands joined by `|`: the last argument of each is what the one before gave."""
+    """Parse commands joined by `|`. Each gets the previous command's result as its last argument."""
     tokens = []
     end = 0
     while match := _TOKEN.match(text, end):
@@ -354,7 +354,7 @@ def _slice(value: Any, *ends: Any) -> Any:
 
 
 def _exists(value: object, *keys: object) -> bool:
-    """kubectl's own."""
+    """Implement `exists`, a function that kubectl adds to Go's templates."""
     try:
         return _index(value, *keys) is not None
     except (TypeError, LookupError):

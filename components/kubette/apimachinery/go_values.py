@@ -5,7 +5,7 @@ import json
 from collections.abc import Iterable
 from typing import Any
 
-# What a value is once it has been decoded into an `interface {}`.
+# The Go type of each value after decoding into an `interface {}`.
 TYPES: dict[type, str] = {
     str: "string",
     bool: "bool",

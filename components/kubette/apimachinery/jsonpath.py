@@ -1,5 +1,4 @@
-r"""Pure: JSONPath templates as kubectl and kubeadm have them (client-go's util/jsonpath): text, and in braces what is
-looked up.
+r"""Pure: JSONPath templates as in kubectl and kubeadm (client-go's util/jsonpath): text with expressions in braces.
 
 `{range .items[*]}{.metadata.name}{"\n"}{end}`, `{.status.conditions[?(@.type=="Ready")].status}`, `{.data.a\.b}`,
 `{..name}`. A field that is not there is empty.
@@ -16,7 +15,7 @@ Values = list[Any]
 
 
 class JsonPathError(ValueError):
-    """The template is none, or asks for an element that there is not."""
+    """The template is invalid, or refers to an element that does not exist."""
 
 
 _PART = re.compile(r"""\{((?:"(?:\\.|[^"\\])*"|'(?:\\.|[^'\\])*'|[^{}"'])*)\}""")
@@ -60,7 +59,7 @@ def _own_errors() -> Iterator[None]:
 
 
 def _parts(template: str) -> list[tuple[str, bool]]:
-    """Text (True) and expressions (False)."""
+    """Split a template into texts (True) and expressions (False)."""
     found = []
     end = 0
     for match in _PART.finditer(template):

@@ -43,7 +43,7 @@ def split_key(key: str) -> tuple[str, str]:
 
 
 def labels(obj: Mapping[str, Any]) -> dict[str, str]:
-    """Never None; do not write to it (see `metadata`)."""
+    """Return the object's labels, never None. Do not modify the result; write through `metadata` instead."""
     return (obj.get("metadata") or {}).get("labels") or {}
 
 

@@ -47,7 +47,8 @@ _HTTP_HEADER_TEXT = "a valid HTTP header must consist of alphanumeric characters
 LABEL_LENGTH_MAX = 63
 SUBDOMAIN_LENGTH_MAX = 253
 
-# generateName: no vowels (no words), none of 0, 1, 3 (look-alikes); five characters, and the whole fits a DNS label.
+# The alphabet of generateName omits vowels to avoid words, and the look-alikes 0, 1 and 3. The suffix has five
+# characters, and the whole name fits a DNS label.
 _SUFFIX_ALPHABET = "bcdfghjklmnpqrstvwxz2456789"
 SUFFIX_LENGTH = 5
 _GENERATED_BASE_MAX = LABEL_LENGTH_MAX - SUFFIX_LENGTH
@@ -139,7 +140,7 @@ def label_value(value: str) -> list[str]:
 
 
 def path_segment(value: str) -> list[str]:
-    """Names that are looser than DNS (RBAC's): anything that can be one segment of a URL."""
+    """Validate a name that only has to be a valid URL path segment, as in RBAC."""
     if value in (".", ".."):
         return [f"may not be '{value}'"]
     return [f"may not contain '{part}'" for part in ("/", "%") if part in value]
@@ -150,7 +151,7 @@ def port_number(value: int) -> list[str]:
 
 
 def port_name(value: str) -> list[str]:
-    """IANA service names: `http`, `my-port`."""
+    """Validate an IANA service name, such as `http` or `my-port`."""
     problems: list[str] = []
     if len(value) > 15:
         problems.append("must be no more than 15 characters")
@@ -166,7 +167,10 @@ def port_name(value: str) -> list[str]:
 
 
 def env_name(value: str) -> list[str]:
-    """Since v1.30 (RelaxedEnvironmentVariableValidation) any printable ASCII but `=`."""
+    """Validate an environment variable's name.
+
+    Since v1.30 (RelaxedEnvironmentVariableValidation), any printable ASCII except `=` is allowed.
+    """
     return [] if re.fullmatch("[ -<>-~]+", value) else [regex_error(_ENV_NAME_TEXT, "[ -<>-~]+")]
 
 
@@ -201,7 +205,7 @@ def mask_trailing_dash(prefix: str) -> str:
 
 
 def safe_suffix(number_or_text: str) -> str:
-    """rand.SafeEncodeString: any text re-spelled in the alphabet of generated names (pod-template-hash)."""
+    """Encode a text in the alphabet of generated names, as for pod-template-hash (rand.SafeEncodeString)."""
     return "".join(_SUFFIX_ALPHABET[byte % len(_SUFFIX_ALPHABET)] for byte in number_or_text.encode())
 
 

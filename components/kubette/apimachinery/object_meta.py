@@ -83,7 +83,7 @@ def validate_update(obj: Mapping[str, Any], old: Mapping[str, Any], path: str = 
 
 
 def labels(found: dict[str, str] | None, path: str) -> list[FieldError]:
-    """Keys are qualified names, values label values."""
+    """Validate the keys of labels as qualified names, and their values as label values."""
     errors: list[FieldError] = []
     for name, value in (found or {}).items():
         errors += field_errors.malformed(path, name, names.qualified_name)
@@ -92,7 +92,7 @@ def labels(found: dict[str, str] | None, path: str) -> list[FieldError]:
 
 
 def annotations(found: dict[str, str] | None, path: str) -> list[FieldError]:
-    """Keys are qualified names; the whole is limited."""
+    """Validate the keys of annotations as qualified names, and check the total size."""
     errors: list[FieldError] = []
     size = 0
     for name, value in (found or {}).items():
@@ -145,7 +145,7 @@ def unqualified_finalizers(obj: Mapping[str, Any]) -> list[FieldError]:
 
 
 def unqualified_finalizer(name: str, path: str) -> list[FieldError]:
-    """Whoever holds an object back says who he is, but for the finalizers of Kubernetes itself."""
+    """Return an error for a finalizer without a domain, unless it is a standard Kubernetes finalizer."""
     if "/" in name or name in _STANDARD_FINALIZERS:
         return []
     return [field_errors.invalid(path, name, "name is neither a standard finalizer name nor is it fully qualified")]
@@ -154,7 +154,7 @@ def unqualified_finalizer(name: str, path: str) -> list[FieldError]:
 def label_selector(
     selector: Mapping[str, Any] | None, path: str, *, allow_invalid_values: bool = False
 ) -> list[FieldError]:
-    """metav1.LabelSelector (`ValidateLabelSelector`)."""
+    """Validate a metav1.LabelSelector (upstream: ValidateLabelSelector)."""
     errors: list[FieldError] = []
     if selector is None:
         return errors

@@ -14,7 +14,7 @@ from kubette.apimachinery.validation import copy
 
 # Upstream's limit on operations of one JSON patch (--max-json-patch-operations).
 JSON_PATCH_OPERATIONS_MAX = 10_000
-# And on what its `copy` operations add together: forty of them can double a kilobyte to a petabyte.
+# The limit on the total size that `copy` operations add. Forty of them could double a kilobyte to a petabyte.
 JSON_PATCH_COPY_BYTES_MAX = 3 * 1024 * 1024
 
 
@@ -31,7 +31,7 @@ class PatchTooLarge(PatchError):
 
 
 def check_operations(operations: object) -> None:
-    """Raise PatchError for a value that is no JSON patch at all."""
+    """Raise PatchError if the value is not a well-formed JSON patch."""
     if not isinstance(operations, list):
         raise PatchError(
             f"json: cannot unmarshal {go_values.kind(operations)} into Go value of type []handlers.jsonPatchOp"
@@ -54,7 +54,7 @@ def check_operations(operations: object) -> None:
 
 
 def json_patch(doc: dict[str, Any], operations: list[dict[str, Any]]) -> dict[str, Any]:
-    """RFC 6902, for operations that `check_operations` has let pass.
+    """Apply a JSON patch (RFC 6902) whose operations have passed `check_operations`.
 
     Raises PatchError when one does not apply or a test fails.
     """
@@ -187,9 +187,9 @@ def _remove(doc: Any, path: str, op: str) -> tuple[Any, Any]:
 
 
 def merge_patch(doc: Any, patch: Any) -> Any:
-    """RFC 7396: maps merge, null removes, everything else replaces.
+    """Apply a merge patch (RFC 7396): maps merge, null removes a key, and any other value replaces.
 
-    As upstream's, it removes in maps inside of lists too.
+    As upstream, null also removes keys from maps inside lists.
     """
     if isinstance(patch, list):
         return [merge_patch(None, one) for one in patch]
@@ -211,7 +211,7 @@ _SET_ORDER = "$setElementOrder/"
 
 
 def strategic_merge_patch(doc: dict[str, Any], patch: dict[str, Any], schema: Schema | None) -> dict[str, Any]:
-    """Lists marked `merge` merge by their key; directives in the patch (`$patch: delete`, …) say the rest."""
+    """Apply a strategic merge patch, with directives such as `$patch: delete`. Lists marked `merge` merge by key."""
     if not isinstance(patch, dict):
         raise PatchError("Invalid JSON Patch")
     return _merge_map(doc, patch, schema)
@@ -369,8 +369,8 @@ def _ordered(merged: list[Any], order: list[Any], original: list[Any], merge_key
     patched = sorted(
         (item for item in merged if identity(item) in wanted), key=lambda item: wanted.index(identity(item))
     )
-    # Several items of one key (environments written by `create` may have them) stand together afterwards, where the
-    # first one was.
+    # Items with the same key end up together, at the position of the first. An `env` list written by `create` may have
+    # such duplicates.
     own = sorted(
         (item for item in merged if identity(item) not in wanted), key=lambda item: server.index(identity(item))
     )

@@ -32,7 +32,7 @@ Fields = dict[int, tuple[str, str, str, str]]
 
 
 class ProtobufError(ValueError):
-    """The body is not what it says; fit for a 400."""
+    """The body is malformed. The message is suitable for a 400."""
 
 
 def varint(data: bytes, at: int) -> tuple[int, int]:
@@ -114,7 +114,7 @@ def wraps_list(name: str) -> bool:
 
 
 class Decoder:
-    """Reads by a table of messages."""
+    """Decodes Protobuf with a table of message definitions."""
 
     def __init__(self, table: dict[str, Fields]) -> None:
         self._messages = table
@@ -279,4 +279,4 @@ _SPECIAL = {
     "apiextensions/v1.JSON": _json,
 }
 _SCHEMA_UNIONS = frozenset(f"{JSON_SCHEMA}Or{other}" for other in ("Array", "Bool", "StringArray"))
-OWN_FORMS = frozenset({*_SPECIAL, *_SCHEMA_UNIONS})  # messages that are no objects of their fields in JSON
+OWN_FORMS = frozenset({*_SPECIAL, *_SCHEMA_UNIONS})  # messages with a custom JSON form

@@ -1,9 +1,9 @@
 """Pure: JSON objects written as Kubernetes' Protobuf: alone, as lists, as the frames of a watch. The other direction is
 `protobuf`.
 
-Objects are taken as their schema has typed them. Only what an object has is written: upstream also writes the zeros of
-what it lacks, which every reader takes for the same. A writer is made for each field when its message is first met, so
-that an object costs one call a field.
+Objects must already conform to their schema. Absent fields are not written. Upstream writes their zero values, which
+every reader treats the same. Each field's writer is built when its message is first used, so encoding takes one call
+per field.
 """
 
 import base64
@@ -156,7 +156,7 @@ def _json(value: object) -> bytes:
 
 
 def _raw_extension(value: object) -> bytes:
-    """Spelt as Go spells JSON: controllers compare the data of a ControllerRevision with their own byte by byte."""
+    """Encode JSON exactly as Go does, because controllers compare a ControllerRevision's data byte by byte."""
     text = orjson.dumps(value)
     for plain, escaped in _GO_ESCAPES:
         text = text.replace(plain, escaped)

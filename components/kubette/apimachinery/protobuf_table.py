@@ -4,7 +4,7 @@ types.
 Not used while a program runs. To follow a new release: `python -m kubette.apimachinery.protobuf_table DIR... >
 protobuf_fields.json`, with a directory for each release, the newest first, that holds working trees of `api`,
 `apimachinery`, `apiextensions-apiserver` and `kube-aggregator` (as Kubernetes' `staging/src/k8s.io` does). Upstream
-gives no number of a field twice, so one table serves all releases.
+never reuses a field number, so one table serves all releases.
 
 A message is a list of fields `[number, json name ("" when inlined), code, reference, flags]`. Codes: s string, y bytes,
 i integer, b boolean, d double, m message, M map (reference is `code:reference` of the values). Flags: r repeated, z its
@@ -24,7 +24,7 @@ _STRUCT = re.compile(r"^type (\w+) struct ?\{")
 _NAMED = re.compile(r"^type (\w+) =? ?([\w.*\[\]]+)\s*(?://.*)?$")
 _WRAPPED = re.compile(r"\+protobuf\.nullable=true\n(?://.*\n)*type (\w+) \[\]")
 _IMPORT = re.compile(r'^(?:import)?\s+(?:(\w+) )?"(k8s\.io/[^"]+)"')
-# Beside the stable versions: those that a release serves, stores objects in, or takes fields from.
+# The alpha and beta versions that a release serves, stores objects in, or takes fields from.
 _UNSTABLE = (
     *("admissionregistration/v1alpha1", "admissionregistration/v1beta1", "certificates/v1beta1", "flowcontrol/v1beta3"),
     *("networking/v1beta1", "resource/v1beta2", "scheduling/v1alpha3", "storage/v1beta1", "storagemigration/v1beta1"),
@@ -123,7 +123,7 @@ class Table:
         if owner is not None and name in owner.named:
             below = owner.named[name]
             if below.startswith("[]") and name in owner.wrapped:
-                # A named slice where the wire has one value: wrapped in a message with the field `items`.
+                # A named slice in a single-valued field is wrapped in a message with the field `items`.
                 code, reference, _ = self._type(owner, below[2:].lstrip("*"), "bytes")
                 self.messages[qualified] = [(1, "", code, reference, "rw")]
                 return "m", qualified, False

@@ -20,7 +20,7 @@ DECIMAL_SI = "DecimalSI"
 BINARY_SI = "BinarySI"
 DECIMAL_EXPONENT = "DecimalExponent"
 
-_LENGTH_MAX = 1000  # with it, and a bound on the exponent, no quantity takes long to compute
+_LENGTH_MAX = 1000  # Together with the bound on the exponent, this keeps parsing fast.
 FORMAT_ERROR = "quantities must match the regular expression '^([+-]?[0-9.]+)([eEinumkKMGTP]*[-+]?[0-9]*)$'"
 
 
@@ -55,12 +55,12 @@ class Quantity:
 
     @property
     def value(self) -> int:
-        """Whole units, rounded up (away from zero)."""
+        """Return the amount in whole units, rounded away from zero."""
         return _round_up(self.nanos, _NANO)
 
     @property
     def milli_value(self) -> int:
-        """Thousandths, rounded up."""
+        """Return the amount in thousandths, rounded up."""
         return _round_up(self.nanos, _NANO // 1000)
 
     def round_up_milli(self) -> "Quantity":
@@ -145,7 +145,7 @@ def _canonical(quantity: Quantity) -> str:
 
 
 def canonical(text: object) -> str:
-    """Parse and print."""
+    """Return the canonical spelling of a quantity."""
     return str(parse(text))
 
 

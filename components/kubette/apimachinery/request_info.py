@@ -5,7 +5,7 @@
     /version                                  →  not a resource: verb get, path /version
 
 `namespaces` is the one resource whose name is also its namespace. Parts that make no sense give a non-resource request,
-which the handler responds with 404.
+to which the handler responds with 404.
 """
 
 from collections.abc import Mapping
@@ -81,7 +81,7 @@ def resolve(method: str, raw_path: str, query: Mapping[str, str]) -> RequestInfo
     subresource = rest[2] if len(rest) > 2 else ""
     tail = ""
     if subresource == "proxy":
-        # As it was sent: what is behind the proxy has its own idea of escapes and of a slash at the end.
+        # Keep the tail as it was sent, because the backend has its own rules for escapes and trailing slashes.
         sent = raw_path.lstrip("/").split("/")[len(parts) - len(rest[3:]) :]
         tail = "".join(f"/{part}" for part in sent)
     if len(rest) > 3 and subresource != "proxy":
@@ -96,7 +96,7 @@ def _non_resource(method: str, path: str) -> RequestInfo:
 
 
 def _collection_verb(verb: str, name: str, query: Mapping[str, str]) -> str:
-    """get → list or watch, delete → deletecollection, when a collection is meant."""
+    """Return the verb for a collection: get becomes list or watch, and delete becomes deletecollection."""
     if verb == "delete":
         return verb if name else "deletecollection"
     if not name:

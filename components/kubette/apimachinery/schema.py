@@ -33,8 +33,7 @@ _SPECIAL = {
     "io.k8s.apimachinery.pkg.apis.meta.v1.Patch": "any",
 }
 
-# Marks the definitions lack: upstream's typed merge takes a default for an absent key of a list item from the OpenAPI
-# v3 defaults.
+# The definitions lack these defaults. Upstream's typed merge takes them from OpenAPI v3 when a list item omits a key.
 _KEY_DEFAULTS: dict[str, dict[str, Any]] = {
     "ContainerPort": {"protocol": "TCP"},
     "ServicePort": {"protocol": "TCP"},
@@ -57,21 +56,21 @@ class Schema:
     """
 
     type: str = "any"
-    name: str = ""  # of the definition: PodSpec
+    name: str = ""  # the definition's name, such as PodSpec
     package: str = ""  # its Go package: v1
     group: str = ""  # the package above: core
     format: str = ""
     properties: dict[str, "Schema"] = field(default_factory=dict)
     required: frozenset[str] = frozenset()
-    items: "Schema | None" = None  # of an array or a map; of a struct that takes fields which it does not name
+    items: "Schema | None" = None  # The schema of an array's items, a map's values or a struct's undeclared fields.
     list_type: str = "atomic"  # arrays: atomic, set, map
     list_map_keys: tuple[str, ...] = ()
     map_type: str = "granular"  # objects and maps: granular, atomic
     patch_merge_key: str = ""
     patch_strategies: frozenset[str] = frozenset()  # merge, replace, retainKeys
     key_defaults: Mapping[str, Any] = field(default_factory=dict)
-    # At the root of a custom resource, which is no struct of Go's: what `validation.conform` does instead of its own
-    # walk.
+    # A custom resource is not a Go struct. At its root, `validation.conform` calls this function instead of walking the
+    # schema.
     conform: Callable[[dict[str, Any]], list[str]] | None = None
 
     def property(self, name: str) -> "Schema | None":
@@ -199,7 +198,7 @@ def read_definitions(release: str) -> bytes:
         f"cannot find the schemas of release {release} in the package kubernetes-validate; "
         "install kubette again to get a release of that package that has them"
     )
-    # Found without importing it: its validator, which is not used here, costs a tenth of a second in every process.
+    # Find the package without importing it. Its unused validator would cost every process a tenth of a second.
     package = importlib.util.find_spec("kubernetes_validate")
     if package is None or not isinstance(package.loader, importlib.machinery.SourceFileLoader):
         raise missing

@@ -17,7 +17,7 @@ LESS_THAN = "lt"
 
 
 class SelectorError(ValueError):
-    """The text is no selector; the message is upstream's."""
+    """The text is not a valid selector. The message is upstream's."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -233,7 +233,7 @@ _METAV1_OPERATORS = {
 
 
 def from_label_selector(selector: Mapping[str, Any] | None) -> Selector:
-    """metav1.LabelSelector: absent matches nothing, empty matches everything."""
+    """Convert a metav1.LabelSelector. An absent one matches nothing, and an empty one matches everything."""
     if selector is None:
         return NOTHING
     requirements = [Requirement(key, EQUALS, (value,)) for key, value in (selector.get("matchLabels") or {}).items()]

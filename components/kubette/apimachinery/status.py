@@ -15,7 +15,7 @@ from kubette.stdx.errors import KubetteError
 OPTIMISTIC_LOCK = "the object has been modified; please apply your changes to the latest version and try again"
 
 
-# Reasons whose Status has details even where there is nothing to tell.
+# A Status with one of these reasons has `details` even if they are empty.
 _DETAILED = frozenset({"Invalid", "MethodNotAllowed", "NotAcceptable", "NotFound", "UnsupportedMediaType"})
 
 
@@ -124,7 +124,7 @@ def not_found(resource_dot_group: str, name: str) -> ApiError:
 
 
 def path_not_found() -> ApiError:
-    """No such resource or path at all."""
+    """Return the 404 for an unknown resource or path."""
     return ApiError(404, "NotFound", "the server could not find the requested resource")
 
 
@@ -149,7 +149,7 @@ def conflict(resource_dot_group: str, name: str, why: str = OPTIMISTIC_LOCK) -> 
 
 
 def apply_conflict(message: str, causes: Sequence[dict[str, str]]) -> ApiError:
-    """Server-side apply met fields of another manager."""
+    """Return the 409 for a server-side apply that conflicts with another manager."""
     return ApiError(409, "Conflict", message, {"causes": list(causes)})
 
 
@@ -240,7 +240,7 @@ def server_timeout(group_resource: str, operation: str, retry_after_s: int = 0) 
     details = _details(group_resource)
     if retry_after_s:
         details["retryAfterSeconds"] = retry_after_s
-    # ServerTimeout means "not done", in contrast to Timeout; it is answered before anything was written.
+    # Unlike Timeout, ServerTimeout means "not done", because it is returned before anything is written.
     return ApiError(500, "ServerTimeout", message, details)
 
 

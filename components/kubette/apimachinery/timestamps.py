@@ -1,4 +1,7 @@
-"""Pure: RFC 3339 times as the API writes them, and ages as kubectl prints them. Seconds since the epoch in and out."""
+"""Pure: RFC 3339 times as the API writes them, and ages as kubectl prints them.
+
+Times are passed as seconds since the epoch.
+"""
 
 import functools
 import re
@@ -13,24 +16,24 @@ _WHOLE_LENGTH = len("2026-01-02T03:04:05Z")
 
 
 def format_time(seconds: float) -> str:
-    """metav1.Time: whole seconds, `2026-01-02T03:04:05Z`."""
+    """Format a metav1.Time, which has whole seconds: `2026-01-02T03:04:05Z`."""
     return _format_whole(int(seconds // 1))
 
 
-@functools.lru_cache(maxsize=512)  # the times of objects that change together are of the same few seconds
+@functools.lru_cache(maxsize=512)  # Objects that change together share a few timestamps.
 def _format_whole(seconds: int) -> str:
     return datetime.fromtimestamp(seconds, UTC).isoformat().replace("+00:00", "Z")
 
 
 def format_micro_time(seconds: float) -> str:
-    """metav1.MicroTime: always six decimals, `2026-01-02T03:04:05.000006Z`."""
+    """Format a metav1.MicroTime, which always has six decimals: `2026-01-02T03:04:05.000006Z`."""
     whole = int(seconds // 1)
     carry, microseconds = divmod(round((seconds - whole) * 1e6), 1_000_000)
     return f"{_format_whole(whole + carry)[:-1]}.{microseconds:06}Z"
 
 
 def parse_time(text: str) -> float:
-    """Either form, any offset; raises ValueError in the manner of Go's `time.Parse`."""
+    """Parse a Time or MicroTime with any offset. Raises ValueError with a message like that of Go's `time.Parse`."""
     return _parse(text) if len(text) == _WHOLE_LENGTH else _parse.__wrapped__(text)
 
 

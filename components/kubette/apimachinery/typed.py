@@ -17,7 +17,7 @@ _DUPLICATE = ": duplicate entries for key "
 
 
 class TypedError(ValueError):
-    """A list item without its key: the object cannot be seen through its schema."""
+    """A list item lacks its key, so the object does not fit its schema."""
 
 
 class Comparison(NamedTuple):
@@ -168,7 +168,7 @@ def listed(found: list[str]) -> str:
 
 
 def reconciled(fields: Trie, schema: Schema) -> Trie:
-    """Adapt a manager's fields to a changed schema. Who owned a part of what is now atomic owns all of it."""
+    """Adapt a manager's fields to a changed schema. If a value became atomic, owners of any part now own all of it."""
     if fields.keys() <= {MEMBER} or schema.type not in ("object", "map", "array"):
         return fields
     if not (_is_map(schema) or _is_list(schema)):
@@ -202,7 +202,7 @@ def _compare(old: Any, new: Any, schema: Schema) -> tuple[Trie, Trie, Trie]:
                 _grouped(new if isinstance(new, list) else [], schema),
             )
         except TypedError:
-            walked = None  # an invalid list is one leaf: the update is not refused for it
+            walked = None  # An invalid list counts as one leaf, so that it does not fail the update.
     if walked is None or not (walked[0] or walked[1]):
         return {}, field_set.leaf(), {}
     added: Trie = {}
@@ -258,7 +258,7 @@ def _compare_items(old: Any, new: Any, schema: Schema) -> tuple[Trie, Trie, Trie
     if not are:
         return {}, {}, field_set.leaf()
     if are == 1:
-        # the fields of the one that is left are new: none of them was anybody's
+        # The remaining item's fields count as new, because no manager owned them before.
         return _compare(_ABSENT, new[0], schema)
     gone = _compare(old[0], _ABSENT, schema)[2] if were == 1 else {}
     return ({}, field_set.leaf(), gone) if were else (field_set.leaf(), {}, {})
@@ -274,8 +274,8 @@ def field_set_of(obj: Any, schema: Schema) -> Trie:
         out: Trie = {}
         for name, value in obj.items():
             child = field_set_of(value, _field(schema, name))
-            # Fields of a struct are members by their leaves; an entry of a map is a member itself, and so is what is
-            # empty, but for a list with keys.
+            # A struct's field is represented only by its leaves. A map entry is a member itself, and so is any empty
+            # value except a list with keys.
             if name not in schema.properties or value is None or value == {}:
                 child = {**child, MEMBER: {}}
             if child:
@@ -314,7 +314,7 @@ def merge(live: Any, config: Any, schema: Schema) -> Any:
     The items that `config` names keep their order in `config`.
     """
     if config is None and live and isinstance(live, dict if _is_map(schema) else list if _is_list(schema) else ()):
-        return live  # null names none of its items
+        return live  # A null names no items, so it changes nothing.
     if _is_map(schema) and isinstance(config, dict):
         out = dict(live) if isinstance(live, dict) else {}
         for name, value in config.items():
@@ -326,12 +326,15 @@ def merge(live: Any, config: Any, schema: Schema) -> Any:
 
 
 def _merge_lists(live: list[Any], config: list[Any], schema: Schema) -> list[Any]:
-    """Items that only the live list has stay where they were; the others come in the order of `config`, each once."""
+    """Merge two lists item by item.
+
+    Items that only `live` has keep their place. The others appear once each, in the order of `config`.
+    """
     theirs = _elements(live, schema)
     ours = _elements(config, schema)
     known = _grouped(live, schema)
     named = set(ours)
-    awaited = [element for element in ours if element in known]  # what both have and is not merged yet
+    awaited = [element for element in ours if element in known]  # items of both lists that are not merged yet
     merged: set[str] = set()
     out: list[Any] = []
     at = 0
@@ -345,7 +348,7 @@ def _merge_lists(live: list[Any], config: list[Any], schema: Schema) -> list[Any
             at += 1
         at += at < len(live) and theirs[at] == element
         found = known.get(element, [])
-        # Of several items behind one element none is the one that was meant.
+        # If several live items share the element, the match is ambiguous, so none of them is merged.
         out.append(merge(found[0] if len(found) == 1 else None, item, schema.items or ANY))
         merged.add(element)
         if awaited and awaited[0] == element:

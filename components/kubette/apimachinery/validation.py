@@ -19,7 +19,7 @@ WARN = "Warn"
 IGNORE = "Ignore"
 
 _INT_RANGES = {"int32": (-(2**31), 2**31 - 1), "int64": (-(2**63), 2**63 - 1)}
-# Reports are cut off: a body of nonsense is not answered with a megabyte of header.
+# The number of reports is limited, so that a garbage body cannot cause a megabyte of response headers.
 UNKNOWN_FIELDS_MAX = 100
 
 
@@ -36,10 +36,9 @@ class DecodeError(ValueError):
 
 
 def conform(obj: dict[str, Any], schema: Schema, sound: Collection[str] = ()) -> list[str]:
-    """Makes `obj` what upstream's decoder would make of it, in place. Returns the paths of the unknown fields that were
-    dropped.
+    """Normalize `obj` in place like upstream's decoder, and return the paths of the dropped unknown fields.
 
-    `sound` names fields of a built-in kind that have been through this, and need no second look.
+    `sound` names fields of a built-in kind that are already normalized and can be skipped.
     """
     if schema.conform is not None:
         return schema.conform(obj)
@@ -179,7 +178,7 @@ def _struct(obj: dict[str, Any], schema: Schema, path: str, unknown: list[str], 
             dropped.append(name)
             continue
         if type(value) is str and value and field.type == "string" and not field.format:
-            continue  # most fields: it saves the path and a call
+            continue  # This shortcut covers most fields, and saves building a path and a call.
         if name in sound:
             continue
         where = f"{path}.{name}" if path else name
@@ -270,7 +269,7 @@ def _value(value: Any, schema: Schema, struct: Schema, path: str, unknown: list[
 
 
 def _items_or(value: Any, schema: Schema, struct: Schema, path: str) -> Any:
-    """These have decoders of their own, which drop unknown fields without a word."""
+    """Decode an `items-or-…` union. Its own Go decoder drops unknown fields silently."""
     assert schema.items is not None
     if isinstance(value, dict):
         return _value(value, schema.items, struct, path, [])
@@ -330,8 +329,7 @@ def _time(value: object, schema: Schema, struct: Schema, path: str) -> str:
     if value.startswith("0001-01-01T00:00:00"):
         return ""  # what Go writes for no time
     if is_micro:
-        # A float of today's seconds has less than microsecond precision to spare: keep what is already in the canonical
-        # form.
+        # A float of the current time barely holds microseconds, so keep a value that is already canonical.
         return value if re.fullmatch(r".{19}\.\d{6}Z", value) else timestamps.format_micro_time(seconds)
     return timestamps.format_time(seconds)
 

@@ -21,7 +21,7 @@ from kubette.apimachinery.objects import Object
 from kubette.apimachinery.schema import Schema
 
 _OMITS_CREATION_TIMESTAMP_SINCE = 34
-_OMITTED_SINCE = {"resource.v1.ResourceSliceSpec.devices": 36}  # The table is of 1.34.
+_OMITTED_SINCE = {"resource.v1.ResourceSliceSpec.devices": 36}  # The table was generated from 1.34.
 _ZERO_BY_TYPE: dict[str, Any] = {
     "string": "",
     "integer": 0,

@@ -1,4 +1,4 @@
-"""Pure: what the expressions of webhooks and admission policies may name, and what they must give."""
+"""Pure: the variables that expressions of webhooks and admission policies may use, and their result types."""
 
 from collections.abc import Collection
 from dataclasses import dataclass, field
@@ -57,7 +57,7 @@ _AUTHORIZER = {"authorizer": Type(Asking.cel_type), "authorizer.requestResource"
 
 
 class Expression(NamedTuple):
-    """Compiled, or with the reason why not."""
+    """A compiled expression, or the reason why it does not compile."""
 
     text: str
     program: Program | None
@@ -81,7 +81,7 @@ class Compiler:
     params: Type | None = None
     has_variables: bool = False
     object: Type = DYN
-    minor: int | None = None  # the release that validates them; None for what is stored
+    minor: int | None = None  # The release that validates the expressions, or None for stored ones.
     stored: Collection[str] = ()
     variables: dict[str, Expression] = field(default_factory=dict)
 

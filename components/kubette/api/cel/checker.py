@@ -58,10 +58,10 @@ class Checked:
 
     tree: Node
     types: dict[Node, Type] = field(default_factory=dict)
-    variables: dict[Node, str] = field(default_factory=dict)  # names, also those with dots
+    variables: dict[Node, str] = field(default_factory=dict)  # variable names, including dotted ones
     type_names: dict[Node, Type] = field(default_factory=dict)  # `int` in `type(x) == int`
-    keys: dict[Node, str] = field(default_factory=dict)  # of fields, whose names may be escaped
-    # with the arguments, of which a namespace is none
+    keys: dict[Node, str] = field(default_factory=dict)  # the keys of fields, whose names may be escaped
+    # Each call's overloads and arguments. A namespace does not count as an argument.
     calls: dict[Node, tuple[list[Overload], list[Node]]] = field(default_factory=dict)
 
     @property
@@ -249,7 +249,10 @@ class _Checker:
         ), ERROR
 
     def _loop(self, node: Loop, scope: Scope) -> Type:
-        """Upstream checks what a macro stands for, and its errors name operators that nobody has written."""
+        """Return the type of a comprehension.
+
+        Upstream checks the expanded macro, so its errors name operators that the user never wrote.
+        """
         variables = self._loop_variables(node, scope)
         scope = {**scope, **dict(zip(node.variables, variables, strict=False))}
         condition = self.node(node.condition, scope) if node.condition else BOOL

@@ -28,7 +28,7 @@ class GaveUp(Exception):
 
 
 class _RuleFailed(Exception):
-    """The argument names the place in the grammar."""
+    """A grammar rule has failed. The argument names the place in the grammar."""
 
 
 class Cursor:
@@ -37,7 +37,7 @@ class Cursor:
         self._source = tokens.split(text)
         self._end = Token(EOF, EOF, len(text))
         self._tokens: list[Token] = []
-        self._blanks: list[str] = []  # what stands before each token
+        self._blanks: list[str] = []  # the whitespace before each token
         self._index = 0
         self._follow_sets: list[Kinds] = []  # what may follow each rule that is being parsed
         self._is_recovering = False

@@ -17,11 +17,11 @@ _DOMAIN = Type("string", size_max=63)
 
 
 class SelectorError(Exception):
-    """An expression gave no answer for a device."""
+    """An expression could not be evaluated for a device."""
 
 
 class _ByDomain(dict[str, Object]):
-    """A domain that the device does not have is an empty map."""
+    """A map by domain, which returns an empty map for a domain that the device lacks."""
 
     def __missing__(self, domain: str) -> Object:
         return {}

@@ -1,7 +1,7 @@
 """Pure: the most that an expression can cost, given the largest values that its variable's type allows.
 
-The figure decides whether a definition is accepted and is part of the refusal, so it is upstream's to the unit, also
-where that is too low (the keys of a map count as empty) or too high (what `string(1)` gives has no bound).
+The estimate decides whether a definition is accepted, and appears in the error. So it matches upstream's exactly, even
+where that is too low (the keys of a map count as empty) or too high (the result of `string(1)` is unbounded).
 """
 
 from collections.abc import Mapping
@@ -14,7 +14,7 @@ from kubette.api.cel.types import OPTIONAL, Type
 from kubette.api.cel.values import size_of
 
 _SCALARS = ("bool", "int", "uint", "double", "duration", "timestamp")
-# What a macro stands for costs so much once, and so much in each round.
+# The fixed cost of each expanded macro, and its cost per iteration.
 _LOOP_COSTS = {
     "all": (1, 3),
     "exists": (1, 4),

@@ -1,8 +1,8 @@
-"""Pure: a checked tree becomes nested functions that compute its value and count its cost.
+"""Pure: turns a checked tree into nested functions that compute its value and count its cost.
 
-Most of the cost is known beforehand: a name, a field, a comparison of numbers are one unit each. It is summed while the
-functions are built, and charged at once where a branch or a round begins. The limit is looked at where cost can pile
-up: in loops, and before calls that have a price.
+Most of the cost is known beforehand: a name, a field and a comparison of numbers cost one unit each. It is summed while
+the functions are built, and charged at once where a branch or an iteration begins. The limit is checked where cost can
+pile up: in loops, and before calls that have a price.
 """
 
 from collections.abc import Callable, Iterable, Iterator, Mapping
@@ -28,7 +28,7 @@ from kubette.api.cel.values import (
 )
 from kubette.apimachinery import go_values
 
-COST_MAX = 1_000_000  # of one run of one expression
+COST_MAX = 1_000_000  # for one evaluation of one expression
 _CONVERSIONS = frozenset({"bool", "bytes", "double", "duration", "dyn", "int", "string", "timestamp", "type", "uint"})
 
 
@@ -48,7 +48,7 @@ _Scope = Mapping[str, object]
 
 class Step(NamedTuple):
     run: Run
-    cost: int  # whoever runs it charges this; the rest it charges itself
+    cost: int  # The caller charges this cost. The step charges any further cost itself.
     is_constant: bool = False
     is_path: bool = False  # a name with fields and indexes: the first unit of its cost is for the path as a whole
 
@@ -196,7 +196,7 @@ def _call(function: str, overloads: list[Overload], args: list[Step]) -> Step:
 
 
 def _logical(decisive: bool, left: Run, right: Run, right_cost: int) -> Run:
-    """Either side decides, also if the other one fails."""
+    """Build `&&` or `||`. Either operand can decide the result, even if the other one fails."""
 
     def run(frame: Frame) -> bool:
         try:
@@ -285,7 +285,8 @@ def _choose(overloads: list[Overload], given: list[Any]) -> Overload:
     raise EvaluationError(f"{NO_SUCH_OVERLOAD}: {function}({', '.join(one.full_name for one in found)})")
 
 
-# Upstream leaves these to their first argument. A type that knows how to refuse them does not name the function.
+# Upstream dispatches these functions to their first argument. The listed types reject a call without naming the
+# function.
 _REFUSE_ANY = "string duration timestamp"
 _RECEIVERS = {
     **dict.fromkeys(("_<_", "_<=_", "_>_", "_>=_"), f"{_REFUSE_ANY} int uint double bool bytes"),
@@ -331,7 +332,7 @@ def _aggregate(node: Aggregate, keys: list[Step], values: list[Step]) -> Step:
 
 
 def _rounds(frame: Frame, collection: Any, slots: list[object], cost: int) -> Iterator[Any]:
-    """Sets the loop's variables for each round, and gives the first of them."""
+    """Set the loop's variables for each iteration, and yield the value of the first variable."""
     variables = frame.variables
     if not isinstance(collection, list | dict):
         raise EvaluationError(f"got 'types.{type_of(collection).name.capitalize()}', expected iterable type")
@@ -359,7 +360,8 @@ def _loop(macro: str, over: Step, slots: list[object], condition: Step, body: St
         for done, _ in enumerate(_rounds(frame, collection, slots, body.cost + 3 + decisive), 1):
             try:
                 if _truth(compute(frame)) is decisive:
-                    frame.cost += 2 + decisive if done < len(collection) else 0  # upstream finds out in the next round
+                    # Upstream notices the result only in the next iteration.
+                    frame.cost += 2 + decisive if done < len(collection) else 0
                     return decisive
             except EvaluationError as error:
                 failure = failure or error
@@ -368,7 +370,7 @@ def _loop(macro: str, over: Step, slots: list[object], condition: Step, body: St
         return not decisive
 
     def count(frame: Frame) -> bool:
-        # Upstream's rounds may be free of charge, and end with the request's deadline. Nothing can interrupt ours.
+        # Upstream's iterations may cost nothing, because the request's deadline ends them. Nothing can interrupt ours.
         found = sum(_truth(compute(frame)) for _ in _rounds(frame, over.run(frame), slots, body.cost or 1))
         frame.cost += 2 * found + 1
         return found == 1

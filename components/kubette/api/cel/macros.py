@@ -1,4 +1,4 @@
-"""Pure: the calls that are no calls: `has`, the comprehensions, `cel.bind`."""
+"""Pure: expands the macros, which look like calls: `has`, the comprehensions and `cel.bind`."""
 
 from dataclasses import dataclass, field, replace
 

@@ -19,7 +19,7 @@ _QUOTED_LINE_MAX = 16384
 
 @dataclass(eq=False, slots=True)
 class Node:
-    """Trees are shared, and never changed. `at` is the offset in the text that an error points to."""
+    """A node of a syntax tree. Trees are shared and never modified. `at` is the offset that an error points to."""
 
     at: int
 
@@ -46,7 +46,7 @@ class Select(Node):
 
 @dataclass(eq=False, slots=True)
 class Call(Node):
-    """Operators too (`_+_`). The receiver of a member function is its first argument."""
+    """A call of a function or an operator (`_+_`). The receiver of a member function is its first argument."""
 
     function: str
     args: list[Node]

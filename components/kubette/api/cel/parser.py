@@ -32,7 +32,7 @@ from kubette.api.cel.tokens import EOF, ESCAPED_IDENTIFIER, IDENTIFIER, Token
 
 DEPTH_MAX = 250
 _CODE_POINTS_MAX = 100_000
-_HEIGHT_MAX = 3 * DEPTH_MAX  # of the tree, in which `!`, `&&`, lists and functions are levels too
+_HEIGHT_MAX = 3 * DEPTH_MAX  # In the tree's height, `!`, `&&`, lists and functions count as levels too.
 _SHALLOW = 24  # Python's own recursion limit is enough for this many levels.
 _FRAMES = 10 * _HEIGHT_MAX  # Every later walk along the tree is recursive too.
 

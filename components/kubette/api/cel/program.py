@@ -8,7 +8,7 @@ from kubette.api.cel.nodes import CompileError
 from kubette.api.cel.values import CostExceeded, EvaluationError
 from kubette.apimachinery.field_errors import FieldError, invalid
 
-BUDGET = 10_000_000  # of all rules for one object, or of one policy for one binding and parameter
+BUDGET = 10_000_000  # The cost limit for all rules of one object, or for one policy with one binding and parameter.
 OUT_OF_BUDGET = "validation failed due to running out of cost budget, no further validation rules will be run"
 _MESSAGE_BYTES_MAX = 5 * 1024
 

@@ -19,7 +19,7 @@ _GO_WORDS = {
 
 @lru_cache(maxsize=512)
 def compile_pattern(pattern: str, captures: bool = False) -> Any:
-    """Something with `search` and `finditer`. Raises ValueError in the words of Go's regexp."""
+    """Compile a pattern to an object with `search` and `finditer`. Raises ValueError with Go's regexp message."""
     options = re2.Options()
     options.log_errors = False
     options.never_capture = not captures

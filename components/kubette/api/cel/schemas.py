@@ -129,7 +129,7 @@ def _text_type(schema: Schema) -> Type:
         (len(one.encode()) if isinstance(one, str) else 0 for one in schema.get("enum") or ()),
         default=_CONTENT_BYTES_MAX,
     )
-    return Type("string", size_max=_limit(schema, "maxLength", longest, 4))  # a letter has up to four bytes
+    return Type("string", size_max=_limit(schema, "maxLength", longest, 4))  # A character takes up to four bytes.
 
 
 _HOUR = go_durations.UNITS["h"]
@@ -138,7 +138,7 @@ _LONG_UNITS = {"nano": "ns", "micro": "us", "milli": "ms", "sec": "s", "min": "m
 
 
 def _duration(text: str) -> Duration:
-    """Schemas allow more than Go does: `3 days`."""
+    """Parse a duration. Schemas allow more forms than Go does, such as `3 days`."""
     try:
         return times.parse_duration(text)
     except EvaluationError:

@@ -1,4 +1,4 @@
-"""Pure: the types of expressions, and which fits which."""
+"""Pure: the types of expressions, and the rules for their compatibility."""
 
 import re
 from collections.abc import Callable, Mapping
@@ -18,9 +18,9 @@ _NEVER_NULL = frozenset({"bool", "bytes", "double", "int", "uint", "string", "li
 class Type:
     name: str
     params: tuple["Type", ...] = ()
-    # Of an object: from a field's name in an expression to its key in the value and its type.
+    # For an object type, this maps a field's name in an expression to its key in the value and its type.
     find_field: Callable[[str], tuple[str, "Type"] | None] | None = field(default=None, compare=False)
-    # How many letters, items or entries a value may have, where a schema says so.
+    # How many characters, items or entries a value may have, where a schema says so.
     size_max: int = field(default=0, compare=False)
 
     def __str__(self) -> str:
@@ -75,7 +75,7 @@ def object_of(name: str, fields: Mapping[str, Type]) -> Type:
 
 @cache
 def read(text: str) -> tuple[Type, ...]:
-    """Types as they are written, with commas between: `list(A), int`. A single letter is a variable."""
+    """Parse comma-separated types, such as `list(A), int`. A single letter is a type variable."""
     levels: list[list[Type]] = [[]]
     for token in re.findall(r"[\w.]+|[()]", text):
         if token == "(":
@@ -125,7 +125,7 @@ class Bindings:
         return Type(found.name, tuple(self.resolved(one, unbound) for one in found.params)) if found.params else found
 
     def maybe_unify(self, *pairs: tuple[Type, Type]) -> bool:
-        """Binds what makes all pairs fit, or nothing."""
+        """Bind type variables so that all pairs match, and return whether they do. A failure binds nothing."""
         fits = all(self._fit(one, other) for one, other in pairs)
         if fits:
             self._bound.update(self._attempt)

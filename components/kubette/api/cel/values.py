@@ -1,6 +1,6 @@
 """Pure: the values of a running expression.
 
-JSON's are Python's own, so that an object is read as it is; here are the others.
+JSON values use Python's own types, so an object needs no conversion. This module defines the other values.
 """
 
 import json
@@ -18,11 +18,11 @@ NO_SUCH_OVERLOAD = "no such overload"
 
 
 class EvaluationError(Exception):
-    """CEL's error value: `||`, `&&`, `all` and `exists` may still come to an answer."""
+    """CEL's error value. `||`, `&&`, `all` and `exists` may still produce a result despite it."""
 
 
 class CostExceeded(Exception):
-    """Ends the run, whatever stands around."""
+    """The cost limit was exceeded. No enclosing operator can absorb this error."""
 
     def __init__(self) -> None:
         super().__init__("operation cancelled: actual cost limit exceeded")
@@ -105,7 +105,7 @@ def type_of(value: Any) -> Type:
 
 
 def equal(one: Any, other: Any) -> bool:
-    """Python's `==`, but that no number is a truth value, and for lists without order."""
+    """Compare like `==`, except that a number never equals a boolean and unordered lists ignore their order."""
     if isinstance(one, dict):
         return (
             isinstance(other, dict)
@@ -153,7 +153,7 @@ def checked_uint(value: int) -> Uint:
 
 
 def double_text(value: float) -> str:
-    """Go's `%g`."""
+    """Format a float like Go's `%g`."""
     if not math.isfinite(value):
         return "NaN" if math.isnan(value) else "+Inf" if value > 0 else "-Inf"
     shortest = Decimal(repr(value)).normalize()

@@ -42,7 +42,7 @@ class Unanswered(Exception):
 
 @dataclass(frozen=True, slots=True)
 class Asking:
-    """A question as far as it has been put."""
+    """An authorization check that an expression is still building."""
 
     cel_type: ClassVar[str] = "kubernetes.authorization.Authorizer"
     question: Question
@@ -119,7 +119,7 @@ OVERLOADS = [
     overload(f".errored({_ANSWER}) bool", lambda _: False),
     overload(f".error({_ANSWER}) string", lambda _: ""),
 ]
-# None of our authorizers looks at selectors: the narrower question has the answer of the wider one.
+# Our authorizers ignore selectors, so a check gives the same result with or without them.
 _SELECTOR = by_size(lambda _, size: LIST_COST + scan(size) + math.ceil(size / 2) * (LIST_COST + OBJECT_COST))
 SELECTORS = [
     overload(f".{name}({_RESOURCE}, string) {_RESOURCE}", lambda asking, _: asking, _SELECTOR)

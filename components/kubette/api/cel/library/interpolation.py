@@ -35,7 +35,7 @@ _SUPERSCRIPT = str.maketrans("-0123456789", "⁻⁰¹²³⁴⁵⁶⁷⁸⁹", "+
 
 
 def clauses(template: str, argument_count: int) -> Iterator[tuple[str, int]]:
-    """Verb and precision for each argument that is used. Raises EvaluationError."""
+    """Yield the verb and precision for each argument that is used. Raises EvaluationError."""
     for position, clause in enumerate(one for one in _CLAUSE.finditer(template) if one[0] != "%%"):
         precision, verb = clause.groups()
         if position >= argument_count:
@@ -94,7 +94,7 @@ def _bounded(texts: Iterator[str]) -> Iterator[str]:
 
 
 def _nested(value: Any) -> str:
-    """Within a list or a map, values are written as literals."""
+    """Format a value inside a list or a map, where it is written as a literal."""
     match value:
         case str():
             return quoted(value)
@@ -115,7 +115,8 @@ def _decimal(verb: str, precision: int, value: float) -> str:
     if verb == "f":
         return f"{value:,.{precision}f}"
     mantissa, _, exponent = f"{value:e}".partition("e")
-    return f"{mantissa}×10{exponent.translate(_SUPERSCRIPT)}".rjust(precision)  # upstream takes it for the width
+    # Upstream uses the precision as the width.
+    return f"{mantissa}×10{exponent.translate(_SUPERSCRIPT)}".rjust(precision)
 
 
 def _written(verb: str, precision: int, value: Any) -> str:

@@ -11,7 +11,7 @@ from kubette.api.cel.types import Type
 from kubette.api.cel.values import UINT_MAX, CostExceeded, EvaluationError, size_of
 
 UNKNOWN = UINT_MAX  # a size or a cost without a bound
-# of making one
+# The costs of creating a list, a map and an object.
 LIST_COST = 10
 MAP_COST = 30
 OBJECT_COST = 40
@@ -29,9 +29,9 @@ class Operand(NamedTuple):
 
 @dataclass(frozen=True, slots=True)
 class Price:
-    actual: Callable[..., int]  # of the arguments
-    worst: Callable[..., int]  # of their Operands
-    result_size: Callable[..., int] | None = None  # of their Operands
+    actual: Callable[..., int]  # called with the arguments
+    worst: Callable[..., int]  # called with the arguments' Operands
+    result_size: Callable[..., int] | None = None  # called with the arguments' Operands
 
 
 @dataclass(frozen=True, slots=True)
@@ -41,7 +41,7 @@ class Overload:
     params: tuple[Type, ...]
     result: Type
     run: Callable[..., Any]
-    price: Price | None  # None is one unit
+    price: Price | None  # None means a cost of one unit.
 
 
 def overload(signature: str, run: Callable[..., object], price: Price | None = None) -> Overload:
@@ -52,7 +52,7 @@ def overload(signature: str, run: Callable[..., object], price: Price | None = N
 
 
 def scan(size: int, times: int = 1) -> int:
-    """Reading a text. The rounding of floats is part of the price."""
+    """Return the cost of scanning a string. Floating-point rounding is part of that cost."""
     return math.ceil(size * times * 0.1)
 
 
@@ -68,7 +68,11 @@ COPY = by_size(lambda size, *_: scan(size), lambda text, *_: text.size)
 
 
 def reserve(size: int) -> None:
-    """Before a result is made whose price does not grow with it: a few units could fill the memory."""
+    """Raise CostExceeded if a result would be too large.
+
+    Call this before building a result whose cost does not grow with its size. Otherwise a cheap call could fill the
+    memory.
+    """
     if size > _RESULT_SIZE_MAX:
         raise CostExceeded
 

@@ -15,7 +15,7 @@ _NANO = 10**9
 class Amount:
     cel_type: ClassVar[str] = "kubernetes.Quantity"
     nanos: int
-    # Upstream goes by the spelling: 1.5k is an integer; 1000m, 1.0 and 1.5Gi are none.
+    # Upstream decides by the spelling: 1.5k is an integer, but 1000m, 1.0 and 1.5Gi are not.
     is_written_whole: bool = field(compare=False)
 
 

@@ -16,7 +16,7 @@ class Version:
     minor: int
     patch: int
     is_release: bool
-    prerelease: tuple[tuple[str, int], ...]  # a number has no text, and so comes before every word
+    prerelease: tuple[tuple[str, int], ...]  # A numeric part has an empty text, so it sorts before every word.
 
 
 def _number(text: str, what: str) -> int:

@@ -23,7 +23,8 @@ _LAST_S = 253402300799
 class Timestamp:
     cel_type: ClassVar[str] = "timestamp"
     nanos: int
-    zone: tzinfo = field(default=UTC, compare=False, repr=False)  # as it was written, and is printed
+    # The time is printed in the zone that it was written in.
+    zone: tzinfo = field(default=UTC, compare=False, repr=False)
 
     def __post_init__(self) -> None:
         if not _FIRST_S <= self.nanos // SECOND <= _LAST_S:
@@ -63,7 +64,7 @@ def parse_duration(text: str) -> Duration:
 
 
 def _no_duration(_: int) -> Duration:
-    """Upstream declares this conversion, and cannot make it."""
+    """Fail like upstream, which declares this conversion but cannot perform it."""
     raise EvaluationError("type conversion error from 'int' to 'google.protobuf.Duration'")
 
 
