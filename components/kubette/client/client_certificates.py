@@ -62,7 +62,7 @@ class RequestHeader:
 
 
 class ClientCertificates:
-    """The CAs of the moment, and in `context` the TLS that verifies by them.
+    """Holds the current client CAs, and the TLS `context` that verifies against them.
 
     Raises ssl.SSLError for a text that holds no certificate.
     """
@@ -100,7 +100,7 @@ class ClientCertificates:
         return owner if connection.context is self.context or issuer in self._issuers else None
 
     async def follow(self, client: Client) -> None:
-        """Take from the cluster, until cancelled, what was not given."""
+        """Watch the cluster's ConfigMap for the CAs that the flags did not supply, until cancelled."""
         if not all(self._given):
             await Reflector(
                 client, resources.CONFIGMAPS, self, NAMESPACE, field_selector=f"metadata.name={CONFIG_MAP}"
@@ -136,7 +136,7 @@ def _published_proxy(data: Mapping[str, str]) -> RequestHeader | None:
 
 
 def _owner(certificate: Any) -> User | None:
-    """Common name and organisations; TLS has verified the certificate."""
+    """Return the common name and organisations of a certificate that TLS has verified."""
     pairs = [pair for part in certificate.get("subject", ()) for pair in part]
     names = [str(value) for key, value in pairs if key == "commonName"]
     groups = tuple(str(value) for key, value in pairs if key == "organizationName")

@@ -1,4 +1,4 @@
-"""The reconcile loop: keys in, `reconcile(key)` until it is content (controller-runtime's Controller).
+"""The reconcile loop: calls `reconcile(key)` for each queued key until it succeeds (controller-runtime's Controller).
 
 Level-triggered: a reconciler gets a key only, reads the world from caches, and says whether it wants to be called
 again. One key is never reconciled twice at once; different keys are, up to `workers`.
@@ -24,7 +24,7 @@ from kubette.stdx.tasks import Scope
 
 log = logs.logger(__name__)
 
-# A key whose back-off is forgotten is retried after this long at most. At once, it would write during the rollback.
+# The longest delay before retrying a key whose back-off was reset. An immediate retry would write during the rollback.
 FORGOTTEN_RETRY_S = 1.0
 
 
@@ -72,7 +72,7 @@ class Controller:
         self._active = 0
         self._counts = {"success": 0, "error": 0}
         self._metrics = metrics
-        # By the clock: since when a key waits, and since when it is in work.
+        # The time at which each key was queued, and the time at which its reconcile began.
         self._waiting: dict[str, float] = {}
         self._begun: dict[str, float] = {}
         if metrics is not None:
@@ -98,7 +98,7 @@ class Controller:
         self._wake.set()
 
     def enqueue(self, obj: Mapping[str, object]) -> None:
-        """Have the object reconciled."""
+        """Queue the object for a reconcile."""
         self.enqueue_key(key_of(obj))
 
     def enqueue_after(self, key: str, delay_s: float) -> None:
@@ -162,8 +162,8 @@ class Controller:
             self._wake.set()
 
     def _report(self, key: str, error: Exception, delay_s: float) -> None:
-        # A conflict means that the cache was behind: normal life. What is neither a response nor a network failure is a
-        # bug. So is a namespace that goes away while its objects are still being looked after.
+        # A conflict only means that the cache was behind, which is normal. So is a namespace that is deleted while its
+        # objects are being reconciled. Any error other than an API response or a network failure is a bug.
         if isinstance(error, NotYetError):
             log.v(
                 4, "Reconcile has to wait", controller=self.name, key=key, reason=error, retry_after_s=round(delay_s, 3)

@@ -27,7 +27,7 @@ Handler = Callable[[web.Request], Awaitable[web.StreamResponse]]
 
 
 ANONYMOUS = User("system:anonymous", groups=("system:unauthenticated",))
-_NOBODY = User("")  # stands in the cache for a token that is not valid
+_NOBODY = User("")  # the cache entry for an invalid token
 
 
 class ResourceAttributes(NamedTuple):

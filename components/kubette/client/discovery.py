@@ -12,7 +12,7 @@ _AGGREGATED = "application/json;g=apidiscovery.k8s.io;v=v2;as=APIGroupDiscoveryL
 
 @dataclass(slots=True)
 class Discovery:
-    """The response: resources, and the group-versions that could not be asked (a dead aggregated API)."""
+    """The discovered resources, and the group-versions that failed, such as those of a dead aggregated API."""
 
     resources: list[Discovered] = field(default_factory=list)
     failed: dict[str, str] = field(default_factory=dict)
@@ -28,7 +28,7 @@ class Discovery:
 
 
 async def discover(client: Client) -> Discovery:
-    """Ask the server. Raises when not even the list of groups can be had."""
+    """Discover the server's resources. Raises an error if even the list of groups cannot be fetched."""
     found = Discovery()
     for path in ("/api", "/apis"):
         for group in (await client.request("GET", path, accept=_AGGREGATED)).get("items") or ():
@@ -46,7 +46,7 @@ def _add_group(found: Discovery, group: dict[str, Any]) -> None:
             found.failed[group_version] = f"stale GroupVersion discovery: {group_version}"
             continue
         for one in version.get("resources") or ():
-            kind = get_in(one, "responseKind", "kind")  # none where only subresources are served
+            kind = get_in(one, "responseKind", "kind")  # absent if only subresources are served
             if kind and one["resource"] not in seen:
                 seen.add(one["resource"])
                 resource = Resource(name, version["version"], one["resource"], kind, one.get("scope") == "Namespaced")

@@ -1,7 +1,6 @@
-"""An elected component: its flags, its secure port, and that it works only while it holds its lease.
+"""Runs a leader-elected component, which has flags and a secure port, and works only while it holds its lease.
 
-kube-controller-manager and kube-scheduler are this and their work (upstream: component-base's config and server
-options).
+kube-controller-manager and kube-scheduler both build on this (upstream: component-base's config and server options).
 """
 
 import contextlib
@@ -86,9 +85,9 @@ async def serve(options: ElectedOptions, name: str, work: Work, readiness: Readi
 
 
 async def note_skew(client: Client, name: str) -> None:
-    """Compare with the API server's release, once that answers.
+    """Compare this component's release with the API server's, as soon as the server responds.
 
-    A skew that nobody has tested is worth a line in the log; it stops nothing, as upstream.
+    An unsupported skew is only logged. As upstream, it stops nothing.
     """
     async for _ in polling.Attempts(pause=_SKEW_RETRIES):
         try:
@@ -98,7 +97,7 @@ async def note_skew(client: Client, name: str) -> None:
         except (ApiError, TransportError):
             continue
         except (KeyError, ValueError):
-            return  # an API server that does not say
+            return  # The API server reports no usable version.
     if reason:
         log.warning(
             "Version skew is not supported",

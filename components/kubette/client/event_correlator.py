@@ -1,9 +1,8 @@
-"""Pure: what becomes of an event before it is sent: dropped as spam, merged with similar ones, counted onto an earlier
-one (client-go's record package).
+"""Pure: drops, aggregates or deduplicates events before they are sent (client-go's record package).
 
-Three stages with upstream's numbers: a token bucket per source and object (25 at once, then one in five minutes); ten
-different messages of one reason within ten minutes become one "(combined from similar events)"; the same event again
-becomes a higher count.
+The three stages use upstream's numbers. A token bucket per source and object allows a burst of 25, and then one event
+in five minutes. Ten different messages with one reason within ten minutes become one "(combined from similar events)".
+A repeated event increases the earlier one's count.
 """
 
 from dataclasses import dataclass, field
@@ -68,7 +67,7 @@ class Decision:
 
 
 class Correlator:
-    """Remembers what was sent; `correlate` answers what to do with a new core/v1 Event, None for nothing."""
+    """Remembers the events that were sent, and decides how to send each new core/v1 Event."""
 
     def __init__(self, entries: int = CACHE_ENTRIES) -> None:
         self._buckets: _Recent[TokenBucket] = _Recent(entries)

@@ -22,10 +22,10 @@ from kubette.stdx.clock import SYSTEM_CLOCK, Clock
 NORMAL = "Normal"
 WARNING = "Warning"
 
-QUEUE_EVENTS_MAX = 1000  # upstream's; events beyond are dropped
+QUEUE_EVENTS_MAX = 1000  # This is upstream's limit. Further events are dropped.
 MESSAGE_BYTES_MAX = 1024
 SEND_ATTEMPTS = 12
-# upstream's 10 s from the start would hold up all events of a boot behind the first
+# Upstream waits 10 s from the first retry on, which would hold up all events of a boot behind the first one.
 SEND_RETRIES = Backoff(base_s=0.5, cap_s=10.0)
 SERIES_ENTRIES_MAX = 1024
 SERIES_REFRESH_S = 360.0  # a series that stays quiet for this long is over
@@ -90,7 +90,7 @@ class _Sender(Generic[Kind]):
                     break
 
     async def flush(self) -> None:
-        """Send what waits, once, without retries: for a process about to end."""
+        """Try once to send the queued events, before the process exits."""
         while not self._queue.empty():
             try:
                 await self._send(self._queue.get_nowait())
@@ -119,7 +119,7 @@ class Recorder(_Sender[k8s.Event]):
         annotations: dict[str, str] | None = None,
         field_path: str = "",
     ) -> None:
-        """Something happened to `obj` (an object with kind and metadata, or an ObjectReference)."""
+        """Record an event about `obj`, which is an object with kind and metadata, or an ObjectReference."""
         involved = _as_reference(obj)
         if field_path:
             involved["fieldPath"] = field_path
@@ -163,7 +163,7 @@ class Recorder(_Sender[k8s.Event]):
             except status.ApiError as error:
                 if not status.is_not_found(error):
                     raise
-                # It lived its hour: begin again under a new name.
+                # The event has expired after its hour, so start again under a new name.
                 self._correlator.forget(decision.key)
                 involved = event["involvedObject"]
                 event = {
@@ -174,7 +174,7 @@ class Recorder(_Sender[k8s.Event]):
         try:
             await self._client.create(resources.EVENTS, namespace, event)
         except FAILURES:
-            # Nothing to count onto: a repetition must create it.
+            # There is no event to patch, so the next repetition must create it.
             self._correlator.forget(decision.key)
             raise
 
@@ -200,7 +200,7 @@ class NewRecorder(_Sender[k8s.EventsEvent]):
         note: str,
         related: k8s.KubeObject | None = None,
     ) -> None:
-        """Something was done (`action`) to `regarding`, for `reason`."""
+        """Record that `action` was taken on `regarding` for `reason`."""
         about = _as_reference(regarding)
         wall = self._clock.wall()
         event: k8s.EventsEvent = {

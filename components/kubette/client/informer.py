@@ -2,8 +2,8 @@
 (client-go's SharedInformer).
 
 Handlers are plain functions called in order, in the one task of the informer; they only put keys into queues. A handler
-added late is told of every cached object as an addition. Cached objects are shared: whoever wants to change one copies
-it first.
+added late receives every cached object as an addition. Cached objects are shared: whoever wants to change one copies it
+first.
 """
 
 import asyncio
@@ -66,7 +66,7 @@ class Informer(Generic[Kind]):
 
     @property
     def has_synced(self) -> bool:
-        """Return whether the cache has the first list, and the handlers were told of it."""
+        """Return whether the first list is in the cache and has been delivered to the handlers."""
         return self._synced.is_set()
 
     async def wait_synced(self) -> None:
@@ -117,7 +117,7 @@ class Informer(Generic[Kind]):
                     self._call(handler.on_add, obj)
             return
         if old["metadata"].get("uid") != obj["metadata"].get("uid"):
-            # Deleted and recreated between two lists: two objects, two notices.
+            # The object was deleted and recreated between two lists, so the handlers get two notifications.
             self._notify_delete(old)
             for handler in self._handlers:
                 if handler.on_add is not None:
@@ -146,7 +146,7 @@ class Informer(Generic[Kind]):
 
 
 class InformerFactory:
-    """The informers of one process: the same question is asked once. `start` runs those not yet running."""
+    """Shares one informer per selection within a process. `start` runs those that are not running yet."""
 
     def __init__(self, client: Client) -> None:
         self._client = client

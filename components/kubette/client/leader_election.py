@@ -1,8 +1,8 @@
 """Leader election on a Lease: of several replicas one acts (client-go's leaderelection with the Lease lock).
 
-It is an optimisation, not mutual exclusion: a paused leader may still act for a moment, so every write of the led work
-must be safe beside another leader's. Times of others are never compared with our clock: a lease is stale when *we* have
-not seen it change for its duration.
+It is an optimisation, not mutual exclusion: a paused leader may still act for a moment, so every write of the leader's
+work must be safe beside another leader's. Other replicas' timestamps are never compared with our clock: a lease is
+stale when *we* have not seen it change for its duration.
 """
 
 import asyncio
@@ -24,24 +24,25 @@ from kubette.stdx.tasks import Scope
 log = logs.logger(__name__)
 
 RETRY_JITTER = 1.2  # upstream's JitterFactor, which the settings must leave room for
-# so that candidates do not ask in step; no more, since a lease's time counts from the look that found it renewed
+# This jitter keeps candidates from polling in step. It is small because a lease's duration counts from the poll that
+# saw the renewal.
 _SPREAD = 0.1
 _CANNOT_READ = "Error retrieving lease lock"
 _TIMER_SLACK_S = 0.01  # a timer may fire a little early
 
 
 class LeadershipLost(Exception):
-    """The lease could not be renewed in time: the process must end, its supervisor starts it as a candidate again."""
+    """The lease could not be renewed in time. The process must exit, and its supervisor restarts it as a candidate."""
 
 
 def new_identity(hostname: str) -> str:
-    """Upstream's `host_uuid`."""
+    """Return a new identity in upstream's form, `host_uuid`."""
     return f"{hostname}_{uuid.uuid4()}"
 
 
 @dataclass(frozen=True, slots=True)
 class Config:
-    """Which lease, who we are, and upstream's defaults for the times."""
+    """The lease, this candidate's identity and the durations, which have upstream's defaults."""
 
     name: str
     identity: str
@@ -106,7 +107,7 @@ def next_spec(old: k8s.LeaseSpec | None, config: Config, wall: float) -> k8s.Lea
 
 
 class LeaderElector:
-    """Waits for the lease, runs the led work while renewing it, gives it back at the end."""
+    """Acquires the lease, renews it while the leader's work runs, and releases it at the end."""
 
     def __init__(
         self, client: Client, config: Config, clock: Clock = SYSTEM_CLOCK, rng: random.Random | None = None
@@ -118,7 +119,7 @@ class LeaderElector:
         self._rng = rng or random.Random()
         self._observed = Observation()
         self._lease: k8s.Lease | None = None
-        self._errors = 0  # since the API server last gave a response to go by
+        self._errors = 0  # errors since the API server's last usable response
         self.is_leader = False
         self.on_new_leader: Callable[[str], None] | None = None
 
@@ -151,8 +152,8 @@ class LeaderElector:
                 break
             delay_s = self._config.retry_period_s * (1 + _SPREAD * self._rng.random())
             if self._errors:
-                # The retry period is for a lease that another holds. An API server that does not respond, as while it
-                # starts beside us, is asked sooner.
+                # The retry period applies when another candidate holds the lease. Retry sooner if the API server does
+                # not respond, for example because it is still starting.
                 delay_s = min(delay_s, reflector.RETRY.delay(self._errors - 1, self._rng))
             elif (left_s := self._observed.stale_at - self._clock.monotonic()) > 0:
                 # Upstream's candidate sleeps on past the lease's end, and nobody leads meanwhile.
@@ -210,7 +211,7 @@ class LeaderElector:
         if not self._observed.may_take(config.identity, self._clock.monotonic()):
             return False
         if self.is_leader and self._observed.holder != config.identity:
-            return False  # someone took it: never take it back, the led work is to end
+            return False  # Another candidate took the lease. Never take it back, because our work must stop.
         old = lease.get("spec") or {}
         spec = old | next_spec(old, config, self._clock.wall())
         with self._logging("Failed to update lease"):
@@ -256,7 +257,7 @@ class LeaderElector:
         config = self._config
         try:
             async with asyncio.timeout(config.renew_deadline_s):
-                # Read, as client-go does: a renewal that failed or was cut short may have changed it.
+                # Read the lease first, as client-go does. A failed or interrupted renewal may have changed it.
                 lease = await self._client.get(resources.LEASES, config.namespace, config.name)
                 spec = lease.get("spec") or {}
                 if spec.get("holderIdentity") != config.identity:

@@ -10,7 +10,7 @@ import contextlib
 from kubette.stdx.clock import SYSTEM_CLOCK
 
 TURN_S_MIN = 0.1
-TURN_SHARE = 1 / 5  # of the outage so far
+TURN_SHARE = 1 / 5  # a fraction of the outage's duration so far
 
 
 class Outage:

@@ -10,7 +10,7 @@ _BUCKETS = (1e-08, 1e-07, 1e-06, 1e-05, 0.0001, 0.001, 0.01, 0.1, 1.0, 10.0, 100
 
 
 class QueueMetrics:
-    """The label `name` is the queue's, which is its controller's.
+    """The metrics of work queues. The label `name` holds the name of the queue's controller.
 
     `now` is the clock that the queues are measured by.
     """

@@ -4,9 +4,9 @@ The watch is resumed from the last revision seen (bookmarks move it on while not
 knows that revision (410), or not yet, everything is listed again. The list is always a consistent one: a cache
 restarted against a lagging API server must not travel back in time.
 
-Also when no server could be reached: it may come back over an etcd that was restored from a backup, in whose history
-the revision means something else. (There client-go resumes, and upstream's advice is to restart every component after a
-restore.)
+The reflector also lists again after the server was unreachable. Its etcd may have been restored from a backup, in whose
+history the revision means something else. client-go resumes in that case, and upstream's advice is to restart every
+component after a restore.
 """
 
 import asyncio
@@ -23,14 +23,14 @@ from kubette.stdx.backoff import Backoff
 
 log = logs.logger(__name__)
 
-# Upstream backs off from 0.8 to 30 s; a cluster that starts in seconds retries sooner and, being small, may keep doing
-# so.
+# Upstream backs off from 0.8 to 30 s. Our clusters start in seconds, and are small enough to afford faster retries.
 RETRY = Backoff(base_s=0.1, cap_s=5.0, factor=2.0, jitter=0.5)
-WATCH_TIMEOUT_S_MIN = 300.0  # the server ends a watch after this to twice this, spread so that not all return at once
+# Each watch lasts between this and twice as long, so that the watches do not all reconnect at once.
+WATCH_TIMEOUT_S_MIN = 300.0
 
 
 class Sink(Protocol[Kind]):
-    """What a reflector fills."""
+    """Receives the lists and events of a reflector."""
 
     def replace(self, objects: list[Kind]) -> None:
         """Replace all objects by those of a new list."""
@@ -66,7 +66,7 @@ class Reflector(Generic[Kind]):
         self._is_early = False  # This attempt comes before its time, so its failure does not count.
 
     async def run(self) -> None:
-        """Follow the resource until cancelled; every failure is logged, waited for and tried again."""
+        """Follow the resource until cancelled. Failures are logged and retried after a back-off."""
         failures = 0
         while True:
             try:

@@ -7,7 +7,7 @@ NO_ANSWER = "<error>"
 
 
 class RequestMetrics:
-    """One for a process; every transport that is given it tells what it sent."""
+    """The request metrics of a process, which its transports share."""
 
     def __init__(self, registry: Registry) -> None:
         self._total = registry.counter(

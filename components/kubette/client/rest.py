@@ -28,12 +28,12 @@ from kubette.client.resources import Resource
 from kubette.client.transport import MAX_CONNECTIONS, Transport, TransportError
 
 REQUEST_TIMEOUT_S = 30.0
-RETRIES_MAX = 10  # of requests the server asked to send again (client-go's withRetry)
+RETRIES_MAX = 10  # for requests that the server asks to retry (client-go's withRetry)
 RETRY_AFTER_S_MAX = 30.0  # a server may not put a client to sleep for longer
 METADATA_LIST = "application/json;as=PartialObjectMetadataList;g=meta.k8s.io;v=v1,application/json"
 METADATA = "application/json;as=PartialObjectMetadata;g=meta.k8s.io;v=v1,application/json"
 PAGE_SIZE = 500  # upstream's pager
-EVENT_BYTES_MAX = 16 << 20  # a watch event larger than this is no Kubernetes object
+EVENT_BYTES_MAX = 16 << 20  # No Kubernetes object makes a watch event this large.
 
 
 FAILURES = (ApiError, TransportError)  # all that a request may raise
@@ -54,7 +54,7 @@ class TokenSource(Protocol):
     async def token(self) -> str: ...
 
     def invalidate(self) -> None:
-        """The server refused the token: the next call must bring a new one."""
+        """Discard the token after the server has rejected it, so that the next call gets a new one."""
 
 
 class Client:
@@ -117,7 +117,7 @@ class Client:
         continue_token: str = "",
         metadata_only: bool = False,
     ) -> k8s.List[Kind]:
-        """Return one page of a list, with apiVersion and kind in its items. `metadata.continue` leads on."""
+        """Return one page of a list, with apiVersion and kind in its items. `metadata.continue` names the next page."""
         params = _selectors(label_selector, field_selector)
         if limit:
             params["limit"] = str(limit)
@@ -128,7 +128,7 @@ class Client:
         answer = await self.request(
             "GET", resource.path(namespace), params, accept=METADATA_LIST if metadata_only else ""
         )
-        # A list leaves the kind of its items out; an object that travels alone needs it.
+        # A list omits the kind of its items, but an item needs it when it is used on its own.
         for item in answer.get("items") or []:
             item.setdefault("apiVersion", resource.api_version)
             item.setdefault("kind", resource.kind)
@@ -183,7 +183,7 @@ class Client:
         subresource: str = "",
         **params: str,
     ) -> Kind:
-        """POST. `name` and `subresource` are for `pods/binding`, `pods/eviction`, `serviceaccounts/token`."""
+        """POST an object. `name` and `subresource` are for `pods/binding`, `pods/eviction`, `serviceaccounts/token`."""
         path = resource.path(namespace, name, subresource)
         sent = _with_kind(resource, body, subresource)
         return cast(Kind, await self.request("POST", path, self._managed(params), sent))
@@ -283,7 +283,7 @@ class Client:
         bookmarks: bool = True,
         metadata_only: bool = False,
     ) -> "Watch[Kind]":
-        """Events after `resource_version`; an async context manager that yields an async iterator."""
+        """Return an async context manager that yields an async iterator over the events after `resource_version`."""
         params = {"watch": "true", **_selectors(label_selector, field_selector)}
         if resource_version:
             params["resourceVersion"] = resource_version
@@ -291,7 +291,7 @@ class Client:
             params["allowWatchBookmarks"] = "true"
         if timeout_s:
             params["timeoutSeconds"] = str(int(timeout_s))
-        # The server ends the watch; should it forget to, we do.
+        # The server should end the watch. This timeout ends it if the server does not.
         return Watch(
             self,
             resource.path(namespace),
@@ -311,7 +311,7 @@ class Client:
         timeout_s: float = 0,
         accept: str = "",
     ) -> Object:
-        """Any request whose response is JSON.
+        """Send any request whose response is JSON.
 
         Retries what the server asks to retry, and reads that lost their connection.
         """
@@ -357,7 +357,7 @@ class Client:
                 )
                 raw = await self._read(response, method, path)
             except TransportError as error:
-                # A kept-alive connection that the server closed in the same moment; a read may simply be asked again.
+                # The server may have just closed a keep-alive connection. A read is safe to retry.
                 if (
                     method == "GET"
                     and not error.definite
@@ -505,7 +505,7 @@ def _selectors(label_selector: str, field_selector: str) -> dict[str, str]:
 
 
 def _with_kind(resource: Resource, body: Mapping[str, object], subresource: str) -> Mapping[str, object]:
-    """Bodies name their kind; a subresource's body (Scale, Binding) has a kind of its own and names it itself."""
+    """Add a missing apiVersion and kind, except to a subresource's body (Scale, Binding), which has its own kind."""
     if "kind" in body or subresource not in ("", "status"):
         return body
     return {"apiVersion": resource.api_version, "kind": resource.kind, **body}

@@ -54,7 +54,7 @@ async def serving(
     reviewer: Client | None,
     readiness: dict[str, health.Check] | None = None,
 ) -> AsyncIterator[None]:
-    """Listen while the block runs; port 0 means not at all."""
+    """Serve the port while the block runs. Port 0 disables it."""
     if options.secure_port == 0:
         yield
         return

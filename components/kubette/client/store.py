@@ -62,7 +62,7 @@ class Store(Generic[Kind]):
         return [self._objects[key] for key in self._indexes[index].get(value, ())]
 
     def add_index(self, name: str, function: IndexFunction[Kind]) -> None:
-        """Add an index, also over the objects that are there. The same name twice is the same index."""
+        """Add an index, and index the existing objects. Adding the same name again has no effect."""
         if name in self._index_functions:
             return
         self._index_functions[name] = function
@@ -72,7 +72,7 @@ class Store(Generic[Kind]):
                 self._indexes[name].setdefault(value, {})[key] = None
 
     def put(self, obj: Kind) -> Kind | None:
-        """Insert or replace; returns what was there before."""
+        """Insert or replace an object, and return the previous one."""
         key = key_of(obj)
         old = self._objects.get(key)
         self._objects[key] = obj
@@ -86,7 +86,7 @@ class Store(Generic[Kind]):
         return old
 
     def remove(self, key: str) -> Kind | None:
-        """Remove; returns what was there."""
+        """Remove an object, and return it."""
         old = self._objects.pop(key, None)
         if old is not None:
             for name, function in self._index_functions.items():

@@ -1,8 +1,8 @@
 """One HTTP connection pool to one API server: TLS, credentials, timeouts, and failures in Go's words.
 
-Credentials that live in files follow their files: a rotated client certificate gives new connections, a rotated token
-the next request. A failed exchange is a `TransportError` that knows whether it is definite (nothing was sent) or not. A
-write is sent once.
+Credentials are reloaded when their files change. A rotated client certificate applies to new connections, and a rotated
+token to the next request. A failed exchange is a `TransportError` that knows whether it is definite (nothing was sent)
+or not. A write is sent once.
 """
 
 import asyncio
@@ -32,7 +32,7 @@ KEEPALIVE_INTERVAL_S = 5
 KEEPALIVE_PROBES = 3
 CONNECT_TIMEOUT_S = 10.0
 MAX_CONNECTIONS = 512  # watches hold one each; more requests than this wait for a free one
-_RESENT_WRITES = frozenset({"PUT", "DELETE"})  # what aiohttp takes for harmless to repeat, and Go's client does not
+_RESENT_WRITES = frozenset({"PUT", "DELETE"})  # aiohttp considers these safe to resend, but Go's client does not.
 
 
 class TransportError(Exception):
@@ -123,7 +123,7 @@ def check(config: ClientConfig) -> None:
 
 
 def _stamp(*files: str) -> tuple[int, ...]:
-    """Modification times; 0 for a file that is away at the moment."""
+    """Return the files' modification times, with 0 for a file that is currently missing."""
     stamps = []
     for file in filter(None, files):
         try:
@@ -134,7 +134,7 @@ def _stamp(*files: str) -> tuple[int, ...]:
 
 
 def _load_pair(context: ssl.SSLContext, cert: str, key: str) -> None:
-    """OpenSSL reads certificates from files only: give it one that exists in memory alone."""
+    """Load a certificate and key through an in-memory file, because OpenSSL reads them only from files."""
     fd = descriptors.memory_file("client-certificate")
     try:
         os.write(fd, (cert.rstrip("\n") + "\n" + key).encode())
@@ -146,7 +146,7 @@ def _load_pair(context: ssl.SSLContext, cert: str, key: str) -> None:
 
 
 def _open_socket(address: aiohttp.AddrInfoType) -> socket.socket:
-    """Return a TCP socket that notices a peer which vanished without a word."""
+    """Return a TCP socket that detects a dead peer."""
     family, kind, protocol, _, _ = address
     sock = socket.socket(family, kind, protocol)
     sock.setsockopt(socket.SOL_SOCKET, socket.SO_KEEPALIVE, 1)

@@ -26,7 +26,7 @@ class WorkQueue:
         self._failures: dict[str, int] = {}
         self._due: dict[str, float] = {}  # the earliest time per key; heap entries that differ are stale
         self._heap: list[tuple[float, str]] = []
-        # Told of each key that begins to wait, for whoever measures how long.
+        # Called for each key that enters the queue, so that its waiting time can be measured.
         self.on_add: Callable[[str], None] | None = None
 
     def __len__(self) -> int:
@@ -103,7 +103,7 @@ class WorkQueue:
         return key
 
     def done(self, key: str) -> None:
-        """Processing ended; if the key was added meanwhile it is ready again."""
+        """Mark a key as processed. If it was added again meanwhile, it is queued again."""
         self._processing.discard(key)
         if key in self._dirty:
             self._queue.append(key)

@@ -83,10 +83,10 @@ _GROUPS = {"AllAlpha": Stage(0, ALPHA, False), "AllBeta": Stage(0, BETA, False)}
 
 
 def reached(release: str) -> dict[str, Stage]:
-    """Return the gates of a release such as `v1.37.0`, and how far they are.
+    """Return the gates of a release such as `v1.37.0`, with their stages.
 
-    Features go on to their next stage late in the making of a minor: its alpha releases have them as the minor before.
-    So what is new in a minor is off in its alpha releases and on from its first beta.
+    Features advance late in a minor's development, so its alpha releases have the stages of the previous minor. A new
+    feature is therefore off in the alpha releases, and on from the first beta.
     """
     found = {name: gate.at(_minor(release)) for name, gate in table().items()}
     return _GROUPS | {name: stage for name, stage in found.items() if stage is not None}
@@ -99,7 +99,7 @@ def _minor(release: str) -> int:
 class FeatureGates:
     """The gates of one process. `gates["WatchList"]` says whether that feature is on.
 
-    Raises ValueError in upstream's words for gates that the release has not, or that cannot be set so.
+    Raises ValueError in upstream's words for gates that the release lacks, or that cannot have the given value.
     `notices` has what the log should say about the gates that were set.
     """
 
@@ -164,14 +164,17 @@ class FeatureGates:
         return f"these stay {_text(not value)}: {', '.join(sorted(names))}"
 
     def __getitem__(self, name: str) -> bool:
-        """A feature that the release does not know yet is off. A gate that was removed keeps its last default."""
+        """Return whether a feature is on.
+
+        A feature that the release does not know yet is off. A gate that was removed keeps its last default.
+        """
         if name in self._on:
             return self._on[name]
         gate = table()[name]
         return self._minor >= gate.removed and gate.stages[-1].is_on
 
     def show(self, registry: Registry) -> None:
-        """Upstream's metric of them."""
+        """Export the gates as upstream's metric `kubernetes_feature_enabled`."""
         gauge = registry.gauge(
             "kubernetes_feature_enabled",
             "1 for each feature gate that is on, and 0 for each that is off.",
@@ -196,7 +199,7 @@ def parse(text: str) -> dict[str, bool]:
 
 
 def add_flag(flags: FlagSet, release: str) -> None:
-    """--feature-gates, with the gates of the release."""
+    """Add `--feature-gates`, with the gates of the release."""
 
     def checked(text: str) -> dict[str, bool]:
         found = parse(text)

@@ -19,16 +19,16 @@ _sink: "Sink | None" = None
 
 
 class Sink(Protocol):
-    """Another form than klog's, and another place than standard error.
+    """Writes logs in a format other than klog's, or to a place other than standard error.
 
-    `severity` is D, I, W, E or F; `depth` frames up is who logs.
+    `severity` is D, I, W, E or F. The code that logs is `depth` frames up the stack.
     """
 
     def write(self, severity: str, name: str, message: str, pairs: dict[str, object], depth: int) -> None: ...
 
 
 def set_sink(sink: Sink | None) -> None:
-    """Lines of this process go there from now on (None: klog's text on standard error)."""
+    """Send this process's logs to a sink. None restores klog's text on standard error."""
     global _sink
     _sink = sink
 

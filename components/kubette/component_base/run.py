@@ -73,7 +73,7 @@ def set_title(program: str, argv: Sequence[str]) -> None:
 
     shown = process_title.command_line()
     if os.path.basename(shown[0]) == program and shown[1:] == list(argv):
-        return  # warm-started: whoever forked us has seen to it
+        return  # After a warm start, the code that forked us has already set the title.
     process_title.set_command_line([program, *argv], os.environ, program)
 
 
@@ -120,7 +120,7 @@ def run(
     except StartupError as error:
         return error.report()
     except Exception as error:
-        # A broken invariant: the supervisor restarts the process, the log keeps where it happened.
+        # An invariant is broken. Log where it happened, and let the supervisor restart the process.
         import traceback
 
         log.error("command failed", err=error)
@@ -159,7 +159,7 @@ def log_notices(notices: Iterable[flags.Notice]) -> None:
 
 
 def run_loop(work: Any) -> Any:
-    """asyncio.run on uvloop, with an ear for the cluster's clock and for rollbacks."""
+    """Run like `asyncio.run` on uvloop, and listen for changes of the cluster's clock and for rollbacks."""
     import uvloop
 
     with (
@@ -172,7 +172,7 @@ def run_loop(work: Any) -> Any:
 
 
 def _report_loop_error(loop: asyncio.AbstractEventLoop, context: dict[str, object]) -> None:
-    """Leave out the loop's tracebacks that only tell of a lost connection."""
+    """Leave out the loop's tracebacks that only report a lost connection."""
     message = context.get("message")
     error = context.get("exception")
     # uvloop prints one for each TLS connection that closes while it has something to write.
@@ -196,7 +196,7 @@ async def _serve_until_signal(
     def stop(which: signal.Signals) -> None:
         nonlocal received
         received = which
-        # asyncio reports a leaked task only when it is collected. The end of the loop would cancel it without a word.
+        # asyncio reports a leaked task only when it is collected. The end of the loop would cancel it silently.
         gc.collect()
         task.cancel()
 

@@ -1,9 +1,10 @@
-"""Which Kubernetes release this process runs as.
+"""Determines which Kubernetes release this process runs as.
 
-A program's code is the same for all releases; which one it is comes from where upstream's code comes from. In a
-container it is the image's tag (the environment variable KUBETTE_KUBERNETES_VERSION). On a machine it is the installed
-package: kubelet's puts a file `kubelet` with the release in RELEASES_DIRECTORY, as upstream's puts a binary in
-/usr/bin; programs of no package are of the release the machine was made with (`default`).
+A program's code is the same for all releases, so the release comes from the place that would supply upstream's binary.
+In a container, that is the image's tag (the environment variable KUBETTE_KUBERNETES_VERSION). On a machine, it is the
+installed package. For example, the kubelet's package writes its release to the file `kubelet` in RELEASES_DIRECTORY,
+where upstream's would put a binary in /usr/bin. Programs without a package have the release that the machine was
+created with (`default`).
 """
 
 import functools
@@ -40,7 +41,7 @@ def report_as(text: str) -> None:
     os.environ[VARIABLE] = text
 
 
-@functools.cache  # A running process stays what it was started as, whatever is installed meanwhile.
+@functools.cache  # A running process keeps its release, whatever is installed meanwhile.
 def installed(program: str, directory: str = RELEASES_DIRECTORY) -> str:
     """Return which release a program of this machine would be if it were started now."""
     for name in (program, "default"):

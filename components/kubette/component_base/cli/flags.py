@@ -102,7 +102,7 @@ def parse_ip(text: str) -> str:
 
 
 def _parse_slice(text: str) -> list[str]:
-    """The value is one CSV record, so an item in double quotes may contain commas."""
+    """Parse the value as one CSV record, so that an item in double quotes may contain commas."""
     try:
         return [part.strip() for part in next(csv.reader([text]), [])]
     except csv.Error as error:
@@ -142,7 +142,7 @@ class Flag:
     deprecated: str = ""
     appends: bool = False
     is_hidden: bool = False
-    means: str = ""  # the flag whose value it sets, when that is another
+    means: str = ""  # for an alias, the flag whose value it sets
     notices: Callable[[Any], Iterable[Notice]] | None = None  # what the log should say about a value
 
     @property
@@ -177,7 +177,7 @@ class FlagSet:
     positional: bool = False
     single_dash: bool = False  # Go's own flag package (etcd) takes -name as well as --name
     flags: dict[str, Flag] = field(default_factory=dict)
-    withheld: list[Flag] = field(default_factory=list)  # they have their defaults and cannot be given
+    withheld: list[Flag] = field(default_factory=list)  # These flags keep their defaults and cannot be set.
     options_type: type[Options] = Options  # what `parse` returns
     takes_underscores: bool = False  # Kubernetes' programs read --a_b as --a-b
     takes_version: bool = False  # --version=vX.Y.Z sets the version that the program reports
@@ -244,11 +244,11 @@ class FlagSet:
         self.flags[name].default = default
 
     def deprecate(self, name: str, message: str) -> None:
-        """Using the flag prints pflag's deprecation line."""
+        """Mark a flag as deprecated, so that using it prints pflag's deprecation line."""
         self.flags[name].deprecated = message
 
     def remove(self, name: str, message: str) -> None:
-        """Add a flag that upstream had once: unit files that are older than that still start. It is in no help text."""
+        """Accept a flag that upstream has removed, so that older unit files still work. The help does not show it."""
         self.deprecate(name, message)
         self.flags[name].is_hidden = True
 
@@ -278,7 +278,7 @@ class FlagSet:
                 break
             if not word.startswith("-") or word == "-":
                 options.args.append(word)
-                if self.single_dash:  # Go's flag package stops at the first argument that is no flag.
+                if self.single_dash:  # Go's flag package stops at the first argument that is not a flag.
                     options.args.extend(rest)
                     break
             elif word.startswith("--") or self.single_dash:

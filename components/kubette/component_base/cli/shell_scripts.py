@@ -1,7 +1,7 @@
 """Pure: the completion scripts of the four shells, and what help says about each.
 
-Every one does the same: hand the words up to the cursor to the program's `__complete`, show what it answers, and offer
-files when it answers nothing and does not forbid them. They need nothing but the shell.
+Each script passes the words up to the cursor to the program's `__complete`, and shows the candidates that it prints. If
+there are none, the script offers files, unless the program forbids that. The scripts need nothing but the shell.
 """
 
 from enum import IntEnum

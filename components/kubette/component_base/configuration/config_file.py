@@ -1,8 +1,7 @@
-"""The one reader of files that a person gives to a program: configurations, policies, manifests, token lists.
+"""Reads every file that a user gives to a program: configurations, policies, manifests and token lists.
 
-What differs in them without meaning anything (byte order mark, encoding, line ends, empty documents) makes no
-difference; what cannot be read is refused by file, line and cause. Two things are taken as upstream's components take
-them, and told: a key that is given twice, and documents behind the first one.
+Byte order marks, encodings, line endings and empty documents make no difference. An error names the file, the line and
+the cause. Duplicate keys and documents after the first one are treated as in upstream's components, and are reported.
 """
 
 from pathlib import Path
@@ -83,7 +82,8 @@ def parse_document(content: bytes | str, path: str | Path, strict: bool = False)
     except go_yaml.YamlError as error:
         mark = getattr(error.__cause__, "problem_mark", None)
         words = str(error)
-        if mark is not None and mark.line == 0 and ": line " not in words:  # Go's readers do not speak of the first one
+        # Go's parsers omit the line number for the first line.
+        if mark is not None and mark.line == 0 and ": line " not in words:
             words = words.replace("yaml: ", "yaml: line 1: ", 1)
         raise ConfigFileError(path, words) from error
     if first is None:

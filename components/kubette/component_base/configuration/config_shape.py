@@ -41,7 +41,7 @@ class Required:
 
 @dataclass(frozen=True, slots=True)
 class Between:
-    """A number of the type of `least`."""
+    """A number in a range. It must have the same type as `least`."""
 
     least: float
     most: float = 2**31 - 1
@@ -78,7 +78,10 @@ class Flaw(enum.Enum):
 
 
 class Place(NamedTuple):
-    """Go's errors name the innermost `struct`, and `fields`, which is the path without indexes and keys."""
+    """A position in a document.
+
+    Go's errors name the innermost `struct`, and `fields`, which is the path without indexes and keys.
+    """
 
     path: str = ""
     struct: str = ""
@@ -89,7 +92,10 @@ class Place(NamedTuple):
 
 
 class Problem(NamedTuple):
-    """For an unknown field, `value` and `shape` are those of the mapping that has it."""
+    """A mismatch between a value and its shape.
+
+    For an unknown field, `value` and `shape` are those of the mapping that has it.
+    """
 
     flaw: Flaw
     place: Place

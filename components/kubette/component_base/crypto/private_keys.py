@@ -1,8 +1,8 @@
 """Private keys as they are read from files.
 
-OpenSSL tests the primes of an RSA key each time the key is read, which takes longer than all else that is done with it
-at a start. Go's crypto/rsa only checks that the numbers fit together. So do we: by a signature that the key's own
-public half must verify.
+OpenSSL tests the primes of an RSA key each time the key is read, which takes longer than everything else that is done
+with the key at startup. Go's crypto/rsa only checks that the numbers fit together. We check that too, by making a
+signature and verifying it with the public key.
 """
 
 from typing import TYPE_CHECKING

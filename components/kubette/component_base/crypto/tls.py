@@ -29,7 +29,10 @@ _ANY_USAGE = "2.5.29.37.0"
 
 
 def is_fine_for_go(usage: str, code: int, der: bytes) -> bool:
-    """Go judges a certificate's purpose by its extended key usage. OpenSSL also looks at nsCertType and keyUsage."""
+    """Return whether Go would accept a certificate that OpenSSL has rejected.
+
+    Go judges a certificate's purpose by its extended key usage. OpenSSL also looks at nsCertType and keyUsage.
+    """
     if code != _INVALID_PURPOSE:
         return False
     from cryptography import x509
@@ -42,9 +45,10 @@ def is_fine_for_go(usage: str, code: int, der: bytes) -> bool:
 
 
 class Connection(ssl.SSLObject):
-    """OpenSSL judges a certificate's dates by the kernel's clock.
+    """A TLS connection that can check certificate dates against the machine's clock.
 
-    Where the machine's is another, they are judged here, right after the handshake.
+    OpenSSL uses the kernel's clock. If the machine's clock differs, the dates are checked here, right after the
+    handshake.
     """
 
     judges_dates = False
@@ -206,7 +210,7 @@ def check_pair(cert_file: str, key_file: str) -> None:
 
 
 def read_pem(path: str) -> str:
-    """Return a file's text, without the comments' letters that are not ASCII. Raises StartupError."""
+    """Return a PEM file's text, without the non-ASCII characters of its comments. Raises StartupError."""
     try:
         with open(path, encoding="ascii", errors="ignore") as file:
             return file.read()
@@ -324,8 +328,7 @@ def server_context(
 def trusting(ca_file: str = "") -> ssl.SSLContext:
     """Return a client that trusts this CA, or the system's, and verifies as Go does. Raises OSError.
 
-    `ssl.create_default_context` also wants key identifiers, since Python 3.13; many a certificate that was made by hand
-    has none.
+    `ssl.create_default_context` also wants key identifiers, since Python 3.13; many handmade certificates have none.
     """
     context = ssl.create_default_context(cafile=ca_file or None)
     if ca_file:
@@ -362,8 +365,7 @@ def client_context(
 
 
 class ReloadingPair:
-    """A server context whose certificate follows its files: call `refresh` when a connection or a timer gives the
-    occasion.
+    """A server context that reloads its certificate files. Call `refresh` for a new connection or from a timer.
 
     New handshakes use the new pair, open connections keep theirs (upstream's dynamiccertificates).
     """
@@ -383,13 +385,13 @@ class ReloadingPair:
     def refresh(self) -> bool:
         """Load the pair again if the files changed; returns whether it did.
 
-        While they do not go together the old pair stays.
+        The old pair stays in use while the new certificate and key do not match.
         """
         stamp = self._read_stamp()
         if stamp == self._stamp or stamp == (0, 0):
             return False
         try:
-            # OpenSSL keeps a certificate also when its key is refused after that: tried elsewhere first.
+            # Check the pair first, because OpenSSL keeps a new certificate even if it then rejects the key.
             check_pair(self._cert_file, self._key_file)
             _load(self._context, self._cert_file, self._key_file)
         except StartupError:

@@ -32,7 +32,10 @@ _DECODED_MAX = 256
 
 
 class Settings:
-    """What a context was given and cannot tell afterwards. Files are read at once, since they may change or vanish."""
+    """Records the settings that cannot be read back from a context.
+
+    Files are read at once, since they may change or vanish.
+    """
 
     def __init__(self, tolerates: Callable[[int, bytes], bool]) -> None:
         self._tolerates = tolerates
@@ -84,7 +87,7 @@ class Settings:
         return Connection(context, self._translate(context), wire, *args, **kwargs)
 
     def wrap_socket(self, context: ssl.SSLContext, sock: ssl.SSLSocket, *args: Any, **kwargs: Any) -> "Connection":
-        """The socket must be a blocking one, with or without a timeout."""
+        """Wrap a socket, which must be a blocking one, with or without a timeout."""
         # These are the base class's methods, since the socket's own would encrypt.
         wire = _Wire(lambda: socket.socket.recv(sock, _CHUNK_BYTES), lambda data: socket.socket.sendall(sock, data))
         return Connection(context, self._translate(context), wire, *args, **kwargs)
@@ -300,7 +303,10 @@ class Connection:
         return self._run(self._tls.send, data) if len(data) else 0
 
     def pending(self) -> int:
-        """uvloop reads only while this or its own buffer shows bytes, and pyOpenSSL does not count undecrypted ones."""
+        """Tell the event loop whether bytes are waiting.
+
+        uvloop reads only while this or its own buffer shows bytes, and pyOpenSSL does not count undecrypted ones.
+        """
         return self._tls.pending() or int(self._may_hold_records)
 
     def shutdown(self) -> None:

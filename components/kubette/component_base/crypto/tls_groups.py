@@ -13,7 +13,10 @@ _WITH_POST_QUANTUM = "*X25519MLKEM768/*X25519:P-256:P-384:P-521"
 
 
 def prefer_as_go_does(context: ssl.SSLContext) -> None:
-    """The host's order stays where OpenSSL cannot be reached, or refuses one of the groups (as in FIPS mode)."""
+    """Give a context Go's order of key exchange groups.
+
+    The host's order stays where OpenSSL cannot be reached, or refuses one of the groups (as in FIPS mode).
+    """
     groups = _WITH_POST_QUANTUM if ssl.OPENSSL_VERSION_INFO >= (3, 5) else _CLASSIC
     if set_groups := getattr(context, "set_groups", None):
         with contextlib.suppress(ssl.SSLError):

@@ -31,12 +31,12 @@ _OPENSSL = {
 }
 # The oldest version that a server may speak; ours never speak less than 1.2.
 VERSIONS = ("VersionTLS10", "VersionTLS11", "VersionTLS12", "VersionTLS13")
-# Those of TLS 1.3 are always on, in Go as well: naming them adds none for TLS 1.2.
+# TLS 1.3 suites are always enabled, as in Go. Naming them enables no suite for TLS 1.2.
 _ALWAYS = ("TLS_AES_128_GCM_SHA256", "TLS_AES_256_GCM_SHA384", "TLS_CHACHA20_POLY1305_SHA256")
 
 
 def openssl_ciphers(names: Iterable[str]) -> str:
-    """OpenSSL's list for Go's names; empty for none. Raises ValueError in upstream's words."""
+    """Convert Go's cipher names to an OpenSSL list, which may be empty. Raises ValueError with upstream's message."""
     found = []
     for name in names:
         if name not in _OPENSSL and name not in _ALWAYS:

@@ -1,8 +1,9 @@
-"""A port that speaks TLS as Go's servers do: who speaks plain HTTP to it is told so, and each connection gets the
-certificates of its moment.
+"""Serves TLS on a port as Go's servers do.
 
-Upstream does not count connections that have not finished their handshake. `Handshakes` does: anybody can make them,
-without credentials.
+A plain HTTP request gets an error response, and each new connection uses the current certificates.
+
+Upstream does not count connections that have not finished their handshake. `Handshakes` does, because anybody can open
+them without credentials.
 """
 
 import asyncio
@@ -18,8 +19,8 @@ from kubette.stdx.tasks import Scope
 log = logs.logger(__name__)
 
 BACKLOG = 1024
-HANDSHAKE_TIMEOUT_S = 10.0  # etcd's, and as long as client-go waits for one (TLSHandshakeTimeout)
-HANDSHAKES_MAX = 2048  # of one port; a thousand nodes that come back at once, with two connections each, fit
+HANDSHAKE_TIMEOUT_S = 10.0  # This is etcd's timeout, and also client-go's TLSHandshakeTimeout.
+HANDSHAKES_MAX = 2048  # This limit per port lets a thousand nodes reconnect at once, with two connections each.
 ACCEPT_RETRY_S = 0.5
 _HTTP_BEGINNINGS = (b"GET /", b"HEAD ", b"POST ", b"PUT /", b"OPTIO")
 _NOT_HTTPS = b"HTTP/1.0 400 Bad Request\r\n\r\nClient sent an HTTP request to an HTTPS server.\n"
@@ -36,7 +37,8 @@ class NoCertificate(Exception):
 class Handshakes:
     """The unfinished handshakes of one port.
 
-    The oldest makes room. If the newest were refused, silent connections would keep everybody out.
+    At the limit, the oldest handshake is dropped. If the newest were refused, silent connections would keep everybody
+    out.
     """
 
     def __init__(self, scope: Scope) -> None:
@@ -61,13 +63,13 @@ class Handshakes:
 
         def ended(_: object) -> None:
             self._pending.pop(task, None)
-            connection.close()  # not by the task: it may be cancelled before its first line
+            connection.close()  # The task cannot do this, because it may be cancelled before it starts.
 
         task.add_done_callback(ended)
 
 
 async def secure(connection: socket.socket, new_protocol: NewProtocol, context: ssl.SSLContext) -> None:
-    """Shake hands and give the connection to the protocol, or close it. Raises OSError or RuntimeError."""
+    """Do the TLS handshake and give the connection to the protocol, or close it. Raises OSError or RuntimeError."""
     handed_over = socket.socket(fileno=connection.detach())
     await asyncio.get_running_loop().connect_accepted_socket(
         new_protocol, handed_over, ssl=context, ssl_handshake_timeout=HANDSHAKE_TIMEOUT_S
@@ -113,7 +115,8 @@ async def _accept(
                 connection, _greet(connection, ip_family.host_port(peer[0], peer[1]), new_protocol, context)
             )
             if handshakes.is_full:
-                await asyncio.sleep(0)  # a flood never lets `accept` wait, and those that made room must get to close
+                # In a flood `accept` never waits, so yield to let the dropped connections close.
+                await asyncio.sleep(0)
 
 
 async def _greet(connection: socket.socket, peer: str, new_protocol: NewProtocol, context: CurrentContext) -> None:
@@ -121,7 +124,7 @@ async def _greet(connection: socket.socket, peer: str, new_protocol: NewProtocol
         async with asyncio.timeout(HANDSHAKE_TIMEOUT_S):
             await _wait_readable(connection)
             if connection.recv(5, socket.MSG_PEEK) in _HTTP_BEGINNINGS:
-                # closing with unread bytes would reset the connection, and the response be lost
+                # Closing with unread bytes would reset the connection and lose the response.
                 connection.recv(1 << 16)
                 connection.send(_NOT_HTTPS)
                 log.info(f"http: TLS handshake error from {peer}: client sent an HTTP request to an HTTPS server")
@@ -134,7 +137,7 @@ async def _greet(connection: socket.socket, peer: str, new_protocol: NewProtocol
             connection.send(_INTERNAL_ERROR_ALERT)
     except OSError as error:
         log.v(2, f"http: TLS handshake error from {peer}", err=error)
-    except RuntimeError:  # That is uvloop's word for a connection that was reset.
+    except RuntimeError:  # uvloop raises this for a connection that was reset.
         log.v(2, f"http: TLS handshake error from {peer}", err="connection reset by peer")
 
 

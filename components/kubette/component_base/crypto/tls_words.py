@@ -6,7 +6,7 @@ import time
 from collections.abc import Mapping
 from typing import Any
 
-# OpenSSL's reasons. An alert is what the other side said of us.
+# These are OpenSSL's reasons. An alert is an error that the peer has sent to us.
 _HANDSHAKE_FAILURES = {
     "PEER_DID_NOT_RETURN_A_CERTIFICATE": "tls: client didn't provide a certificate",
     "HTTP_REQUEST": "tls: first record does not look like a TLS handshake",
@@ -42,7 +42,7 @@ _VERIFY_FAILURES = {
 
 
 def out_of_date(now: float, begin: float, end: float) -> ssl.SSLCertVerificationError:
-    """Return the refusal of a certificate that holds from `begin` to `end`."""
+    """Return the error message for a certificate that is valid only from `begin` to `end`."""
     side, limit = ("before", begin) if now < begin else ("after", end)
     current = time.strftime("%Y-%m-%dT%H:%M:%SZ", time.gmtime(now))
     passed = time.strftime("%Y-%m-%dT%H:%M:%SZ", time.gmtime(limit))

@@ -1,6 +1,6 @@
-"""The connection of somebody who asks for a server's health every second or two.
+"""A persistent connection for health checks that repeat every second or two.
 
-Dialled anew each time, its TLS handshakes are half of an idle cluster's work.
+With a new connection for each check, TLS handshakes would be half of an idle cluster's work.
 """
 
 import asyncio
@@ -10,11 +10,11 @@ from collections.abc import Mapping
 
 from kubette.component_base.http import http1
 
-BODY_BYTES_MAX = 10 * 1024  # what upstream reads of a probe's answer
+BODY_BYTES_MAX = 10 * 1024  # Upstream reads this much of a probe's response.
 
 
 class HealthLine:
-    """Open from one request to the next, unless their headers say `Connection: close`. One request at a time."""
+    """A connection that carries one request at a time, and stays open unless a header says `Connection: close`."""
 
     def __init__(self) -> None:
         self._kept: tuple[tuple[str, int], http1.Asking] | None = None
@@ -29,7 +29,7 @@ class HealthLine:
         if self._kept is not None and self._kept[0] == address:
             (_, server) = self._kept
             self._kept = None
-            with contextlib.suppress(OSError, http1.ProtocolError):  # the server may be another process by now
+            with contextlib.suppress(OSError, http1.ProtocolError):  # The server may have restarted since.
                 return await self._ask(address, server, target, headers)
         self.close()
         return await self._ask(
@@ -46,7 +46,7 @@ class HealthLine:
             head = await server.answer()
             body = await server.read_beginning(BODY_BYTES_MAX)
         except BaseException:
-            server.writer.transport.abort()  # who does not answer would not answer the end of TLS either
+            server.writer.transport.abort()  # An unresponsive server would not complete a TLS shutdown either.
             raise
         if server.may_ask_again():
             self._kept = address, server

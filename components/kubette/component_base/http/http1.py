@@ -48,7 +48,7 @@ class RequestHead(Head):
 @dataclass(frozen=True, slots=True)
 class AnswerHead(Head):
     status: int
-    received: bytes  # as it came, with whatever came right behind it
+    received: bytes  # the raw head, and any bytes that arrived right after it
 
 
 class _Side:
@@ -108,7 +108,7 @@ class Asking(_Side):
         await self.writer.drain()
 
     async def answer(self) -> AnswerHead:
-        """End the request, and wait for the final answer or a change of protocol."""
+        """End the request, and wait for the final response or a change of protocol."""
         if end := self._http.send(h11.EndOfMessage()):
             transports.write(self.writer, end)
         received = b""
@@ -146,7 +146,7 @@ class Answering(_Side):
         super().__init__(h11.SERVER, reader, writer)
 
     async def request(self) -> RequestHead:
-        """Reads no further than the head: what follows may be another protocol's. Raises EOFError too."""
+        """Read only the request's head, because another protocol may follow it. Also raises EOFError."""
         try:
             self._http.receive_data(await self.reader.readuntil(b"\r\n\r\n"))
         except asyncio.LimitOverrunError:

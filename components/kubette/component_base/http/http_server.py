@@ -34,9 +34,10 @@ class ListenError(StartupError):
 
 
 class _Complaints(logging.Logger):
-    """aiohttp logs a malformed request with a traceback and the offending line, which may hold a token.
+    """Filters aiohttp's log messages about misbehaving clients.
 
-    It does the same for a client that hangs up while its handler reads or writes. Go's servers say nothing of either.
+    aiohttp logs a malformed request with a traceback and the offending line, which may hold a token. It does the same
+    for a client that hangs up while its handler reads or writes. Go's servers say nothing of either.
     """
 
     def handle(self, record: logging.LogRecord) -> None:
@@ -46,7 +47,7 @@ class _Complaints(logging.Logger):
 
 
 def _is_race_of_shutdown(error: BaseException | None) -> bool:
-    """aiohttp trips over its own future when a request ends at the instant at which a shutdown stops waiting for it."""
+    """Detect the error that aiohttp raises when a request ends just as a shutdown stops waiting for it."""
     if not isinstance(error, asyncio.InvalidStateError):
         return False
     frames = traceback.extract_tb(error.__traceback__)
@@ -56,8 +57,8 @@ def _is_race_of_shutdown(error: BaseException | None) -> bool:
 LOGGER = _Complaints("aiohttp.server", logging.WARNING)
 OPTIONS: dict[str, Any] = {
     "access_log": None,
-    "auto_decompress": False,  # as in Go: a few bytes of gzip may be a great many
-    "keepalive_timeout": KEEPALIVE_S,  # also for a request's head, however it trickles in
+    "auto_decompress": False,  # As in Go. A few bytes of gzip can expand enormously.
+    "keepalive_timeout": KEEPALIVE_S,  # This also limits the time for a request's head that arrives slowly.
     "logger": LOGGER,
     "max_field_size": 1 << 16,
     "max_line_size": 1 << 16,

@@ -1,7 +1,7 @@
 """Joins a client's upgraded HTTP connection with one to a backend, byte for byte (exec, attach, port-forward, proxies;
 SPDY and WebSocket alike).
 
-What the two have agreed on in their handshake is not looked at. Both directions have back-pressure.
+The tunnel does not inspect the protocol that the two sides have negotiated. Both directions have back-pressure.
 """
 
 import asyncio
@@ -31,7 +31,7 @@ async def join(request: web.BaseRequest, backend: Asking, switched: AnswerHead, 
         transport.write(switched.received)
         # aiohttp has no public name for these bytes. A default would lose them silently if it renamed the attribute.
         client.data_received(bytes(original._message_tail))
-        with contextlib.suppress(OSError, RuntimeError):  # the latter is uvloop's word for a connection that was reset
+        with contextlib.suppress(OSError, RuntimeError):  # uvloop raises RuntimeError for a reset connection.
             async with asyncio.timeout(timeout_s), Scope() as scope:
                 ways = [scope.start(client.to_backend(backend.writer)), scope.start(client.to_client(backend.reader))]
                 await asyncio.wait(ways, return_when=asyncio.FIRST_COMPLETED)
@@ -40,7 +40,7 @@ async def join(request: web.BaseRequest, backend: Asking, switched: AnswerHead, 
             transport.close()
         # The server that accepted the connection must forget it.
         original.connection_lost(None)
-    # There is nothing to answer on a connection that is gone: this ends the handler without a word in the log.
+    # The connection is gone, so there is no response to send. This ends the handler without a log line.
     raise asyncio.CancelledError
 
 

@@ -47,7 +47,7 @@ def _of_archive(directory: Path) -> str:
 
 
 def _of_git_url(directory: Path) -> str:
-    """Installers record the commit of a git URL (PEP 610)."""
+    """Return the commit that the installer has recorded for a git URL (PEP 610)."""
     for record in directory.parent.glob("kubette-*.dist-info/direct_url.json"):
         match json.loads(record.read_text()):
             case {"vcs_info": {"commit_id": str(found)}}:

@@ -1,8 +1,8 @@
-"""Which directories a machine, and a container on it, needs so that our programs run in it: Python, the virtual
-environment, our source.
+"""Finds the directories that machines and containers need to run our programs.
 
-Works for a Python of the system, of pyenv, of uv, or of conda, with the virtual environment anywhere, a home included:
-only these directories are shown, read-only, at their own paths.
+They hold Python, the virtual environment and our source. Python may come from the system, pyenv, uv or conda, and the
+virtual environment may be anywhere, even in a home directory. Only these directories are mounted, read-only and at
+their own paths.
 """
 
 import importlib.metadata
@@ -14,7 +14,7 @@ from pathlib import Path
 from kubette.component_base.installation import shipped_files
 from kubette.stdx import package
 
-# Names directories beside this environment's own packages (`machines/disk/own_python.py` writes it).
+# This file adds directories to the environment's import path. `machines/disk/own_python.py` writes it.
 PATH_FILE = "kubette.pth"
 
 SYSTEM_TREES = (Path("/usr"), Path("/bin"), Path("/sbin"), Path("/lib"), Path("/lib64"), Path("/nix"))
@@ -43,7 +43,7 @@ def is_installation(folder: Path) -> bool:
 
 
 def source_trees() -> list[Path]:
-    """Our source: the directory that holds the package, and in a checkout the manifests and units beside it."""
+    """Return the directory that holds the package and, in a checkout, the manifests and units beside it."""
     named = Path(sysconfig.get_path("purelib"), PATH_FILE)
     more = [Path(line) for line in named.read_text().splitlines()] if named.exists() else []
     return [
@@ -64,7 +64,7 @@ def covering(trees: list[Path]) -> list[Path]:
 
 
 def trees() -> list[Path]:
-    """Every directory to show beside the system's."""
+    """Return the directories that a machine needs in addition to the system's."""
     prefixes = [Path(p) for p in (sys.prefix, sys.base_prefix, sys.exec_prefix, sys.base_exec_prefix)]
     prefixes += [hop.parent.parent for hop in python_hops() if is_installation(hop.parent.parent)]
     prefixes += [prefix.resolve() for prefix in prefixes]

@@ -1,13 +1,12 @@
 """Pure: our programs by upstream's names, and the script that starts one of them.
 
-They are no console scripts of the package: on the machines of a cluster they stand before the host's
-(`machines/disk/programs.py`), on the host itself they must not hide a `systemctl` or an `etcd` that is there. `kubette`
-alone is installed for the host's user.
+They are not console scripts of the package, because they must not hide the host's own `systemctl` or `etcd`. They take
+precedence only on a cluster's machines (`machines/disk/programs.py`). Only `kubette` is installed for the host's user.
 """
 
 import shlex
 
-# Name → `module:function`, where the function takes the arguments without the program's name and answers the exit code.
+# Name → `module:function`, where the function takes the arguments without the program's name and returns the exit code.
 COMPONENTS = {
     "etcd": "kubette.etcd.__main__:main",
     "etcdctl": "kubette.etcdctl.__main__:main",
@@ -26,7 +25,7 @@ COMPONENTS = {
     "crictl": "kubette.runtime.crictl.program:main",
     "kubette-init": "kubette.init.__main__:main",
 }
-# What speaks to a machine's PID 1, and has nothing to say elsewhere.
+# These programs talk to a machine's PID 1, and are useless elsewhere.
 OF_INIT = {
     "systemctl": "kubette.init.commands.systemctl:main",
     "journalctl": "kubette.init.commands.journalctl:main",
@@ -36,7 +35,7 @@ OF_INIT = {
 # Our ctr works only with our runtime, so it must not hide the real one on a host.
 PROGRAMS = COMPONENTS | OF_INIT | {"ctr": "kubette.runtime.ctr:main"}
 
-SHEBANG_BYTES_MAX = 127  # of a kernel before 5.1; a longer one is cut off
+SHEBANG_BYTES_MAX = 127  # Kernels before 5.1 truncate a longer line.
 HEAD_BYTES = 4096
 
 

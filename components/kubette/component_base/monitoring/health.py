@@ -6,7 +6,7 @@ from aiohttp import web
 
 from kubette.component_base.monitoring.slis import CONTENT_TYPE, PATH, Slis
 
-Check = Callable[[], Awaitable[str | None]]  # answers None when healthy, else the reason
+Check = Callable[[], Awaitable[str | None]]  # returns None when healthy, or else the reason
 
 
 def install(app: web.Application, path: str, checks: dict[str, Check], slis: Slis | None = None) -> None:

@@ -109,7 +109,8 @@ class Histogram:
         self.help = help
         self.label_names = tuple(label_names)
         self.buckets = tuple(buckets)
-        # One count a bucket, +Inf, then the sum; without labels there is one series, from the beginning.
+        # A series holds one count per bucket, then +Inf, then the sum. Without labels, the only series exists from the
+        # start.
         self._series: dict[tuple[str, ...], list[float]] = {} if label_names else {(): [0.0] * (len(self.buckets) + 2)}
 
     def observe(self, value: float, *label_values: str) -> None:
@@ -151,7 +152,7 @@ class Registry:
         self._metrics: dict[str, Metric] = {}
 
     def add(self, metric: Metric) -> None:
-        """Register a metric of the process's own making."""
+        """Register a custom metric."""
         assert metric.name not in self._metrics, f"metric registered twice: {metric.name}"
         self._metrics[metric.name] = metric
 

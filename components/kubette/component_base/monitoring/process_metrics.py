@@ -37,7 +37,7 @@ def _tasks() -> float:
     try:
         return float(len(asyncio.all_tasks()))
     except RuntimeError:
-        return 0.0  # asked outside a loop
+        return 0.0  # No event loop is running.
 
 
 def register(registry: Registry) -> None:

@@ -1,13 +1,13 @@
-"""Pure: names of machines (hostname(5)): which are valid, and what a free text becomes."""
+"""Pure: validates host names (hostname(5)), and derives them from free text."""
 
 import re
 
-LENGTH_MAX = 64  # the kernel's
+LENGTH_MAX = 64  # the kernel's limit
 _LABEL = re.compile(r"[A-Za-z0-9_](?:[A-Za-z0-9_-]*[A-Za-z0-9_])?")
 
 
 def is_valid(name: str) -> bool:
-    """Labels of letters, digits and hyphens, with dots between them."""
+    """Return whether a name consists of dot-separated labels of letters, digits and hyphens."""
     return len(name) <= LENGTH_MAX and all(_LABEL.fullmatch(label) for label in name.split("."))
 
 

@@ -38,7 +38,10 @@ class InitError(Exception):
 
 
 class InitUnavailable(ConnectionError):
-    """No init answers: not a machine, or it is going down. A call that was under way may or may not have happened."""
+    """init does not respond, because this is not a machine or it is shutting down.
+
+    A call in flight may or may not have taken effect.
+    """
 
 
 class Connection:
@@ -103,7 +106,7 @@ class Connection:
                     self._event_taken.clear()
                     await self._event_taken.wait()
         except (OSError, ValueError, asyncio.QueueFull):
-            pass  # the ending below tells everyone who waits
+            pass  # The cleanup below notifies all waiters.
         finally:
             self._closed = True
             for answer in self._calls.values():
@@ -163,7 +166,7 @@ class Attachment:
         await self._connection.call("WriteInput", name=self._name, data=base64.b64encode(data).decode())
 
     async def close_input(self) -> None:
-        """End of file on the unit's standard input."""
+        """Close the unit's standard input."""
         await self._connection.call("WriteInput", name=self._name, data="", eof=True)
 
     async def resize(self, width: int, height: int) -> None:

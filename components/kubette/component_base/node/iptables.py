@@ -70,7 +70,10 @@ async def _plant(canary: str, retry_s: float, family: Family) -> None:
 
 
 async def _wait_for_end_of_flush(canary: str, family: Family) -> None:
-    """The tables are flushed one by one, so rules that are written too early would be deleted again."""
+    """Wait until all tables are flushed.
+
+    They are flushed one by one, so rules that are written too early would be deleted again.
+    """
     with contextlib.suppress(TimeoutError):
         async with asyncio.timeout(_FLUSH_TIMEOUT_S):
             for table in CANARY_TABLES[1:]:
@@ -104,7 +107,7 @@ async def _run(program: str, *args: str, text: str = "") -> str:
 
 
 async def _start(program: str, args: tuple[str, ...], text: str) -> asyncio.subprocess.Process:
-    """The input is a file in memory, so a program that ends without reading it breaks no pipe."""
+    """Start a program. Its input is an in-memory file, so no pipe breaks if it exits without reading."""
     pipe = asyncio.subprocess.PIPE
     fd = descriptors.memory_file("rules")
     try:

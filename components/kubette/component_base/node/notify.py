@@ -1,4 +1,4 @@
-"""sd_notify(3): how a program of a `Type=notify` unit says that it serves."""
+"""Lets the program of a `Type=notify` unit report that it is ready (sd_notify(3))."""
 
 import contextlib
 import os
@@ -6,7 +6,7 @@ import socket
 
 
 def ready() -> None:
-    """Tell init that this program serves, if its unit has asked for that."""
+    """Tell init that this program is ready, if its unit has asked for that."""
     path = os.environ.get("NOTIFY_SOCKET", "")
     if path:
         with socket.socket(socket.AF_UNIX, socket.SOCK_DGRAM) as notify, contextlib.suppress(OSError):

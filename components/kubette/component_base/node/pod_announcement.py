@@ -1,9 +1,9 @@
-"""A new pod's address, told by the runtime to the node's network agent before any container starts: so a pod is
-isolated before it can speak.
+"""Lets the runtime announce a new pod's address to the node's network agent, as a CNI plugin would.
 
-It is what a CNI plugin tells its agent elsewhere. The agent (kube-proxy) listens only while there are network policies,
-on an abstract socket of the machine's network: where nobody listens nothing is waited for. One JSON line there,
-`{"pod": "namespace/name", "address": "10.244.1.2"}`; the response is a line when the rules are in force.
+This happens before any container starts, so the pod is isolated before it can send traffic. The agent (kube-proxy)
+listens on an abstract socket in the machine's network namespace, and only while there are network policies. If it is
+not listening, the runtime does not wait. The request is one JSON line, `{"pod": "namespace/name", "address":
+"10.244.1.2"}`. The agent responds with a line once the rules are in force.
 """
 
 import asyncio
@@ -13,12 +13,12 @@ import socket
 from collections.abc import AsyncIterator, Awaitable, Callable
 
 _ADDRESS = "\0kubette-network-agent"
-_TIMEOUT_S = 2.0  # then the pod starts anyway
+_TIMEOUT_S = 2.0  # After this time the pod starts anyway.
 _LINE_BYTES_MAX = 4096
 
 
 async def announce(pod: str, address: str) -> None:
-    """Return when the pod may start."""
+    """Announce a pod's address, and wait until the pod may start."""
     sock = socket.socket(socket.AF_UNIX, socket.SOCK_STREAM | socket.SOCK_NONBLOCK)
     try:
         sock.connect(_ADDRESS)
@@ -46,7 +46,7 @@ async def listening(announced: Callable[[str, str], Awaitable[None]]) -> AsyncIt
                 await announced(str(message["pod"]), str(message["address"]))
                 writer.write(b"\n")
         except (OSError, TimeoutError, ValueError, LookupError, TypeError):
-            pass  # a pod must not wait for what it cannot get
+            pass  # Closing the connection lets the pod start instead of waiting in vain.
         finally:
             writer.close()
 

@@ -57,7 +57,7 @@ def rows() -> Iterator[Row]:
         )
 
 
-@functools.cache  # etcd asks several times while it starts, and each answer reads the whole table.
+@functools.cache  # etcd asks several times while it starts, and each call reads the whole table.
 def of_release(program: str, minor: int = 0) -> tuple[Row, ...]:
     """Return the flags that upstream's program has in this minor release. etcd's rows name no release."""
     return tuple(row for row in rows() if program in row.programs and row.since <= minor <= row.until)

@@ -36,7 +36,7 @@ _APPLIED = {
     **_table((*RUNTIME, "cni"), bin_dir="", bin_dirs=["/opt/cni/bin"], conf_dir="/etc/cni/net.d"),
     **_table(SERVER, stream_server_port="0"),
 }
-# What another value of these asks for is true here already.
+# These accept other values, because the runtime already behaves as those values ask.
 _GRANTED = {
     **_table(IMAGES, discard_unpacked_layers=False, use_local_image_pull=False),
     **_table(RUNTIME, disable_apparmor=False, restrict_oom_score_adj=False, ignore_deprecation_warnings=[]),
@@ -83,7 +83,7 @@ _AUTH_KEYS = ("username", "password", "auth", "identitytoken")
 
 
 def _as_for_runc(keys: Keys) -> Keys:
-    """All handlers have the same settings, which the tables list for runc."""
+    """Map any handler's setting to the same setting of runc, which is the only handler that the tables list."""
     return (*_HANDLER, *keys[len(_HANDLER) :]) if keys[: len(HANDLERS)] == HANDLERS else keys
 
 
