@@ -23,7 +23,7 @@ if TYPE_CHECKING:
     from kubette.component_base.logs import Logger
 
 FLAGS = flag_table.flag_set()
-USAGE_CODE = 2  # Go's, for a command line that cannot be read
+USAGE_CODE = 2  # Go's exit code for an invalid command line
 
 
 class _StartFailure(run.StartupError):
@@ -106,7 +106,7 @@ def main(argv: Sequence[str] | None = None) -> int:
         sys.stdout.write(f"{flag_usage.flags()}\n")
         return 0
     except flags.VersionRequested:
-        pass  # answered below
+        pass  # The version is printed below.
     server = version.server_version(dict(os.environ))
     line = (
         f"etcd Version: {server}\nGit SHA: kubette\nGo Version: python{sys.version.split()[0]}\n"

@@ -15,7 +15,7 @@ log = logs.logger(__name__)
 
 def starting(config: Config, version: str) -> None:
     """Log the version and the options that the server starts with."""
-    # pathlib's raises for what may not be read
+    # pathlib's glob would raise an error for an unreadable directory.
     is_initialized = bool(glob.glob(f"{glob.escape(config.wal_dir)}/*.wal"))
     log.info(
         "starting an etcd server",
@@ -66,7 +66,7 @@ def serving_clients(url: str, traffic: str) -> None:
 
 @contextlib.contextmanager
 def closing(config: Config) -> Iterator[None]:
-    """While a member ends."""
+    """Log the beginning and the end of a member's shutdown around the block."""
     whose = {"name": config.name, "data_dir": config.data_dir}
     urls = {"advertise_peer_urls": config.advertise_peer_urls, "advertise_client_urls": config.advertise_client_urls}
     log.info("closing etcd server", **whose, **urls)

@@ -54,11 +54,11 @@ from kubette.stdx.clock import SYSTEM_CLOCK
 from kubette.stdx.tasks import Scope
 
 log = logs.logger(__name__)
-# KV looks at the request
+# The calls that a learner serves. The KV service decides for each request.
 _BY_LEARNERS = (b"/etcdserverpb.KV/", b"/etcdserverpb.Maintenance/Status", b"/etcdserverpb.Maintenance/Snapshot")
 CERTIFICATE_REFRESH_S = 10.0
-DEFAULT_PING_MIN_S = 300.0  # grpc-go's own, which holds when etcd says nothing
-# requests wait no longer than this for the thread that writes a snapshot (Python's default: ten times as long)
+DEFAULT_PING_MIN_S = 300.0  # grpc-go's default, which applies unless etcd sets a value
+# Requests wait at most this long for the thread that writes a snapshot. Python's default is ten times as long.
 THREAD_SWITCH_S = 0.0005
 
 
@@ -167,7 +167,7 @@ async def _hand_over(server: Server, peers: Transport, election_s: float) -> Non
 
 
 class _Port:
-    """One side's listeners, clients' or members': its TLS, and who is let in."""
+    """The listeners for either clients or peers, with their TLS and their checks of client certificates."""
 
     def __init__(self, context: ssl.SSLContext | None, files: Tls, endpoint: str, scope: Scope, config: Config) -> None:
         self._context = context
@@ -187,7 +187,7 @@ class _Port:
         streams_body: Callable[[str], bool] = lambda _: False,
         later: bool = False,
     ) -> asyncio.Server:
-        """Listen on a URL while the stack is open; with `later` it is the caller who lets the server begin."""
+        """Listen on a URL while the stack is open. With `later`, the caller must start the server itself."""
         server = await listener.listen(
             url,
             self._context,
@@ -218,7 +218,7 @@ class _Port:
 
 
 class _Services:
-    """The services of one server, and who answers which path."""
+    """The services of one server, and the routing of paths to them."""
 
     def __init__(self, config: Config, versions: VersionMonitor, server: Server, peers: Transport) -> None:
         version = versions.own
@@ -265,7 +265,7 @@ class _Services:
         self._rooms = rooms
 
     def admit(self, call: Call) -> "asyncio.Future[None] | None":
-        """Before each call by gRPC; it costs next to nothing where there are no users. Raises RpcError."""
+        """Admit a gRPC call. This costs almost nothing if there are no users. Raises RpcError."""
         server = self._server
         token = b""
         name = ""
@@ -288,7 +288,7 @@ class _Services:
         return {path.decode().split("/")[1] for path in self.methods}
 
     async def handle_client(self, request: http1.Request) -> http1.Response:
-        # All requests of a connection are one task: nobody inherits who made the one before.
+        # All requests of a connection run in one task, so clear the previous request's credentials.
         self._server.callers.identify(Credentials())
         if self._pprof and (answer := await pprof.handle(request)) is not None:
             return answer
@@ -341,7 +341,7 @@ def _start(
 async def _drive(raft: RaftLoop) -> None:
     """Run the Raft loop. Raises StartupError when the disk fails.
 
-    Never try again then: a second fsync may succeed although the data is gone.
+    A failed write is never retried, because a second fsync may succeed although the data is gone.
     """
     try:
         await raft.run()
@@ -367,8 +367,7 @@ async def _run(
 ) -> None:
     client_context = tls_contexts.server_context(config.client_tls)
     if client_context is not None:
-        # gRPC clients offer h2 alone; who offers both (curl, browsers) wants the HTTP APIs, which are served by
-        # HTTP/1.1.
+        # gRPC clients offer only h2. Clients that offer both (curl, browsers) want the HTTP APIs, which use HTTP/1.1.
         client_context.set_alpn_protocols(["http/1.1", "h2"])
     pairs.append((client_context, config.client_tls))
     scope.start(_follow_certificates(pairs), name="certificates")
@@ -404,14 +403,14 @@ async def _run(
     for url in config.listen_client_http_urls:
         announcements.serving_clients(url, "http")
     notify.ready()
-    # What was loaded lives as long as the process: the collector need not look at it again.
+    # The objects loaded so far live as long as the process, so the garbage collector can skip them.
     gc.collect()
     gc.freeze()
     await scope.wait()
 
 
 async def _follow_certificates(contexts: Sequence[tuple[ssl.SSLContext | None, Tls]]) -> None:
-    """Renewed certificates are used for new connections, without a restart."""
+    """Reload renewed certificates, so that new connections use them without a restart."""
     pairs = [
         tls.ReloadingPair(context, files.cert_file, files.key_file)
         for context, files in contexts
@@ -427,7 +426,8 @@ async def _follow_certificates(contexts: Sequence[tuple[ssl.SSLContext | None, T
 async def _until(scope: Scope, event: asyncio.Event) -> None:
     """Wait for `event`.
 
-    A part that fails raises here, and is not taken for the request to end, after which a leader hands over.
+    If a task fails, its error is raised here. It must not be mistaken for a request to shut down, which makes a leader
+    hand over.
     """
     waits = [scope.start(event.wait()), scope.start(scope.wait())]
     try:

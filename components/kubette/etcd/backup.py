@@ -1,8 +1,7 @@
-"""A copy of a member's data directory from which another cluster begins: what upstream calls `backup`, the way before
-snapshots.
+"""Copies a member's data directory to start another cluster (upstream's `backup`, which predates snapshots).
 
-The copy holds the state at the end of the log, as a snapshot with an empty log behind it, under new ids and without the
-old members; a member started from it with `--force-new-cluster` is the first of the new cluster.
+The copy holds the state at the end of the log, as a snapshot followed by an empty log. It has new IDs and none of the
+old members. A member started from it with `--force-new-cluster` is the first of the new cluster.
 """
 
 import time
@@ -19,7 +18,7 @@ from kubette.etcd_api.metadata_pb2 import Metadata
 from kubette.raft.messages import ConfState, HardState
 from kubette.stdx import system_errors
 
-# Upstream's, of the only member of the copy until the flag gives it the addresses that it is started with.
+# Upstream's placeholders for the copy's only member, until `--force-new-cluster` gives it its real addresses.
 NAME = "etcdctl-v2-backup"
 PEER_URL = "http://use-flag--force-new-cluster:2080"
 

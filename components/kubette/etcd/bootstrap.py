@@ -33,7 +33,7 @@ from kubette.raft.node import Node
 
 log = logs.logger(__name__)
 BOOTSTRAP_TIMEOUT_S = 1.0  # for asking whether this member has run before
-PANIC_CODE = 2  # Go's
+PANIC_CODE = 2  # Go's exit code after a panic
 
 
 @dataclass(slots=True)
@@ -51,7 +51,7 @@ class Booted:
 
 
 class InvalidDowngrade(StartupError):
-    """The cluster works as a newer release than this member runs. Upstream panics."""
+    """The cluster's version is newer than this member's release. Upstream panics."""
 
     def __init__(self, server: str, cluster: str) -> None:
         super().__init__("invalid downgrade; server version is lower than determined cluster version")
@@ -80,7 +80,7 @@ async def open_member(config: Config, peer_context: ssl.SSLContext | None, serve
         booted = open_files(config, fresh, seeds, SYSTEM_DISK, random.Random())
         _check_not_downgraded(booted, server_version)
         if not SYSTEM_DISK.exists(snap_directory / "db"):
-            # Those who make backups look for the file, even before the member's first commit.
+            # Backup tools look for the file, even before the member's first commit.
             snapshotter.write_database(snap_directory / "db", snapshotter.capture(booted.state, ConfState()))
         return booted
     except OSError as error:
@@ -123,7 +123,7 @@ def _check_no_database(path: Path, wal_dir: Path) -> None:
 
 
 def _index_of(database: Path, disk: Disk) -> int:
-    """Up to where a database is applied; 0 when there is none. Raises SnapshotError."""
+    """Return a database's applied index, or 0 if there is no database. Raises SnapshotError."""
     state = empty_state(min_ttl=1)
     if disk.exists(database):
         snapshotter.load_database(database, state, disk)
@@ -289,8 +289,9 @@ def _open_held(
         pre_vote=config.pre_vote,
         check_quorum=True,
     )
-    # What was committed stays so: a state that is ahead of the log's record of it proves that it was.
-    is_made_by = _seems_made_by if config.force_new_cluster else _is_made_by  # who goes on alone contradicts nobody
+    # An applied entry must have been committed, even if the log's commit index is still behind it.
+    # With --force-new-cluster a probable match is enough, because no other member can disagree.
+    is_made_by = _seems_made_by if config.force_new_cluster else _is_made_by
     committed = max(contents.hard_state.commit, state.applied_index if is_made_by(raft_log, state) else 0)
     hard_state = HardState(contents.hard_state.term, contents.hard_state.vote, committed)
     log_file.fsyncs = config.fsync
@@ -302,7 +303,7 @@ def _open_held(
             entries = []
         raft_log, hard_state = forced.alone(metadata.NodeID, state.membership, snapshot, entries, hard_state, log_file)
     elif state.applied_index > raft_log.last_index and _is_alone(metadata.NodeID, state):
-        # A copy of a running member's directory has got the log before the database. No leader will send the rest.
+        # A copy of a running member's directory may have an older log than database. No leader will send the rest.
         log.warning("Continued from a database that is ahead of the log", index=state.applied_index)
         snapshot, hard_state = forced.begin_at(state, contents.entries, hard_state, log_file, snap_directory, disk)
         raft_log = RaftLog(snapshot, [])
@@ -360,7 +361,7 @@ def load_state(
         )
     raft_log = RaftLog(snapshot, contents.entries)
     if not state.applied_term and state.applied_index <= max(contents.hard_state.commit, snapshot.index):
-        # A database of etcd 3.4 does not say; what is committed is the same in every log.
+        # A database of etcd 3.4 does not record its term. A committed entry has the same term in every log.
         state.applied_term = raft_log.term(state.applied_index) or 0
     if snapshot.index:
         snapshotter.load_v2(state, snapshot)
@@ -377,7 +378,8 @@ def _members_of_the_log(state: State, entries: list[Entry]) -> None:
             break
         if entry.type is not EntryType.NORMAL:
             change, context, _ = raft_codec.conf_change_of(entry)
-            with contextlib.suppress(membership.MembershipError):  # refused, then and now
+            # A change that was rejected before is rejected again.
+            with contextlib.suppress(membership.MembershipError):
                 believed.check_change(change, context)
                 believed.apply_change(change, context)
         elif entry.data:

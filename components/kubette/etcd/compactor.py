@@ -12,11 +12,11 @@ from kubette.etcd_api.errors import RpcError
 
 log = logs.logger(__name__)
 REVISION_CHECK_S = 300.0  # upstream's revision mode looks every five minutes
-SAMPLES = 10  # a retention period
+SAMPLES = 10  # per retention period
 
 
 async def run(server: Server, config: Config) -> None:
-    """Compact what is older than the retention says, for ever."""
+    """Keep compacting the revisions that are older than the retention."""
     if config.compact_by_revision:
         while True:
             await asyncio.sleep(REVISION_CHECK_S)

@@ -7,7 +7,7 @@ import asyncio
 from kubette.etcd.member.server import Server
 from kubette.etcd.services.watch import Watch
 
-HOUSEKEEPING_S = 0.25  # timeouts of requests are as exact as this
+HOUSEKEEPING_S = 0.25  # This is also the resolution of request timeouts.
 
 
 async def run(server: Server, watch: Watch, election_s: float) -> None:

@@ -6,7 +6,7 @@ from kubette.stdx import system_errors
 
 
 def lock_all() -> None:
-    """Lock the pages of the process, now and from now on. Raises StartupError when the limits do not allow it."""
+    """Lock the current and future pages of the process. Raises StartupError if the limits do not allow it."""
     try:
         syscalls.lock_memory()
     except OSError as error:

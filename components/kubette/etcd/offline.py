@@ -1,6 +1,6 @@
-"""The data directory of a member that does not run: its state up to the end of its log, and what is made out of it.
+"""Reads and converts the data directory of a stopped member, up to the end of its log.
 
-Counterpart of what upstream's `etcdctl migrate` and `backup` do with the files. Nothing here talks to anybody.
+This is the counterpart of what upstream's `etcdctl migrate` and `backup` do with the files. It uses no network.
 """
 
 import heapq
@@ -35,7 +35,7 @@ class OfflineError(Exception):
 
 @contextmanager
 def held(data_dir: Path, wal_dir: Path, wait: Callable[[Path], None]) -> Iterator[None]:
-    """Keep members off the directory; `wait` is told (once) of a lock that one holds, before that is waited for."""
+    """Lock the directory against members. If a member holds the lock, call `wait` once and then block."""
     told = False
     while segments := sorted(wal_dir.glob(wal.SEGMENT_NAMES)):
         with segments[-1].open("rb") as file:
@@ -46,7 +46,8 @@ def held(data_dir: Path, wal_dir: Path, wait: Callable[[Path], None]) -> Iterato
                     wait(data_dir / "member" / "snap" / "db")
                 told = True
                 disk.lock(file.fileno(), wait=True)
-            if max(wal_dir.glob(wal.SEGMENT_NAMES)) == segments[-1]:  # else who had it goes on in the next one
+            # If there is a newer segment, the lock's holder has moved on to it.
+            if max(wal_dir.glob(wal.SEGMENT_NAMES)) == segments[-1]:
                 yield
                 return
     yield
@@ -180,7 +181,7 @@ def node_json(node: Mapping[str, object]) -> bytes:
 
 
 def write_pairs(data_dir: Path, state: State, pairs: list[KeyValue]) -> None:
-    """Write the database anew, with these pairs at their revisions: what else is at a revision goes."""
+    """Rewrite the database with these pairs at their revisions, replacing any records that are there."""
     members = state.membership.sorted()
     voters = tuple(each.id for each in members if not each.is_learner)
     learners = tuple(each.id for each in members if each.is_learner)

@@ -90,7 +90,7 @@ def when_calling(files: Tls) -> Tls:
 def client_context(files: Tls) -> ssl.SSLContext | None:
     """Return the context for dialing peers, or None without files. Auto-generated certificates cannot be verified."""
     files = when_calling(files)
-    if not files.cert_file and not files.ca_file:  # who has no certificate yet may call those that have one
+    if not files.cert_file and not files.ca_file:  # With only a CA, a member can still call peers that use TLS.
         return None
     context = tls.client_context(files.ca_file, files.cert_file, files.key_file, verify=not files.auto)
     _restrict(context, files)
@@ -102,7 +102,7 @@ def client_context(files: Tls) -> ssl.SSLContext | None:
 def _call_allowed_only(context: ssl.SSLContext, files: Tls) -> None:
     """Refuse to dial a peer that may not connect to this member, as upstream does.
 
-    It would get a connection that way.
+    Otherwise that peer would get a connection after all.
     """
 
     class Checked(tls.Connection):
@@ -117,7 +117,7 @@ def _call_allowed_only(context: ssl.SSLContext, files: Tls) -> None:
 
 
 class ClientVerifier:
-    """Looks at the certificate of each new connection of one side, after the handshake."""
+    """Checks the certificate of each new client or peer connection, after the handshake."""
 
     def __init__(self, files: Tls, endpoint: str, check_address: bool) -> None:
         self._files = files
@@ -163,7 +163,7 @@ class ClientVerifier:
                 return str(error)
         certificate = transport.get_extra_info("peercert")
         if not certificate:
-            return ""  # none was asked for
+            return ""  # No certificate was requested.
         sent = _serials(transport, certificate) if self._revoked else ()
         reason = peer_identity.refusal(
             certificate, sent, self._files.allowed_cns, self._files.allowed_hostnames, self._revoked
@@ -223,9 +223,9 @@ async def _names_of(address: str) -> list[str]:
 
 
 def tell_failures(context: ssl.SSLContext, endpoint: str) -> None:
-    """Log handshakes that fail: the event loop drops such a connection without a word.
+    """Log failed handshakes, which the event loop drops silently.
 
-    (Whose it was the loop does not tell either.)
+    The loop does not reveal the remote address either.
     """
 
     class Told(tls.Connection):

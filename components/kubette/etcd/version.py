@@ -1,15 +1,15 @@
-"""Pure: which etcd release this process reports, and as which one a cluster of several works together.
+"""Pure: the etcd release that this process reports, and the version that a cluster of mixed releases uses.
 
-A process runs as a version, as an image's tag says upstream. A cluster works as the oldest release among its members:
-only what that one knows goes into the log.
+A process runs as one version, which upstream's image tag would name. A cluster uses the oldest release among its
+members, and its log holds only entries that this release understands.
 """
 
 import re
 from collections.abc import Sequence
 
 DEFAULT_VERSION = "3.6.5"
-MIN_CLUSTER_VERSION = "3.0.0"  # what a cluster is while its members are not known (upstream's constant)
-OLDEST_SPOKEN = "3.4.0"  # as which a cluster of ours can still work
+MIN_CLUSTER_VERSION = "3.0.0"  # the version while the members' versions are unknown (upstream's constant)
+OLDEST_SPOKEN = "3.4.0"  # the oldest cluster version that we support
 _VERSION = re.compile(r"[0-9]+\.[0-9]+\.[0-9]+([-+]|$)", re.ASCII)
 
 

@@ -1,6 +1,6 @@
 """Pure: protobuf's wire format by hand, for the hot path.
 
-Answers are put together out of records that are already encoded: a key-value pair is encoded once, when it is written.
+Responses are assembled from records that are already encoded: a key-value pair is encoded once, when it is written.
 """
 
 from kubette.stdx import varints

@@ -1,6 +1,7 @@
 """Log lines as etcd writes them (`--log-format=json` and `console`), to the outputs of `--log-outputs`.
 
-Counterpart of upstream's zap configuration: one line an event, `level`, `ts`, `caller` and `msg` first, then the pairs.
+Counterpart of upstream's zap configuration: one line per event, `level`, `ts`, `caller` and `msg` first, then the
+pairs.
 """
 
 import contextlib
@@ -65,7 +66,7 @@ def _stamp() -> str:
 
 
 def install(config: Logging) -> None:
-    """Lines of this process take this form from now on. Raises StartupError when a file cannot be opened."""
+    """Make this process log in zap's format. Raises StartupError if a file cannot be opened."""
     outputs: dict[str, TextIO] = {}
     for name in config.outputs:
         if name == "/dev/null":

@@ -12,7 +12,7 @@ def step(raft: Member, message: Message) -> None:
     if kind is MessageType.PROP:
         raise ProposalDropped(f"no leader at term {raft.term}")
     if kind in (MessageType.APP, MessageType.HEARTBEAT, MessageType.SNAP):
-        # Somebody else won this term (§5.2); the term is ours, or step would have answered already.
+        # Another member has won this term (§5.2). The message has our term, because `step` handles all others.
         raft.become_follower(message.term, message.from_)
         if kind is MessageType.APP:
             raft.handle_append(message)
@@ -28,5 +28,5 @@ def step(raft: Member, message: Message) -> None:
             else:
                 leader.take_office(raft)
         elif result is VoteResult.LOST:
-            # The term of a pre-vote's refusal is not ours to take: step has taken it if it was higher.
+            # Keep our term after a lost pre-vote. `step` has already adopted a rejection's higher term.
             raft.become_follower(raft.term, NO_NODE)

@@ -31,7 +31,7 @@ def apply(config: Config, change: ConfChange) -> Config:
 
 
 def simple(config: Config, changes: Sequence[Change]) -> Config:
-    """At most one voter comes or goes."""
+    """Apply a change that adds or removes at most one voter."""
     if config.joint:
         raise ConfChangeError("can't apply simple config change in joint config")
     after = _checked(_changed(config, changes))
@@ -41,7 +41,7 @@ def simple(config: Config, changes: Sequence[Change]) -> Config:
 
 
 def enter_joint(config: Config, changes: Sequence[Change], auto_leave: bool) -> Config:
-    """Both the voters so far and the voters to be must agree, until `leave_joint`."""
+    """Enter a joint configuration, in which both the old and the new voters must agree until `leave_joint`."""
     if config.joint:
         raise ConfChangeError("config is already joint")
     if not config.voters:
@@ -78,7 +78,7 @@ def _changed(config: Config, changes: Sequence[Change]) -> Config:
         learners.discard(node)
         learners_next.discard(node)
         if kind is ConfChangeType.ADD_LEARNER_NODE:
-            # A voter of the outgoing half cannot be a learner yet: voters and learners must not meet.
+            # A voter of the outgoing half cannot be a learner yet: voters and learners must not overlap.
             (learners_next if node in config.outgoing else learners).add(node)
     if not voters:
         raise ConfChangeError("removed all voters")

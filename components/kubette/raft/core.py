@@ -39,7 +39,7 @@ class Raft(Member):
             self.hup(Campaign.PRE_ELECTION if self.options.pre_vote else Campaign.ELECTION)
 
     def step(self, message: Message) -> None:
-        """Take in a message: the rules about terms first, which hold in any role (§5.1)."""
+        """Process a message. The rules about terms come first, because they hold in every role (§5.1)."""
         if message.term > self.term:
             if not self._accept_higher_term(message):
                 return
@@ -68,10 +68,10 @@ class Raft(Member):
                 and self.election_elapsed < self.options.election_ticks
             )
             if hears_leader and not forced:
-                # Whoever hears a leader ignores candidates, and keeps its term (diss. §4.2.3).
+                # A member that has recently heard from a leader ignores candidates, and keeps its term (diss. §4.2.3).
                 return False
         if kind is MessageType.PRE_VOTE or (kind is MessageType.PRE_VOTE_RESP and not message.reject):
-            # A pre-vote asks about a term to come; nobody moves there before the real election.
+            # A pre-vote is about a future term, which no member enters before the real election.
             return True
         from_leader = kind in (MessageType.APP, MessageType.HEARTBEAT, MessageType.SNAP)
         self.become_follower(message.term, message.from_ if from_leader else NO_NODE)
@@ -80,8 +80,8 @@ class Raft(Member):
     def _answer_lower_term(self, message: Message) -> None:
         kind = message.type
         if kind in (MessageType.HEARTBEAT, MessageType.APP) and (self.options.check_quorum or self.options.pre_vote):
-            # A leader of an old term would otherwise never hear of the new one: we ignore its stickiness, it ignores
-            # our votes.
+            # A leader of an old term would otherwise never learn of the new one, because its stickiness makes it ignore
+            # our vote requests.
             self.send(Message(MessageType.APP_RESP, to=message.from_))
         elif kind is MessageType.PRE_VOTE:
             # Tell a candidate that is behind what the term is, or it would ask for ever.
@@ -90,14 +90,15 @@ class Raft(Member):
     def _answer_vote(self, message: Message) -> None:
         pre = message.type is MessageType.PRE_VOTE
         answer = MessageType.PRE_VOTE_RESP if pre else MessageType.VOTE_RESP
-        # One vote a term, first come first served (§5.2); and only for a log at least as up to date as ours (§5.4.1).
+        # One vote per term, first come first served (§5.2); and only for a log at least as up to date as ours (§5.4.1).
         free = (
             self.vote == message.from_
             or (self.vote == NO_NODE and self.lead == NO_NODE)
             or (pre and message.term > self.term)
         )
-        # The last of two may not know yet that this member was removed, and cannot lead without its vote. It may lack
-        # entries of this log, but none that is committed: that took its own disk. Not so with more than one left.
+        # The remaining member of two may not know yet that this one was removed, and cannot lead without its vote. It
+        # may lack entries of this log, but no committed ones, because each commit needed its disk. That does not hold
+        # if more than one member remains.
         alone = self.has_left and self.tracker.config.all_voters() == [message.from_]
         if free and self.log.is_up_to_date(message.index, message.log_term, committed_only=alone):
             self.send(Message(answer, to=message.from_, term=message.term))

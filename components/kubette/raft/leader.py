@@ -80,7 +80,7 @@ def step(raft: Member, message: Message) -> None:
             _append_accepted(raft, message.from_, message.index, progress)
     elif kind is MessageType.HEARTBEAT_RESP:
         progress.recent_active = True
-        # Also with a full window: the (empty) append that follows finds out whether what filled it got lost.
+        # Do this even with a full window. The empty append that follows shows whether earlier ones were lost.
         progress.flow_paused = False
         if progress.match < raft.log.last_index or progress.state is State.PROBE:
             _maybe_send_append(raft, message.from_, progress, send_if_empty=True)
@@ -100,7 +100,7 @@ def step(raft: Member, message: Message) -> None:
 
 
 def append_entries(raft: Member, entries: Sequence[Entry]) -> bool:
-    """Give the entries their places in the log; False when too much waits to be committed."""
+    """Append entries to the leader's log. Return False if too much is waiting to be committed."""
     size = sum(map(entry_size, entries))
     if raft.uncommitted_size and raft.uncommitted_size + size > raft.options.max_uncommitted_size:
         return False
@@ -169,7 +169,7 @@ def broadcast_append(raft: Member) -> None:
 
 
 def _maybe_send_append(raft: Member, node: int, progress: Progress, send_if_empty: bool) -> bool:
-    """Send what the member lacks, if it may be sent to; returns whether anything was."""
+    """Send the member what it lacks, if flow control allows it. Return whether anything was sent."""
     if progress.is_paused():
         return False
     previous = progress.next - 1
@@ -280,7 +280,7 @@ def _answer_read(raft: Member, request: Message, index: int) -> None:
 def _transfer(raft: Member, target: int, progress: Progress) -> None:
     if progress.is_learner or target == raft.lead_transferee:
         return
-    # Whoever is asked for now, the transfer before is over.
+    # A new request cancels the previous transfer.
     raft.lead_transferee = NO_NODE
     if target == raft.id:
         return
@@ -296,9 +296,9 @@ def config_changed(raft: Member) -> None:
     """Update the leader's state after a configuration change has taken effect."""
     own = raft.tracker.progress.get(raft.id)
     if own is None or own.is_learner:
-        # Removed or demoted: it led until the change was committed, and now it stops (diss. §4.2.2). Not at once: in a
-        # cluster of two the other must learn that the change is committed, or it would need the vote of a member that
-        # is gone.
+        # This leader was removed or demoted, and steps down now that the change is committed (diss. §4.2.2). It does
+        # not do so at once. In a cluster of two, the other member must first learn of the commit, or it would need the
+        # vote of a member that is gone.
         raft.election_elapsed = 0
     if _maybe_commit(raft):
         broadcast_append(raft)

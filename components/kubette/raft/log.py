@@ -24,7 +24,7 @@ class RaftLog:
             assert self._entries[0].index == self.offset + 1, (
                 f"gap in the log: offset {self.offset}, first entry {self._entries[0].index}"
             )
-        self.snapshot = snapshot  # the newest one: what a member too far behind gets
+        self.snapshot = snapshot  # the newest snapshot, for members that are too far behind
         self.pending_snapshot: Snapshot | None = None  # received, and not yet persisted and applied
         self.committed = self.applied = snapshot.index
         self.stable = self.last_index
@@ -59,7 +59,7 @@ class RaftLog:
         return (last_term, last_index) >= (self.term(own) or 0, own)
 
     def slice(self, low: int, high: int, max_size: int = NO_LIMIT) -> tuple[Entry, ...]:
-        """Entries low <= index < high, at least one if there is one, together at most `max_size` bytes."""
+        """Return the entries with low <= index < high, up to `max_size` bytes, but at least one if there is any."""
         assert low >= self.first_index, f"slice from compacted index {low}, first is {self.first_index}"
         entries = self._entries[low - self.offset - 1 : high - self.offset - 1]
         if max_size < NO_LIMIT:
@@ -120,7 +120,7 @@ class RaftLog:
         return index, ours if ours is not None and ours <= term else 0
 
     def commit_to(self, index: int) -> None:
-        """Committed never goes back."""
+        """Advance the commit index, which never decreases."""
         if index > self.committed:
             assert index <= self.last_index, (
                 f"commit index {index} is beyond the last index {self.last_index}: was the log corrupted, "
@@ -129,7 +129,7 @@ class RaftLog:
             self.committed = index
 
     def maybe_commit(self, index: int, term: int) -> bool:
-        """Commit by counting: only an entry of the current term (Raft §5.4.2)."""
+        """Commit up to an index that a quorum has, but only if its entry is of the current term (Raft §5.4.2)."""
         if index > self.committed and self.match_term(index, term):
             self.commit_to(index)
             return True
@@ -142,7 +142,7 @@ class RaftLog:
         self.applied = index
 
     def stable_to(self, index: int, term: int) -> None:
-        """Everything up to (index, term) is on disk; ignored if the entry has been replaced meanwhile."""
+        """Record that the log is on disk up to (index, term), unless the entry has been replaced meanwhile."""
         if index > self.stable and self.match_term(index, term):
             self.stable = index
 
@@ -150,7 +150,7 @@ class RaftLog:
         return tuple(self._entries[self.stable - self.offset :]) if self.stable < self.last_index else ()
 
     def next_committed_entries(self, max_size: int = NO_LIMIT) -> tuple[Entry, ...]:
-        """Committed and not applied. Nothing while a snapshot waits to be applied."""
+        """Return the committed entries that are not applied yet, or none while a snapshot is pending."""
         if self.pending_snapshot is not None or self.committed <= self.applied:
             return ()
         return self.slice(self.applied + 1, self.committed + 1, max_size)

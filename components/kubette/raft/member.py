@@ -40,7 +40,7 @@ class Campaign(Enum):
 
 @dataclass(frozen=True, slots=True)
 class Options:
-    """How a member behaves; ticks are the driver's."""
+    """A member's settings. The driver decides how long a tick is."""
 
     id: int
     election_ticks: int = 10
@@ -61,7 +61,7 @@ class Outbox:
     messages: list[Message] = field(default_factory=list)
     messages_after_persist: list[Message] = field(default_factory=list)
     read_states: list[ReadState] = field(default_factory=list)
-    notes: list[str] = field(default_factory=list)  # what it would like logged
+    notes: list[str] = field(default_factory=list)  # messages for the driver to log
 
 
 class Member:
@@ -124,7 +124,7 @@ class Member:
         self.lead_transferee = NO_NODE
         self.tracker.reset_votes()
         for node, old in self.tracker.progress.items():
-            # The own log counts only as far as it is on disk.
+            # The member's own log counts only as far as it is on disk.
             match = self.log.stable if node == self.id else 0
             self.tracker.progress[node] = Progress(
                 self.log.last_index + 1, self.tracker.new_inflights(), match, old.is_learner
@@ -275,7 +275,7 @@ class Member:
         )
 
     def _restore(self, snapshot: Snapshot) -> bool:
-        """Take over a snapshot (§7); False when it tells nothing new or is not for us."""
+        """Restore from a snapshot (§7). Return False if it has nothing new, or is not meant for this member."""
         if snapshot.index <= self.log.committed:
             return False
         state = snapshot.conf_state

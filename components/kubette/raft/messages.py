@@ -122,7 +122,7 @@ class ConfChange:
     transition: Transition = Transition.AUTO
 
 
-# A reply is dropped when it comes from no member we know.
+# A response from an unknown member is dropped.
 RESPONSES = frozenset(
     {
         MessageType.APP_RESP,
@@ -137,7 +137,8 @@ RESPONSES = frozenset(
 LOCAL = frozenset(
     {MessageType.HUP, MessageType.BEAT, MessageType.UNREACHABLE, MessageType.SNAP_STATUS, MessageType.CHECK_QUORUM}
 )
-# Promises: they may leave only when what they promise is on disk. A request for votes promises the own vote.
+# These messages may be sent only once the state that they promise is on disk. A vote request promises the sender's own
+# vote.
 AFTER_PERSIST = frozenset(
     {MessageType.APP_RESP, MessageType.VOTE_RESP, MessageType.PRE_VOTE_RESP, MessageType.VOTE, MessageType.PRE_VOTE}
 )

@@ -33,8 +33,8 @@ class SoftState(NamedTuple):
 class Ready(NamedTuple):
     """The work that the driver must do now. See the package's docstring for the order."""
 
-    soft_state: SoftState | None  # when it changed
-    hard_state: HardState | None  # when it changed
+    soft_state: SoftState | None  # None if unchanged
+    hard_state: HardState | None  # None if unchanged
     entries: tuple[Entry, ...]
     snapshot: Snapshot | None
     committed_entries: tuple[Entry, ...]
@@ -42,7 +42,8 @@ class Ready(NamedTuple):
     messages_after_persist: Sequence[Message]
     read_states: Sequence[ReadState]
     notes: Sequence[str]
-    must_sync: bool  # entries, term or vote changed, or members: any other commit index can be learnt again
+    # Set if the entries, the term, the vote or the members have changed. Any other commit index can be learnt again.
+    must_sync: bool
 
 
 class Node:
@@ -57,7 +58,7 @@ class Node:
         self._under_way: Ready | None = None
         self._held: Message | None = None
 
-    # What a driver may know. `raft` itself is for those who judge it: tests and simulations.
+    # These properties are for drivers. Only tests and simulations should use `raft` directly.
 
     @property
     def options(self) -> Options:
@@ -97,7 +98,7 @@ class Node:
 
     @property
     def stable(self) -> int:
-        """Up to where the log is on disk."""
+        """Return the index up to which the log is on disk."""
         return self.raft.log.stable
 
     @property
@@ -138,7 +139,7 @@ class Node:
         if message.type in RESPONSES and message.from_ not in self.raft.tracker.progress:
             return
         if message.type is MessageType.SNAP and self._under_way is not None:
-            # The Ready under way may still change the configuration that a snapshot replaces: one after the other.
+            # The current Ready may still change the configuration that a snapshot replaces, so it must finish first.
             self._held = message
             return
         self.raft.step(message)
@@ -228,8 +229,8 @@ class Node:
             messages_after_persist=out.messages_after_persist,
             read_states=out.read_states,
             notes=out.notes,
-            # Who could tell again that a member was removed may be that member, and gone by then: a cluster of two
-            # would wait for its vote for ever.
+            # Sync a committed membership change. Only the removed member might be able to report it again, and it may
+            # be gone by then. A cluster of two would wait for its vote for ever.
             must_sync=bool(entries)
             or hard_state[:2] != self._hard_state[:2]
             or any(entry.type is not EntryType.NORMAL for entry in committed),

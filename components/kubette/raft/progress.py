@@ -1,7 +1,7 @@
 """Pure: what the leader knows about one member's log, and how fast it may send to it.
 
-PROBE: at most one message a heartbeat, until the member's log is found. REPLICATE: optimistic, a window of messages in
-flight. SNAPSHOT: nothing until the snapshot has arrived.
+PROBE: at most one message per heartbeat, until the member's log is found. REPLICATE: optimistic, a window of messages
+in flight. SNAPSHOT: nothing until the snapshot has arrived.
 
     PROBE ──match found──► REPLICATE ──reject, unreachable──► PROBE
         ──log too short──► SNAPSHOT ──applied, failed──► PROBE
@@ -72,7 +72,8 @@ class Progress:
         self.state = State.PROBE
         self.pending_snapshot = 0
         self.recent_active = False
-        self.flow_paused = False  # one probe is out, or the window is full: wait for a response or a heartbeat's
+        # A probe is in flight or the window is full. A response to an append or a heartbeat ends the pause.
+        self.flow_paused = False
         self.inflights = inflights
         self.is_learner = is_learner
 
@@ -84,7 +85,7 @@ class Progress:
 
     def become_probe(self) -> None:
         if self.state is State.SNAPSHOT:
-            # The snapshot has arrived (or not): go on right after it if it did.
+            # If the snapshot has arrived, continue right after it.
             pending = self.pending_snapshot
             self._reset(State.PROBE)
             self.next = max(self.match + 1, pending + 1)

@@ -40,7 +40,7 @@ def vote_result(voters: Sequence[int], votes: Mapping[int, bool]) -> VoteResult:
 
 
 def joint_committed_index(incoming: Sequence[int], outgoing: Sequence[int], match: Mapping[int, int]) -> int:
-    """Committed by both majorities (dissertation §4.3)."""
+    """Return the highest index that both majorities have (dissertation §4.3)."""
     return min(committed_index(incoming, match), committed_index(outgoing, match))
 
 

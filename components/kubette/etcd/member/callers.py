@@ -17,7 +17,7 @@ class Credentials:
     """The token and the certificate's common name that a call presented."""
 
     token: str = ""
-    common_name: str = ""  # of the client's certificate, where those are asked for
+    common_name: str = ""  # from the client's certificate, if certificates are required
 
 
 class Callers:
@@ -32,7 +32,7 @@ class Callers:
         self._linearizable = linearizable
         self.jwt: JwtTokens | None = None
         self._credentials: ContextVar[Credentials | None] = ContextVar("credentials", default=None)
-        self._false_token = ""  # the last one that was found out
+        self._false_token = ""  # the last token that proved invalid
 
     def identify(self, credentials: Credentials) -> "asyncio.Future[None] | None":
         """Set the credentials for this call's task and the tasks that it starts. `Credentials()` is anonymous.
@@ -55,7 +55,7 @@ class Callers:
         return caught_up
 
     def _may_be_new(self, token: str) -> bool:
-        # members of 3.5.4 and later name the entry before
+        # The tokens of etcd 3.5.4 and later carry the index of the previous entry.
         return self._state.auth.made_at(token) >= self._state.applied_index
 
     def _judge(self, token: str, caught_up: "asyncio.Future[None]") -> None:

@@ -1,4 +1,4 @@
-"""How a member that was removed leaves: not before it is of no more use to the one that may be alone now."""
+"""Delays a removed member's exit until a sole remaining member no longer needs it."""
 
 import asyncio
 
@@ -6,7 +6,7 @@ from kubette.component_base import logs
 from kubette.etcd.state.apply import State
 
 log = logs.logger(__name__)
-REMOVED_DELAY_S = 1.0  # a removed member goes on helping for this long, at least
+REMOVED_DELAY_S = 1.0  # A removed member keeps participating for at least this long.
 
 
 class Departure:
@@ -15,8 +15,9 @@ class Departure:
     def __init__(self, member_id: int, state: State) -> None:
         self._member_id = member_id
         self._state = state
-        self.removed = asyncio.Event()  # this member is no longer one
-        self.dismissed = asyncio.Event()  # one that remains has said so: it will know it after a restart, too
+        self.removed = asyncio.Event()  # This member has been removed.
+        # A remaining member has confirmed the removal, and will remember it after a restart.
+        self.dismissed = asyncio.Event()
 
     def members_changed(self) -> None:
         if self._member_id in self._state.membership.removed:
@@ -30,15 +31,16 @@ class Departure:
         log.warning("server error", err="the member has been permanently removed from the cluster", peer=f"{node:x}")
         log.warning("data-dir used by this member must be removed")
         self.removed.set()
-        # The last voter may not know yet what a learner knows. Who joins knows of no member before the first entry.
+        # A learner may know of the removal before the last voter does. A joining member knows no members before its
+        # first entry.
         if not members or not members[node].is_learner:
             self.dismissed.set()
 
     async def wait(self) -> None:
-        """Returns when this member has been removed, and may go.
+        """Wait until this member has been removed and may exit.
 
-        The last of two needs the vote of the other until it knows that the change is decided. Upstream's members go
-        after a second, whether it does or not.
+        When one of two members is removed, the remaining one needs the other's vote until it knows that the change is
+        committed. Upstream's members exit after one second regardless.
         """
         await self.removed.wait()
         await asyncio.sleep(REMOVED_DELAY_S)

@@ -1,5 +1,6 @@
-"""`--auth-token=jwt,…`: tokens that carry their user and auth revision, signed; any member that has the public key
-believes them.
+"""`--auth-token=jwt,…`: signed tokens that carry their user and auth revision.
+
+Any member with the public key can verify them.
 
 Options, as upstream's: `sign-method` (needed), `pub-key` (a file with a key or a certificate), `priv-key` (which is
 also the secret for HMAC), `ttl`.
@@ -34,7 +35,7 @@ _TTL_S = 300.0
 
 
 class JwtTokens:
-    """Signs if it has the private key, verifies in any case."""
+    """Verifies JWTs, and also signs them if it has the private key."""
 
     def __init__(self, method: str, public_key: bytes, private_key: bytes, ttl_s: float, clock: Clock) -> None:
         self._method = method

@@ -26,7 +26,7 @@ class LeaseExpirer:
         self._proposals = proposals
         self._election_s = election_s
         self._is_leader = False
-        self._term_led = 0  # the last one that this member knew itself to lead in
+        self._term_led = 0  # the last term in which this member was the leader
         self._lead_s = cluster_time.lead_s()
         self.wake = asyncio.Event()
         self.expired = 0
@@ -43,9 +43,9 @@ class LeaseExpirer:
         self._state.lessor.demote()
 
     def follow_cluster_clock(self) -> None:
-        """Take off the leases what that clock has gained.
+        """Shorten the leases by the time that the cluster's clock has gained.
 
-        Called now and then, and before a lease's time begins or is told.
+        This is called periodically, and before a lease's TTL starts or is reported.
         """
         lead_s = cluster_time.lead_s()
         if lead_s - self._lead_s >= SKIP_S_MIN:
@@ -61,7 +61,7 @@ class LeaseExpirer:
             if self._is_leader:
                 for lease_id in self._state.lessor.expired(now, LEASE_REVOKE_BATCH):
                     try:
-                        # Never by way of another leader, which has extended the lease: none ends before its time.
+                        # Never forward this to a new leader. It has extended the lease, which would then end early.
                         self._proposals.propose(9, int_field(1, lease_id), as_root=True, as_leader_of=self._term_led)
                     except RpcError:
                         break

@@ -15,7 +15,7 @@ class Limits:
     snapshot_count: int = 10000
     catch_up_entries: int = 5000  # kept behind a snapshot for slow members
     max_snapshots: int = 5
-    token_ttl_s: float = 300.0  # of a token that is not used
+    token_ttl_s: float = 300.0  # the lifetime of an unused token
     request_timeout_s: float = 7.0  # 5 s for the disk, and two election timeouts
-    slow_apply_s: float = 0.1  # entries that take longer to apply are told of
+    slow_apply_s: float = 0.1  # Entries that take longer to apply are logged.
     commit_pause_s: float = 1.0  # between writes of the database; upstream's 0.1 would keep an idle cluster's disk busy

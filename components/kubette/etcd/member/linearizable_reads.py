@@ -16,7 +16,7 @@ from kubette.stdx.clock import Clock
 log = logs.logger(__name__)
 RETRY_S = 0.5
 
-_Read = tuple[float, "asyncio.Future[None]"]  # when it came, and who waits for it
+_Read = tuple[float, "asyncio.Future[None]"]  # the arrival time, and the reader's future
 
 
 class LinearizableReads:
@@ -42,11 +42,11 @@ class LinearizableReads:
         self._ask = ask
         self.failed = 0
         self._queue: list[_Read] = []
-        self._flight: tuple[bytes, float, list[_Read]] | None = None  # (context, when it was asked for, whom it is for)
+        self._flight: tuple[bytes, float, list[_Read]] | None = None  # (context, time of the request, waiting reads)
         self._indexed: list[tuple[int, int, list[_Read]]] = []  # a heap, by index
 
     def wait(self) -> "asyncio.Future[None]":
-        """Done when a read from the state sees everything acknowledged before this call."""
+        """Return a future that completes once a read would see everything acknowledged before this call."""
         future: asyncio.Future[None] = asyncio.get_running_loop().create_future()
         self._queue.append((self._clock.monotonic(), future))
         if self._flight is None:
@@ -93,12 +93,12 @@ class LinearizableReads:
             sent_request_id=int.from_bytes(context, "big"),
             retry_timeout=format_duration(RETRY_S),
         )
-        # The same question again: where members are far apart, the response to the first one is still on its way.
+        # Reuse the context, because between distant members the first response may still be on its way.
         self._flight = (context, now, reads)
         self._ask(context)
 
     def indexed(self, states: Sequence[ReadState]) -> None:
-        """Raft says from which index on a read may be answered."""
+        """Record the index at which Raft allows the reads to be served."""
         for state in states:
             flight = self._flight
             if flight is None or flight[0] != state.context:
@@ -113,7 +113,7 @@ class LinearizableReads:
                 self._flight = None
 
     def applied(self) -> None:
-        """Answer those that waited for what is applied by now."""
+        """Release the reads whose index has now been applied."""
         while self._indexed and self._indexed[0][0] <= self._state.applied_index:
             _resolve(heapq.heappop(self._indexed)[2])
 

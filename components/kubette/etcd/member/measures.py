@@ -121,7 +121,7 @@ class Measures:
             for short, name, help_text, buckets in (*_HISTOGRAMS, *_MILLISECONDS)
         }
         buckets = _doubling(0.0001, 20)
-        help_text = "Seconds that applying a committed request took."  # of v3's too
+        help_text = "Seconds that applying a committed request took."  # This includes v3 requests.
         self.applies = Histogram("etcd_server_apply_duration_seconds", help_text, ("version", "op", "success"), buckets)
         self.ranges = Histogram(
             "etcd_server_range_duration_seconds", "Seconds that reading a range of keys took.", ("success",), buckets

@@ -1,10 +1,10 @@
-"""bcrypt, as etcd stores passwords. Imported only where somebody uses passwords at all."""
+"""Hashes passwords with bcrypt, as etcd does. The library is imported only if passwords are used."""
 
 COST = 10  # upstream's default --bcrypt-cost
 
 
 def hash_password(password: str, cost: int = COST) -> bytes:
-    """Slow on purpose: off the event loop wherever it can be."""
+    """Hash a password. This is slow on purpose, so call it outside the event loop where possible."""
     import bcrypt
 
     return bcrypt.hashpw(_bytes(password), bcrypt.gensalt(cost, prefix=b"2a"))
@@ -20,5 +20,5 @@ def matches(password: str, hashed: bytes) -> bool:
 
 
 def _bytes(password: str) -> bytes:
-    # What bcrypt has never looked at beyond.
+    # bcrypt uses only the first 72 bytes.
     return password.encode()[:72]

@@ -1,4 +1,4 @@
-"""Requests on their way through the log: who waits for which, for how long, and how many may."""
+"""Tracks the requests that are passing through the Raft log, with their waiters, timeouts and limits."""
 
 import asyncio
 import random
@@ -23,9 +23,10 @@ from kubette.stdx.clock import Clock
 
 log = logs.logger(__name__)
 
-# entries waiting to be applied, beyond which requests are refused (upstream's maxGapBetweenApplyAndCommitIndex)
+# Requests are refused while more entries than this wait to be applied (upstream's maxGapBetweenApplyAndCommitIndex).
 MAX_GAP = 5000
-MAX_QUEUED_BYTES = 64 << 20  # of requests that wait to be proposed: there is no leader, or the disk is slow
+# The limit on requests that wait to be proposed, because there is no leader or the disk is slow.
+MAX_QUEUED_BYTES = 64 << 20
 _HEADER_TAG = varint(100 << 3 | 2)
 
 
@@ -66,7 +67,7 @@ class Proposals:
     ) -> "asyncio.Future[bytes]":
         """Propose an encoded field `number` of InternalRaftRequest. The future gets the response. Raises RpcError.
 
-        With `as_leader_of` a term it is void once this member leads no more in that term.
+        If `as_leader_of` names a term, the proposal is dropped once this member is no longer that term's leader.
         """
         if len(body) > self._limits.max_request_bytes:
             raise errors.error(errors.REQUEST_TOO_LARGE)
@@ -88,7 +89,7 @@ class Proposals:
         return future
 
     def check_quota(self) -> None:
-        """Refuse what would grow a full database, and say so to all members (upstream's quota). Raises RpcError."""
+        """Refuse a request that would grow a full database, and raise the alarm (upstream's quota). Raises RpcError."""
         quota = self._limits.quota_bytes
         state = self._state
         if quota <= 0 or state.size <= quota:
@@ -114,7 +115,7 @@ class Proposals:
         return future
 
     def answer(self, request_id: int, result: bytes | RpcError) -> bool:
-        """Returns whether anybody still waited for it."""
+        """Deliver a proposal's result, and return whether anybody was still waiting for it."""
         future = self._waiting.pop(request_id, None)
         if future is None or future.done():
             return False
@@ -156,7 +157,7 @@ class Proposals:
         await future
 
     def expire(self) -> None:
-        """Answer those whose time is over; called every tick or so."""
+        """Fail the proposals that have timed out. This is called about once per tick."""
         now = self._clock.monotonic()
         while self._deadlines and self._deadlines[0][0] <= now:
             _, request_id = self._deadlines.popleft()

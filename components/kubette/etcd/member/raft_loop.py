@@ -31,7 +31,7 @@ from kubette.raft.node import Node
 log = logs.logger(__name__)
 Result = TypeVar("Result")
 SLOW_SYNC_S = 1.0  # upstream's warnSyncDuration
-MAX_BATCH_BYTES = 4 << 20  # of proposals in one step: bounds the size of a single write
+MAX_BATCH_BYTES = 4 << 20  # This limit on one batch of proposals bounds the size of a single write.
 
 
 class StateMachine(Protocol):
@@ -51,18 +51,18 @@ class StateMachine(Protocol):
         """Return whether anyone still waits for a proposal that has not been made yet."""
 
     def proposed(self, request_ids: Sequence[int], term: int) -> None:
-        """These have been handed to the leader of `term`."""
+        """Record that these proposals have been handed to the leader of `term`."""
 
 
 class Observer(Protocol):
-    """Somebody who wants to know when each entry got how far."""
+    """Is notified whenever entries reach a new stage."""
 
     def reached(self, stage: str, entries: Sequence[Entry]) -> None:
         """Record that the entries have reached `stage`: appended, synced, committed or applied."""
 
 
 class RaftLoop:
-    """Runs a node on a log. `send` hands messages to the transport and answers those it had to drop."""
+    """Runs a node on a log. `send` hands messages to the transport and returns those it had to drop."""
 
     def __init__(
         self,
@@ -79,19 +79,20 @@ class RaftLoop:
         self._send = send
         self._tick_s = tick_s
         self._wake = asyncio.Event()
-        self.on_synced: Callable[[float, float], None] = lambda write, fsync: None  # after each: how long both took
+        # Called after each sync with the durations of the write and the fsync.
+        self.on_synced: Callable[[float, float], None] = lambda write, fsync: None
         self.observer: Observer | None = None
-        self.late_heartbeats = 0  # as leader, a tick came too late: the machine is overloaded
+        self.late_heartbeats = 0  # Counts a leader's late ticks, which show that the machine is overloaded.
         self._proposals: deque[tuple[int, bytes, int]] = deque()  # (request id, data, term or 0)
-        self._queued_bytes = 0  # of them
+        self._queued_bytes = 0  # the total size of the queued proposals
         self._campaign_alone = False
         self._held = False  # the last attempt to propose was dropped: wait for a tick
         self._deferred_state: HardState | None = None
         self._finished_snapshot: tuple[Snapshot, int, Callable[[], None]] | None = None
         self._failure: BaseException | None = None
         self._disk = disk or DiskThread()
-        self._disk_work: asyncio.Future[Any] | None = None  # what the disk was given last
-        self._disk_ticks = 0  # since then
+        self._disk_work: asyncio.Future[Any] | None = None  # the disk thread's latest job
+        self._disk_ticks = 0  # ticks since that job was submitted
 
     def begin(self, advance_ticks: int) -> None:
         """Start right away: apply what is committed, and let the first election come soon.
@@ -120,7 +121,7 @@ class RaftLoop:
         self._wake.set()
 
     def step(self, messages: Sequence[Message]) -> None:
-        """Messages from other members."""
+        """Feed messages from other members to the node."""
         for message in messages:
             try:
                 self.node.step(message)
@@ -133,7 +134,7 @@ class RaftLoop:
         self._after_input()
 
     def nudge(self) -> None:
-        """Something was fed to the node directly."""
+        """Wake the loop after a caller has given input directly to the node."""
         self._after_input()
 
     def snapshot_saved(self, snapshot: Snapshot, compact_to: int, purge: Callable[[], None]) -> None:
@@ -144,12 +145,12 @@ class RaftLoop:
         self._wake.set()
 
     def fail(self, error: BaseException) -> None:
-        """Something on the disk cannot be trusted any more: `run` raises it."""
+        """Report a disk failure, which `run` then raises."""
         self._failure = error
         self._wake.set()
 
     def _after_input(self) -> None:
-        # What depends on no disk leaves at once, also while a batch is being synced.
+        # Messages that do not depend on the disk are sent at once, even while a batch is being synced.
         messages, states = self.node.take_immediate()
         if messages:
             self._send(messages)
@@ -159,7 +160,7 @@ class RaftLoop:
             self._wake.set()
 
     async def tick_forever(self) -> None:
-        """Time, for the node. A late tick is one tick: a pause must not make an election certain."""
+        """Tick the node regularly. A late tick counts only once, so that a pause does not force an election."""
         loop = asyncio.get_running_loop()
         following = loop.time()
         while True:
@@ -186,10 +187,10 @@ class RaftLoop:
             )
 
     def _watch_disk(self) -> None:
-        """Once a tick: a leader that waits for its disk for two election timeouts makes room for another.
+        """Step down as leader if the disk has hung for two election timeouts. This is called once per tick.
 
-        Its heartbeats do not wait, so nobody else would stand. Requests for votes do: it cannot lead again before the
-        disk answers.
+        Heartbeats do not wait for the disk, so no other member would start an election. Vote requests do wait, so this
+        member cannot lead again until the disk responds.
         """
         self._disk_ticks += 1
         node = self.node
@@ -209,7 +210,7 @@ class RaftLoop:
                 await self._wake.wait()
                 self._wake.clear()
                 while True:
-                    # Looked at before each Ready: under load there is always another one.
+                    # Check this before each Ready, because under load there is always another Ready.
                     if self._failure is not None:
                         raise self._failure
                     # After a start the state, and a snapshot of it, may be ahead of the log.
@@ -237,7 +238,7 @@ class RaftLoop:
         self._deferred_state = None
 
     def _propose_batch(self) -> None:
-        # Also without a leader: what has timed out must not count as waiting.
+        # Do this even without a leader, so that timed-out proposals do not count as waiting.
         while self._proposals and not self._machine.is_waiting(self._proposals[0][0]):
             self._queued_bytes -= len(self._proposals.popleft()[1])
         if not self._proposals or self._held or not self.node.lead:
@@ -293,14 +294,14 @@ class RaftLoop:
             self._wal.save(ready.hard_state or self._deferred_state, ready.entries)
             self._deferred_state = None
             syncing = self._sync()
-            # What is committed and on disk already need not wait for what is only now being written. A change of the
-            # configuration does, and what follows it: whoever hears of it may ask for the next one at once, which Raft
-            # refuses until `advance`.
+            # Entries that are committed and already on disk need not wait for the current write. A configuration change
+            # and the entries after it must wait. Its client may request the next change at once, which Raft refuses
+            # until `advance`.
             durable = self.node.stable
             early = list(takewhile(lambda entry: entry.index <= durable and entry.type is EntryType.NORMAL, committed))
             self._apply(early)
             committed = committed[len(early) :]
-            # fsync before any promise leaves: a vote, an acknowledgement must survive a crash.
+            # Sync before sending a vote or an acknowledgement, because these promises must survive a crash.
             self.on_synced(*await syncing)
             self._observe("synced", ready.entries)
         elif ready.hard_state is not None:
@@ -355,14 +356,14 @@ class RaftLoop:
         assert self._finished_snapshot is not None
         (snapshot, compact_to, purge) = self._finished_snapshot
         self._finished_snapshot = None
-        # A snapshot is believed only when the log says that its index is committed.
+        # A snapshot is trusted only when the log says that its index is committed.
         self._wal.save(self._deferred_state, ())
         self._deferred_state = None
         self._wal.save_snapshot(snapshot.index, snapshot.term)
-        # Only what a snapshot covers that is durable, and known to the log, may be forgotten.
+        # Entries may be dropped only after the snapshot that covers them is durable and recorded in the log.
         self.on_synced(*await self._sync())
         if snapshot.index < self.node.snapshot_index:
-            return  # the leader has sent a newer one meanwhile, also while the disk was busy
+            return  # The leader has sent a newer snapshot meanwhile, possibly while the disk was busy.
         self.node.compact(max(compact_to, self.node.compacted), snapshot)
         await self._on_disk(self._wal.release_to, snapshot.index)
         await self._on_disk(purge)

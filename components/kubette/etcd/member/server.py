@@ -75,7 +75,7 @@ class Server:
         self.lead = NO_NODE
         self.is_leader = False
         self.leader_changes = 0
-        self.led_since = clock.wall()  # by whoever leads
+        self.led_since = clock.wall()  # when the current leader took over
         self.slow_applies = 0
         self.measures = Measures(clock.monotonic)
         self.callers = Callers(state, clock, self.linearizable)
@@ -93,8 +93,8 @@ class Server:
         self.departure = Departure(member_id, state)
         self.snapshots = Snapshots(state, snap_directory, disk, limits, clock, self.measures, self.departure)
         self.sync_watchers = asyncio.Event()
-        self.published = asyncio.Event()  # the cluster has heard this member's name and client URLs, from this process
-        self.version_wake = asyncio.Event()  # the cluster's version is to be looked at now
+        self.published = asyncio.Event()  # Set once this process has published its name and client URLs.
+        self.version_wake = asyncio.Event()  # triggers a check of the cluster's version
 
     def _prepare_auth(self) -> None:
         self.state.auth.hash_password = passwords.hash_password
@@ -128,7 +128,7 @@ class Server:
         return self.header(self.state.store.current)
 
     def linearizable(self) -> "asyncio.Future[None]":
-        """Done when a read from the state sees everything acknowledged before this call."""
+        """Return a future that completes once a read would see everything acknowledged before this call."""
         return self.reads.wait()
 
     def read_states(self, states: Sequence[ReadState]) -> None:
@@ -157,7 +157,7 @@ class Server:
             else:
                 # A new leader's first entry is empty. Proposals of earlier terms that still wait are probably lost.
                 self.proposals.fail_lost(entry.term)
-            if entry.index >= state.applied_index:  # the database of a 3.4 has no term
+            if entry.index >= state.applied_index:  # A database of etcd 3.4 has no term.
                 state.applied_index = entry.index
                 state.applied_term = entry.term
         # Linearizable reads wait for an index, which may have been reached now.
@@ -252,7 +252,7 @@ class Server:
         self.leases.wake.set()
 
     async def move_leader(self, target: int, is_in_vain: Callable[[], bool] = lambda: False) -> None:
-        """Have another voter lead instead of this one. Raises RpcError when it does not come to that."""
+        """Transfer leadership to another voter. Raises RpcError if the transfer fails."""
         who = {"local_member_id": f"{self.member_id:x}", "transferee_member_id": f"{target:x}"}
         log.info("leadership transfer starting", **who)
         self.node.transfer_leadership(target)
@@ -266,12 +266,12 @@ class Server:
         log.info("leadership transfer finished", **who)
 
     async def feed_watchers(self) -> None:
-        """Give unsynced watchers what they missed, in turns with everything else."""
+        """Send unsynced watchers the events that they missed, yielding to other tasks in between."""
         while True:
             await self.sync_watchers.wait()
             self.sync_watchers.clear()
             if self.state.hub.has_unsynced() and self.state.hub.sync():
-                # More may be left: after everything else that is waiting has had its turn.
+                # More events may remain, but let the other tasks run first.
                 self.sync_watchers.set()
                 await asyncio.sleep(0)
 
@@ -297,12 +297,12 @@ class Server:
                 )
 
     async def set_downgrade(self, target: str) -> None:
-        """Begin the way down to that version; without one, end it. Raises RpcError."""
+        """Start a downgrade to this version, or end the downgrade if the version is empty. Raises RpcError."""
         request = DowngradeInfoSetRequest(enabled=bool(target), ver=target)
         await self.proposals.propose(
             InternalRaftRequest.DOWNGRADE_INFO_SET_FIELD_NUMBER, request.SerializeToString(), as_root=True
         )
 
     async def set_cluster_version(self, version: str) -> None:
-        """Have all members work as that one. Raises RpcError."""
+        """Set the cluster version on all members. Raises RpcError."""
         await self.proposals.propose(2, V2Request(Method="PUT", Path="/0/version", Val=version).SerializeToString())

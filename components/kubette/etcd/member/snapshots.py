@@ -24,8 +24,9 @@ from kubette.stdx.clock import Clock
 
 log = logs.logger(__name__)
 
-FULL_DISK = (errno.ENOSPC, errno.EDQUOT)  # the log goes on in its segment, and the next snapshot may find room
-# These failures of a commit say nothing against the disk, and the log still has everything.
+# With a full disk, the log can continue in its current segment, and the next snapshot may find room.
+FULL_DISK = (errno.ENOSPC, errno.EDQUOT)
+# These failures of a commit do not mean that the disk is faulty, and the log still has everything.
 _SURVIVABLE = (*FULL_DISK, errno.EMFILE, errno.ENFILE, errno.ENOENT, errno.ESTALE)
 RETRY_PAUSES = 10  # The pause after a failed commit is this many times as long.
 # A commit that must write more old records or leases than this waits longer, to keep its share of the CPU small.
@@ -45,7 +46,7 @@ class ReplayingError(ValueError):
 
 
 class Snapshots:
-    """One is written or installed at a time. `raft` is set before the first."""
+    """Writes or installs one snapshot at a time. `raft` must be set before the first one."""
 
     raft: RaftLoop
 
@@ -67,15 +68,15 @@ class Snapshots:
         self._measures = measures
         self._departure = departure
         self.database = DatabaseFile(directory / "db", disk)
-        self._written = self._position()  # of the database
+        self._written = self._position()  # the position of the database on disk
         self._written_at = clock.monotonic()
-        self._has_failed = False  # the last write of the database
-        self._is_broken = False  # the disk, which must not be tried again
+        self._has_failed = False  # The last write of the database has failed.
+        self._is_broken = False  # The disk has failed, and must not be tried again.
         self._running: asyncio.Future[None] | None = None
         self._snapshot_index = 0  # of the last snapshot that this process began
         self._passed_index = 0  # of the last entry that was applied, or replayed for what the database does not hold
-        self._lowered_index = 0  # from where on the cluster works as the target of its downgrade
-        self.installing = False  # a snapshot of the leader's
+        self._lowered_index = 0  # the index from which the cluster runs at its downgrade's target version
+        self.installing = False  # A snapshot from the leader is being installed.
 
     def passed(self, index: int) -> None:
         """Record that the log has been processed up to `index`, and start a snapshot if one is due."""
@@ -173,7 +174,7 @@ class Snapshots:
         self._running.add_done_callback(finish)
 
     def _fail(self, error: BaseException) -> None:
-        """End the member. What the disk has lost, a second attempt would not find."""
+        """Stop the member, because a second attempt would not reveal what the disk has lost."""
         self._is_broken = True
         self.raft.fail(error)
 
@@ -212,7 +213,7 @@ class Snapshots:
         if not self._may_write or self.is_replaying:
             return
         if self._departure.removed.is_set():
-            return  # the entry that says so stays in the log, and Raft knows after a restart too how to vote
+            return  # Keep the removal's entry in the log, so that Raft still knows how to vote after a restart.
         self._snapshot_index = self._state.applied_index
         image = snapshotter.capture(self._state, self.raft.node.conf_state)
         began = self._clock.monotonic()
@@ -256,7 +257,7 @@ class Snapshots:
         received = self.received_path(snapshot.index)
         self.installing = True
         try:
-            # One writer of the database at a time, or the older could replace the newer.
+            # Only one write of the database may run at a time, or an older one could replace a newer one.
             await self._wait_written()
             fresh = await asyncio.get_running_loop().run_in_executor(None, self._load_received, received, snapshot)
         finally:

@@ -10,9 +10,8 @@ gives
     compact(3) keeps the tombstone: a watch may start at 3       [3(t)], [4]
     compact(4) drops the first generation                        [4]
 
-Counterpart of etcd's keyIndex; unlike there the last generation is never empty: `ended` says that the key is gone. A
-key that was put once and never since, as most keys of a large store are, is known by that revision alone: an integer
-instead of four objects.
+Counterpart of etcd's keyIndex; here the last generation is never empty, and `ended` marks a deleted key. Most keys of a
+large store are put only once. Such a key is stored as that one revision, which is an integer instead of four objects.
 """
 
 from bisect import bisect_right
@@ -21,7 +20,7 @@ from kubette.etcd.mvcc import revision
 
 
 class Generation:
-    """One life of a key.
+    """The revisions of a key from its creation to its deletion.
 
     `version` counts its puts, also those compacted away; `created` is the revision of the first.
     """
@@ -109,7 +108,7 @@ class KeyIndex:
         return dropped
 
 
-Known = int | KeyIndex  # what a store keeps of a key
+Known = int | KeyIndex  # a key's entry in the store's index
 
 
 def live(known: Known) -> int:

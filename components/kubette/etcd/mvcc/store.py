@@ -64,7 +64,7 @@ class Store:
 
     @property
     def key_count(self) -> int:
-        """Keys known, also deleted ones that are not compacted yet."""
+        """Return the number of keys, including deleted ones that are not compacted yet."""
         return len(self._index)
 
     @property
@@ -180,9 +180,10 @@ class Store:
         self.size += len(record)
 
     def changes_since(self, main: int, limit: int) -> tuple[list[Change], int]:
-        """Up to about `limit` changes from revision `main` on, whole revisions only, and the revision to go on from.
+        """Return about `limit` changes from revision `main` on, and the next revision to read.
 
-        Raises CompactedError; the compacted revision itself is still there. A previous value that is compacted is None.
+        A revision is never split. A previous value that was compacted is None. Raises CompactedError, but not for the
+        compacted revision itself.
         """
         if main < self.compacted:
             raise CompactedError
@@ -211,7 +212,7 @@ class Store:
             raise FutureRevisionError
 
     def compact(self, main: int) -> int:
-        """Forget what no read at `main` or later can see; returns how many records went."""
+        """Drop the records that no read at `main` or later can see, and return their number."""
         self.check_compaction(main)
         self.compacted = main
         keys: dict[bytes, None] = {}
@@ -268,7 +269,7 @@ class Store:
                 if kept and at < compacted_until and at not in kept:
                     continue
                 if (deletes := at in tombstones) and revision.main_of(at) == compacted:
-                    # a deletion that was compacted at its very revision: members of older releases have dropped it
+                    # Skip a deletion at exactly the compacted revision, because older releases have dropped it.
                     continue
                 crc = google_crc32c.extend(google_crc32c.extend(crc, revision.to_key(at, deletes)), records[at])
             return crc
@@ -288,7 +289,7 @@ class Store:
         return order, {at: self._records[at] for at in order}, self._tombstones.intersection(order)
 
     def restore(self, items: Iterable[tuple[bytes, bytes]], compacted: int) -> list[tuple[bytes, int]]:
-        """Fill an empty store from a `key` bucket; returns (key, lease) of every live key that hangs on a lease."""
+        """Fill an empty store from a `key` bucket. Return (key, lease) for every live key that has a lease."""
         leases: dict[bytes, int] = {}
         self.compacted = compacted
         current = max(1, compacted)
@@ -309,7 +310,7 @@ class Store:
                 leases.pop(key, None)
                 entry = index[key] = KeyIndex() if known is None else key_index.widened(known)
                 if not entry.generations or entry.generations[-1].ended:
-                    # All that a compaction at this very revision left of a generation.
+                    # A compaction at exactly this revision has left only the generation's tombstone.
                     entry.put(at).revisions.clear()
                 entry.tombstone(at)
                 self._tombstones.add(at)
@@ -354,7 +355,7 @@ class Transaction:
     def range(
         self, key: bytes, range_end: bytes = b"", at: int = 0, limit: int = 0, count_only: bool = False
     ) -> RangeResult:
-        # Changes made so far are live already; only "now" can see them.
+        # The transaction's changes are already live, but only a read of the current revision sees them.
         return self._store.range(key, range_end, at, limit, count_only, latest=self.revision)
 
     def put(self, key: bytes, value: bytes, lease: int = 0) -> Change:
@@ -375,7 +376,7 @@ class Transaction:
         return deleted
 
     def end(self) -> list[Change]:
-        """Take the revision; returns the changes, which watchers must hear of."""
+        """Advance the store's revision, and return the changes that must be sent to the watchers."""
         if self.changes:
             self._store.current += 1
         return self.changes

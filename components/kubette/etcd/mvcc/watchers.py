@@ -1,11 +1,11 @@
-"""Pure: who hears of which changes.
+"""Pure: delivers a store's changes to its watchers.
 
 A watcher is *synced* when it has been given everything up to the current revision: changes reach it as they happen. It
 is *unsynced* when it starts in the past, or when its receiver could not take more: then it is fed from history, at its
 receiver's pace. So a slow receiver costs no memory and delays nobody; if compaction overtakes it, it is cancelled.
 
-Counterpart of etcd's watchableStore with its watcher groups. Promises: to one watcher changes come in
-order, none twice, none left out, and all of one revision together.
+Counterpart of etcd's watchableStore with its watcher groups. Each watcher gets every change exactly once and in order,
+with all changes of one revision together.
 """
 
 from collections.abc import Callable, Mapping, Sequence
@@ -14,18 +14,20 @@ from dataclasses import dataclass, field
 from kubette.etcd.mvcc import revision
 from kubette.etcd.mvcc.store import FROM_KEY, Change, CompactedError, Store
 
-# From history, a turn: the work of some milliseconds. Small changes cost their number, large ones their bytes.
+# One batch from history is a few milliseconds of work. Its cost depends on the number of small changes and on the size
+# of large ones.
 BATCH_BYTES = 4 << 20
-# what a change counts beside its record: at most 1024 of them a turn, about etcd's watchBatchMaxRevs
+# Each change counts this much on top of its record. So a batch has at most 1024 changes, which is close to etcd's
+# watchBatchMaxRevs.
 CHANGE_BYTES = 4096
 
 
 @dataclass(eq=False, slots=True)
 class Watcher:
-    """One watch. `deliver` takes (revision so far, changes) and answers False when nothing more fits: it has not taken
-    them.
+    """One watch.
 
-    `has_room` says beforehand whether something fits, so that nothing is looked up in vain.
+    `deliver` takes the revision reached and the changes. It returns False if the receiver is full and has not taken
+    them. `has_room` says so in advance, so that no changes are looked up in vain.
     """
 
     key: bytes
@@ -100,7 +102,7 @@ class WatcherHub:
             if watcher.deliver(main, wanted):
                 watcher.next_revision = main + 1
             else:
-                # Its receiver is full: from here on history feeds it.
+                # Its receiver is full, so the watcher must catch up from history.
                 self._remove_synced(watcher)
                 watcher.next_revision = main
                 self._unsynced[watcher] = None
@@ -129,7 +131,7 @@ class WatcherHub:
         """Switch to a store restored from a snapshot. Each watcher resumes from history where it stopped."""
         for group in [*self._by_key.values(), *self._by_range.values()]:
             for watcher in group:
-                # It has everything of the store before: what is compacted of that, it does not miss.
+                # The watcher has seen all of the old store, so it misses nothing if those revisions are compacted.
                 watcher.next_revision = max(watcher.next_revision, self.store.current + 1)
                 self._unsynced[watcher] = None
         self.store = store
@@ -166,18 +168,18 @@ class WatcherHub:
                 progressed = True
                 fed += size
                 watcher.next_revision = following
-            # In step, or behind the others that wait.
+            # The watcher either becomes synced, or goes to the end of the queue.
             del self._unsynced[watcher]
             self.add(watcher)
         return progressed
 
     def _batch(self, start: int) -> tuple[list[Change], int, int]:
-        """Changes from revision `start` on, the revision to go on from, and what they count. Raises CompactedError."""
+        """Return the changes from revision `start` on, the next revision and their size. Raises CompactedError."""
         changes: list[Change] = []
         size = 0
         following = start
         while size < BATCH_BYTES and following <= self.store.current:
-            more, following = self.store.changes_since(following, 1)  # of a single revision
+            more, following = self.store.changes_since(following, 1)  # one revision at a time
             changes += more
             for change in more:
                 size += CHANGE_BYTES + len(change.record)

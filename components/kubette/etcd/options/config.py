@@ -46,7 +46,7 @@ REFUSED_GATES = {
 
 @dataclass(frozen=True, slots=True)
 class Tls:
-    """One side's files and rules; without files it is plain."""
+    """The TLS files and rules for clients or for peers. Without files, TLS is off."""
 
     cert_file: str = ""
     key_file: str = ""
@@ -55,7 +55,7 @@ class Tls:
     crl_file: str = ""
     allowed_cns: tuple[str, ...] = ()
     allowed_hostnames: tuple[str, ...] = ()
-    client_cert_file: str = ""  # for calling others, where it is another than the server's
+    client_cert_file: str = ""  # for outgoing connections, if it differs from the server's certificate
     client_key_file: str = ""
     auto: bool = False  # make a certificate when there is none
     skip_san_verification: bool = False
@@ -75,7 +75,7 @@ class Logging:
 
 @dataclass(frozen=True, slots=True)
 class Keepalive:
-    """How connections of clients are kept alive: seconds, 0 is off."""
+    """The keepalive settings of client connections, in seconds. Zero turns a setting off."""
 
     min_time_s: float = 5.0
     interval_s: float = 7200.0
@@ -84,7 +84,7 @@ class Keepalive:
 
 @dataclass(frozen=True, slots=True)
 class Config:
-    """The options, checked."""
+    """The validated options."""
 
     name: str
     data_dir: str
@@ -158,7 +158,7 @@ class Config:
 
     @property
     def min_lease_ttl_s(self) -> int:
-        """Longer than an election, in whole seconds: upstream's rule, as all members must come to the same."""
+        """Return the minimum TTL, which outlasts an election. The formula is upstream's, as all members must agree."""
         return math.ceil(3 * self.election_ticks // 2 * round(self.heartbeat_s * 1000) / 1000)
 
 
@@ -391,7 +391,7 @@ def _peer_tls(options: Options) -> Tls:
 
 
 def _versions(options: Options) -> dict[str, Any]:
-    """Ciphers and versions, which both sides share."""
+    """Validate and return the ciphers and TLS versions, which apply to both clients and peers."""
     for version in (options.tls_min_version, options.tls_max_version):
         if version not in ("", "TLS1.2", "TLS1.3"):
             raise FlagError(f'unexpected TLS version "{version}" (must be one of: TLS1.2, TLS1.3)')
@@ -409,7 +409,7 @@ def _versions(options: Options) -> dict[str, Any]:
 
 
 def _retention(mode: str, text: str) -> float:
-    """Whole hours or a duration; a number of revisions."""
+    """Parse the retention as whole hours or a duration, or as a number of revisions."""
     try:
         if text.isdecimal():
             return float(int(text)) * (1.0 if mode == "revision" else 3600.0)

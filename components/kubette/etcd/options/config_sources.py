@@ -8,7 +8,7 @@ from kubette.program_options.etcd.flag_table import Options
 
 PREFIX = "ETCD_"
 _SIDES = {"client-transport-security": "", "peer-transport-security": "peer-"}
-# Keys of the two sections, and the flag each is (after the side's prefix).
+# The keys of the two sections, each with its flag's name without the section's prefix.
 _SECURITY = {
     "cert-file": "cert-file",
     "key-file": "key-file",
@@ -28,7 +28,7 @@ def variable(flag: str) -> str:
 def apply_environment(
     flags: FlagSet, options: Options, environment: Mapping[str, str], warn: Callable[[str], None] = lambda line: None
 ) -> None:
-    """Take from the environment what the command line did not say; `warn` gets upstream's lines. Raises FlagError.
+    """Set missing flags from the environment, and pass upstream's warnings to `warn`. Raises FlagError.
 
     A variable and a flag for the same thing are refused, as by upstream since 3.4: one of them would be ignored.
     """
@@ -94,7 +94,7 @@ def _take_security(flags: FlagSet, options: Options, section: str, value: object
 def _take(flags: FlagSet, options: Options, name: str, value: object, shown: str = "") -> None:
     flag = flags.flags.get(name)
     if flag is None or name == "config-file":
-        # Upstream passes over what it does not know; a setting that nobody reads is a mistake nobody hears of.
+        # Upstream ignores unknown fields. We reject them, because the mistake would otherwise go unnoticed.
         raise FlagError(f'unknown field "{shown or name}" in the configuration file')
     if value is None:
         return  # a key without a value leaves the default
@@ -118,7 +118,7 @@ def _parsed(flag: Flag, value: object) -> object:
             raise ValueError(go_values.mismatch(value, field, flag.kind))
         return flag.parse(str(value))
     if flag.kind == "duration":
-        # A time.Duration of Go's, which its JSON reader takes as nanoseconds only.
+        # Go's JSON decoder accepts a time.Duration only as nanoseconds.
         if not isinstance(value, int) or isinstance(value, bool):
             raise ValueError(go_values.mismatch(value, field, "time.Duration"))
         return value / 1e9

@@ -25,7 +25,7 @@ _DERIVED = {"data-dir": "${name}.etcd", "initial-cluster": "default=http://local
 
 
 def flags() -> str:
-    """Every flag with its default and meaning, by its section; then the others, with the reason."""
+    """List each section's flags with their defaults and help, followed by the other flags with their reasons."""
     lines = []
     for title, declared in flag_table.sections().items():
         lines += [f"{title}:", *(f"  --{flag.name} '{_default(flag)}'\n    {flag.help}" for flag in declared), ""]

@@ -1,1 +1,1 @@
-"""The other members: connections to them, snapshots on their way, and what is compared among all."""
+"""Talks to the other members: connections, snapshot transfers, and comparisons of hashes and versions."""

@@ -1,11 +1,11 @@
-"""Pure: the traffic of appends between members, as the v2 API's `/v2/stats` tells of it."""
+"""Pure: statistics about appends between members, for the v2 API's `/v2/stats`."""
 
 import math
 from collections import defaultdict, deque
 from dataclasses import dataclass, field
 
-RECENT = 200  # appends that rates are made of
-QUIET_S = 1.0  # without one, there is no rate
+RECENT = 200  # Rates are computed from this many appends.
+QUIET_S = 1.0  # After this long without an append, the rates are 0.
 
 
 class Flow:
@@ -20,7 +20,7 @@ class Flow:
         self._recent.append((now, size))
 
     def rates(self, now: float) -> tuple[float, float]:
-        """Appends and bytes a second; 0 when all is quiet."""
+        """Return the appends and the bytes per second, which are 0 when idle."""
         if not self._recent or now - self._recent[-1][0] > QUIET_S:
             self._recent.clear()
             return 0.0, 0.0
@@ -30,7 +30,7 @@ class Flow:
 
 @dataclass(slots=True)
 class Follower:
-    """How handing over appends to one member went; times in milliseconds."""
+    """Statistics about the appends sent to one follower. Times are in milliseconds."""
 
     failures: int = 0
     successes: int = 0

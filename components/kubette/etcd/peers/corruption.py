@@ -1,8 +1,7 @@
-"""Comparing members by the hash of their keys: before serving, from time to time, and at each compaction.
+"""Compares members by the hash of their keys: before serving, from time to time, and at each compaction.
 
-Counterpart of upstream's corruptionChecker. Data that differs at the same revision, compacted at the same revision, is
-corrupt on one side: before serving that ends the process; later the leader raises the CORRUPT alarm, and nothing is
-written any more.
+Counterpart of upstream's corruptionChecker. If two members differ at the same revision and compaction, one of them is
+corrupt. At startup, that ends the process. Later, the leader raises the CORRUPT alarm, which blocks all writes.
 """
 
 import asyncio
@@ -64,7 +63,7 @@ def outvoted(own: KeysHash, others: Sequence[KeysHash], member_count: int) -> li
 
 
 class Checker:
-    """One instance a server."""
+    """Compares this member's hash with those of its peers."""
 
     def __init__(self, server: Server, context: ssl.SSLContext | None) -> None:
         self._server = server
@@ -73,7 +72,8 @@ class Checker:
 
     async def _own(self, revision: int = 0) -> KeysHash:
         store = self._server.state.store
-        revisions = (revision or store.current, max(store.compacted, 0), store.current)  # before the store goes on
+        # Read these before the store advances.
+        revisions = (revision or store.current, max(store.compacted, 0), store.current)
         return KeysHash(self._server.member_id, await asyncio.to_thread(store.hashing(revision)), *revisions)
 
     async def _others(self, revision: int) -> list[KeysHash]:
@@ -109,7 +109,7 @@ class Checker:
         )
 
     async def initial(self) -> None:
-        """Before anything is served. Raises StartupError."""
+        """Check for corruption before the member starts serving. Raises StartupError."""
         name = f"{self._server.member_id:x}"
         log.info("starting initial corruption check", local_member_id=name)
         own = await self._own()

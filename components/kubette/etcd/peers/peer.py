@@ -1,4 +1,4 @@
-"""One other member as this one sees it, and how this one calls it: by which of its URLs, and saying who calls."""
+"""Tracks the state of one peer, and sends it requests that identify this member."""
 
 import asyncio
 import ssl
@@ -15,7 +15,7 @@ from kubette.etcd.version import MIN_CLUSTER_VERSION
 from kubette.raft.messages import Message
 
 log = logs.logger(__name__)
-MAX_POSTS = 64  # of one member, that wait (upstream's defaultPipelineBufSize)
+MAX_POSTS = 64  # queued messages per peer (upstream's defaultPipelineBufSize)
 
 
 @dataclass(slots=True)
@@ -34,14 +34,14 @@ class Peer:
     id: int
     urls: tuple[str, ...]
     outlets: dict[str, Outlet] = field(default_factory=dict)
-    # there was no outlet for them
+    # Messages that are sent by POST because no stream was open for them.
     posts: asyncio.Queue[Message] = field(default_factory=lambda: asyncio.Queue(MAX_POSTS))
     tasks: list[asyncio.Task[None]] = field(default_factory=list)
     has_called: asyncio.Event = field(default_factory=asyncio.Event)  # it has opened a stream since our last dial
-    inlets: int = 0  # streams of its messages that are open
+    inlets: int = 0  # the number of open streams from this peer
     active_since: float = 0.0
     at: int = 0  # which of its URLs is in use
-    counts: Counter[str] = field(default_factory=Counter)  # bytes and mishaps, for /metrics
+    counts: Counter[str] = field(default_factory=Counter)  # bytes and failures, for /metrics
     round_trip_s: float = 0.0  # of the last probe that it responded to
 
     @property
@@ -53,13 +53,13 @@ class Peer:
         return self.urls[self.at % len(self.urls)]
 
     def outlet(self, kind: str) -> Outlet | None:
-        """Unless its connection is broken and its reader has yet to hear of it: writing to it would raise."""
+        """Return the stream of this kind, or None if it is missing or closing. A write to a closing one would raise."""
         found = self.outlets.get(kind)
         return None if found is None or found.connection.is_closing() else found
 
     @contextmanager
     def heard(self, now: float) -> Iterator[None]:
-        """While one of its streams is open, from now on."""
+        """Count an open stream from the peer while the block runs. The first stream makes the peer active."""
         self.inlets += 1
         if self.inlets == 1:
             self.active_since = now
@@ -89,7 +89,7 @@ class Peer:
 
 
 class Caller:
-    """This member, when it calls another."""
+    """Makes this member's requests to its peers."""
 
     def __init__(
         self,

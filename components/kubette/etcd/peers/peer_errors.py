@@ -1,4 +1,4 @@
-"""Pure: etcd's errors as members tell them to each other, some of them in other words than to clients."""
+"""Pure: the texts of errors between members, some of which differ from those that clients get."""
 
 from kubette.etcd_api import errors
 from kubette.etcd_api.errors import RpcError

@@ -14,7 +14,7 @@ from urllib.parse import urlsplit
 from kubette.component_base import error_text
 from kubette.etcd.serving import http1, tcp
 
-DIAL_TIMEOUT_S = 2.0  # upstream's: a second, and the election timeout, which is one by default
+DIAL_TIMEOUT_S = 2.0  # As upstream, one second plus the default election timeout of one second.
 HANDSHAKE_TIMEOUT_S = 10.0
 QUESTION_TIMEOUT_S = 5.0
 _PIECE_BYTES = 1 << 20
@@ -73,7 +73,7 @@ def head(method: str, path: str, headers: Mapping[str, str]) -> bytes:
 async def get(
     url: str, path: str, context: ssl.SSLContext | None, body: bytes = b"", headers: Mapping[str, str] | None = None
 ) -> Answer:
-    """GET from a peer URL (upstream's members send some questions a body). Raises OSError, TimeoutError."""
+    """GET a peer URL, optionally with a body, as upstream's members sometimes do. Raises OSError, TimeoutError."""
     async with asyncio.timeout(QUESTION_TIMEOUT_S):
         reader, writer = await dial(url, context)
         try:
@@ -92,7 +92,7 @@ async def get(
 
 
 async def read_head(reader: asyncio.StreamReader) -> tuple[int, dict[str, str]]:
-    """Status and headers. Raises ValueError, IncompleteReadError."""
+    """Read a response's status and headers. Raises ValueError, IncompleteReadError."""
     try:
         lines = (await reader.readuntil(b"\r\n\r\n")).decode("latin-1").split("\r\n")
     except asyncio.LimitOverrunError as error:
@@ -128,8 +128,7 @@ async def pieces(reader: asyncio.StreamReader, headers: Mapping[str, str], timeo
 
     Raises TimeoutError if nothing arrives for `timeout_s`.
     """
-    # Upstream's members send chunks, as Go does when no length is known; ours just bytes, which cost less to take
-    # apart.
+    # Upstream's members send chunks, as Go does for an unknown length. Ours send raw bytes, which are cheaper to parse.
     chunks = http1.read_chunks(reader) if _is_chunked(headers) else None
     while True:
         async with asyncio.timeout(timeout_s):

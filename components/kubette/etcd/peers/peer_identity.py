@@ -1,4 +1,4 @@
-"""Pure: whether the certificate that the other end showed may come in: its name, its addresses, its revocation.
+"""Pure: checks the name, the addresses and the revocation of the other end's certificate.
 
 Counterpart of upstream's TLS listener. Certificates are the dicts of `SSLObject.getpeercert`.
 """
@@ -11,7 +11,7 @@ Certificate = Mapping[str, Any]
 
 
 def common_name(certificate: Certificate) -> str:
-    """Empty without one."""
+    """Return the certificate's common name, or an empty string."""
     return next((value for name in certificate.get("subject", ()) for key, value in name if key == "commonName"), "")
 
 

@@ -1,7 +1,7 @@
-"""Snapshots to other members and from them: `POST /raft/snapshot`, a message that says which, and the database behind
-it, as upstream's members do it.
+"""Sends and receives snapshots with `POST /raft/snapshot`.
 
-Between members of ours one that was interrupted goes on where it was (see `snapshot_transfer`).
+As upstream, the body is a Raft message that identifies the snapshot, followed by the database. Between two of our
+members, an interrupted transfer is resumed (see `snapshot_transfer`).
 """
 
 import asyncio
@@ -34,12 +34,12 @@ from kubette.raft.messages import Message, MessageType
 log = logs.logger(__name__)
 
 PATH = "/raft/snapshot"
-MAX_MESSAGE_BYTES = (2 << 30) - 1  # the v2 store is in it, with all of its history; protobuf takes no more
+MAX_MESSAGE_BYTES = (2 << 30) - 1  # This is protobuf's limit. The message holds the v2 store with all its history.
 _LENGTH = struct.Struct(">Q")
 
 
 class PeerSnapshots:
-    """One instance a member."""
+    """Handles a member's incoming and outgoing snapshots."""
 
     def __init__(
         self, server: Server, caller: Caller, arrivals: Arrivals, read_timeout_s: float, write_timeout_s: float
@@ -49,8 +49,8 @@ class PeerSnapshots:
         self._arrivals = arrivals
         self._read_timeout_s = read_timeout_s
         self._write_timeout_s = write_timeout_s
-        self._under_way: set[int] = set()  # members that are being sent one
-        self._outgoing: dict[int, Outgoing] = {}  # what each is being sent, or was when that was interrupted
+        self._under_way: set[int] = set()  # the peers that are being sent a snapshot
+        self._outgoing: dict[int, Outgoing] = {}  # each peer's current or interrupted transfer
         self.sent = _duration_histogram("send", "To")
         self.received = _duration_histogram("receive", "From")
 
@@ -70,7 +70,7 @@ class PeerSnapshots:
             status = await self._upload(peer, message._replace(snapshot=outgoing.snapshot), outgoing, offset)
             failed = status != 204
             if status != 409:
-                # Taken, or refused as it is; otherwise the next attempt asks again where to go on.
+                # The snapshot was accepted or rejected. After a 409, the next attempt asks for the offset again.
                 self._drop(peer.id)
             log.info(
                 "Sent snapshot",
@@ -95,11 +95,11 @@ class PeerSnapshots:
         """Return the snapshot to send, and the offset to start from."""
         left = self._outgoing.get(peer.id)
         if left is not None and left.snapshot.index >= self._server.node.compacted:
-            # What follows it is still in the log: it serves as well as a newer one.
+            # The entries after this snapshot are still in the log, so it is as good as a newer one.
             return left, await self._arrived(peer, left)
         self._drop(peer.id)
         image = self._server.snapshots.capture()
-        # Where there is room for a database, which a /tmp in memory may not have.
+        # This directory has room for a database, which an in-memory /tmp may lack.
         file = tempfile.TemporaryFile(dir=self._arrivals.directory)  # noqa: SIM115  # it outlives this attempt
         try:
             size = await asyncio.get_running_loop().run_in_executor(None, snapshotter.stream_database, file, image)

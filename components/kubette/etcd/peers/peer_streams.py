@@ -1,10 +1,9 @@
-"""Pure: the two kinds of streams between members, byte for byte upstream's: what goes into one, and what comes out at
-the other end.
+"""Pure: encodes and decodes the two kinds of streams between members, exactly as upstream does.
 
 `message` carries any message whole. `msgapp` carries the leader's appends alone, so that a large one holds up no
-heartbeat and no vote; and as one append usually goes on where the one before it ended, only the entries and the commit
-index are sent then (upstream calls this encoding msgappv2). A reader is given bytes as they come and answers the
-messages that are complete; both ends keep in mind where the stream has got to.
+heartbeat and no vote. An append usually continues the previous one, and then only the entries and the commit index are
+sent (upstream calls this encoding msgappv2). A reader is given bytes as they come and returns the complete messages.
+Both ends track the stream's position.
 """
 
 import struct
@@ -14,7 +13,7 @@ from kubette.etcd.storage import raft_codec
 from kubette.raft.messages import Message, MessageType
 
 MAX_MESSAGE_BYTES = 512 << 20
-KINDS = MESSAGE, APPENDS = "message", "msgapp"  # the last part but one of the streams' paths
+KINDS = MESSAGE, APPENDS = "message", "msgapp"  # the second-to-last segment of a stream's path
 _LENGTH = struct.Struct(">Q")
 _KIND_AND_LENGTH = struct.Struct(">BQ")
 _HEARTBEAT = 0
@@ -24,15 +23,15 @@ _LINK_HEARTBEAT = raft_codec.message_bytes(Message(MessageType.HEARTBEAT))
 
 
 class Writer(Protocol):
-    """One connection's: what a message is on it."""
+    """Encodes the messages of one connection."""
 
-    heartbeat: bytes  # says that the link is alive, and nothing to Raft
+    heartbeat: bytes  # keeps the link alive, and never reaches Raft
 
     def encode(self, message: Message) -> bytes: ...
 
 
 class Reader(Protocol):
-    """One connection's."""
+    """Decodes the messages of one connection."""
 
     def feed(self, data: bytes) -> list[Message]:
         """Return the messages that `data` completes. Raises ValueError."""
@@ -75,7 +74,7 @@ class AppendWriter:
     heartbeat = bytes([_HEARTBEAT])
 
     def __init__(self) -> None:
-        self._term = self._index = 0  # of the last message, and of its last entry
+        self._term = self._index = 0  # the last message's term, and its last entry's index
 
     def encode(self, message: Message) -> bytes:
         entries = message.entries
@@ -136,7 +135,7 @@ class AppendReader:
             return None
         (count,) = _LENGTH.unpack_from(buffer, at)
         at += 8
-        parts: list[bytes] = []  # taken apart when all are there: that costs more than finding them
+        parts: list[bytes] = []  # Decoding costs more than splitting, so it waits until all entries have arrived.
         for _ in range(count):
             end = _end(buffer, at)
             if end > size:

@@ -1,11 +1,11 @@
-"""Snapshots on their way between members: what is there already survives an interruption, and the next attempt goes on
-behind it.
+"""Resumable snapshot transfers between members.
 
-The sender keeps the file that it has begun to send (`Outgoing`), and asks before a second attempt how much of it has
-arrived. The receiver keeps what has arrived (`Arrivals`), of one snapshot at a time, under a name of its own. Only the
-very same file may be continued: two members, or one at two times, may write different bytes for the same index, so each
-file has a name (`transfer`) that its sender has made up. A member that does not know of this (upstream's have no such
-thing) is sent, and sends, the whole.
+The sender keeps the file that it has begun to send (`Outgoing`). Before a second attempt, it asks how much has arrived.
+The receiver keeps one partial snapshot at a time, under a separate name (`Arrivals`).
+
+Only the very same file may be resumed, because two snapshots of the same index may differ in their bytes, even on one
+member. So the sender gives each file a name (`transfer`). Upstream's members cannot resume, and always send and receive
+whole snapshots.
 """
 
 import asyncio
@@ -18,12 +18,12 @@ from typing import BinaryIO, NamedTuple, Protocol
 
 from kubette.raft.messages import Snapshot
 
-KEPT_S = 300.0  # what nobody goes on with for so long is given up, by either side
+KEPT_S = 300.0  # Both sides give up a transfer that is not resumed within this time.
 CHUNK_BYTES = 1 << 20
 TRANSFER_HEADER = "X-Raft-Snapshot-Transfer"
 OFFSET_HEADER = "X-Raft-Snapshot-Offset"
 _PARTIAL = ".snap.db.part"
-_WHOLE = "[0-9a-f]" * 16 + ".snap.db"  # somebody may have put a copy of his own beside them
+_WHOLE = "[0-9a-f]" * 16 + ".snap.db"  # The pattern is exact, because a user may keep copies in this directory.
 
 
 @dataclass(slots=True)
@@ -49,14 +49,14 @@ class Body(Protocol):
 
 
 class Identity(NamedTuple):
-    """Which file it is."""
+    """Identifies the file that is being transferred."""
 
     sender: int
-    transfer: str  # empty if the sender has no name for it: then it is never continued
+    transfer: str  # empty if the sender gave no name, in which case the transfer cannot be resumed
 
 
 class OffsetError(Exception):
-    """The sender would go on elsewhere than where the file ends."""
+    """The sender's offset does not match the end of the partial file."""
 
 
 @dataclass(slots=True)
@@ -66,19 +66,19 @@ class _Arrival:
     path: Path
     touched_s: float
     size: int = 0
-    # whoever is writing it: a later connection takes over from one that has not noticed yet that it is dead
+    # The connection that is writing the file. A new one takes over from a dead one that has not failed yet.
     reader: object | None = None
 
 
 class Arrivals:
-    """The snapshots that are arriving, in `directory`. At most one is kept that nobody is sending."""
+    """The incoming snapshots in `directory`. At most one interrupted transfer is kept."""
 
     def __init__(self, directory: Path, now: Callable[[], float]) -> None:
         self.directory = directory
         self._now = now
         self._numbers = itertools.count(1)
         self._newest: _Arrival | None = None
-        # Of an earlier life: its last bytes may not have reached the disk.
+        # A partial file from an earlier run is unusable, because its last bytes may not have reached the disk.
         for path in directory.glob(f"*{_PARTIAL}*"):
             path.unlink()
 
@@ -97,14 +97,14 @@ class Arrivals:
     async def receive(
         self, reader: Body, length: int | None, identity: Identity, index: int, offset: int, timeout_s: float
     ) -> Path:
-        """Read the rest of the file, `length` bytes or all there are; returns where it is, whole, not yet durable.
+        """Read the rest of the file (`length` bytes, or up to the end), and return its path. It is not yet synced.
 
         Raises OffsetError, ConnectionError, TimeoutError, OSError.
         """
         arrival = self._begin(identity, index, offset)
         me = arrival.reader = object()
         try:
-            # Unbuffered: whoever takes over must not find later what this one has still in hand.
+            # Write unbuffered, so that no late flush interferes with a connection that takes over.
             with arrival.path.open("r+b", buffering=0) as file:
                 file.seek(offset)
                 while length != 0:
@@ -132,7 +132,7 @@ class Arrivals:
         try:
             _write_all(file, chunk)
         except OSError:
-            # A full disk gets its space back; the next attempt begins anew.
+            # Free the space, in case the disk is full. The next attempt starts over.
             self._newest = None if arrival is self._newest else self._newest
             raise
         arrival.size += len(chunk)
@@ -148,7 +148,7 @@ class Arrivals:
             return newest
         if offset:
             raise OffsetError(f"this snapshot does not go on at {offset} here")
-        # What nobody writes any more goes now; what somebody does, when that ends.
+        # Delete the previous partial file now, or when its writer ends if it still has one.
         if newest is not None:
             self._drop(newest)
         path = self.directory / f"{index:016x}{_PARTIAL}{next(self._numbers)}"
@@ -163,7 +163,7 @@ class Arrivals:
             self._newest = None
 
     def tidy(self, applied_index: int) -> None:
-        """Drop what is not needed any more: the member has got so far by other means, or nobody has gone on with it."""
+        """Drop the transfers that the member no longer needs, or that nobody has resumed."""
         newest = self._newest
         if (
             newest is not None
@@ -172,7 +172,7 @@ class Arrivals:
         ):
             self._drop(newest)
         for path in self.directory.glob(_WHOLE):
-            # Arrived whole, and Raft did not want it any more.
+            # These snapshots arrived completely, but Raft no longer wanted them.
             if int(path.name.partition(".")[0], 16) <= applied_index:
                 path.unlink()
 

@@ -1,14 +1,16 @@
-"""The other members: endless streams of messages, and the paths of Raft on the peer port, over HTTP/1.1 as in
-upstream's rafthttp, whose members they join.
+"""Carries Raft messages over HTTP/1.1 streams on the peer port. It is compatible with upstream's rafthttp.
 
-The *receiver* of messages opens the streams: `GET /raft/stream/<kind>/<own id>`, and the other side writes messages
-(see `peer_streams`) into the response for as long as the connection lives. Raft repeats what gets lost, so nothing is
-kept for a member that is away. Who asks with another cluster's id, for another member, or after having been removed is
-refused with upstream's status. A member may be asked by one that it does not know yet, because the entry that adds it
-has not arrived (and it may be the leader that has this entry): it calls back at the URLs that the other one names, and
-believes what it hears there. What is merely sent to it by an unknown sender it does not. A member of upstream's that
-does not know this one yet does not call back, but takes single messages (`POST /raft`): it gets them so until it has
-heard who we are.
+The *receiver* of messages opens the streams with `GET /raft/stream/<kind>/<own id>`. The other side writes messages
+(see `peer_streams`) into the response for as long as the connection lives. Raft resends lost messages, so nothing is
+kept for an unreachable member. A request is refused with upstream's status if it has another cluster's ID, is meant for
+another member, or comes from a removed member.
+
+A request may come from an unknown member, because the entry that adds it has not arrived yet. That member may even be
+the leader that has the entry. We then call back at the URLs that it names, and trust what we receive there. We do not
+trust messages that an unknown sender merely pushes to us.
+
+An upstream member that does not know us yet does not call back, but it accepts single messages (`POST /raft`). We use
+those until it has learnt who we are.
 """
 
 import asyncio
@@ -42,11 +44,11 @@ STREAM_PATH = "/raft/stream/"
 PIPELINE_PATH = "/raft"
 PROBING_PATH = prober.PATH
 PROBE_S = 5.0
-MAX_STRANGERS = 8  # called back at one time
-MAX_QUEUED_BYTES = 64 << 20  # for one member that does not read; then its stream is cut
-# without a frame, a link counts as broken (upstream's ConnReadTimeout, and its default)
+MAX_STRANGERS = 8  # unknown senders that may be called back at the same time
+MAX_QUEUED_BYTES = 64 << 20  # A peer's stream is closed when this much is waiting for it.
+# A link counts as broken after this long without a frame (the default of upstream's ConnReadTimeout).
 READ_TIMEOUT_S = WRITE_TIMEOUT_S = 5.0
-LINK_HEARTBEAT_S = READ_TIMEOUT_S / 3  # whatever the other member's timeout is: it is not below the default
+LINK_HEARTBEAT_S = READ_TIMEOUT_S / 3  # This suits any peer, whose timeout is never below the default.
 _STREAM_NAMES = {peer_streams.MESSAGE: "stream Message", peer_streams.APPENDS: "stream MsgApp v2"}  # in the log
 _REDIAL = Backoff(base_s=0.1, cap_s=1.0)
 
@@ -121,7 +123,7 @@ class Transport:
         return True
 
     def update(self) -> None:
-        """Follow the membership: newcomers are connected, the removed are cut."""
+        """Connect to new members, and disconnect from removed ones."""
         known = self._server.state.membership
         for member in known.members.values():
             self.add(member)
@@ -144,7 +146,7 @@ class Transport:
         return {(f"{node:x}",): float(peer.counts[what]) for node, peer in self._peers.items() if peer.counts[what]}
 
     def send(self, messages: Sequence[Message]) -> list[Message]:
-        """Hand messages to the streams; what cannot be sent is dropped, Raft is told, and it is answered."""
+        """Write messages to the streams, and tell Raft about failures. Return the messages that were dropped."""
         dropped = []
         monotonic = self._server.clock.monotonic
         for message in messages:
@@ -184,7 +186,7 @@ class Transport:
         return message.type is not MessageType.PROP and member is not None and member.started and not peer.posts.full()
 
     async def _post_to(self, peer: Peer) -> None:
-        """Send what waits for no stream, one after the other. When one fails, the others would too."""
+        """POST the messages that had no stream, one at a time. After a failure, drop the rest, which would fail too."""
         while True:
             message = await peer.posts.get()
             body = raft_codec.message_bytes(message)
@@ -321,7 +323,7 @@ class Transport:
             response = await self._handle(request)
         except BadRequest as error:
             response = Response(error.status, f"{error}\n".encode(), close=True)
-        # Refusals say it too: upstream's members take one that does not for a server of etcd 2.0.
+        # Errors carry these headers too. Upstream's members take a server without them for etcd 2.0.
         response.headers = {
             "X-Etcd-Cluster-ID": f"{self._server.cluster_id:x}",
             "X-Server-Version": self._versions.own,
@@ -366,7 +368,7 @@ class Transport:
             )
             raise BadRequest(412, "cluster ID mismatch")
         own = f"{self._server.member_id:x}"
-        # Upstream's members name whom they mean when they open a stream, and at no other time.
+        # Upstream's members name the recipient only when they open a stream.
         if request.headers.get("x-raft-to", "" if request.path.startswith(STREAM_PATH) else own) != own:
             raise BadRequest(412, "to field mismatch")
         try:
@@ -401,7 +403,7 @@ class Transport:
             outlet = peer.outlets[kind] = Outlet(writer, peer_streams.writer(kind))
             peer.has_called.set()
             try:
-                # The other side sends nothing more: reading tells when it is gone.
+                # The peer sends nothing more, so this read ends only when it disconnects.
                 await reader.read(1)
             finally:
                 if peer.outlets.get(kind) is outlet:
@@ -435,7 +437,7 @@ class Transport:
         return await self.snapshots.receive(request, sender, lambda: self._known(sender, request))
 
     async def ask_leader(self, path: str, body: bytes) -> bytes:
-        """POST to the leader. Raises OSError, or RpcError if the leader answered one of etcd's errors."""
+        """POST to the leader. Raises OSError, or RpcError if the leader responded with one of etcd's errors."""
         peer = self._peers.get(self._server.lead)
         if peer is None:
             raise ConnectionError("no leader")

@@ -1,10 +1,9 @@
-"""The version that the cluster works as: the leader asks its members for theirs from time to time, and the oldest
-decides.
+"""Decides the cluster version. The leader polls the members' versions, and the oldest one wins.
 
-Counterpart of upstream's monitorVersions, with one difference: upstream's clusters go down by `etcdctl downgrade`
-alone, ours also step down for a member of an older release that joins. That one must be told nothing of what was
-written in between: it would take an entry that it does not know for damage, and end. So it is let in only when the
-version has come down and the log begins after that; what was before it gets as a snapshot.
+This is the counterpart of upstream's monitorVersions, with one difference. Upstream lowers the version only for
+`etcdctl downgrade`, while we also lower it when a member of an older release joins. That member must not receive newer
+entries, because it would treat an unknown entry as corruption and exit. So it is admitted only when the version has
+been lowered and the log begins after that point. It gets the earlier state as a snapshot.
 """
 
 import asyncio
@@ -25,11 +24,11 @@ from kubette.raft.messages import EntryType
 log = logs.logger(__name__)
 INTERVAL_S = 5.0  # upstream's monitorVersionInterval
 
-Ask = Callable[[Member], Awaitable[str]]  # for the version a member runs; empty when it does not say
+Ask = Callable[[Member], Awaitable[str]]  # returns a member's version, or "" if it reports none
 
 
 class VersionMonitor:
-    """One instance a server; `own` is the version this member runs."""
+    """Keeps the cluster version up to date. `own` is the version that this member runs."""
 
     def __init__(self, server: Server, own: str, ask: Ask) -> None:
         self._server = server
@@ -105,7 +104,8 @@ class VersionMonitor:
         member = members.members.get(node)
         if (member is not None and member.started) or not version.is_before(theirs, self.own):
             return True
-        if members.version and version.is_before(theirs, members.version):  # with none yet nothing was written as any
+        # If the cluster has no version yet, no entry depends on one.
+        if members.version and version.is_before(theirs, members.version):
             self._server.version_wake.set()
             return False
         if self._was_newer(theirs):
@@ -121,7 +121,7 @@ class VersionMonitor:
             for entry in entries
             if entry.type is EntryType.NORMAL and (said := v2_apply.version_set(request_of(entry.data)))
         ]
-        # What was before the first of them is known only of a log that is whole.
+        # In a compacted log, the version before the first of these changes is unknown.
         return any(version.is_before(theirs, each) for each in versions) or bool(
             versions and self._server.node.compacted
         )

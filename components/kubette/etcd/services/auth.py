@@ -1,4 +1,4 @@
-"""The Auth service; and who a caller is, by token or by client certificate."""
+"""The Auth service, which manages users and roles and issues tokens."""
 
 import asyncio
 import base64
@@ -41,7 +41,7 @@ _MAX_TRIES = 10
 
 
 class Auth:
-    """One instance a server."""
+    """Serves the calls of the Auth service."""
 
     def __init__(self, server: Server, bcrypt_cost: int) -> None:
         self._server = server
@@ -82,10 +82,10 @@ class Auth:
         return await self._server.proposals.propose(USER_CHANGE_PASSWORD, request.SerializeToString())
 
     async def _hash(self, request: pb.AuthUserAddRequest | pb.AuthUserChangePasswordRequest) -> None:
-        """Here, once: neither the log nor another member shall see the password, and all shall hold the same hash."""
+        """Hash a password before proposing it, so that the log never holds it and all members get the same hash."""
         hashed = await asyncio.to_thread(passwords.hash_password, request.password, self._bcrypt_cost)
         request.hashedPassword = base64.b64encode(hashed).decode()
-        # Members up to 3.4 know no hashed password: they hash what they read in the log, each for itself.
+        # Members up to 3.4 do not accept a hashed password. Each of them hashes the one that it reads in the log.
         if not version.is_before(self._server.state.membership.version or version.MIN_CLUSTER_VERSION, "3.5"):
             request.ClearField("password")
 
@@ -106,5 +106,5 @@ class Auth:
             answer = await self._server.proposals.propose(AUTHENTICATE, made.SerializeToString())
             if self._server.state.auth.revision == revision:
                 return answer
-            # The password may have been another one by the time the token was made.
+            # The password may have changed before the token was created.
         raise errors.error(errors.AUTH_OLD_REVISION)

@@ -1,4 +1,4 @@
-"""The Cluster service: who is a member, and changes of that, one at a time."""
+"""The Cluster service, which lists the members and changes them one at a time."""
 
 import math
 from collections.abc import Awaitable, Callable, Sequence
@@ -24,7 +24,7 @@ _UNHEALTHY_REMOVE = (
     "rejecting member remove request; local member has not been connected to all peers, "
     "reconfigure breaks active quorum"
 )
-LEARNER_READY = 0.9  # of the leader's log must have arrived (upstream's readyPercentThreshold)
+LEARNER_READY = 0.9  # the share of the leader's log that a learner must have (upstream's readyPercentThreshold)
 
 
 class Cluster:
@@ -139,7 +139,7 @@ class Cluster:
         return self._with_members()
 
     async def promote_as_leader(self, node: int) -> None:
-        """Make a voter of a learner that is in step."""
+        """Promote a learner that has caught up."""
         try:
             await self._promote(node)
         except errors.RpcError as error:

@@ -1,4 +1,4 @@
-"""The Election service: who campaigns first leads, until it resigns or its lease ends."""
+"""The Election service. The first candidate leads until it resigns or its lease ends."""
 
 import asyncio
 from collections.abc import Sequence
@@ -20,7 +20,7 @@ MISSING_LEADER_KEY: Spec = (Code.UNKNOWN, '"leader" field must be provided')
 
 
 class Election:
-    """One instance a server."""
+    """Serves the calls of the Election service."""
 
     def __init__(self, server: Server, sessions: Sessions) -> None:
         self._server = server
@@ -77,7 +77,7 @@ class Election:
         return await self._sessions.range(session.oldest(prefix, rpc_pb2.RangeRequest.ASCEND))
 
     async def observe(self, call: MessageStream) -> None:
-        """Send the leader, and again whenever it or its value is another."""
+        """Send the leader, and send it again whenever the leader or its value changes."""
         body = await call.receive()
         if body is None:
             raise RpcError(Code.INTERNAL, "grpc: the request ended without a message")
@@ -89,13 +89,12 @@ class Election:
             return True
 
         def missed(compacted: int) -> None:
-            # A snapshot took this member beyond what it could tell: the leader of now is looked up, and watched from
-            # here on.
+            # A snapshot has skipped some events. Look up the current leader, and watch from here on.
             watcher.next_revision = hub.store.current + 1
             hub.add(watcher)
             changed.set()
 
-        await self._leader(prefix)  # whether this client may look at all
+        await self._leader(prefix)  # This checks the client's permission.
         hub = self._server.state.hub
         watcher = Watcher(prefix, prefix_end(prefix), hub.store.current + 1, deliver, missed)
         hub.add(watcher)

@@ -31,7 +31,7 @@ _JSON = {"Content-Type": "application/json"}
 _PROTOBUF = {"Content-Type": "application/protobuf"}
 _METRICS = {"Content-Type": "text/plain; version=0.0.4; charset=utf-8"}
 _TEXT = {"Content-Type": "text/plain; charset=utf-8", "X-Content-Type-Options": "nosniff"}
-# What each endpoint looks at.
+# The checks of each endpoint.
 _CHECKS = {
     "livez": ("serializable_read",),
     "readyz": ("data_corruption", "serializable_read", "linearizable_read", "non_learner"),
@@ -60,7 +60,7 @@ def _get_only() -> Response:
 
 
 class Health:
-    """Answers of one server."""
+    """Serves a member's health, version and metrics."""
 
     def __init__(self, server: Server, version: str, registry: Registry) -> None:
         self._server = server
@@ -85,14 +85,14 @@ class Health:
         )
         for code in ("200", "500", "503"):
             self._scrapes.inc(code, by=0)
-        # A scrape is answered in one go: while it is rendered, it is the one.
+        # A scrape is rendered without yielding, so it is always the only one in flight.
         registry.function(
             "promhttp_metric_handler_requests_in_flight", "Requests for /metrics that are under way.", lambda: 1.0
         )
 
     async def handle(self, request: Request) -> Response:
         """Serve the metrics and health paths, which `--listen-metrics-urls` also expose."""
-        if request.path == "/metrics":  # by any method
+        if request.path == "/metrics":  # with any HTTP method
             body = self._registry.render().encode()
             self._scrapes.inc("200")
             return Response(body=body, headers=dict(_METRICS))
@@ -213,7 +213,7 @@ class Questions:
             found = self._lease.time_to_live_as_leader(asked)
             if not found:
                 raise errors.error(errors.LEASE_NOT_FOUND)
-            # A header, if an empty one: upstream's members fill it in.
+            # Include an empty header, which upstream's members fill in.
             return Response(body=bytes_field(1, bytes_field(1, b"") + found), headers=_PROTOBUF)
         if path.startswith(_PROMOTE):
             if not (member := path.removeprefix(_PROMOTE)).isdecimal():

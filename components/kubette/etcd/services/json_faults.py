@@ -1,7 +1,6 @@
-"""Pure: what is wrong with a JSON document that is no message of its kind, in the words of Go's protojson (which also
-names the place in the text).
+"""Pure: describes why a JSON document does not fit its message type, in the words of Go's protojson.
 
-Python's own say what went wrong in Python.
+protojson also names the position in the text. Python's own messages describe Python's internals instead.
 """
 
 import json

@@ -42,7 +42,7 @@ _STATUS = {
     Code.UNIMPLEMENTED: 501,
     Code.UNAVAILABLE: 503,
     Code.UNAUTHENTICATED: 401,
-}  # what is not here is 500
+}  # Any other code becomes 500.
 
 # Path after the prefix -> service and method. The messages are found by the method's name.
 ROUTES: dict[str, str] = {
@@ -101,7 +101,7 @@ ROUTES: dict[str, str] = {
 
 
 def streams_body(path: str) -> bool:
-    """Paths whose request body is a stream of messages."""
+    """Return whether a path's request body is a stream of messages."""
     return _key(path) in ("watch", "lease/keepalive")
 
 
@@ -119,7 +119,7 @@ class JsonGateway:
         self, methods: Mapping[bytes, Method], admit: Callable[[bytes, str], "asyncio.Future[None] | None"]
     ) -> None:
         self._methods = methods
-        self._admit = admit  # called with a method's path and a token before the method is; raises RpcError
+        self._admit = admit  # called with the path and the token before each method; raises RpcError
 
     async def handle(self, request: Request) -> Response | None:
         """Handle a gateway request. Return None if the path belongs to another handler."""
@@ -169,7 +169,7 @@ def _dump(document: object) -> bytes:
 
 
 class _Codec:
-    """JSON to a method's request and its response to JSON."""
+    """Converts a method's requests from JSON, and its responses to JSON."""
 
     def __init__(self, route: str) -> None:
         # Only clients of the gateway pay for these imports.
@@ -264,7 +264,7 @@ class _HttpStream:
             return
         status = _STATUS.get(error.code, 500)
         if not self._queued:
-            self._status = status  # of the response, if nothing was sent yet
+            self._status = status  # This becomes the HTTP status if nothing has been sent yet.
         text = {
             "grpc_code": int(error.code),
             "http_code": status,
@@ -327,7 +327,7 @@ class _HttpStream:
     async def _read(self, request: Request, reader: asyncio.StreamReader) -> None:
         """Queue the body's JSON documents for the method, and then wait for the client to disconnect."""
         try:
-            # Of a method that takes one message the body has been read already.
+            # If the method takes a single message, the body has already been read.
             if request.body or not streams_body(request.path):
                 await self._received.put(self._codec.decode(request.body))
             else:

@@ -17,12 +17,12 @@ PUT = 4
 DELETE_RANGE = 5
 TXN = 6
 COMPACTION = 7
-# protobuf refuses messages nested 100 deep: what gets into the log must be readable inside its envelope
+# protobuf refuses messages nested 100 deep, and a request must stay readable inside its envelope in the log.
 _MAX_TXN_LEVELS = 40
 
 
 class KV:
-    """One instance a server."""
+    """Serves the calls of the KV service."""
 
     def __init__(self, server: Server) -> None:
         self._server = server
@@ -190,7 +190,7 @@ def _inside(key: bytes, interval: tuple[bytes, bytes]) -> bool:
     start, end = interval
     if not end:
         return key == start
-    # not so of a range to the end of all keys (b"\\0"): upstream lets it stand beside any put
+    # An open-ended range (b"\0") never matches here, because upstream allows it beside any put.
     return start <= key < end
 
 

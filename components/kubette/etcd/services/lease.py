@@ -1,6 +1,6 @@
 """The Lease service.
 
-Grants and revocations go through the log; renewals are the leader's alone and are passed on to it.
+Grants and revocations go through the log; renewals are forwarded to the leader.
 """
 
 import asyncio
@@ -21,11 +21,11 @@ from kubette.stdx import polling
 GRANT = 8
 REVOKE = 9
 END_LOOK_S = 0.01
-Forward = Callable[[str, bytes], Awaitable[bytes]]  # path and body, to the leader
+Forward = Callable[[str, bytes], Awaitable[bytes]]  # sends a path and a body to the leader
 
 
 class Lease:
-    """One instance a server."""
+    """Serves the calls of the Lease service."""
 
     def __init__(self, server: Server, forward: Forward) -> None:
         self._server = server
@@ -47,7 +47,7 @@ class Lease:
             raise errors.error(errors.LEASE_TTL_TOO_LARGE)
         self._server.proposals.check_quota()
         while not request.ID:
-            # Chosen here, once: every member must apply the same id.
+            # Choose the ID before proposing, because every member must apply the same one.
             request.ID = self._server.proposals.next_id() & 0x7FFFFFFFFFFFFFFF
         return self._server.proposals.propose(GRANT, request.SerializeToString())
 
@@ -93,7 +93,7 @@ class Lease:
         raise errors.error(errors.TIMEOUT if self._server.lead else errors.NO_LEADER)
 
     async def renew_as_leader(self, lease_id: int) -> int:
-        """Only a leader that a quorum confirms renews: another one may have let the lease expire already."""
+        """Renew a lease once a quorum confirms this leader, because a newer leader may already have expired it."""
         server = self._server
         await server.linearizable()
         deadline = server.clock.monotonic() + server.limits.request_timeout_s

@@ -1,4 +1,4 @@
-"""The Lock service: a name is held by one at a time, as long as its lease lives."""
+"""The Lock service. A name has one holder at a time, for as long as the holder's lease lives."""
 
 from kubette.etcd.services.session import Sessions
 from kubette.etcd.serving.grpc import Method
@@ -6,7 +6,7 @@ from kubette.etcd_api import v3lock_pb2 as pb
 
 
 class Lock:
-    """One instance a server."""
+    """Serves the calls of the Lock service."""
 
     def __init__(self, sessions: Sessions) -> None:
         self._sessions = sessions

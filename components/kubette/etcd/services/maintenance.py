@@ -18,12 +18,12 @@ from kubette.etcd_api import errors
 from kubette.etcd_api import rpc_pb2 as pb
 
 ALARM = 10  # field of InternalRaftRequest
-CHUNK_BYTES = 32 * 1024  # of a snapshot, as upstream sends it
+CHUNK_BYTES = 32 * 1024  # the size of a snapshot's chunks, as upstream
 QUEUE_BYTES = 4 << 20
 
 
 class Maintenance:
-    """One instance a server."""
+    """Serves the calls of the Maintenance service."""
 
     def __init__(self, server: Server, version: str) -> None:
         self._server = server
@@ -78,7 +78,7 @@ class Maintenance:
 
     def defragment(self, body: bytes) -> bytes:
         self._server.callers.check_admin()
-        # The store lives in memory and its file is always written without holes: what is left is the high-water mark.
+        # The store lives in memory and its file is written without holes, so only the high-water mark needs a reset.
         state = self._server.state
         with self._server.measures.timed("defragment"):
             state.high_water = state.size_in_use
@@ -144,7 +144,7 @@ class Maintenance:
         return bytes_field(1, server.header_now())
 
     async def downgrade(self, body: bytes) -> bytes:
-        """Judges, begins or ends the way to the release before.
+        """Validate, enable or cancel a downgrade to the previous release.
 
         The leader then lowers the cluster's version (`version_monitor`).
         """
@@ -162,7 +162,7 @@ class Maintenance:
             if server.state.downgrade:
                 raise errors.error(errors.DOWNGRADE_IN_PROCESS)
             if request.action == pb.DowngradeRequest.ENABLE:
-                if is_before(target, "3.5"):  # its members would take the entries of a downgrade for damage
+                if is_before(target, "3.5"):  # Older members would treat a downgrade's entries as corruption.
                     raise errors.RpcError(errors.Code.UNIMPLEMENTED, "etcdserver: downgrade is not supported")
                 await server.set_downgrade(target)
         told = known if is_before(self._version, "3.6") else known.rpartition(".")[0]

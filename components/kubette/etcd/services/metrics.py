@@ -1,4 +1,4 @@
-"""`/metrics` in upstream's names: what is counted where it happens is read here, when it is scraped."""
+"""Exposes `/metrics` under upstream's names. Other modules keep the counts, which are read here at each scrape."""
 
 import sys
 from collections.abc import Callable, Mapping, Sequence
@@ -14,7 +14,7 @@ _BETA = frozenset({"AllBeta", "TxnModeWriteWithSharedBuffer"})
 
 
 def register(registry: Registry, server: Server, version: str, watches: Callable[[], Mapping[str, int]]) -> None:
-    """Everything but what belongs to the network (see network_metrics)."""
+    """Register all metrics except those of the network (see network_metrics)."""
     _register_server_tables(registry, server, version)
     _register_server_gauges(registry, server)
     _register_server_counters(registry, server)

@@ -16,7 +16,7 @@ _KINDS = {
     b"Snapshot": "server_stream",
     b"Observe": "server_stream",
 }
-# What is counted a peer (see Transport.counts): name, help, label, count.
+# The counters per peer (see Transport.counts): name, help, label, count.
 _BY_PEER = (
     ("etcd_network_peer_sent_bytes_total", "Bytes of Raft traffic to each other member.", "To", "sent"),
     ("etcd_network_peer_received_bytes_total", "Bytes of Raft traffic from each other member.", "From", "received"),

@@ -32,7 +32,7 @@ def guarded(handler: Handler, *, secure: bool, hosts: Sequence[str], origins: Se
         allowed = origin == "*" or origin in origins
         response = Response() if request.method == "OPTIONS" else await handler(request)
         if allowed:
-            # Not in place: the handler may answer with the same headers every time.
+            # Copy the headers, because the handler may reuse them for every response.
             response.headers = {
                 **response.headers,
                 "Access-Control-Allow-Methods": _METHODS,

@@ -1,4 +1,4 @@
-"""`/debug/pprof/` (`--enable-pprof`): what this process is doing. Of Go's profiles, those that mean something here."""
+"""Serves `/debug/pprof/` (`--enable-pprof`), with those of Go's profiles that make sense in Python."""
 
 import asyncio
 import io

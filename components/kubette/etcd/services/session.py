@@ -18,11 +18,11 @@ from kubette.etcd_api.key_ranges import prefix_end
 from kubette.etcd_api.kv_pb2 import KeyValue
 from kubette.stdx import tasks
 
-SESSION_TTL_S = 60  # of a lease that is made because the request names none (upstream's default)
+SESSION_TTL_S = 60  # the TTL of the new lease if the request names none (upstream's default)
 
 
 class Sessions:
-    """One instance a server."""
+    """The operations that locks and elections share."""
 
     def __init__(self, server: Server, kv: KV, lease: Lease) -> None:
         self._server = server
@@ -59,7 +59,7 @@ class Sessions:
         first = pb.RequestOp(request_range=oldest(prefix, pb.RangeRequest.ASCEND))
         with _as_a_client():
             claiming = self._kv.txn(_if_created(key, 0, [put(key, value, lease), first], [get(key), first]))
-            assert isinstance(claiming, asyncio.Future)  # what puts goes through the log
+            assert isinstance(claiming, asyncio.Future)  # A transaction with a put goes through the log.
             try:
                 return pb.TxnResponse.FromString(await tasks.shielded(claiming))
             except asyncio.CancelledError:
@@ -69,14 +69,15 @@ class Sessions:
     def _abandon(self, key: bytes, claimed: pb.TxnResponse) -> None:
         """Delete the key that was put for a call that has stopped waiting, so that later waiters can proceed."""
         if not claimed.succeeded:
-            return  # it serves another call of this client
+            return  # The key belongs to another call of this client.
         delete = pb.RequestOp(request_delete_range=pb.DeleteRangeRequest(key=key))
         try:
             deleting = self._kv.txn(_if_created(key, created_by(claimed), [delete]))
             assert isinstance(deleting, asyncio.Future)  # as above
-            deleting.add_done_callback(asyncio.Future.exception)  # or asyncio would complain that nobody looked at it
+            # Otherwise asyncio would log an unretrieved exception.
+            deleting.add_done_callback(asyncio.Future.exception)
         except RpcError:
-            pass  # then it goes with its lease
+            pass  # The key then expires with its lease.
 
     def _abandon_claimed(self, key: bytes, claimed: "asyncio.Future[bytes]") -> None:
         """Delete the key of a client that disconnected while its claim was already in the log."""
@@ -99,7 +100,7 @@ class Sessions:
             self._abandon(key, claimed)
             raise
         if not own.kvs or own.kvs[0].create_revision != created:
-            raise RpcError(Code.UNKNOWN, "mutex: session is expired")  # and if the key is there, it serves another call
+            raise RpcError(Code.UNKNOWN, "mutex: session is expired")  # If the key exists, it belongs to another call.
         return own.header
 
     async def _wait_deleted(self, key: bytes, seen: int) -> None:
@@ -133,7 +134,7 @@ def oldest(prefix: bytes, order: "pb.RangeRequest.SortOrder", until: int = 0) ->
 
 @contextlib.contextmanager
 def _as_a_client() -> Iterator[None]:
-    """Upstream's services ask by a client of their own: what is refused comes back without its code."""
+    """Drop the code of any RpcError, as happens upstream, where these services use an internal client."""
     try:
         yield
     except RpcError as error:

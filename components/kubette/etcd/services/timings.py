@@ -1,7 +1,7 @@
 """`/debug/entries?after=INDEX`: when this member appended, synced, committed and applied its latest entries. Upstream
 has no counterpart; `kubette ui` draws it.
 
-Nothing is noted before somebody asks, and no longer than a few seconds after the last question.
+Recording starts with the first request, and stops a few seconds after the last one.
 """
 
 import json
@@ -16,11 +16,11 @@ from kubette.raft.messages import Entry, EntryType
 
 PATH = "/debug/entries"
 NOTED_FOR_S = 15.0
-ENTRIES_MAX = 4096  # the oldest make room
+ENTRIES_MAX = 4096  # The oldest entries are dropped first.
 
 
 class Timings:
-    """The Raft loop's observer, while somebody asks."""
+    """Observes the Raft loop while a client is polling."""
 
     def __init__(self, server: Server) -> None:
         self._server = server
@@ -53,7 +53,7 @@ class Timings:
             return
         now = server.clock.wall()
         for entry in entries:
-            # another leader's entry may take the place of one
+            # A new leader's entry may replace an earlier one at the same index.
             if stage == "appended" or entry.index not in self._entries:
                 self._entries[entry.index] = {"index": entry.index, "term": entry.term, "leader": server.is_leader}
             self._entries[entry.index][stage] = now

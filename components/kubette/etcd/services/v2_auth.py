@@ -18,11 +18,11 @@ Named = TypeVar("Named", User, Role)
 
 
 class _BadRequest(Exception):
-    """The body of a request cannot be meant; the text is the response."""
+    """The request's body is invalid. The message is sent as the response."""
 
 
 class V2Auth:
-    """One instance a server."""
+    """Serves the v2 auth API."""
 
     def __init__(self, server: Server, users: V2Users) -> None:
         self._server = server
@@ -125,7 +125,7 @@ class V2Auth:
 def _body(
     request: Request, name: str, kind: str, parse: Callable[[object], tuple[Named, Changes]]
 ) -> tuple[Named, Changes]:
-    """Whom or what the request is about, and what shall change. Raises _BadRequest."""
+    """Parse the user or role in a request's body, and the changes to it. Raises _BadRequest."""
     try:
         found, changes = parse(v2_http.body_of(request))
     except ValueError:

@@ -43,7 +43,7 @@ async def ask(server: Server, message: V2Request) -> dict[str, Any]:
 
 
 def line(document: object) -> bytes:
-    """JSON as Go's encoder writes it: it escapes three characters, so that it may stand in HTML."""
+    """Encode a line of JSON like Go, which escapes three characters to make it safe in HTML."""
     text = json.dumps(document, separators=(",", ":"), ensure_ascii=False)
     for character in "<>&":
         text = text.replace(character, f"\\u{ord(character):04x}")
@@ -51,7 +51,7 @@ def line(document: object) -> bytes:
 
 
 def answer(status: int, document: object, newline: bool = True) -> Response:
-    """Upstream has two ways of writing JSON: one ends the line."""
+    """Build a JSON response. Only some of upstream's responses end with a newline."""
     body = line(document)
     return Response(status, body if newline else body[:-1], dict(JSON))
 

@@ -36,7 +36,7 @@ _SETTERS = ("set", "compareAndSwap", "create", "update")
 
 
 class V2Keys:
-    """One instance a server."""
+    """Serves the v2 keys API."""
 
     def __init__(self, server: Server, registry: Registry, users: V2Users) -> None:
         self._server = server
@@ -79,7 +79,7 @@ class V2Keys:
             return self._watch(message)
         began = self._server.clock.monotonic()
         try:
-            message.Method = method  # a read that wants a quorum is another method to the log
+            message.Method = method  # A quorum read has its own method in the log.
             answer = await v2_http.ask(self._server, message)
         except V2Error as error:
             self._failed.inc(method, str(v2_http.status_of(error)))
@@ -124,7 +124,7 @@ class V2Keys:
 async def _feed(
     watcher: Watcher, wake: asyncio.Event, gone: "asyncio.Task[None]", writer: asyncio.StreamWriter
 ) -> None:
-    """Write events until the watcher has had its one, is cut off, or nobody listens any more."""
+    """Write events until a one-shot watcher has its event, the watcher is cut off, or the client disconnects."""
     while not gone.done():
         while watcher.events:
             event = line(_trimmed(watcher.events.popleft().document))
@@ -148,7 +148,7 @@ async def _until_gone(reader: asyncio.StreamReader, wake: asyncio.Event) -> None
 
 
 def _form(request: Request) -> dict[str, str]:
-    """Query and form together; the form wins, the first of several values too."""
+    """Merge the query and the form. The form takes precedence, and the first of repeated values wins."""
     pairs: list[tuple[str, str]] = []
     if request.method in ("PUT", "POST") and request.headers.get("content-type", "").startswith(
         "application/x-www-form-urlencoded"
@@ -195,7 +195,7 @@ def _parse(request: Request, form: Mapping[str, str], now: float) -> V2Request:
         if message.Refresh and ttl is None:
             raise V2Error(REFRESH_TTL_REQUIRED, "No TTL value set")
     if ttl is not None:
-        # Decided here, once: all members must agree on the moment.
+        # Compute the time before proposing, because all members must agree on it.
         message.Expiration = min(int(now * 1e9) + ttl * 1_000_000_000, (1 << 63) - 1)
     return message
 

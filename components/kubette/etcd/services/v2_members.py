@@ -26,7 +26,7 @@ _WORDS = {
 
 
 class V2Members:
-    """One instance a server."""
+    """Serves the v2 API's members, machines and statistics."""
 
     def __init__(self, server: Server, cluster: Cluster, name: str, users: V2Users, appends: AppendTraffic) -> None:
         self._server = server

@@ -21,10 +21,10 @@ _ENABLED = "enabled"
 
 
 class V2Users:
-    """One instance a server.
+    """Manages the users and roles of the v2 API.
 
-    With `cert_auth` a client's certificate says who he is. All raise V2AuthError, and V2Error when the store does not
-    work.
+    With `cert_auth`, a client's certificate identifies the user. Methods raise V2AuthError, or V2Error if the store
+    fails.
     """
 
     def __init__(self, server: Server, cert_auth: bool) -> None:
@@ -102,7 +102,7 @@ class V2Users:
         try:
             read = self._server.applier.read_v2(f"{_FOLDER}/{_ENABLED}", recursive=False, ordered=False)
         except V2Error:
-            return False  # nobody has asked for it yet
+            return False  # Auth has never been enabled.
         return json.loads(read)["event"]["node"].get("value") == "true"  # type: ignore[no-any-return]
 
     async def enable(self) -> None:
@@ -132,7 +132,7 @@ class V2Users:
         writes = not v2_http.is_read(request)
         user = await self._caller(request)
         if user is None:
-            # Of the guest upstream asks for the key alone.
+            # For the guest, upstream checks only the key itself.
             return not _names_somebody(request) and await self._allows(GUEST, key, writes, recursive=False)
         for role in user.roles or ():
             if await self._allows(role, key, writes, recursive):
@@ -229,7 +229,7 @@ def _check_own(role: str) -> None:
 
 
 async def _hash(password: str) -> str:
-    """Here, once: the log and the other members see the hash alone."""
+    """Hash a password before proposing it, so that the log and the other members see only the hash."""
     return (await asyncio.to_thread(passwords.hash_password, password)).decode()
 
 
@@ -238,7 +238,7 @@ def _names_somebody(request: Request) -> bool:
 
 
 def _basic(header: str) -> tuple[str, str]:
-    """Name and password of HTTP's basic authentication; without a name when it is none."""
+    """Return the name and password of HTTP basic authentication, or empty strings if the header is invalid."""
     scheme, _, encoded = header.partition(" ")
     try:
         name, colon, password = base64.b64decode(encoded, validate=True).decode(errors="surrogateescape").partition(":")

@@ -38,7 +38,7 @@ class _Batch:
 
 
 class EventCache:
-    """Each event is encoded once, however many watchers get it."""
+    """Caches encoded events, so that each is encoded once for all watchers."""
 
     def __init__(self) -> None:
         self._events: dict[tuple[int, bool], bytes] = {}
@@ -82,14 +82,14 @@ def _encode(change: Change, prev_kv: bool) -> bytes:
 
 
 class Watch:
-    """One instance a server."""
+    """Serves the calls of the Watch service."""
 
     def __init__(self, server: Server, progress_interval_s: float) -> None:
         self._server = server
         self._cache = EventCache()
         self._progress_interval_s = progress_interval_s
         self._streams: dict[_Stream, None] = {}
-        self._ended_events = 0  # sent on streams that are gone
+        self._ended_events = 0  # events sent on streams that have ended
 
     def methods(self) -> dict[bytes, Method]:
         return {b"/etcdserverpb.Watch/Watch": Method(streaming=self.watch)}
@@ -106,7 +106,7 @@ class Watch:
             while (body := await call.receive()) is not None:
                 stream.handle(pb.WatchRequest.FromString(body))
                 if stream.full():
-                    # A client that asks and does not read has to read first; what it sends ahead meanwhile is bounded.
+                    # Take no more requests until the client reads its responses. What it can send meanwhile is bounded.
                     await call.wait_drained()
             # A client may stop sending and go on listening.
             await asyncio.get_running_loop().create_future()
@@ -116,19 +116,19 @@ class Watch:
             stream.close()
 
     def fail_leaderless(self) -> None:
-        """Streams whose client wants a leader end when there is none."""
+        """End the streams that require a leader when there is none."""
         for stream in list(self._streams):
             if stream.requires_leader:
                 stream.fail(errors.error(errors.NO_LEADER))
 
     def answer_progress(self) -> None:
-        """Progress asked for while a watch of the stream was behind."""
+        """Retry the progress requests that came while a watch of their stream was behind."""
         for stream in self._streams:
             if stream.progress_wanted:
                 stream.progress()
 
     async def notify_progress(self) -> None:
-        """Tell quiet watches that asked for it how far they are, every interval."""
+        """Periodically send progress notifications to the idle watches that asked for them."""
         while True:
             await asyncio.sleep(self._progress_interval_s)
             for stream in self._streams:
@@ -212,7 +212,7 @@ class _Stream:
 
     def cancel_compacted(self, watch_id: int, compacted: int) -> None:
         self._watches.pop(watch_id, None)
-        # upstream names no other revision
+        # As upstream, the header carries no revision.
         parts = (self._header(0), int_field(2, watch_id), int_field(4, 1), int_field(5, compacted))
         self._call.send(b"".join(parts))
 
@@ -262,7 +262,7 @@ class _Stream:
 
     def notify_progress(self) -> None:
         if self._call.pending:
-            return  # a client that has yet to read what it got needs no bookmarks
+            return  # A client with unread responses needs no progress notification.
         current = self._server.state.store.current
         for watch in self._watches.values():
             if watch.progress_notify and watch.quiet and self._is_in_step(watch):

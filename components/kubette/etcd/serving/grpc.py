@@ -50,13 +50,14 @@ Streaming = Callable[[MessageStream], Coroutine[Any, Any, None]]
 _RESPONSE = b"\x88" + hpack.encode([(b"content-type", b"application/grpc")])
 _OK_TRAILERS = hpack.encode([(b"grpc-status", b"0"), (b"grpc-message", b"")])
 _NOT_GRPC = hpack.encode([(b":status", b"415")])
-MAX_CLIENT_VERSIONS = 100  # told apart: the header is the client's to write
-FRAME_BYTES = 5  # before each message
+# The versions that are counted separately are limited, because the client controls the header.
+MAX_CLIENT_VERSIONS = 100
+FRAME_BYTES = 5  # the prefix of each message
 
 
 @dataclass(frozen=True, slots=True)
 class Method:
-    """Exactly one of the two is set."""
+    """A gRPC method, which is either unary or streaming. Exactly one of the two fields is set."""
 
     unary: Unary | None = None
     streaming: Streaming | None = None
@@ -96,7 +97,7 @@ class Call:
         self.metadata = metadata
         self.task: Any = None
         self.over = False
-        self.messages: list[bytes] = []  # of a unary method, until the client has ended
+        self.messages: list[bytes] = []  # a unary call's messages, collected until the client ends the request
         self.when_drained: Callable[[], None] | None = None
         self._buffer = b""
         self._queue: deque[bytes | None] = deque()
@@ -104,10 +105,11 @@ class Call:
         self._drained: asyncio.Future[None] | None = None
         self._responded = False
         self.path = b""
-        self.handled: dict[tuple[bytes, int], int] | None = None  # where the end is counted
+        self.handled: dict[tuple[bytes, int], int] | None = None  # the counter of finished calls
         self.sent: dict[bytes, int] | None = None  # where a stream's messages are counted
         self.began = 0.0
-        self.observe: Callable[[Call, int, float], None] | None = None  # hears of the end: status, and seconds it took
+        # Called when the call ends, with its status and its duration in seconds.
+        self.observe: Callable[[Call, int, float], None] | None = None
 
     def header(self, name: bytes) -> bytes:
         """Return a request header, or empty bytes if it is missing."""
@@ -187,7 +189,7 @@ class Call:
         self._stop_method()
 
     def _stop_method(self) -> None:
-        """Unless it is the method itself that ends the call."""
+        """Cancel the method's task, unless the method itself is ending the call."""
         if isinstance(self.task, asyncio.Task) and self.task is not asyncio.current_task():
             self.task.cancel()
 
@@ -207,7 +209,7 @@ class Call:
         self._stop_method()
 
     def feed(self, data: bytes, max_message: int) -> list[bytes]:
-        """Whole messages out of DATA. Raises RpcError before anything too large is collected."""
+        """Extract the complete messages from DATA frames. Raises RpcError before buffering an oversized message."""
         buffer = self._buffer + data if self._buffer else data
         messages = []
         at = 0
@@ -250,15 +252,16 @@ class GrpcHandler:
         self._methods = methods
         self._max_message = max_message
         self._scope = scope
-        self._admit = admit  # called before a method is, and again when what it answers is done; raises RpcError
-        self.started: dict[bytes, int] = {}  # calls by path, of methods that there are
+        # Called before each method, and again when the future that it returns is done. Raises RpcError.
+        self._admit = admit
+        self.started: dict[bytes, int] = {}  # calls by path, for known methods only
         self.received_messages: dict[bytes, int] = {}  # messages of streams, by path
         self.sent_messages: dict[bytes, int] = {}
         self.clients: dict[tuple[bytes, bool], int] = {}  # calls by the client's API version, and whether they stream
         self.handled: dict[tuple[bytes, int], int] = {}  # calls by path and status
         self.received_bytes = 0
         self.sent_bytes = 0
-        self.observe: Callable[[Call, int, float], None] | None = None  # each call's end
+        self.observe: Callable[[Call, int, float], None] | None = None  # called when each call ends
 
     def opened(self, stream: Stream, headers: list[Header], ended: bool) -> None:
         named = dict(headers)
@@ -333,7 +336,7 @@ class GrpcHandler:
             return
         call.messages += messages
         if len(call.messages) > 1:
-            # Or a client could go on for ever.
+            # Otherwise a client could send messages for ever.
             call.fail(RpcError(Code.INTERNAL, "grpc: more than one message for a call that takes one"))
         elif ended and call.messages:
             self._start_unary(call, call.messages[0])
@@ -363,7 +366,7 @@ class GrpcHandler:
             result.add_done_callback(lambda future: self._answer_from(call, future))
         else:
             call.task = self._scope.start(self._run_unary(call, result), name="grpc call")
-            # a task that is cancelled before it begins leaves it as it was
+            # A task that is cancelled before it starts would leave the coroutine unclosed.
             call.task.add_done_callback(lambda _: result.close())
 
     def _answer_from(self, call: Call, future: "asyncio.Future[bytes]") -> None:

@@ -1,6 +1,6 @@
 """Pure: HPACK (RFC 7541): the header compression of HTTP/2.
 
-Decoding in full; encoding without indexing, which is all a server needs.
+The decoder is complete. The encoder does not use indexing, which a server does not need.
 """
 
 from collections import deque
@@ -81,7 +81,7 @@ _MAX_KNOWN = 16  # blocks remembered
 
 
 class HpackError(Exception):
-    """The header block breaks the rules: the connection is lost."""
+    """The header block is invalid, which ends the connection."""
 
 
 def encode(headers: list[Header]) -> bytes:
@@ -103,12 +103,12 @@ def _encode_int(value: int, prefix: int) -> bytes:
 
 
 class Decoder:
-    """One connection's direction towards us."""
+    """Decodes the incoming header blocks of one connection."""
 
     __slots__ = ("_dynamic", "_known", "_max_size", "_size")
 
     def __init__(self) -> None:
-        # blocks of references alone: until the table changes, they mean the same again
+        # A cache of the blocks that contain only references. They decode the same until the table changes.
         self._known: dict[bytes, list[Header]] = {}
         self._dynamic: deque[Header] = deque()
         self._size = 0

@@ -1,11 +1,11 @@
 """HTTP/1.1, the server's side, on asyncio streams: small, strict, for health, metrics and members; not a web framework.
 
-A handler takes a `Request` and answers a `Response`; one whose `takeover` is set gets the connection after the head is
+A handler takes a `Request` and returns a `Response`; one whose `takeover` is set gets the connection after the head is
 sent (the members' endless streams). Limits: header size and time, body size and time.
 
-Not h11, here and in `peers/peer_http.py`: it keeps what follows a head in a buffer of its own and frames an endless
-answer as chunks, so every message of Raft would pass through its state machine at both ends. After the head those
-streams are the bare connection.
+This module and `peers/peer_http.py` do not use h11. It keeps what follows a head in a buffer of its own and frames an
+endless response as chunks, so every message of Raft would pass through its state machine at both ends. After the head
+those streams are the bare connection.
 """
 
 import asyncio
@@ -89,7 +89,7 @@ Takeover = Callable[[asyncio.StreamReader, asyncio.StreamWriter], Awaitable[None
 
 @dataclass(slots=True)
 class Response:
-    status: int = 200  # 0: it shows later, and the takeover writes the head
+    status: int = 200  # 0 means that the takeover decides the status later and writes the head.
     body: bytes = b""
     headers: dict[str, str] = field(default_factory=dict)
     takeover: Takeover | None = None
@@ -100,7 +100,7 @@ Handler = Callable[[Request], Awaitable[Response]]
 
 
 class BadRequest(Exception):
-    """Answered with this status and text."""
+    """An error whose status and text become the response."""
 
     def __init__(self, status: int, text: str) -> None:
         super().__init__(text)
@@ -131,7 +131,8 @@ async def serve(
                 request.common_name = client
                 request.max_body_bytes = max_body_bytes
                 if request.headers.get("expect", "").lower() == "100-continue":
-                    writer.write(b"HTTP/1.1 100 Continue\r\n\r\n")  # the body is sent no sooner
+                    # The client waits for this before it sends the body.
+                    writer.write(b"HTTP/1.1 100 Continue\r\n\r\n")
                 if not streams_body(request.path):
                     async with asyncio.timeout(BODY_TIMEOUT_S):
                         request.body = await _read_body(reader, request)
@@ -142,7 +143,7 @@ async def serve(
                 raise
             except Exception as error:
                 if error is reader.exception():
-                    raise  # of the connection
+                    raise  # The connection itself has failed.
                 # One request must not end the process, whatever is in it.
                 log.error("Request failed", err=error, path=request.path if request is not None else "")
                 response = Response(500, b"Internal Server Error\n", close=True)
@@ -162,7 +163,8 @@ async def serve(
     except (OSError, asyncio.IncompleteReadError):
         pass
     except Exception as error:
-        # A connection ends alone. A write after the client has reset it is a RuntimeError to uvloop, and no failure.
+        # An error ends only this connection. uvloop raises a harmless RuntimeError for a write after the client's
+        # reset.
         if not writer.is_closing():
             log.error("HTTP/1.1 connection failed", err=error)
     finally:
@@ -189,7 +191,8 @@ async def _read_head(reader: ClientReader) -> Request | None:
             raise BadRequest(400, "Bad Request")
         name = name.lower()
         value = value.strip()
-        headers[name] = f"{headers[name]}, {value}" if name in headers else value  # two lengths are none
+        # Joining repeated headers also makes a duplicate Content-Length invalid.
+        headers[name] = f"{headers[name]}, {value}" if name in headers else value
     if words[2] == "HTTP/1.0":
         headers["connection"] = "close"  # such a client may take the end of the connection for the end of the response
     if headers.get("transfer-encoding", "chunked").lower() != "chunked":
@@ -244,7 +247,7 @@ class ChunkedBody:
         self._left = b""
 
     async def read(self, size: int) -> bytes:
-        """At most so many bytes; none at the end."""
+        """Read up to the given number of bytes. Return empty bytes at the end."""
         data = self._left or await anext(self._chunks, b"")
         self._left = data[size:]
         return data[:size]

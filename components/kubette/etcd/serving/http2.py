@@ -33,16 +33,18 @@ CALM = 11
 MAX_FRAME = 16384  # the protocol's default, for both directions unless the peer allows more
 DEFAULT_WINDOW = 65535
 CONNECTION_WINDOW = 16 << 20  # what we let a client send ahead on all streams
-STREAM_WINDOW = 4 << 20  # on one stream, beyond what has been taken of it
+STREAM_WINDOW = 4 << 20  # the unread data that a client may send on one stream
 MAX_STREAMS = 1 << 16
 MAX_HEADER_BLOCK = 64 * 1024
-MAX_RESETS = 10_000  # streams reset before they were sent anything, in a row without an answered one
-MAX_PING_STRIKES = 2  # grpc-go's
+MAX_RESETS = 10_000  # consecutive streams that a client may reset before they get any response
+MAX_PING_STRIKES = 2  # as in grpc-go
 IDLE_PING_MIN_S = 7200.0  # between pings of a client that has no call under way
 MAX_BUFFER = 64 << 20  # bytes queued for a client that does not read
-# bytes that wait for a client's windows, beside the largest answer, beyond which it may begin no calls
+# A client may start no calls while more than this waits for its flow-control windows, not counting the largest
+# response.
 MAX_BLOCKED = 64 << 20
-MAX_BLOCKED_AT_ALL = 512 << 20  # and beyond which it is let go: calls that were under way have had such answers
+# Beyond this, the client is disconnected. Only calls that were already running can queue so much.
+MAX_BLOCKED_AT_ALL = 512 << 20
 
 _FRAME = struct.Struct(">BHBBI")  # length (24 bits), type, flags, stream
 _SETTING = struct.Struct(">HI")
@@ -59,9 +61,9 @@ class Settings:
     """The client limits and keepalive settings (upstream's --max-concurrent-streams and --grpc-keepalive-*)."""
 
     max_streams: int = MAX_STREAMS
-    ping_min_s: float = 5.0  # more pings than this without need end the connection
-    ping_interval_s: float = 7200.0  # of ours, to a client that says nothing; 0: none
-    ping_timeout_s: float = 20.0  # then it is gone
+    ping_min_s: float = 5.0  # Needless pings at shorter intervals end the connection.
+    ping_interval_s: float = 7200.0  # How often we ping a silent client. 0 means never.
+    ping_timeout_s: float = 20.0  # A client that does not respond within this time is disconnected.
 
 
 class Handler(Protocol):
@@ -83,10 +85,10 @@ class Handler(Protocol):
 
 
 class Stream:
-    """One exchange.
+    """One request and its response.
 
-    `context` belongs to the handler, until the stream is over: what points to the stream itself would else be garbage
-    in a circle.
+    `context` belongs to the handler. It is cleared when the stream ends, because it could form a reference cycle with
+    the stream.
     """
 
     __slots__ = (
@@ -110,7 +112,7 @@ class Stream:
         self.ended_by_peer = False
         self._window = window
         self.receive_window = STREAM_WINDOW
-        # received, and kept by the handler for somebody who is busy: so much less may the client send
+        # Bytes that the handler has received but not yet consumed. They reduce the client's window.
         self.untaken_bytes = 0
         self.answered = False
         self._pending: deque[memoryview] | None = None
@@ -123,7 +125,7 @@ class Stream:
 
     def send_headers(self, block: bytes, end: bool = False) -> None:
         self.answered = True
-        self._connection.ping_strikes = -1  # a client may well ask after what it got (its bandwidth estimate does)
+        self._connection.ping_strikes = -1  # A client may ping after it receives data, to estimate the bandwidth.
         self._connection.write(frame(HEADERS, END_HEADERS | (END_STREAM if end else 0), self.id, block))
         if end:
             self._connection.finish(self)
@@ -141,7 +143,7 @@ class Stream:
             return
         if self._pending is None:
             self._pending = deque()
-        self._pending.append(memoryview(data))  # cut into frames without a copy of the rest each time
+        self._pending.append(memoryview(data))  # A view can be cut into frames without copying the rest.
         self.pending_bytes += length
         connection.blocked_bytes += length
         connection.blocked[self.id] = self
@@ -150,7 +152,7 @@ class Stream:
             connection.abort()
 
     def end(self, trailers: bytes) -> None:
-        """Trailers after all data; the stream is over."""
+        """End the stream with trailers, after all queued data."""
         if self._pending is not None:
             self._trailers = trailers
             return
@@ -166,7 +168,7 @@ class Stream:
             raise ConnectionFault(FLOW_CONTROL_ERROR, "window is too large")
 
     def open_window(self) -> None:
-        """Let the client send on, as far as what it has sent is taken."""
+        """Extend the client's window by the data that has been consumed."""
         more = STREAM_WINDOW - self.untaken_bytes - self.receive_window
         if more >= STREAM_WINDOW // 2 and not self.ended_by_peer and self.context is not None:
             self._connection.write(frame(WINDOW_UPDATE, 0, self.id, _U32.pack(more)))
@@ -180,7 +182,7 @@ class Stream:
     def send_frame(self) -> bool:
         """Send one frame of what waits, if the windows allow; returns whether there is more to send."""
         connection = self._connection
-        connection.flush()  # only then is it known whether the client reads as fast as its windows allow
+        connection.flush()  # Only a write shows whether the client reads as fast as its windows allow.
         pending = self._pending
         room = min(self._window, connection.window, connection.max_frame)
         if not pending or room <= 0 or connection.paused:
@@ -203,7 +205,7 @@ class Stream:
         connection.write(chunk)
         connection.blocked.pop(self.id, None)
         if pending:
-            connection.blocked[self.id] = self  # behind the others
+            connection.blocked[self.id] = self  # at the end of the queue
             return True
         self._pending = None
         if self._trailers is not None:
@@ -241,12 +243,12 @@ class Connection(asyncio.Protocol):
         self._decoder = Decoder()
         self._streams: dict[int, Stream] = {}
         self.blocked: dict[int, Stream] = {}
-        self.blocked_bytes = 0  # that wait in them
+        self.blocked_bytes = 0  # the bytes queued in the blocked streams
         self._last_stream = 0
         self._initial_window = DEFAULT_WINDOW
         self._receive_window = CONNECTION_WINDOW
         self.window = DEFAULT_WINDOW
-        self.paused = False  # the network has not taken yet what was written
+        self.paused = False  # The transport's write buffer is full.
         self.max_frame = MAX_FRAME
         self._headers: tuple[int, int, list[bytes]] | None = None  # stream, flags, fragments of a block under way
         self._resets = 0
@@ -285,7 +287,7 @@ class Connection(asyncio.Protocol):
             data = b"".join(self._out)
             self._out.clear()
             if self._transport.get_write_buffer_size() > MAX_BUFFER:
-                self._transport.abort()  # a client that does not read, and asks all the same
+                self._transport.abort()  # The client keeps sending requests without reading.
                 return
             self._transport.write(data)
             self.handler.sent_bytes += len(data)
@@ -298,7 +300,7 @@ class Connection(asyncio.Protocol):
         self._pump()
 
     def finish(self, stream: Stream) -> None:
-        """Our side of the stream is over. A client that is still sending is told to stop (RFC 9113 §8.1)."""
+        """Finish our side of the stream. A client that is still sending is told to stop (RFC 9113 §8.1)."""
         self.blocked.pop(stream.id, None)
         if self._streams.pop(stream.id, None) is not None:
             self._resets = 0
@@ -390,7 +392,7 @@ class Connection(asyncio.Protocol):
         if stream is None:
             if stream_id > self._last_stream or not stream_id & 1:
                 raise ConnectionFault(PROTOCOL_ERROR, f"data on idle stream {stream_id}")
-            return  # one that we have ended: its client has not heard yet
+            return  # We have ended this stream, but the client does not know yet.
         if stream.ended_by_peer:
             raise ConnectionFault(STREAM_CLOSED, f"data after the end of stream {stream_id}")
         stream.receive_window -= length
@@ -417,7 +419,7 @@ class Connection(asyncio.Protocol):
             self._headers = (stream_id, flags, [payload])
 
     def _block_complete(self, stream_id: int, flags: int, block: bytes) -> None:
-        headers = self._decoder.decode(block)  # always: the table must follow
+        headers = self._decoder.decode(block)  # Decode every block, to keep the HPACK table in sync.
         stream = self._streams.get(stream_id)
         ended = bool(flags & END_STREAM)
         if stream is not None:
@@ -464,7 +466,7 @@ class Connection(asyncio.Protocol):
         self._pump()
 
     def _pump(self) -> None:
-        """Send what waits, as far as the windows allow: the streams take turns, a frame each."""
+        """Send queued data as far as the windows allow. The streams take turns, one frame at a time."""
         waiting = deque(self.blocked.values())
         while waiting and self.window > 0:
             stream = waiting.popleft()
@@ -506,7 +508,7 @@ class Connection(asyncio.Protocol):
         """Disconnect a client that keeps sending needless pings, as grpc-go does."""
         last = self._last_ping
         self._last_ping = self._last_read
-        if self.ping_strikes < 0:  # it got something since its last one
+        if self.ping_strikes < 0:  # The client has received data since its last ping.
             self.ping_strikes = 0
             return
         if self._last_read - last < (self._settings.ping_min_s if self._streams else IDLE_PING_MIN_S):
@@ -515,7 +517,7 @@ class Connection(asyncio.Protocol):
                 raise ConnectionFault(CALM, "too_many_pings")
 
     def _watch_silence(self) -> None:
-        """Ping a client that has been silent for long; without any response it is gone, and its calls with it."""
+        """Ping a client that has long been silent. If it does not respond, close its connection and end its calls."""
         interval = self._settings.ping_interval_s
         if not interval or self.closed:
             return

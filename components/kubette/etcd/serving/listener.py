@@ -1,4 +1,4 @@
-"""Listening: one socket for two protocols.
+"""Listens for two protocols on one socket.
 
 A connection that begins with HTTP/2's preface is gRPC's, any other HTTP/1.1.
 """
@@ -22,12 +22,12 @@ from kubette.stdx.tasks import Scope
 
 BACKLOG = 1024
 FIRST_BYTES_TIMEOUT_S = 30.0
-_BYTES_OF_A_BYTE = 3  # in a form; JSON's base64 needs less
+_BYTES_OF_A_BYTE = 3  # Form encoding can triple the size. JSON's base64 needs less.
 _SNIFF = 4  # "PRI " cannot begin an HTTP/1.1 request
 
 
 class Gatekeeper(Protocol):
-    """Looks at who comes, once the handshake is done."""
+    """Decides whether to accept a connection after its TLS handshake."""
 
     def refusal(self, transport: asyncio.BaseTransport) -> str | None:
         """Return why the connection is rejected, an empty string to accept it, or None if `looked_up` must decide."""
@@ -68,7 +68,7 @@ class Sniffer(asyncio.Protocol):
         try:
             reason = self._gatekeeper.refusal(transport)
         except Exception as error:
-            reason = repr(error)  # whatever a certificate may say: this connection ends, and nothing else
+            reason = repr(error)  # A bad certificate must end only this connection.
         if reason is None:
             self._transport.pause_reading()
             self._scope.start(self._look_up(self._gatekeeper), name="address of a member")
@@ -130,7 +130,7 @@ class Sniffer(asyncio.Protocol):
 
 
 class _Greeter(asyncio.Protocol):
-    """Takes over a new connection before its handshake, because the loop's own cannot be counted or ended."""
+    """Takes over a new connection before its handshake, because the loop's handshakes cannot be counted or ended."""
 
     def __init__(
         self, handshakes: tls_port.Handshakes, new_protocol: tls_port.NewProtocol, context: ssl.SSLContext
@@ -149,7 +149,7 @@ class _Greeter(asyncio.Protocol):
         self._handshakes.start(connection, self._greet(connection))
 
     async def _greet(self, connection: socket.socket) -> None:
-        # the context logs why; whatever a stranger sends, this connection ends and not the member
+        # The context logs the reason. Bad input must end only this connection, and not the member.
         with contextlib.suppress(Exception):
             await tls_port.secure(connection, self._new_protocol, self._context)
 
@@ -169,7 +169,7 @@ async def listen(
 ) -> asyncio.Server:
     """Listen on a URL, or raise StartupError in Go's words. With `later`, clients wait until `start_serving`.
 
-    Bodies over HTTP/1.1 may be so large that a request of `max_request_bytes` fits in, however it is written.
+    Bodies over HTTP/1.1 may be so large that a request of `max_request_bytes` fits in, in any encoding.
     """
     parts = urlsplit(url)
     secure = parts.scheme in ("https", "unixs")
@@ -187,7 +187,7 @@ async def listen(
         path = parts.netloc + parts.path
         try:
             with contextlib.suppress(FileNotFoundError):
-                os.unlink(path)  # of a process that was killed, as upstream
+                os.unlink(path)  # As upstream, remove the socket that a killed process has left.
             server = await loop.create_unix_server(
                 protocol, path, backlog=BACKLOG, ssl=context, ssl_handshake_timeout=handshake_s, start_serving=not later
             )

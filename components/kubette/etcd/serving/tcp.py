@@ -6,9 +6,9 @@ KEEPALIVE_S = 30  # upstream's
 
 
 def keep_alive(connection: socket.socket) -> None:
-    """Find out when the other end has lost its power, also where nothing is sent to it.
+    """Enable TCP keepalive, to detect a dead peer even on an idle connection.
 
-    A listener's connections have it from the listener.
+    Accepted connections inherit the setting from their listener.
     """
     connection.setsockopt(socket.SOL_SOCKET, socket.SO_KEEPALIVE, 1)
     for option in (socket.TCP_KEEPIDLE, socket.TCP_KEEPINTVL):

@@ -1,8 +1,8 @@
 """Pure: what an entry of the log does to the state: keys, leases, members, alarms.
 
 Every member applies the same entries in the same order, so this must not depend on anything but the entry and the
-state. Errors are answers too (the same on every member): they are returned, not raised. Answers are encoded only for
-the member whose client waits.
+state. Errors are results too, and are the same on every member, so they are returned and not raised. Responses are
+encoded only for the member whose client waits.
 """
 
 import json
@@ -30,9 +30,9 @@ from kubette.etcd_api.raft_internal_pb2 import InternalRaftRequest
 
 NOSPACE = pb.NOSPACE
 CORRUPT = pb.CORRUPT
-# of what is in the store, corrupt or not
+# The requests that change the store, which the CORRUPT alarm forbids.
 _CHANGES = frozenset({"put", "delete_range", "txn", "compaction", "lease_grant", "lease_revoke"})
-_RECORD_OVERHEAD = 64  # what a page and an index cost beside the record itself; a lease is no more than that
+_RECORD_OVERHEAD = 64  # The page and index overhead of each record. A lease counts only this much.
 MIN_DB_BYTES = 20480  # an empty bbolt file
 
 
@@ -47,7 +47,7 @@ class State:
     v2: V2Store = field(default_factory=V2Store)
     auth: AuthStore = field(default_factory=AuthStore)
     alarms: dict[tuple[int, int], None] = field(default_factory=dict)  # (alarm type, member)
-    downgrade: str = ""  # the version that the cluster is on its way down to
+    downgrade: str = ""  # the target version of a downgrade in progress
     applied_index: int = 0
     applied_term: int = 0
     high_water: int = MIN_DB_BYTES
@@ -98,7 +98,7 @@ _UNKNOWN = ("v3", "unknown")
 class Applier:
     """Applies requests to the state.
 
-    `header` gives the bytes of a response's header at a revision, `wall` the time (for answers only).
+    `header` gives the bytes of a response's header at a revision, `wall` the time (for responses only).
     """
 
     def __init__(self, state: State, header: Callable[[int], bytes], wall: Callable[[], float] = lambda: 0.0) -> None:
@@ -175,11 +175,11 @@ class Applier:
         return bytes_field(1, self._header(state.store.current)) + body
 
     def _check_alarms(self, name: str, request: Any) -> None:
-        """Raise what an alarm forbids. A transaction that could put something is refused even if it would not: so it
-        is with upstream's members.
+        """Raise an error if an alarm forbids the request.
 
-        These look at nested transactions from 3.5.33 and 3.6.14 on; all must come to the same, and most releases do
-        not.
+        As upstream, a transaction with a put in either branch is refused, even if that branch would not run. Upstream
+        checks nested transactions only from 3.5.33 and 3.6.14 on. All members must agree, so we follow most releases
+        and do not.
         """
         if name in _CHANGES and self._state.has_alarm(CORRUPT):
             raise errors.error(errors.CORRUPT)
@@ -273,8 +273,7 @@ class Applier:
         plan: list[bool] = []
         self._plan(request, plan)
         operations = list(self._flatten(request, iter(plan)))
-        # Of several mistakes the response tells a put's first, and of these another one than for a put alone, as
-        # upstream's does.
+        # As upstream, errors of puts are reported first, and in a different order than for a put outside a transaction.
         for operation in operations:
             if operation.WhichOneof("request") == "request_put":
                 self._check_existence(operation.request_put)
@@ -284,7 +283,7 @@ class Applier:
             if operation.WhichOneof("request") == "request_range":
                 at = operation.request_range.revision
                 store.check_revision(at)
-                # "now" when read alone, but not here: so it is with upstream's members
+                # As upstream, a negative revision means "now" only outside a transaction.
                 if at < min(store.compacted, 0):
                     raise CompactedError
         self.counts["txn"] += 1
@@ -329,7 +328,7 @@ class Applier:
                 body = self._txn_in(transaction, operation.request_txn, branches)
             else:
                 continue
-            # Inner answers carry the revision alone, and inner transactions not even that, as upstream's do.
+            # As upstream, nested responses carry only the revision, and nested transactions not even that.
             header = bytes_field(1, b"" if kind == "request_txn" else int_field(3, transaction.revision))
             parts.append(bytes_field(3, bytes_field(number, header + body)))
         return b"".join(parts)
@@ -340,7 +339,7 @@ class Applier:
         if compare.range_end:
             records: list[bytes] = store.range(compare.key, compare.range_end).records
             if not records:
-                # Nothing has a value; everything else of a missing key is zero.
+                # A missing key has no value to compare. All its other fields are zero.
                 return compare.target != pb.Compare.VALUE and self._compare_one(compare, KeyValue())
             return all(self._compare_one(compare, KeyValue.FromString(record)) for record in records)
         record = store.live_record(compare.key)
@@ -368,7 +367,7 @@ class Applier:
             ours = pair.lease
             theirs = compare.lease
         else:
-            ours = theirs = 0  # an unknown target is always equal, with upstream's members too
+            ours = theirs = 0  # As upstream, an unknown target always compares as equal.
         result = compare.result
         if result == pb.Compare.EQUAL:
             return ours == theirs

@@ -15,9 +15,9 @@ from kubette.etcd.wire import bytes_field, int_field
 from kubette.etcd_api import auth_pb2 as pb
 from kubette.etcd_api import errors, rpc_pb2
 
-ROOT = "root"  # the user, and the role
-TOKEN_TTL_S = 300.0  # of a simple token that is not used
-NEVER_OLD = (1 << 63) - 1  # an auth revision: of what members ask for themselves, which all releases then grant
+ROOT = "root"  # the name of both the user and the role
+TOKEN_TTL_S = 300.0  # the lifetime of an unused simple token
+NEVER_OLD = (1 << 63) - 1  # The auth revision of a member's own requests, which every release accepts.
 _MAX_TOKENS = 100_000
 READ = pb.Permission.READ
 WRITE = pb.Permission.WRITE
@@ -49,7 +49,7 @@ class Caller:
     revision: int
 
 
-Interval = tuple[bytes, bytes | None]  # from, up to (None: without end)
+Interval = tuple[bytes, bytes | None]  # start and end; an end of None is unbounded
 
 
 def interval(key: bytes, range_end: bytes) -> Interval:
@@ -91,13 +91,13 @@ class AuthStore:
 
     hash_password: Callable[[str], bytes] | None = None
     token_ttl_s: float = TOKEN_TTL_S
-    enabled: bool | None = None  # None: it never was, and the database says nothing of it
+    enabled: bool | None = None  # None if auth was never enabled, so that the database has no record of it
     revision: int = 1
     users: dict[str, pb.User] = field(default_factory=dict)
     roles: dict[str, pb.Role] = field(default_factory=dict)
-    # By the random part alone: of the index behind it, members of 3.5.4 and later say one less.
+    # Tokens are keyed only by their random part, because etcd 3.5.4 and later append an index that is one lower.
     _tokens: dict[str, tuple[str, float]] = field(default_factory=dict)  # -> (user, when it ends)
-    # of users asked about: to read, to write
+    # A cache of each user's readable and writable intervals.
     _granted: dict[str, tuple[list[Interval], list[Interval]]] = field(default_factory=dict)
 
     def check(self, caller: Caller | None, key: bytes, range_end: bytes, kind: int) -> None:
@@ -171,7 +171,7 @@ class AuthStore:
         return int(index) if prefix not in self._tokens and index.isdecimal() and len(index) < 20 else 0
 
     def authenticate(self, name: str, prefix: str, index: int, now: float) -> bytes:
-        """Every member learns the token; the password was checked by the one that was asked."""
+        """Record a new token on every member. The member that got the request has already checked the password."""
         self.password(name)
         if len(self._tokens) >= _MAX_TOKENS:
             self._tokens = {token: each for token, each in self._tokens.items() if each[1] >= now}
@@ -181,9 +181,9 @@ class AuthStore:
         return bytes_field(2, f"{prefix}.{index}".encode())
 
     def keep_tokens(self, before: "AuthStore") -> None:
-        """Go on with the tokens of the store that this one replaces: no snapshot holds them.
+        """Take over the tokens of the store that this one replaces, because snapshots do not hold them.
 
-        Those end whose user has gone, or has another password.
+        A token is dropped if its user was deleted or has a new password.
         """
         passwords = {name: user.password for name, user in self.users.items()}
         self._tokens = {
@@ -264,7 +264,7 @@ class AuthStore:
 
     def _hashed(self, request: Any) -> bytes:
         if request.hashedPassword or self.hash_password is None:
-            # The server that was asked has hashed it, so that all members hold the same.
+            # The member that got the request has hashed the password, so that all members store the same hash.
             return base64.b64decode(request.hashedPassword)
         return self.hash_password(request.password)
 
@@ -323,8 +323,8 @@ class AuthStore:
             raise errors.error(errors.PERMISSION_NOT_GIVEN)
         role = self._role(request.name)
         new = request.perm
-        # Upstream looks at the first permission of this key alone: of two ranges that begin alike the second gets
-        # another entry, and what it was granted before stays. All members must come to the same.
+        # Upstream looks only at the first permission with this key. If two ranges start at the same key, the second
+        # gets a new entry and keeps its earlier grant. We do the same, because all members must agree.
         known = next((each for each in role.keyPermission if each.key >= new.key), None)
         if known is not None and (known.key, known.range_end) == (new.key, new.range_end):
             known.permType = new.permType
@@ -382,10 +382,10 @@ def check_request(
     keys_of_lease: Callable[[int], Iterable[bytes]],
     version: str = "",
 ) -> None:
-    """Raise RpcError unless the caller may make a request of the log, where the cluster works as `version`.
+    """Raise RpcError unless the caller may make this request at the cluster version `version`.
 
-    As 3.4 it looks at what most of its releases look at, however little that is: whoever refused more would end with
-    other data than they.
+    At version 3.4, check only what most 3.4 releases check, however little that is. A member that refused more would
+    end up with different data.
     """
     as_3_4 = version.startswith("3.4.")
     if kind in ADMIN_REQUESTS:
@@ -408,7 +408,7 @@ def check_request(
     elif kind == "lease_revoke":
         keys = list(keys_of_lease(request.ID))
         if keys and as_3_4:
-            # To members before 3.4.27 an older auth revision matters, also an admin's.
+            # Members before 3.4.27 reject an old auth revision, even for an admin.
             auth.check(caller, keys[0], b"", WRITE)
         check_lease(auth, caller, keys)
     elif kind == "auth_user_get":
@@ -432,7 +432,7 @@ def check_put(
 def check_lease(auth: AuthStore, caller: Caller | None, keys: Iterable[bytes]) -> None:
     """Raise RpcError unless the caller may write all keys of a lease.
 
-    An admin may, also as of an older auth revision.
+    An admin always may, even with an old auth revision.
     """
     if caller is None or not auth.has_role(caller.name, ROOT):
         for key in keys:

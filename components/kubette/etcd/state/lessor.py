@@ -1,4 +1,4 @@
-"""Pure: leases, and the keys that hang on them.
+"""Pure: leases, and the keys that are attached to them.
 
 Only the leader's lessor is *primary*: it alone lets leases expire, by proposing their revocation. A new leader extends
 all of them (it does not know when they were last renewed). Times are the driver's monotonic seconds: wall-clock jumps
@@ -22,7 +22,7 @@ class LeaseExistsError(Exception):
 
 
 class LeaseTtlTooLargeError(Exception):
-    """Beyond MAX_TTL_S."""
+    """The TTL exceeds MAX_TTL_S."""
 
 
 @dataclass(slots=True)
@@ -33,7 +33,7 @@ class Lease:
     ttl: int
     expiry: float = FOREVER
     keys: dict[bytes, None] = field(default_factory=dict)
-    heard_at: float = 0.0  # when its time last began
+    heard_at: float = 0.0  # when its TTL last started
     is_kept_alive: bool = False
 
 
@@ -70,9 +70,9 @@ class Lessor:
         return sorted(lease.keys)
 
     def renew(self, lease_id: int, now: float) -> int:
-        """Start the time of a lease anew (primary only); returns its TTL.
+        """Restart a lease's TTL, and return the TTL. Only the primary may do this.
 
-        An expired one is gone, even if not yet revoked.
+        An expired lease counts as gone, even if it has not been revoked yet.
         """
         assert self.primary, "only the primary lessor renews"
         lease = self.leases.get(lease_id)
@@ -83,7 +83,7 @@ class Lessor:
         return lease.ttl
 
     def attach(self, key: bytes, lease_id: int) -> None:
-        """Hang a key on a lease, or on none; it leaves the one before."""
+        """Detach a key from its previous lease, and attach it to the given one, if any."""
         before = self._lease_of.pop(key, NO_LEASE)
         if before:
             self.leases[before].keys.pop(key, None)
@@ -101,7 +101,7 @@ class Lessor:
         return max(0, int(lease.expiry - now + 0.999))
 
     def promote(self, now: float, extend_s: float) -> None:
-        """This member leads now: every lease gets its full time from here, plus the time an election may have taken."""
+        """Become the primary. Every lease gets its full TTL from now, plus the time that an election may have taken."""
         self.primary = True
         self._expiries = []
         for lease in self.leases.values():
@@ -125,9 +125,9 @@ class Lessor:
             lease.expiry = FOREVER
 
     def expired(self, now: float, limit: int) -> list[int]:
-        """Up to `limit` leases whose time is over.
+        """Return up to `limit` expired leases.
 
-        They are named again after a while, in case their revocation gets lost.
+        They are returned again after a while, in case their revocation gets lost.
         """
         found: list[int] = []
         while self.primary and self._expiries and self._expiries[0][0] <= now and len(found) < limit:

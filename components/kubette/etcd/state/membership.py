@@ -14,7 +14,7 @@ from kubette.raft.messages import ConfChange, ConfChangeType
 
 @dataclass(frozen=True, slots=True)
 class Member:
-    """One member. It has no name until it has started and said it."""
+    """One member. It has no name until it has started and published it."""
 
     id: int
     peer_urls: tuple[str, ...]
@@ -97,7 +97,7 @@ def bootstrap(initial: Mapping[str, tuple[str, ...]], token: str) -> dict[str, M
 
 
 def to_json(member: Member) -> bytes:
-    """etcd's own form: what a configuration change carries, and what the `members` bucket holds."""
+    """Encode a member as etcd's JSON, for configuration changes and for the `members` bucket."""
     document: dict[str, object] = {"id": member.id, "peerURLs": list(member.peer_urls)}
     if member.is_learner:
         document["isLearner"] = True
@@ -135,11 +135,11 @@ class MembershipError(Exception):
 
 @dataclass(slots=True)
 class Membership:
-    """The members in force, and those that are gone for good."""
+    """The current members, and those that have been removed."""
 
     members: dict[int, Member] = field(default_factory=dict)
     removed: dict[int, None] = field(default_factory=dict)
-    version: str = ""  # the cluster's, agreed on
+    version: str = ""  # the agreed cluster version
     max_learners: int = 1  # this member's setting (--max-learners)
 
     def sorted(self) -> list[Member]:
@@ -197,8 +197,8 @@ class Membership:
             elif kind is ConfChangeType.UPDATE_NODE:
                 known = self.members[node]
                 said = from_json(context)
-                # Members of etcd 3.4 also take over that it is no learner; those of 3.5 (from 3.5.31 on) and 3.6 (from
-                # 3.6.12 on) the URLs alone.
+                # etcd 3.4 also copies the learner flag from the update. From 3.5.31 and 3.6.12 on, only the URLs
+                # change.
                 is_learner = said.is_learner if self.version.startswith("3.4.") else known.is_learner
                 self.members[node] = replace(known, peer_urls=said.peer_urls, is_learner=is_learner)
             elif context:

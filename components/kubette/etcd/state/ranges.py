@@ -1,4 +1,4 @@
-"""Pure: a RangeRequest answered: filters, order, limit, and what of each record is shown."""
+"""Pure: builds the response to a RangeRequest, with its filters, order, limit and choice of fields."""
 
 from collections.abc import Callable
 from functools import lru_cache
@@ -26,11 +26,9 @@ def encode_range(read: Callable[..., RangeResult], request: pb.RangeRequest) -> 
         or request.min_create_revision
         or request.max_create_revision
     )
-    # An ascending order by key is how records come; another target without an order means ascending (upstream, since
-    # 2016).
+    # Records already ascend by key. Any other target without an order means ascending (upstream, since 2016).
     reordered = request.sort_target != pb.RangeRequest.KEY or request.sort_order == pb.RangeRequest.DESCEND
-    # But without an order only what is within the limit gets sorted, and the one record behind it, which tells that
-    # there is more.
+    # Without an explicit order, only the first `limit` + 1 records are sorted. The extra one shows that there are more.
     needs_all = filtered or (reordered and request.sort_order != pb.RangeRequest.NONE)
     limit = 0 if needs_all or request.limit <= 0 else request.limit + 1
     result = read(request.key, request.range_end, request.revision, limit, request.count_only)

@@ -1,9 +1,8 @@
-"""Pure: whether the cluster would go on after a change of its members; what `--strict-reconfig-check` asks before one
-is proposed.
+"""Pure: checks that a membership change keeps the quorum, before it is proposed (`--strict-reconfig-check`).
 
-A member that has just come back may be gone again at once, so one counts as there only after `HEALTH_INTERVAL_S`
-without a break. `connected_s` tells for how long a member has been heard of: 0 when it is not, and for ever for the one
-that asks.
+A member that has just reconnected may fail again at once. So it counts as available only after `HEALTH_INTERVAL_S`
+without a break. `connected_s` returns how long a member has been connected: 0 if it is not, and for ever for the local
+member.
 """
 
 from collections.abc import Callable, Sequence
@@ -16,9 +15,9 @@ HEALTH_INTERVAL_S = 5.0
 def check_add(voters: Sequence[Member], is_learner: bool, connected_s: Callable[[int], float]) -> None:
     """Raise MembershipError if one more member would put the quorum at risk.
 
-    A learner has no vote yet, but is there to get one: whoever joins counts as one more that is away.
+    A learner has no vote yet, but is meant to get one. So any new member counts as one more unavailable voter.
     """
-    from_one_to_two = len(voters) == 1 and voters[0].started  # there is no other way
+    from_one_to_two = len(voters) == 1 and voters[0].started  # A single member could not grow otherwise.
     if not is_learner and not from_one_to_two:
         _check_started(voters, joining=1, started=0)
     if len(voters) > 1 and _connected(voters, connected_s) < (len(voters) + 1) // 2 + 1:
@@ -26,7 +25,7 @@ def check_add(voters: Sequence[Member], is_learner: bool, connected_s: Callable[
 
 
 def check_remove(voters: Sequence[Member], node: int, is_self: bool, connected_s: Callable[[int], float]) -> None:
-    """Raise MembershipError if the removal would cost the quorum. A member that is away can always go."""
+    """Raise MembershipError if the removal would cost the quorum. An unavailable member can always be removed."""
     _check_started([member for member in voters if member.id != node], joining=0, started=0)
     if not is_self and not connected_s(node):
         return

@@ -103,7 +103,7 @@ def replay(store: V2Store, request: InternalRaftRequest) -> None:
     elif said := attributes_said(request):
         record_attributes(store, *said)
     elif request.HasField("v2"):
-        with contextlib.suppress(V2Error):  # a response, of which nobody waits for any more
+        with contextlib.suppress(V2Error):  # Nobody waits for this result any more.
             apply(store, request.v2)
 
 
@@ -119,7 +119,7 @@ def record_change(store: V2Store, change: ConfChange, member_of: Callable[[int],
             elif member is not None:
                 store.set(f"{path}/raftAttributes", _raft_attributes(member))
         except V2Error:
-            continue  # a store that began with a snapshot of etcd 3.6, which has none
+            continue  # A store that began with a snapshot of etcd 3.6 may lack the member.
 
 
 def seed(store: V2Store, members: list[Member], removed: list[int], version: str) -> None:

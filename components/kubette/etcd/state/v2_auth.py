@@ -8,14 +8,14 @@ from collections.abc import Iterable, Mapping
 from dataclasses import dataclass, replace
 from typing import Any
 
-# the role that may do everything, and that of whoever does not say who he is
+# The role that may do everything, and the role of anonymous requests.
 ROOT = "root"
 GUEST = "guest"
 Names = list[str] | None
 
 
 class V2AuthError(Exception):
-    """A refusal, with the status it is answered by."""
+    """A refused request, with its HTTP status."""
 
     def __init__(self, status: int, text: str) -> None:
         super().__init__(f"auth: {text}")
@@ -48,7 +48,7 @@ class Paths:
         return Paths(**changed)
 
     def revoked(self, less: "Paths") -> "Paths":
-        """Taking away what was never granted is no error."""
+        """Return these paths without some others. Revoking a path that was never granted is not an error."""
         return Paths(_without(self.read, less.read), _without(self.write, less.write))
 
     @property
@@ -126,7 +126,7 @@ def with_root_role(user: User) -> User:
     return replace(user, roles=[*(user.roles or ()), ROOT])
 
 
-# From JSON, of requests and of the store. All raise ValueError.
+# These functions parse the JSON of requests and of the store. They all raise ValueError.
 
 
 def user_from(document: object) -> tuple[User, Changes]:

@@ -2,8 +2,8 @@
 
 Replicated like the v3 store, by applying the same requests in the same order. Users' keys live below `/1`, the
 cluster's members and version below `/0`, and `save` writes etcd's own document, so that etcd up to 3.4 can read our
-`.snap` files and we its. Times are nanoseconds since 1970; `now` is only for the remaining time that answers show,
-never for a decision.
+`.snap` files and we can read its files. Times are nanoseconds since 1970; `now` is only for the remaining time that
+responses show, never for a decision.
 """
 
 import json
@@ -19,7 +19,7 @@ from kubette.etcd_api.errors import Code, RpcError
 
 HISTORY = 1000  # events kept for watchers that come later
 WATCHER_QUEUE = 100  # events a watcher may lag
-_MIN_EXPIRATION = 946_684_800_000_000_000  # the year 2000; before it a time to live means none
+_MIN_EXPIRATION = 946_684_800_000_000_000  # The year 2000. An earlier expiration means no TTL.
 _ZERO_TIME = "0001-01-01T00:00:00Z"
 
 KEY_NOT_FOUND = 100
@@ -61,7 +61,7 @@ _MESSAGES = {
 
 
 class V2Error(RpcError):
-    """A response of the v2 API. An RpcError, so that it travels like the v3 API's from the log to whoever waits."""
+    """An error of the v2 API. It is an RpcError, so that it reaches the waiting caller as v3 errors do."""
 
     def __init__(self, v2_code: int, cause: str, index: int = 0) -> None:
         super().__init__(Code.UNKNOWN, f"{_MESSAGES[v2_code]} ({cause})")
@@ -159,7 +159,7 @@ def time_text(nanoseconds: int) -> str:
 
 
 def parse_time(text: str) -> int:
-    """Nanoseconds; 0 for Go's zero time. Raises ValueError."""
+    """Parse a time to nanoseconds, or to 0 for Go's zero time. Raises ValueError."""
     if text == _ZERO_TIME:
         return 0
     whole, _, rest = text.partition(".")
@@ -356,7 +356,7 @@ class V2Store:
 
     def _write(self, node: Node, value: str, expiration: int) -> None:
         self.current += 1
-        # a directory keeps its index, whatever the event says: so it is in upstream's members, and in their snapshots
+        # A directory keeps its index whatever the event says, as in upstream's members and their snapshots.
         if not node.is_dir:
             node.value = value
             node.modified = self.current
@@ -378,7 +378,7 @@ class V2Store:
         }
         event = Event(action, _indexed(shown, self.current, node.created), previous, self.current)
         for below in self._detach(node):
-            # Who watches a key inside a removed directory hears of it too.
+            # Watchers of keys inside a removed directory are notified too.
             self._notify_at(below, event, deleted=True)
         self._notify(event)
         return event
@@ -468,7 +468,7 @@ class V2Store:
         return _Counting(self.stats, name)
 
     def save(self) -> bytes:
-        """etcd's document of the whole store."""
+        """Serialize the whole store in etcd's format."""
         events: list[Any] = [_event_to_json(event) for event in self._history]
         size = len(events)
         history = {
@@ -492,7 +492,7 @@ class V2Store:
         return json.dumps(document, separators=(",", ":"), ensure_ascii=False).encode()
 
     def restore(self, data: bytes) -> None:
-        """Take over a document of `save`, also etcd's. Watchers stay. Raises ValueError."""
+        """Load a document that `save` or etcd has written, and keep the watchers. Raises ValueError."""
         try:
             document = json.loads(data)
             self.root = _node_from_json(document["Root"])

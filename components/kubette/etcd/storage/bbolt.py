@@ -4,8 +4,8 @@ A file is pages of 4096 bytes: two meta pages (the one with the higher transacti
 free list, and B+ trees of buckets. This writes what bbolt's `Compact` would: every page full, nothing free, one
 transaction. The real etcd and `etcdctl snapshot status` read it.
 
-bbolt's pages carry no checksums. Behind the entries of our free list, of which there are none, stand the CRCs of all
-pages, where bbolt does not look: a file that nobody else has written to since is read whole and right, or not at all.
+bbolt's pages carry no checksums. We store the CRCs of all pages after our empty free list, where bbolt does not look.
+So corruption is detected in any file that no other program has written to since.
 
 A later transaction appends its pages (`Layout.commit`). Like etcd's own, it has no free list, so bbolt finds the unused
 pages by itself. Its checksum is the sum of the CRCs of the pages in use. That stands at the end of its meta page's
@@ -38,9 +38,9 @@ _BUCKET = struct.Struct("<QQ")  # root page, sequence
 _U64 = struct.Struct("<Q")
 _SEAL = struct.Struct("<16sII")  # magic, how many CRCs follow, CRC of them
 _SEAL_MAGIC = b"kubette page crc"
-_RUN_PAGES = 16  # with one CRC
+_RUN_PAGES = 16  # pages per CRC
 _MAX_DEPTH = 64
-_LAST_OWN_TRANSACTION = 1  # a whole file has 0 and 1; whoever writes to the file afterwards counts on
+_LAST_OWN_TRANSACTION = 1  # A new file has transactions 0 and 1. Later writes have higher numbers.
 _NO_FREELIST = (1 << 64) - 1
 _PAGE_SUM = struct.Struct("<QQ")  # the sum of the pages' CRCs, and a hash that ties it to its meta page
 
@@ -48,7 +48,7 @@ Buckets = Mapping[bytes, Iterable[tuple[bytes, bytes]]]
 
 
 class BboltError(Exception):
-    """The file is no usable bbolt database."""
+    """The file is not a usable bbolt database."""
 
 
 def fnv64a(data: bytes) -> int:
@@ -267,12 +267,12 @@ class Database:
 
     def __init__(self, content: bytes) -> None:
         self._content = content
-        # size: of all pages, what follows them does not count
+        # `size` covers all pages, but not any data after them.
         transaction, self._page_bytes, self._root, self.size = self._meta()
         self._check_page_sum(transaction % 2 * PAGE_BYTES)
 
     def _meta(self) -> tuple[int, int, int, int]:
-        """Transaction, size of a page, root, and size of all pages."""
+        """Return the transaction ID, the page size, the root page and the total size of all pages."""
         best: tuple[int, int, int, int] | None = None
         freelist = 0
         for start in (0, PAGE_BYTES):
@@ -380,7 +380,7 @@ class Database:
 
 
 def _page(content: bytes, start: int) -> tuple[int, int]:
-    """Flags and count of the page at `start`, whose elements are all there."""
+    """Return the flags and element count of the page at `start`, after checking that its elements are complete."""
     if start + _PAGE.size > len(content):
         raise BboltError(f"bbolt: invalid page at {start}")
     _, flags, count, _ = _PAGE.unpack_from(content, start)

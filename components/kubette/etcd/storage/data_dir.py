@@ -14,7 +14,7 @@ MODE = 0o700
 
 
 def prepare(path: Path) -> None:
-    """Make the directory, or see that it is one and that we may write. Raises StartupError."""
+    """Create the directory, or check that it is a writable directory. Raises StartupError."""
     try:
         if not path.exists():
             SYSTEM_DISK.make_directory(path)

@@ -2,7 +2,7 @@
 ones do.
 
 What is written is durable after `sync` (of a file) and `sync_directory` (of a name made, changed or removed), and not
-before. Descriptors are ints of the disk's own. Errors are OSErrors.
+before. Each disk has its own integer descriptors. Errors are OSErrors.
 """
 
 import contextlib
@@ -24,11 +24,12 @@ _WHOLE_FILE = struct.pack("hhqqi4x", fcntl.F_RDLCK, os.SEEK_SET, 0, 0, 0)
 
 
 def lock(fd: int, *, wait: bool = False) -> None:
-    """Keep every etcd off a file until `fd` is closed. Raises BlockingIOError when one has it, or else waits for that
-    one.
+    """Lock a file against every etcd until `fd` is closed.
 
-    etcd asks for its log by fcntl and for its database by flock, and a lock of one kind does not see the other. A lock
-    for reading keeps off whoever wants to write, and can be had on a disk that takes no writes.
+    If it is already locked, block if `wait` is set, and otherwise raise BlockingIOError.
+
+    etcd locks its log with fcntl and its database with flock, and the two kinds of lock do not see each other. A read
+    lock keeps writers out, and also works on a read-only disk.
     """
     fcntl.flock(fd, fcntl.LOCK_EX | (0 if wait else fcntl.LOCK_NB))
     fcntl.fcntl(fd, fcntl.F_OFD_SETLKW if wait else fcntl.F_OFD_SETLK, _WHOLE_FILE)
@@ -87,7 +88,7 @@ class SystemDisk:
         return path.exists()
 
     def names(self, directory: Path) -> list[str]:
-        # Not by glob, which takes a directory that may not be read for an empty one.
+        # glob would treat an unreadable directory as an empty one.
         return sorted(os.listdir(directory))
 
     def make_directory(self, path: Path) -> None:
@@ -138,11 +139,11 @@ class SystemDisk:
         return os.fstat(fd).st_size
 
     def write_at(self, fd: int, data: Buffer, offset: int) -> int:
-        """Returns how much of it was written."""
+        """Write data at an offset, and return the number of bytes written."""
         return os.pwrite(fd, data, offset)
 
     def sync_data(self, fd: int) -> None:
-        """Make content durable; what else is known of the file only as far as reading needs it."""
+        """Make the content durable, along with only the metadata that is needed to read it."""
         os.fdatasync(fd)
 
     def sync(self, fd: int) -> None:
@@ -156,7 +157,7 @@ class SystemDisk:
         try:
             os.posix_fallocate(fd, 0, size)
         except OSError as error:
-            # File systems without the call grow as they are written; a full disk is said at once.
+            # Without fallocate, the file grows as it is written. A full disk is reported at once.
             if error.errno == errno.ENOSPC:
                 raise
             os.ftruncate(fd, size)
@@ -182,7 +183,7 @@ class SystemDisk:
         files.fsync_directory(path)
 
     def write_atomic(self, path: Path, content: bytes) -> None:
-        """Whole and durable, or as it was."""
+        """Replace a file atomically and durably."""
         files.write_atomic(path, content, mode=0o600, durable=True)
 
 

@@ -1,7 +1,7 @@
 """`--force-new-cluster`: one member of a cluster that has lost its majority goes on alone, with what was committed.
 
-The log gets entries that remove everyone else, committed by decree; applying them does the rest. What was not committed
-is lost.
+The log gets entries that remove everyone else, and they are marked as committed without a vote. Applying them does the
+rest. What was not committed is lost.
 """
 
 from pathlib import Path
@@ -24,11 +24,10 @@ log = logs.logger(__name__)
 def begin_at(
     state: State, entries: list[Entry], hard_state: HardState, log_file: wal.Wal, snap_directory: Path, disk: Disk
 ) -> tuple[Snapshot, HardState]:
-    """Begin the log anew with a snapshot of the state, durable, where the database is ahead of all that the log knows
-    to be committed.
+    """Restart the log from a durable snapshot of the state, for a database that is ahead of the log's commit index.
 
-    It was received right before a crash, or copied later than the log. Entries at the indexes that it has passed would
-    not be applied.
+    Such a database was received right before a crash, or copied later than the log. Entries at the indexes that it has
+    passed would not be applied.
     """
     for entry in entries:
         if entry.index <= hard_state.commit and entry.type is EntryType.NORMAL and entry.data:

@@ -29,8 +29,8 @@ def _unusual_request(data: bytes) -> InternalRaftRequest:
         bare = V2Request.FromString(data)
         if bare.Method in v2_apply.METHODS:
             return InternalRaftRequest(v2=bare)
-        # Upstream's transactions may be nested as deep as --max-txn-ops allows, which is more than protobuf reads of
-        # its own accord.
+        # Upstream's transactions may be nested as deep as --max-txn-ops allows, which is more than protobuf reads by
+        # default.
         from google._upb import _message as protobuf  # type: ignore[import-not-found]  # of the limits nothing public tells
 
         protobuf.SetAllowOversizeProtos(True)
@@ -43,7 +43,7 @@ def _unusual_request(data: bytes) -> InternalRaftRequest:
 
 
 def _make_text(request: V2Request) -> None:
-    """Clients may send any bytes: what is no UTF-8 reads as U+FFFD, as in upstream's answers."""
+    """Replace invalid UTF-8 with U+FFFD, as in upstream's responses. Clients may send any bytes."""
     for name in ("Path", "Val", "PrevValue"):
         said = getattr(request, name)
         if isinstance(said, bytes):

@@ -22,7 +22,7 @@ _READS = (MessageType.READ_INDEX, MessageType.READ_INDEX_RESP)  # on the wire th
 
 
 def entry_bytes(entry: Entry) -> bytes:
-    """Every field is written, also if zero, as etcd does."""
+    """Encode an entry. As in etcd, even zero fields are written."""
     return pb.Entry(Type=entry.type, Term=entry.term, Index=entry.index, Data=entry.data).SerializeToString()  # type: ignore[no-any-return,arg-type]
 
 
@@ -101,7 +101,7 @@ def message_bytes(message: Message) -> bytes:
 
 
 def message_from(data: bytes) -> Message:
-    """Decode a message from a peer. Raises ValueError on anything that is no message."""
+    """Decode a message from a peer. Raises ValueError if it is malformed."""
     try:
         wire = pb.Message.FromString(data)
     except Exception as error:

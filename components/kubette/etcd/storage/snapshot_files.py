@@ -1,9 +1,8 @@
-"""A snapshot file (`snapshot save`'s output, or a copy of `member/snap/db`) looked at, and a data directory made out of
-it.
+"""Inspects and restores a snapshot file, which is the output of `snapshot save` or a copy of `member/snap/db`.
 
 Counterpart of upstream's snapshot manager. The file is a bbolt database; the 32 bytes behind it, if there, are its
-SHA-256. A restored directory belongs to a new cluster: new member and cluster ids, the old members forgotten, the log
-beginning with the new ones.
+SHA-256. A restored directory belongs to a new cluster. It has new member and cluster IDs, and its log begins with the
+new members instead of the old ones.
 """
 
 import contextlib
@@ -31,7 +30,7 @@ from kubette.stdx import system_errors
 from kubette.stdx.files import fsync_directory
 
 HASH_BYTES = 32
-SECTOR_BYTES = 512  # a database is whole pages: what is left over a sector is the hash
+SECTOR_BYTES = 512  # A database consists of whole pages, so any bytes after the last sector are the hash.
 _U64 = struct.Struct(">Q")
 
 
@@ -47,7 +46,7 @@ class Status:
     revision: int
     total_keys: int
     total_bytes: int
-    version: str  # of the layout, empty before 3.6
+    version: str  # the storage version, which is empty before 3.6
 
 
 @dataclass(frozen=True, slots=True)
@@ -83,7 +82,7 @@ def _go_bytes(data: bytes) -> str:
 
 def _database(content: bytes) -> bbolt.Database:
     try:
-        return bbolt.Database(content)  # a hash behind it does not count
+        return bbolt.Database(content)  # A trailing hash is ignored.
     except bbolt.BboltError as error:
         raise SnapshotFileError(str(error).removeprefix("bbolt: ")) from error
 
@@ -98,9 +97,9 @@ def _checked() -> Iterator[None]:
 
 
 def status(path: Path, *, only_live: bool = False) -> Status:
-    """Hash, revision and size, as upstream defines them: the keys are all records, from 3.6 on `only_live` ones.
+    """Return a snapshot's hash, revision and size, as upstream defines them.
 
-    Raises SnapshotFileError.
+    The key count covers all records, or with `only_live` (from 3.6 on) only the live keys. Raises SnapshotFileError.
     """
     database = _database(_read(path))
     crc = 0
@@ -145,7 +144,7 @@ def defragment(data_dir: Path) -> None:
     path = data_dir / "member" / "snap" / "db"
     segments = sorted((data_dir / "member" / "wal").glob(wal.SEGMENT_NAMES))
     with open(segments[-1] if segments else path, "rb") as lock:
-        disk.lock(lock.fileno())  # a member that runs holds its log
+        disk.lock(lock.fileno())  # A running member holds the lock on its log.
         database = _database(_read(path))
         with _checked():
             write_database(path, {name: database.items(name) for name in database.buckets()})
@@ -165,7 +164,7 @@ def write_database(path: Path, buckets: bbolt.Buckets) -> None:
 
 @dataclass(frozen=True, slots=True)
 class Target:
-    """The directory to make, and whose it will be."""
+    """The directory to create, and the member that it is for."""
 
     name: str
     data_dir: Path
@@ -183,7 +182,9 @@ def restore(
     bump_revision: int = 0,
     added: Callable[[int, int], None] = lambda *_: None,
 ) -> None:
-    """Make the data directory of one member of a new cluster. `added` hears of each member (cluster id, member id).
+    """Make the data directory of one member of a new cluster.
+
+    `added` is called for each member (cluster id, member id).
 
     With `bump_revision` the new cluster's revisions begin that much later and everything before is compacted: clients
     with old revisions in their caches notice, instead of being shown a past that did not happen. Raises
@@ -254,11 +255,11 @@ def _buckets(
     if bump:
         last = max((revision.from_key(key)[0] for key, _ in database.items(b"key")), default=revision.pack(1))
         bumped = revision.to_key(revision.pack(revision.main_of(last) + bump), tombstone=False)
-        # Upstream's mark: a record of nothing at the new revision, and a compaction that is still to be done.
+        # As upstream, write an empty record at the new revision, and schedule a compaction.
         buckets[b"key"] = itertools.chain(database.items(b"key"), [(bumped, b"")])
         meta[b"scheduledCompactRev"] = bumped
     buckets[b"meta"] = sorted(meta.items())
     buckets[b"members"] = sorted((b"%x" % member.id, membership.to_json(member)) for member in members)
     buckets[b"members_removed"] = []
-    buckets[b"cluster"] = []  # the release that boots from it says its own version
+    buckets[b"cluster"] = []  # The member that starts from this database sets its own version.
     return buckets  # type: ignore[return-value]

@@ -57,7 +57,8 @@ class Image:
 
 def capture(state: State, conf_state: ConfState) -> Image:
     """Capture an image of the current state."""
-    # The .snap file of etcd up to 3.5 carries the v2 store, the members in it: a real one can go on from our directory.
+    # Up to etcd 3.5, the .snap file carries the v2 store with the members. Including it lets a real etcd start from our
+    # directory.
     snapshot = Snapshot(state.applied_index, state.applied_term, conf_state, state.v2.save())
     return replace(capture_database(state, conf_state), snapshot=snapshot)
 
@@ -142,7 +143,7 @@ def write_database(path: Path, image: Image, disk: Disk = SYSTEM_DISK, layout: b
             disk.sync(file.fileno())
         disk.rename(temporary, path)
     except OSError:
-        # A full disk gets its space back.
+        # Free the space, in case the disk is full.
         disk.remove(temporary)
         raise
     disk.sync_directory(path.parent)
@@ -155,7 +156,7 @@ def stream_database(file: BinaryIO, image: Image) -> int:
 
 
 def save(directory: Path, image: Image, disk: Disk = SYSTEM_DISK) -> None:
-    """Database, then .snap. Afterwards the log may record the snapshot."""
+    """Write the database, and then the .snap file. Afterwards the log may record the snapshot."""
     write_database(directory / "db", image, disk)
     save_snap(directory, image.snapshot, disk)
 
@@ -222,7 +223,7 @@ def load_v2(state: State, snapshot: Snapshot) -> None:
         known = state.membership
         voters = snapshot.conf_state.voters
         learners = snapshot.conf_state.learners
-        # The database may be ahead: it knows what they are called, the snapshot knows who they were.
+        # The database may be ahead, so take the members from the snapshot and only their details from the database.
         members = [
             replace(known.members.get(node, Member(node, ())), is_learner=node in learners)
             for node in sorted((*voters, *learners))

@@ -14,7 +14,7 @@ FIRST_MARKED = (3, 6)
 
 
 class StorageVersionError(Exception):
-    """The text is what the user sees."""
+    """The storage version is unusable. The message is shown to the user."""
 
 
 def text(version: Version) -> str:

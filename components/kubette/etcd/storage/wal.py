@@ -49,7 +49,7 @@ SECTOR_BYTES = 512
 _WORD = struct.Struct("<Q")
 _AFTER_SYNC = 0x08 << 56
 _LENGTH = (1 << 56) - 1
-_RECORD = re.compile(rb"\x08[\x01-\x05]\x10")  # how one begins
+_RECORD = re.compile(rb"\x08[\x01-\x05]\x10")  # the start of a record
 
 
 class WalError(Exception):
@@ -117,7 +117,7 @@ def _next_record(path: Path, content: bytes | mmap.mmap, size: int, position: _P
         return None
     (word,) = _WORD.unpack_from(content, offset)
     if word == 0:
-        # Preallocated and not yet used; unless the rest of the sector is, for a disk writes whole sectors.
+        # This is unused preallocated space. A disk writes whole sectors, so the rest of the sector must be zero too.
         if any(content[offset : min(size, (offset // SECTOR_BYTES + 1) * SECTOR_BYTES)]):
             raise WalError(f"wal: record length 0 in {path}, offset {offset}")
         return None
@@ -197,7 +197,7 @@ def _was_synced(content: bytes | mmap.mmap, end: int) -> bool:
 
 
 def read(directory: Path, after_index: int, position: _Position | None = None, disk: Disk = SYSTEM_DISK) -> Contents:
-    """Everything after the snapshot at `after_index`; `position` is then the end of it. Raises WalError."""
+    """Read everything after the snapshot at `after_index`, and leave `position` at the end. Raises WalError."""
     position = position or _Position()
     contents = Contents()
     paths = segments(directory, disk)
@@ -244,7 +244,7 @@ def _take(contents: Contents, record: Record, after_index: int, path: Path, offs
             contents.entries.append(entry)
     elif record.type == STATE:
         state = HardStateMessage.FromString(record.data)
-        # A record's type is outside its checksum: what is read as another kind than it was written must not pass.
+        # The checksum does not cover a record's type, so a corrupted type must be caught here.
         if state.term < contents.hard_state.term or _has_unknown_fields(state):
             raise WalError(f"wal: record that is no hard state in {path}, offset {offset}")
         contents.hard_state = HardState(state.term, state.vote, state.commit)
@@ -255,7 +255,7 @@ def _take(contents: Contents, record: Record, after_index: int, path: Path, offs
     elif record.type == SNAPSHOT:
         snapshot = Snapshot.FromString(record.data)
         contents.snapshots.append((snapshot.index, snapshot.term))
-        # One that came from the leader ends a log that had another entry there (Raft figure 13, step 7).
+        # A snapshot from the leader discards a log that has a different entry at its index (Raft figure 13, step 7).
         slot = snapshot.index - after_index - 1
         held = contents.last_covered if slot < 0 else contents.entries[slot] if slot < len(contents.entries) else None
         if held is not None and held.index == snapshot.index and held.term != snapshot.term:
@@ -360,11 +360,11 @@ class Wal:
         wal = cls(directory, _open_locked(disk, path), path, 0, 0, b"", disk)
         if segments(directory, disk)[-1] != path:
             wal.close()
-            raise _locked(path)  # by who has just gone on in the next segment
+            raise _locked(path)  # The lock's holder has just moved on to the next segment.
         return wal
 
     def recover(self, after_index: int) -> Contents:
-        """Read what follows the snapshot at `after_index`, and go on behind it.
+        """Read what follows the snapshot at `after_index`, and prepare to append.
 
         A torn tail is cut off: it was never acknowledged. Raises WalError.
         """
@@ -382,8 +382,8 @@ class Wal:
         # Whatever a torn write left behind the end must not be read as records later.
         disk.truncate(fd, position.offset)
         _preallocate(disk, fd)
-        # A process that was killed may have written this (and made or renamed these names) without a sync: it is
-        # believed from here on, so it has to be durable.
+        # A killed process may have written this data, or created or renamed these files, without a sync. We rely on
+        # them from now on, so they must be durable.
         disk.sync(fd)
         disk.sync_directory(self._directory)
         disk.sync_directory(self._directory.parent)
@@ -464,7 +464,7 @@ class Wal:
         return WalError(f"wal: cannot {what} {self._path}, offset {self._offset}: {system_errors.cause(error)}")
 
     def _cut(self) -> None:
-        """Go on in a new segment: complete under a temporary name first, so that no crash leaves half a head."""
+        """Start a new segment. It gets a temporary name first, so that a crash cannot leave a partial header."""
         disk = self._disk
         disk.truncate(self._fd, self._offset)
         disk.sync(self._fd)
