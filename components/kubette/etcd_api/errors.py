@@ -1,4 +1,4 @@
-"""Pure: the errors etcd's v3 API answers, each with its gRPC code (upstream's rpctypes).
+"""Pure: the errors of etcd's v3 API, each with its gRPC code (upstream's rpctypes).
 
 The texts are a contract: clients compare them.
 """

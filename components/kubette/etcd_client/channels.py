@@ -22,11 +22,11 @@ log = logs.logger(__name__)
 
 LOG_PERIOD_S = 3.0
 DIAL_TIMEOUT_S = 3.0
-REDIAL_S = 0.1  # until then, a failure to connect is every caller's answer
+REDIAL_S = 0.1  # For this long after a failed dial, every caller gets the same error.
 
 
 class Channels:
-    """One connection an endpoint, made when it is needed; `current` is the index of the one in use."""
+    """Holds one connection per endpoint, opened on demand. `current` is the index of the one in use."""
 
     def __init__(
         self,
@@ -92,8 +92,7 @@ class _Channel:
 
     async def connected(self, timeout_s: float) -> Connection:
         """Return the connection, and dial first if there is none. Raises a definite EtcdError."""
-        # Before the lock, which lets one waiter through in a turn of the loop: under load a queue at it would never
-        # end.
+        # Avoid the lock, which admits one waiter per loop iteration, so under load its queue would never drain.
         if self._connection is not None and not self._connection.refusal:
             return self._connection
         async with self._dialling:
@@ -139,7 +138,7 @@ class _Channel:
                 new, url.hostname or "localhost", url.port or 443, ssl=self._context
             )
         try:
-            # Nothing is asked before the server has spoken: up to then a failure is definite.
+            # Send no request before the server's first frame, so that any failure until then is definite.
             await connection.settled.wait()
         except asyncio.CancelledError:
             connection.close("context canceled")

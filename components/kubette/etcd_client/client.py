@@ -1,9 +1,9 @@
 """One client for all endpoints of a cluster.
 
-Requests go to the endpoint that answered last; when it cannot be reached, to the next. A read is asked again wherever
-it failed for want of a server; a write only if it surely never left (EtcdError.never_sent). This is the one place that
-repeats a call: for `patience_s` from the first failure, or until the caller's own deadline (`asyncio.timeout`) cancels
-it.
+Requests go to the endpoint that answered last; when it cannot be reached, to the next. A read is retried whenever the
+server was unavailable. A write is retried only if it was certainly never sent (EtcdError.never_sent). This is the one
+place that repeats a call: for `patience_s` from the first failure, or until the caller's own deadline
+(`asyncio.timeout`) cancels it.
 """
 
 import asyncio
@@ -152,7 +152,7 @@ class Client:
         start_revision: int = 0,
         on_created: Callable[[pb.WatchResponse], Awaitable[None]] | None = None,
     ) -> Watcher:
-        """Events from `start_revision` on (0: from now), in order, none twice, across failures of servers."""
+        """Watch from `start_revision` (0: from now). Events come in order and only once, even if servers fail."""
         request = pb.WatchCreateRequest(key=key, range_end=range_end, start_revision=start_revision)
         return Watcher(self._channels, request, on_created)
 

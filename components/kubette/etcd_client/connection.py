@@ -28,7 +28,7 @@ HEADER_TABLE_SIZE, ENABLE_PUSH, MAX_CONCURRENT_STREAMS, INITIAL_WINDOW_SIZE = ra
 REFUSED_STREAM = 7
 CANCEL = 8
 
-# those of upstream's API server
+# The keepalive settings of upstream's API server.
 KEEPALIVE_S = 30.0
 KEEPALIVE_TIMEOUT_S = 10.0
 WINDOW = 8 << 20  # how far a server may be ahead of a call's reader
@@ -42,7 +42,7 @@ _MESSAGE = struct.Struct(">BI")
 
 
 class Call:
-    """One request and the messages that answer it. Whoever began it closes it."""
+    """One request and its response messages. The caller that began it must close it."""
 
     def __init__(self, connection: "Connection", stream: int, request: bytes, is_unary: bool, window: int) -> None:
         self._connection = connection
@@ -143,7 +143,7 @@ class Connection(asyncio.Protocol):
             self._transport.abort()
 
     def _check_silence(self, has_pinged: bool) -> None:
-        # Without a call under way a server takes pings amiss.
+        # A server objects to pings while no call is active.
         is_silent = not self._has_heard and bool(self._calls or has_pinged)
         self._has_heard = False
         if is_silent and has_pinged:
@@ -151,7 +151,7 @@ class Connection(asyncio.Protocol):
             return
         if is_silent:
             self._send(PING, 0, 0, bytes(8))
-        # Twice in a period: a silence is noticed at the second look after it began.
+        # Check twice per period, because a silence is noticed only at the second check after it began.
         self._keepalive = self._loop.call_later(
             KEEPALIVE_TIMEOUT_S if is_silent else KEEPALIVE_S / 2, self._check_silence, is_silent
         )
@@ -192,7 +192,7 @@ class Connection(asyncio.Protocol):
             self._refuse(self.refusal)
 
     def acknowledge(self, stream: int, taken: int) -> int:
-        """Lets the server send as much again, once that is worth a frame; returns what is still to be acknowledged."""
+        """Send a window update once enough bytes were consumed. Return the number that is still unacknowledged."""
         if taken < WINDOW // 4:
             return taken
         self._send(WINDOW_UPDATE, 0, stream, taken.to_bytes(4))
@@ -276,7 +276,7 @@ class Connection(asyncio.Protocol):
             self._send(PING, ACK, 0, payload)
         elif kind == GOAWAY:
             self._refuse("the connection is draining")
-            # Later streams than the one that it names have not been looked at: RFC 9113 §8.7.
+            # The server has not processed the streams after the one that it names (RFC 9113 §8.7).
             for unseen in [one for one in self._calls.values() if one.stream > int.from_bytes(payload[:4])]:
                 self.end(unseen, EtcdError(Code.UNAVAILABLE, self.refusal, definite=True))
 

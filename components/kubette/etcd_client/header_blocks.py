@@ -1,5 +1,4 @@
-"""Pure: HTTP/2's header blocks without a dynamic table (RFC 7541), so that a block means the same each time, and is
-worked on once.
+"""Pure: HTTP/2's header blocks without a dynamic table (RFC 7541), so that their coding can be cached.
 
 Calls have the same few headers over and over; with a table, coding them took a twentieth of an API server's time.
 """

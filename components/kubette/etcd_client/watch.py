@@ -1,6 +1,6 @@
 """A watch that survives its server.
 
-Counterpart of clientv3's watcher, for one range: the revision after the last event received (or told by a progress
+Counterpart of clientv3's watcher, for one range: the revision after the last event received (or reported by a progress
 notice) is where it resumes, at whatever endpoint. Ends only by `CompactedError`, by the server cancelling it, by
 `on_created` refusing, or by closing it.
 """
@@ -23,9 +23,9 @@ class Watcher:
     """A watch, which yields WatchResponses with events, or without them as a progress notice. Use `async with`, or
     call `close`.
 
-    `on_created` is called each time a server has made the watch, the first time and after every break, before any event
-    of it is handed on: it may look whether the server's history is still the one that was followed. What it raises ends
-    the watch; EtcdError UNAVAILABLE is a break.
+    `on_created` is called each time a server has created the watch, initially and after every reconnect, before any
+    event is delivered. It may check whether the server's history is still the one that was followed. An error that it
+    raises ends the watch, except that EtcdError UNAVAILABLE causes a reconnect.
     """
 
     def __init__(
@@ -91,7 +91,7 @@ class Watcher:
                     continue
                 self.is_open = True
                 if not self._request.start_revision:
-                    # From "now" on: a break before the first event must not skip what happened in between.
+                    # Pin a watch from "now" to a revision, so that a reconnect before the first event skips nothing.
                     self._request.start_revision = response.header.revision + 1
                 continue
             if response.events:

@@ -29,7 +29,7 @@ def _enable(context: Context) -> None:
     except RpcFailure as failure:
         if failure.details != _NO_ROOT_ROLE:
             raise
-        # The user root is there and lacks its role: upstream's client sees to that.
+        # The root user exists but lacks the root role. Upstream's client adds it.
         context.call("Auth/RoleAdd", pb.AuthRoleAddRequest(name="root"), pb.AuthRoleAddResponse)
         context.call(
             "Auth/UserGrantRole", pb.AuthUserGrantRoleRequest(user="root", role="root"), pb.AuthUserGrantRoleResponse
@@ -195,7 +195,7 @@ def _revoke_permission(context: Context) -> None:
 
 
 def _range(options: Options, args: list[str]) -> tuple[str, str]:
-    """Key and range_end of a permission. The empty key stands for the least one, since a permission is an interval."""
+    """Return a permission's key and range_end. The empty key means the smallest key, since a permission is a range."""
     if not args[0]:
         if options.prefix and options.from_key:
             raise bad_args("--from-key and --prefix flags are mutually exclusive")

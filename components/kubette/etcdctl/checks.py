@@ -25,20 +25,20 @@ from kubette.etcdctl.errors import CommandError, Exit
 from kubette.etcdctl.keys import encoded
 
 _ALIASES = {"s": "s", "small": "s", "m": "m", "medium": "m", "l": "l", "large": "l", "xl": "xl", "xLarge": "xl"}
-_PERF = {"s": (150, 50), "m": (1000, 200), "l": (8000, 500), "xl": (15000, 1000)}  # puts a second, clients
+_PERF = {"s": (150, 50), "m": (1000, 200), "l": (8000, 500), "xl": (15000, 1000)}  # puts per second, clients
 _PERF_S = 60
 _DATASCALE = {"s": (10_000, 50), "m": (100_000, 200), "l": (1_000_000, 500), "xl": (3_000_000, 1000)}  # keys, clients
 _PAIR_BYTES = 1024
 _KEY_BYTES = {"perf": 256, "datascale": 512}
 _VALUE_BYTES = {"perf": 1024, "datascale": 512}
-_WORKERS_MAX = 64  # threads of this process; more only wait for the interpreter
+_WORKERS_MAX = 64  # More threads would only wait for the interpreter's lock.
 _LONG_S = 30.0
 _RESIDENT = "process_resident_memory_bytes"
 
 
 @dataclass(slots=True)
 class _Report:
-    """How the puts went."""
+    """The results of the puts."""
 
     durations: list[float] = field(default_factory=list)
     errors: Counter[str] = field(default_factory=Counter)
@@ -105,7 +105,7 @@ def _put_all(context: Context, kind: str, prefix: bytes, workers: int, turns: It
 
 
 def _at_rate(per_second: int, seconds: float, tell: Callable[[float], None]) -> Iterator[None]:
-    """Turns at a steady rate, for a time."""
+    """Yield at a steady rate for the given time."""
     start = time.monotonic()
     for number in range(int(per_second * seconds)):
         due = start + number / per_second

@@ -24,7 +24,7 @@ def no_flags(flags: FlagSet) -> None:
 class Command:
     """One word of the command line. `inherited` are flags of its subcommands too."""
 
-    use: str  # the word, then what follows it
+    use: str  # the command's name, followed by its arguments
     short: str
     run: Callable[[Any], None] | None = None
     flags: Flags = no_flags
@@ -34,7 +34,7 @@ class Command:
     raw: bool = False  # needs to know where `--` stood
     no_args: bool = False  # whatever is left on the line is refused
     required: tuple[str, ...] = ()  # flags that must be given
-    since: str = ""  # the release that brought it
+    since: str = ""  # the release that added the command
     bare_use: bool = False  # no "[flags]" in the line of its usage
 
     @property
@@ -55,7 +55,7 @@ class Invocation:
 class CommandLineError(Exception):
     """The command line is wrong.
 
-    `usage` follows the message on standard output's side of things, `hint` on standard error.
+    `usage` follows the message on standard output, and `hint` on standard error.
     """
 
     def __init__(self, message: str, usage: str = "", hint: str = "") -> None:

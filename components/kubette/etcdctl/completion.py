@@ -21,7 +21,7 @@ Candidate = tuple[str, str]
 
 
 class _NothingError(Exception):
-    """The words so far make no sense."""
+    """The words so far are invalid, so there is nothing to complete."""
 
 
 def answer(program: Program, argv: Sequence[str]) -> None:

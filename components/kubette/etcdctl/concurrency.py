@@ -95,7 +95,7 @@ class _Claim:
         self._call("KV/Txn", pb.TxnRequest(compare=[ours], success=[delete]), pb.TxnResponse)
 
     def try_give_up(self) -> None:
-        """After a failure that matters more: what is left behind ends with its lease."""
+        """Try to delete the key without hiding an earlier error. If that fails, the key expires with its lease."""
         with contextlib.suppress(CommandError):
             self.give_up()
 
@@ -104,7 +104,7 @@ def _wait_deleted(connection: Connection, key: bytes, revision: int) -> None:
     request = pb.WatchCreateRequest(key=key, start_revision=revision)
     for response in watches.watch(connection, request):
         if response.canceled:
-            return  # whoever asks looks again
+            return  # The caller checks again.
         if any(event.type == kv_pb2.Event.DELETE for event in response.events):
             return
 
@@ -116,7 +116,7 @@ class _Interrupted(KeyboardInterrupt):
 def _raise_when_interrupted() -> None:
     def interrupt(*_: object) -> NoReturn:
         for which in (signal.SIGINT, signal.SIGTERM):
-            signal.signal(which, signal.SIG_IGN)  # what is held is given back first
+            signal.signal(which, signal.SIG_IGN)  # Release the key before exiting.
         raise _Interrupted
 
     for which in (signal.SIGINT, signal.SIGTERM):
@@ -124,10 +124,10 @@ def _raise_when_interrupted() -> None:
 
 
 def _acquire(context: Context, name: str, value: bytes, ttl_s: int, expired: str = "") -> tuple[_Session, _Claim, int]:
-    """Wait until our key is the first one under the prefix; returns the revision at which it was, too.
+    """Wait until our key is the oldest under the prefix. Return the session, the claim and that revision.
 
-    `expired` is the error if the key is gone by then (empty: nobody looks). Whoever fails or is interrupted leaves the
-    queue. Raises CommandError.
+    `expired` is the error message for a key that is gone by then. If it is empty, the key is not checked. After a
+    failure or an interrupt, the key is deleted. Raises CommandError.
     """
     session = _Session(context.connect(), ttl_s)
     _raise_when_interrupted()
@@ -172,7 +172,7 @@ def _lock(context: Context) -> None:
 
 def _run_locked(words: list[str], claim: _Claim, revision: int) -> None:
     for which in (signal.SIGINT, signal.SIGTERM):
-        signal.signal(which, lambda *_: None)  # the command ends first, which would inherit SIG_IGN
+        signal.signal(which, lambda *_: None)  # Let the command end first. It would inherit SIG_IGN.
     environment = {"ETCD_LOCK_KEY": claim.key.decode("utf-8", "surrogateescape"), "ETCD_LOCK_REV": str(revision)}
     code, problem = exec_command.run(words, {**environment, **os.environ})
     if problem:
@@ -232,7 +232,7 @@ def _observe(context: Context, prefix: bytes) -> None:
 
 
 def _follow(context: Context, request: pb.WatchCreateRequest) -> None:
-    """Show the changes of a leader's key until it is gone; from a whole prefix, until there is any key."""
+    """Show the changes of a leader's key until it is deleted. For a prefix, just wait until a key appears."""
     for response in watches.watch(context.connect(), request):
         if response.canceled:
             return

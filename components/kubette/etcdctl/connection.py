@@ -38,9 +38,10 @@ _AUTHENTICATE = "Auth/Authenticate"
 _NO_LEADER = "etcdserver: no leader"
 _BRACKETED_IPV4 = re.compile(r"\[([0-9.]+)\]")
 _NAMES = {"CANCELLED": "Canceled"}
-# said by this side, in Python's words
+# Python's gRPC client produces this error itself.
 _TOO_LARGE = re.compile(r".*(Received|Sent)( message larger than max \(\d+ vs\. \d+\)).*")
-# Of a setting: what its file must have, how Go calls it, and what it says to the other one of the two.
+# For each setting: the marker that its file must contain, Go's name for it, and Go's error if the two files are
+# swapped.
 _PEM = (
     (
         "cert",
@@ -57,7 +58,7 @@ _PEM = (
 
 @dataclass(frozen=True, slots=True)
 class Settings:
-    """How to reach and whom to be."""
+    """The endpoints, credentials and limits of a connection."""
 
     endpoints: tuple[str, ...]
     cert: str = ""
@@ -106,13 +107,13 @@ class Settings:
 
 
 class RpcFailure(CommandError):
-    """The server's answer was an error, or there was none."""
+    """The server responded with an error, or did not respond."""
 
     def __init__(self, status: str, details: str) -> None:
         known = details.startswith(_SERVER_TEXTS)
         super().__init__(details if known else f"rpc error: code = {status} desc = {details}")
         self.details = details
-        # for good, by clientv3's judgement
+        # clientv3 treats these errors as permanent.
         self.ends_streams = status not in ("Unavailable", "Internal") or details == _NO_LEADER
         self.unavailable = status == "Unavailable" and not known
         self.never_sent = self.unavailable and any(text in details for text in _NEVER_SENT)
@@ -126,7 +127,7 @@ class Connection:
     """Open connections to the endpoints. Use as a context manager, or let the process end."""
 
     def __init__(self, settings: Settings) -> None:
-        os.environ.setdefault("GRPC_VERBOSITY", "NONE")  # what matters is told by the errors
+        os.environ.setdefault("GRPC_VERBOSITY", "NONE")  # Our own errors report what matters.
         import grpc
 
         self._grpc = grpc
@@ -134,7 +135,7 @@ class Connection:
         self._channels: Channel = {}
         self._current = 0
         self._token: str | None = None  # empty if the server wants none
-        self.is_reached = False  # some endpoint was there, if only once
+        self.is_reached = False  # whether any endpoint has ever been reached
 
     def __enter__(self) -> "Connection":
         return self
@@ -229,7 +230,7 @@ class Connection:
             yield from call
         except self._grpc.RpcError as error:
             self._current += 1
-            self._token = None  # a member that was started anew knows none of its tokens
+            self._token = None  # A restarted member has forgotten its tokens.
             raise self._failure(error) from error
         finally:
             call.cancel()
@@ -295,8 +296,8 @@ class Connection:
             ("grpc.min_reconnect_backoff_ms", max(100, int(settings.dial_timeout_s * 1000))),
             ("grpc.max_reconnect_backoff_ms", 1000),
         ]
-        # As upstream: an https endpoint is TLS whatever the flags, any other is if a certificate is named; http never
-        # is.
+        # As upstream, https endpoints always use TLS and http endpoints never do. Others use it if a certificate is
+        # given.
         if parts.scheme in ("http", "unix") or (parts.scheme not in ("https", "unixs") and not settings.secure):
             return self._grpc.insecure_channel(target, options=options)
         root = _file(settings.cacert)

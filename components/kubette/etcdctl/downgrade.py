@@ -1,4 +1,4 @@
-"""`downgrade validate|enable|cancel`: whether the cluster can go back to the release before, and the way there."""
+"""Implements `downgrade validate|enable|cancel`, which take a cluster back to the previous release."""
 
 from collections.abc import Callable
 

@@ -1,4 +1,4 @@
-"""How a program ends for its shell: by a signal, or because nobody takes what it prints."""
+"""Ends a program as shells expect, after a signal or when its output is closed."""
 
 import os
 import signal
@@ -29,7 +29,7 @@ def run(program: Callable[[], int]) -> int:
         signal.raise_signal(signal.SIGINT)
         raise
     except OSError as error:
-        sys.stdout = _nowhere()  # the interpreter would try again, and complain in its own words
+        sys.stdout = _nowhere()  # Otherwise the interpreter would flush again, and print its own error.
         print(f"Error: {system_errors.cause(error)}", file=sys.stderr)
         return int(Exit.IO)
 

@@ -186,7 +186,7 @@ def _alarm(name: str) -> Callable[[Context], None]:
                 context.call("Maintenance/Alarm", pb.AlarmRequest(action=pb.AlarmRequest.GET), pb.AlarmResponse),
             )
             return
-        # Upstream's client disarms what is there, one by one, and answers all of it.
+        # Upstream's client disarms the active alarms one by one, and returns them all.
         found = context.call("Maintenance/Alarm", pb.AlarmRequest(action=pb.AlarmRequest.GET), pb.AlarmResponse)
         gone = pb.AlarmResponse()
         for each in found.alarms:

@@ -145,6 +145,6 @@ def _wrapped(text: str, width: int = 30) -> list[str]:
 
 
 def tabbed(rows: Sequence[tuple[str, str]]) -> list[str]:
-    """Two columns behind a tab, aligned by tabs of eight (text/tabwriter)."""
+    """Format two columns, indented by a tab and aligned with tabs of width eight (text/tabwriter)."""
     width = (max((len(left) for left, _ in rows), default=0) + 1 + 7) // 8 * 8
     return [f"{left}{chr(9) * ((width - len(left) + 7) // 8)}{right}" for left, right in rows]

@@ -128,7 +128,7 @@ def get_request(options: Options, args: list[str]) -> pb.RangeRequest:
     if not args:
         raise bad_args("get command needs one argument as key and an optional argument as range_end")
     _both_or_none(options)
-    count_only = getattr(options, "count_only", False)  # a flag that older releases have not, as some below
+    count_only = getattr(options, "count_only", False)  # Older releases lack this flag and some below.
     if options.keys_only and count_only:
         raise bad_args("`--keys-only` and `--count-only` cannot be set at the same time, choose one")
     if options.consistency not in ("s", "l"):
@@ -142,7 +142,7 @@ def get_request(options: Options, args: list[str]) -> pb.RangeRequest:
         raise CommandError(f"bad sort target {options.sort_by}", Exit.BAD_FEATURE)
     sort_order = _ORDERS[order]
     if _TARGETS[target] == pb.RangeRequest.KEY and sort_order == pb.RangeRequest.ASCEND:
-        sort_order = pb.RangeRequest.NONE  # that is how keys come
+        sort_order = pb.RangeRequest.NONE  # Keys already come in this order.
     return pb.RangeRequest(
         key=key,
         range_end=range_end,

@@ -1,7 +1,7 @@
 """`migrate`: the keys of a stopped member's v2 store become v3 keys of the same member.
 
 A program of the user's may decide what becomes of them: it reads the nodes, one JSON document after the other, and
-writes pairs, each a `mvccpb.KeyValue` behind its length (8 bytes, little-endian).
+writes pairs, each a `mvccpb.KeyValue` prefixed with its length (8 bytes, little-endian).
 """
 
 import signal

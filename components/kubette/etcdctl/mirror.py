@@ -16,7 +16,7 @@ from kubette.etcdctl.context import Context, ask_password
 from kubette.etcdctl.errors import CommandError, bad_args
 from kubette.etcdctl.keys import encoded
 
-_BATCH = 1000  # keys a page of the first copy
+_BATCH = 1000  # keys per page of the initial copy
 _TELL_S = 30.0
 
 
@@ -33,7 +33,7 @@ class _Mirror:
         return key.replace(self.prefix, self.target_prefix, 1)
 
     def copy_base(self) -> int:
-        """Everything as of one revision; returns it."""
+        """Copy all keys as of one revision, and return that revision."""
         key, range_end = (self.prefix, printers.prefix_end(self.prefix)) if self.prefix else (b"\0", b"\0")
         revision = 0
         while True:
@@ -86,7 +86,8 @@ def _make_mirror(context: Context) -> None:
     mirror.max_operations = getattr(options, "max_txn_ops", 0) or mirror.max_operations
     threading.Thread(target=_tell, args=(mirror,), daemon=True).start()
     first = getattr(options, "rev", 0)
-    mirror.follow(first - 1 if first > 1 else mirror.copy_base())  # whoever names a revision has what was before it
+    # With --rev, the target is assumed to have the earlier data.
+    mirror.follow(first - 1 if first > 1 else mirror.copy_base())
     raise CommandError("<nil>")  # upstream's words for a mirror that ends
 
 

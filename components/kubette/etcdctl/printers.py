@@ -33,7 +33,7 @@ class Answer:
 
 @dataclass(frozen=True, slots=True)
 class Style:
-    """How to show it."""
+    """The output format and its options."""
 
     format: str = "simple"
     hex: bool = False
@@ -447,7 +447,7 @@ def _hash_fields(answer: Answer) -> list[str | bytes]:
 
 
 def _alarm_fields(answer: Answer) -> list[str | bytes]:
-    # Upstream 3.4 trips over a missing header here; zeros say the same.
+    # Upstream 3.4 fails on a missing header here. We print zeros instead.
     lines = _header_fields(answer.message.header)
     for each in answer.message.alarms:
         lines += [f'"MemberID" : {each.memberID}', f'"AlarmType" : {pb.AlarmType.Name(each.alarm)}', ""]

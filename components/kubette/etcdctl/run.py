@@ -1,4 +1,4 @@
-"""One run of a program made of commands: parse, do, and fail the way upstream fails."""
+"""Parses and runs a command line, and reports errors as upstream does."""
 
 import sys
 from collections.abc import Sequence

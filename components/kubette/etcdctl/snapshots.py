@@ -70,7 +70,7 @@ def _save(context: Context) -> None:
 def save(connection: Connection, path: Path, endpoint: str, timeout_s: float) -> str:
     """Fetch the database of an endpoint; the file appears whole or not at all.
 
-    Returns which release can read it, if that is told. Raises CommandError.
+    Return the release that can read it, if the server reports one. Raises CommandError.
     """
     part = Path(f"{path}.part")
     try:

@@ -54,7 +54,7 @@ def _change(data_dir: Path, target: tuple[int, int], force: bool) -> None:
     if current == target:
         log_offline("storage version up-to-date", **{"storage-version": storage_version.text(target)})
         return
-    # a log that cannot be read would not go on in another release either
+    # An unreadable log would not work in another release either.
     offline.read(data_dir, data_dir / "member" / "wal")
     major, minor = map(int, versions.release()[1].split("."))
     try:

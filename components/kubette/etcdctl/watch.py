@@ -72,7 +72,7 @@ def wanted(options: Options, words: Sequence[str], args: Sequence[str], env_key:
         range_end = encoded(keys[1])
     if options.prefix:
         key, range_end = (key, printers.prefix_end(key)) if key else (b"\0", printers.OPEN_END)
-    progress = getattr(options, "progress_notify", False)  # which a 3.4 client does not ask for
+    progress = getattr(options, "progress_notify", False)  # A 3.4 client does not request this.
     request = pb.WatchCreateRequest(
         key=key, range_end=range_end, start_revision=options.rev, prev_kv=options.prev_kv, progress_notify=progress
     )
@@ -88,13 +88,13 @@ def _environment() -> tuple[str, str]:
 
 
 class _Session:
-    """The watches of one run, and by their numbers the commands that their events run."""
+    """The watches of one run, and the command that each watch's events run."""
 
     def __init__(self, context: Context) -> None:
         self._context = context
         self._watches = Watches(context.connect(), require_leader=True)
         self._commands: list[tuple[str, ...]] = []
-        self.is_over = False  # what its stream says then is nobody's error
+        self.is_over = False  # Once this is set, errors of the stream are ignored.
 
     def add(self, want: Wanted) -> None:
         self._commands.append(want.command)
@@ -104,7 +104,7 @@ class _Session:
         self._watches.request_progress()
 
     def run(self) -> None:
-        """Print until no watch is left. Raises CommandError if there could be none."""
+        """Print events until no watch is left. Raises CommandError if no watch could be started."""
         try:
             for response in self._watches:
                 if response.canceled:
@@ -119,7 +119,8 @@ class _Session:
         except CommandError as error:
             if self.is_over:
                 return
-            if not isinstance(error, RpcFailure) or error.code != Exit.ERROR:  # nobody was reached, or let in
+            # Connecting or authenticating has failed.
+            if not isinstance(error, RpcFailure) or error.code != Exit.ERROR:
                 raise
             for _ in range(len(self._watches)):
                 self._tell_canceled(pb.WatchResponse(canceled=True, cancel_reason=str(error)))
@@ -143,7 +144,7 @@ class _Session:
             if problem:
                 words = " ".join(golang.quote(word) for word in command)
                 print(f"command [{words}] error ({problem})", file=sys.stderr, flush=True)
-                os._exit(1)  # also when a thread sees it
+                os._exit(1)  # This ends the process from any thread.
 
 
 def _why(response: pb.WatchResponse) -> str:

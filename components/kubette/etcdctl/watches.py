@@ -1,4 +1,4 @@
-"""Watches that outlive their stream: when it breaks, each goes on at the next one, behind what it was told last.
+"""Watches that survive a broken stream. Each resumes on a new stream after the last revision that it received.
 
 Counterpart of the watcher of upstream's client (clientv3).
 """
@@ -13,7 +13,7 @@ from kubette.etcd_api import rpc_pb2 as pb
 from kubette.etcdctl.connection import PAUSE_S, Connection, RpcFailure
 from kubette.etcdctl.errors import CommandError
 
-_EVERY_WATCH = -1  # of a stream: whom a response to a progress request is for
+_EVERY_WATCH = -1  # the watch ID of a progress response, which is meant for all watches of the stream
 
 
 class Watches:
@@ -24,9 +24,9 @@ class Watches:
         self._require_leader = require_leader
         self._lock = threading.Lock()
         self._added = 0
-        self._open: dict[int, pb.WatchCreateRequest] = {}  # each asks for what its watch has not been told yet
-        self._asked: deque[int] = deque()  # numbers of those that the server has not answered, in its order
-        self._numbers: dict[int, int] = {}  # by the ids of the stream
+        self._open: dict[int, pb.WatchCreateRequest] = {}  # Each request starts at its watch's next revision.
+        self._asked: deque[int] = deque()  # the numbers of the watches that the server has yet to confirm, in order
+        self._numbers: dict[int, int] = {}  # maps the stream's watch IDs to our numbers
         self._requests: queue.SimpleQueue[pb.WatchRequest | None] = queue.SimpleQueue()
 
     def __len__(self) -> int:
@@ -34,7 +34,7 @@ class Watches:
         return len(self._open)
 
     def add(self, request: pb.WatchCreateRequest) -> None:
-        """Begin another watch. Its request is changed while it goes on."""
+        """Start another watch. Its request is modified as the watch advances."""
         with self._lock:
             self._open[self._added] = request
             self._ask(self._added)
@@ -45,7 +45,7 @@ class Watches:
         self._requests.put(pb.WatchRequest(create_request=self._open[number]))
 
     def request_progress(self) -> None:
-        """Have every watch told how far it is."""
+        """Request a progress notification for every watch."""
         self._requests.put(pb.WatchRequest(progress_request=pb.WatchProgressRequest()))
 
     def __iter__(self) -> Iterator[pb.WatchResponse]:
@@ -66,7 +66,7 @@ class Watches:
                 if error.ends_streams if isinstance(error, RpcFailure) else not self._connection.is_reached:
                     raise
             finally:
-                requests.put(None)  # whoever sends them is done
+                requests.put(None)  # This ends the stream of requests.
             time.sleep(PAUSE_S)
             self._ask_anew()
 
@@ -95,7 +95,8 @@ class Watches:
 
     def _move_on(self, request: pb.WatchCreateRequest, response: pb.WatchResponse) -> None:
         told = response.events[-1].kv.mod_revision if response.events else response.header.revision
-        if not response.created or not request.start_revision:  # a watch of the past is told of it after it is created
+        # A watch that starts in the past gets its events only after the "created" response.
+        if not response.created or not request.start_revision:
             request.start_revision = max(request.start_revision, told + 1)
 
 

@@ -20,7 +20,7 @@ def _backup(run: Run) -> None:
     wal_dir = Path(flags["wal-dir"] or data_dir / "member" / "wal")
     backup_wal_dir = Path(flags["backup-wal-dir"] or backup_dir / "member" / "wal")
     try:
-        if not flags["with-v3"]:  # as upstream, also of a member that runs
+        if not flags["with-v3"]:  # As upstream, this also works while the member runs.
             backup.backup(data_dir, wal_dir, backup_dir, backup_wal_dir, with_v3=False)
             return
         with offline.held(

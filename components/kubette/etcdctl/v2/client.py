@@ -123,7 +123,7 @@ class Client:
             if error.is_connection:
                 fail(error, BAD_CONNECTION)
         except ApiError:
-            pass  # who may not ask, or has no v2 API to ask, goes on with what was given
+            pass  # Without the permission or the v2 API, keep the given endpoints.
         else:
             if not found:
                 given = ",".join(self.endpoints)

@@ -1,6 +1,6 @@
 """Pure: a tree of commands with flags, parsed and explained as upstream's library of that time (urfave/cli) did.
 
-A program's own flags stand before the command, a command's anywhere behind it.
+A program's own flags stand before the command, a command's anywhere after it.
 """
 
 from collections.abc import Callable, Mapping, Sequence
@@ -69,7 +69,7 @@ VERSION = Flag("version, v", "bool", "Print which release this is.")
 
 @dataclass(frozen=True, slots=True)
 class Command:
-    """One word of the command line: what it does, or what is below it."""
+    """A command, which has either an action or subcommands."""
 
     name: str
     usage: str
@@ -95,7 +95,7 @@ _EMPTY: Mapping[str, Any] = {"bool": False, "string": "", "int": 0, "duration": 
 
 
 def parse(words: Sequence[str], flags: Sequence[Flag]) -> Parsed:
-    """Go's own flag package: flags first, one dash or two. Raises UsageError."""
+    """Parse like Go's flag package: flags come first, with one dash or two. Raises UsageError."""
     known = {name: flag for flag in flags for name in flag.spellings}
     parsed = Parsed(
         {flag.spellings[0]: [] if flag.kind == "strings" else flag.default or _EMPTY[flag.kind] for flag in flags}

@@ -222,7 +222,7 @@ def _exec_watch(run: Run) -> None:
     args = run.args
     if len(args) < 2:
         fail("key and command to exec required", BAD_ARGS)
-    # Upstream's order without `--` is what its library left of the words.
+    # Without `--` the key comes last, because of the order in which upstream's CLI library leaves the words.
     key, command = (args[0], args[2:]) if "--" in args[1:] else (args[-1], args[:-1])
     for response in _changes(run, key):
         node = response["node"]

@@ -51,7 +51,7 @@ def _new_password() -> str:
 def _user_get(run: Run) -> None:
     user = _asked(run, "GET", f"users/{run.only_argument(_USER)}")
     roles = user.get("roles") or ()
-    # Upstream takes the roles for names first, and finds as many empty ones.
+    # Upstream first decodes the roles as names, which leaves one empty name for each role.
     names = [""] * len(roles) + [each["role"] for each in roles]
     print(f"User: {user['user']}\nRoles: {' '.join(names)}")
 
