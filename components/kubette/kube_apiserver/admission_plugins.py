@@ -75,10 +75,10 @@ OFF_BY_DEFAULT = frozenset(
         *("ImagePolicyWebhook", "NamespaceAutoProvision", "PodNodeSelector", "PodTolerationRestriction"),
     }
 )
-# Alpha until v1.13: it held back objects that an InitializerConfiguration named, and there are none. The units of older
-# clusters have it.
+# This plugin was alpha until v1.13, and older clusters' units still name it. It held back the objects that an
+# InitializerConfiguration named, and none of those exist here.
 REMOVED = frozenset({"Initializers"})
-# On by default upstream, and in many command lines. What they are about, an object of these kinds, cannot be made here.
+# These are on by default upstream, and appear in many command lines. The kinds that they act on cannot be created here.
 WITHOUT_KINDS = {
     "JobValidation": "Workloads",
     "NodeDeclaredFeatureValidator": "declared features of nodes",

@@ -104,7 +104,7 @@ def _etcd_client(options: Options) -> Client:
             ca_file=options.etcd_cafile,
             cert_file=options.etcd_certfile,
             key_file=options.etcd_keyfile,
-            # A request waits for an etcd that is away until its own deadline. Other work waits as long as one may.
+            # A request waits for an unreachable etcd until its own deadline. Other work waits for --request-timeout.
             patience_s=options.request_timeout or float("inf"),
             logs_outages=True,
         )
@@ -280,10 +280,10 @@ class App:
         return self.identity.jwks()
 
     async def run(self) -> None:
-        """Serve until cancelled. Raises StartupError when etcd, a certificate or the port is not to be had."""
+        """Serve until cancelled. Raises StartupError when etcd, a certificate or the port is unavailable."""
         options = self.config.options
         if self.at_rest is not None:
-            await self.at_rest.check()  # what its plugins have the key of can be read from the beginning
+            await self.at_rest.check()  # Check the KMS plugins first, so that their values are readable from the start.
         context, pair = self._tls()
         with http_server.reserved(options.bind_address, options.secure_port, PORT_CLOSED_S_MAX):
             await self._reach_etcd()
@@ -369,7 +369,7 @@ class App:
             cipher_suites=options.tls_cipher_suites,
             kind=tls_clients.Context,
         )
-        # A client whose certificate has expired is told 401, not cut off: the authenticator looks at the time.
+        # An expired client certificate gets a 401 instead of a failed handshake. The authenticator checks the dates.
         context.verify_flags |= tls.NO_CHECK_TIME
         if options.requestheader_client_ca_file:
             import ssl

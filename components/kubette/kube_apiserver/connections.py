@@ -1,6 +1,6 @@
-"""Whole exchanges with webhooks, aggregated servers and OpenID providers, over connections that are kept.
+"""Sends requests to webhooks, aggregated servers and OpenID providers, over persistent connections.
 
-Failures are told in the words of Go's net/http.
+Failures are reported in the words of Go's net/http.
 """
 
 import asyncio
@@ -21,7 +21,7 @@ from kubette.component_base.crypto import tls, tls_words
 from kubette.component_base.run import StartupError
 from kubette.stdx.clock import SYSTEM_CLOCK
 
-POOLS_MAX = 200  # upstream's cache of clients; beyond it the one that was not used for longest is closed
+POOLS_MAX = 200  # The size of upstream's client cache. Beyond it, the least recently used pool is closed.
 BODY_BYTES_MAX = 256 << 20  # a converted list may be long
 NOT_PEM = "unable to load root certificates: unable to parse bytes as PEM block"
 SHOWN_BYTES_MAX = 2048
@@ -70,11 +70,11 @@ class _Pool:
 
 
 class Connections:
-    """A pool for each server and way of trusting it."""
+    """Holds a connection pool for each server and TLS configuration."""
 
     def __init__(self, user_agent: str) -> None:
         self._user_agent = user_agent
-        self._pools: dict[ClientConfig, _Pool] = {}  # the one used last at the end
+        self._pools: dict[ClientConfig, _Pool] = {}  # most recently used last
 
     def _pool(self, server: ClientConfig) -> _Pool:
         pool = self._pools.pop(server) if server in self._pools else _Pool(Transport(server, self._user_agent))

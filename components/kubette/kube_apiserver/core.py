@@ -56,13 +56,13 @@ class Core:
     stopping: asyncio.Event = field(default_factory=asyncio.Event)
     allocators: ServiceAllocators | None = None
     auditor: Auditor | NoAuditor = field(default_factory=NoAuditor)
-    requests_under_way: int = 0  # with those that wait for a seat, without the long-running ones
+    requests_under_way: int = 0  # includes those that wait for a seat, but not long-running ones
 
     _protobuf: Decoder | None = None
 
     @property
     def protobuf(self) -> Decoder:
-        """Read on the first body that needs it."""
+        """Return the Protobuf decoder, which is loaded on first use."""
         if self._protobuf is None:
             self._protobuf = Decoder.load()
         return self._protobuf
@@ -73,7 +73,7 @@ class Core:
         return self.catalogue.current
 
     def now(self) -> str:
-        """RFC 3339, to the second."""
+        """Return the current time in RFC 3339, in whole seconds."""
         return timestamps.format_time(self.clock.wall())
 
     async def signal_changes(self, group: str, resource: str, changed: asyncio.Event, period_s: float) -> None:
@@ -93,7 +93,7 @@ class Core:
 
 @dataclass(slots=True)
 class Call:
-    """One request on its way to its verb."""
+    """The state of one request, as its verb's handler gets it."""
 
     core: Core
     request: web.BaseRequest
@@ -106,8 +106,8 @@ class Call:
     warnings: list[str] = field(default_factory=list)
     trail: Trail = UNRECORDED
     recorded: Entry | None = None
-    spelling: str = ""  # of the field that is kept verbatim (`verbs/verbatim.py`)
-    reservation: Reservation | None = None  # of the write of a Service (`verbs/allocating.py`)
+    spelling: str = ""  # the source text of the field that is kept verbatim (`verbs/verbatim.py`)
+    reservation: Reservation | None = None  # the allocations of a Service's write (`verbs/allocating.py`)
 
     def context(self) -> Context:
         """Return the facts about the request that strategies may use."""
@@ -123,6 +123,6 @@ class Call:
         )
 
     def warn(self, message: str) -> None:
-        """Once each, as a Warning header."""
+        """Add a Warning header, unless the response has it already."""
         if message not in self.warnings:
             self.warnings.append(message)

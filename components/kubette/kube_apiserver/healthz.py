@@ -1,4 +1,4 @@
-"""/healthz, /livez, /readyz: one line a check with ?verbose, `ok` without (apiserver's healthz package)."""
+"""/healthz, /livez, /readyz: one line per check with ?verbose, `ok` without (apiserver's healthz package)."""
 
 from collections.abc import Awaitable, Callable, Collection, Mapping
 

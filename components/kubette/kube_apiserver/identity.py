@@ -168,7 +168,7 @@ def _build(options: Options, lister: Lister, lifetimes: Histogram | None, regist
             int(options.service_account_max_token_expiration),
         )
     elif options.warnings:
-        # Deprecated flags: the unit is that of an older cluster, from before the API server issued tokens.
+        # These deprecated flags mean that the unit is from an older cluster, whose API server issued no tokens.
         log.warning(
             "Service account tokens are not issued",
             reason="--service-account-signing-key-file and --service-account-issuer are required flags",

@@ -33,7 +33,7 @@ _LIFETIME_BUCKETS = (
 )
 _WHAT = ("group", "version", "resource", "subresource", "scope", "component")
 _VERBS = {"CREATE": "POST", "UPDATE": "PUT"}
-# Answers that say that the server, not the request, was at fault: too busy, or too slow.
+# Status codes which mean that the server was too busy or too slow, and not that the request was wrong.
 _TERMINATED = frozenset({429, 504})
 
 
@@ -49,7 +49,7 @@ def certificate_lifetimes(registry: Registry) -> Histogram:
 
 
 class RequestMetrics:
-    """One for the server; `observe` is told of each request that has been answered."""
+    """The server's request metrics. `observe` is called for each completed request."""
 
     def __init__(self, registry: Registry, catalogue: Catalogue) -> None:
         self._catalogue = catalogue

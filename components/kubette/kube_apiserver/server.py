@@ -134,13 +134,12 @@ class Server:
             audit.of(request).completed()
             raise
         except ConnectionError:
-            # The client is gone while it was written to. Its reader sees that a moment later and would cancel us: the
-            # same end, not a failure to log.
+            # The client disconnected during a write. Its reader would cancel us a moment later anyway, so this is not
+            # logged as a failure.
             audit.of(request).completed()
             raise asyncio.CancelledError from None
         except Exception as error:
-            # A bug: the client gets a Status, the log where it happened, the server lives (upstream's
-            # WithPanicRecovery).
+            # This is a bug. Send a Status, log where it happened, and keep serving (upstream's WithPanicRecovery).
             log.error("Recovered from a panic", err=error, method=request.method, path=info.path)
             traceback.print_exception(error)
             result = answer.error(
@@ -161,7 +160,7 @@ class Server:
             self._metrics.observe(info, request, code, core.clock.monotonic() - started, progress.queued_s)
         if isinstance(result, Answer):
             result.headers.update(progress.classified or ())
-            # What has a form of its own (keys, OpenAPI) keeps it.
+            # Responses with their own format (keys, OpenAPI) keep it.
             if (code >= 400 or info.path.startswith("/api")) and answer.is_read_by_people(request):
                 result = answer.indented(result)
             return answer.response(
@@ -194,7 +193,7 @@ class Server:
             trail.impersonated(attrs.user)
         progress.recorded = self._recent.begin(attrs, request.headers.get("User-Agent", ""))
         if long_running:
-            self._long_running.enter(user.name)  # not whom it impersonates: it could be any number of those
+            self._long_running.enter(user.name)  # Count the real user, who could impersonate any number of others.
             try:
                 return await self._authorized(request, info, attrs, progress)
             finally:
@@ -228,7 +227,7 @@ class Server:
     async def _take_seat(
         self, kind: Class | None, attrs: AuthzAttributes, mutating: bool, deadline_s: float | None, progress: _Progress
     ) -> None:
-        """Get leave to work, from priority and fairness or else by plain counting. Raises TooManyRequests."""
+        """Take a seat from priority and fairness, or else from the in-flight limit. Raises TooManyRequests."""
         if self._gate is not None and kind is not None:
             came = self._core.clock.monotonic()
             await self._gate.enter(kind, attrs, min((deadline_s or math.inf) * QUEUE_SHARE, QUEUE_S_MAX))
@@ -273,8 +272,7 @@ class Server:
             try:
                 await self._custom.catch_up()
             except Unreadable:
-                # Definitions whose key is lost must not take discovery, and so kubectl, from those who come to repair
-                # it.
+                # CRDs whose encryption key is lost must not break discovery, because the repair needs kubectl.
                 if info.is_resource:
                     raise
         if not info.is_resource:
@@ -398,7 +396,7 @@ def is_in_scope(info: RequestInfo, resource: Definition) -> bool:
 
 
 def has_table(info: RequestInfo, resource: Definition) -> bool:
-    """Reviews and bindings are not stored, and have no columns."""
+    """Return whether a Table is available. Reviews and bindings are not stored, and have no columns."""
     return "list" in resource.kind.verbs and info.subresource not in ("binding", "eviction", "token")
 
 

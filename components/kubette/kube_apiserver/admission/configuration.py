@@ -1,8 +1,8 @@
 """The file of --admission-control-config-file: an AdmissionConfiguration with a document for each plugin that has
 something to configure.
 
-A document stands in the file itself or in one beside it. Each plugin reads its own; `decode` does it as upstream's
-strict decoder.
+A document is either inline or in a separate file. Each plugin reads its own with `decode`, which behaves like
+upstream's strict decoder.
 """
 
 from pathlib import Path

@@ -1,4 +1,4 @@
-"""Nobody grants rights that he does not have: escalation checks of RBAC and of certificate signers.
+"""The escalation checks of RBAC and of certificate signers, so that users cannot grant rights that they lack.
 
 Counterparts upstream: pkg/registry/rbac (policybased storage) and plugin/pkg/admission/certificates.
 """
@@ -23,7 +23,7 @@ _CERTIFICATES = "certificates.k8s.io"
 
 
 class EscalationCheck(Plugin):
-    """Roles may hold, and bindings may give, only what their author holds (or may `escalate`, or may `bind`)."""
+    """Refuses roles and bindings that grant more than their author has, unless the author may `escalate` or `bind`."""
 
     name = "RBACEscalationCheck"
     phase = Phase.after_mutations
@@ -129,7 +129,8 @@ class OwnerReferencesPermissionEnforcement(Plugin):
         old = get_in(attrs.old_object or {}, "metadata", "ownerReferences") or []
         if new == old:
             return
-        if attrs.operation is Operation.update:  # who makes a thing could as well not have made it
+        # A creator needs no permission to delete, being free not to create the object at all.
+        if attrs.operation is Operation.update:
             question = AuthzAttributes(
                 attrs.user,
                 "delete",
@@ -220,7 +221,7 @@ class CertificateSigning(_OfSigner):
 
 
 class PodCertificateSigning(_OfSigner):
-    """Upstream asks this in the validation of the status, so it is always on."""
+    """Requires permission to sign. It is always on, because upstream checks this when it validates the status."""
 
     name = "PodCertificateSigning"
     verb = "sign"
@@ -257,7 +258,7 @@ class ClusterTrustBundleAttest(_OfSigner):
 
 
 class CertificateSubjectRestriction(Plugin):
-    """Nobody becomes one of the masters by a certificate."""
+    """Refuses requests for client certificates in the group system:masters."""
 
     name = "CertificateSubjectRestriction"
 

@@ -36,14 +36,14 @@ class Phase(Enum):
 
 
 class Version(NamedTuple):
-    """One of the ways to say the same request."""
+    """One of the API versions in which a request can be expressed."""
 
     resource: GroupVersionResource
     kind: GroupVersionKind
 
 
 class Request(Protocol):
-    """Plugins see objects as they are stored; this is for those that show them to others."""
+    """Converts a request's objects for plugins that pass them on. Plugins themselves see the stored version."""
 
     @property
     def asked(self) -> Version: ...
@@ -84,7 +84,7 @@ class AdmissionAttributes(Generic[Stored]):
     dry_run: bool = False
     options: dict[str, Any] = field(default_factory=dict)
     warnings: list[str] = field(default_factory=list)  # become Warning headers of the response
-    # into the audit's annotations; None where the request is not recorded
+    # Adds an audit annotation. It is None if the request is not audited.
     record: Callable[[str, str], None] | None = None
     records_bodies: bool = False  # the audit's level is Request or more
     request: Request = field(init=False, repr=False, compare=False)
@@ -116,7 +116,7 @@ class AdmissionAttributes(Generic[Stored]):
 
 
 class Writer(Protocol):
-    """The one write that admission does itself: an object beside the admitted one, by compare-and-swap."""
+    """Lets admission update another object by compare-and-swap, which is the only write that it makes itself."""
 
     async def change(
         self,

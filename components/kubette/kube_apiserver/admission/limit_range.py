@@ -17,7 +17,7 @@ _MILLI_MAX = (2**63 - 1) // 1000
 
 
 def set_defaults(pod: k8s.Pod, items: Iterable[k8s.LimitRangeItem]) -> None:
-    """Fills in what containers leave open, and notes it in the pod's annotations."""
+    """Fill in the containers' missing requests and limits, and record that in the pod's annotations."""
     defaults: dict[str, dict[str, Any]] = {"requests": {}, "limits": {}}
     for item in items:
         if item["type"] == "Container":

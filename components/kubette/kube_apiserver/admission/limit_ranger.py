@@ -6,7 +6,10 @@ from kubette.kube_apiserver.admission.interfaces import AdmissionAttributes, Lis
 
 
 class LimitRanger(ListerPlugin):
-    """Asked when a pod is made or resized, and whenever a claim is written: nothing else changes what they take."""
+    """Runs when a pod is created or resized, and whenever a claim is written.
+
+    No other write changes their resources.
+    """
 
     name = "LimitRanger"
 

@@ -1,4 +1,4 @@
-"""Whether a request concerns a webhook or a policy, and what they are told of it."""
+"""Decides whether a request matches a webhook or a policy, and builds the AdmissionRequest for them."""
 
 from collections.abc import Mapping, Sequence
 from typing import Any

@@ -1,4 +1,4 @@
-"""NamespaceLifecycle: nothing is created in a namespace that is missing or going; the built-in ones stay."""
+"""NamespaceLifecycle refuses new objects in a missing or terminating namespace, and protects the built-in ones."""
 
 from kubette.apimachinery import k8s, status
 from kubette.kube_apiserver.admission.interfaces import AdmissionAttributes, ListerPlugin, Operation, forbidden

@@ -19,7 +19,7 @@ _NODE_SELECTOR = "scheduler.alpha.kubernetes.io/node-selector"
 
 
 class AlwaysAdmit(Plugin):
-    """Upstream keeps it for old command lines."""
+    """Admits every request. Upstream keeps it for old command lines."""
 
     name = "AlwaysAdmit"
 
@@ -48,7 +48,7 @@ class AlwaysPullImages(Plugin):
 
 
 class DenyServiceExternalIPs(Plugin):
-    """Nobody takes over the traffic to an address of his choice; Services that do so already stay."""
+    """Refuses new external IPs, which would let a user intercept any address. Existing ones may stay."""
 
     name = "DenyServiceExternalIPs"
 
@@ -94,7 +94,7 @@ def _is_extended(name: str) -> bool:
 
 
 class LimitPodHardAntiAffinityTopology(Plugin):
-    """Nobody keeps others from whole zones."""
+    """Limits required anti-affinity, so that a pod cannot keep others out of a whole zone."""
 
     name = "LimitPodHardAntiAffinityTopology"
 

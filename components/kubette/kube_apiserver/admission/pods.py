@@ -33,7 +33,7 @@ class OnPodCreate(Plugin):
 
 
 class ServiceAccount(OnPodCreate):
-    """Every Pod runs as a ServiceAccount that exists, and gets its token unless somebody said no."""
+    """Every Pod runs as a ServiceAccount that exists, and gets its token unless automounting is turned off."""
 
     name = "ServiceAccount"
 
@@ -144,7 +144,7 @@ def unmountable(account: k8s.ServiceAccount, spec: k8s.PodSpec) -> Iterator[str]
 
 
 class Priority(ListerPlugin):
-    """Resolves priorityClassName to a number, or to the global default; of that there is one."""
+    """Resolves a pod's priorityClassName, or the global default, to a number. It allows only one global default."""
 
     name = "Priority"
 
@@ -167,7 +167,7 @@ class Priority(ListerPlugin):
         assert attrs.object is not None
         spec = attrs.object["spec"]
         if attrs.old_object is not None:
-            # Who replaces a pod by its manifest does not take away what was resolved for it.
+            # Replacing a pod from its manifest must not remove the values that were resolved for it.
             for field in ("priority", "preemptionPolicy"):
                 if field in attrs.old_object["spec"] and field not in spec:
                     spec[field] = attrs.old_object["spec"][field]

@@ -1,4 +1,4 @@
-"""Pure: who is asked a second time, because the object has changed since he saw it. There is no third."""
+"""Pure: decides which webhooks and policies run again because the object has changed. None runs a third time."""
 
 from collections.abc import Hashable
 from dataclasses import dataclass, field

@@ -1,8 +1,8 @@
-"""ResourceQuota: refuses what would bring a namespace over a quota, and writes down what is used (upstream: apiserver's
+"""ResourceQuota: refuses what would bring a namespace over a quota, and records the usage (upstream: apiserver's
 plugin/resourcequota).
 
-What is used is kept in the quota's status, so that two writers cannot spend the same: it is raised by compare-and-swap
-before the object is stored. The quota controller gives back what goes away and repairs the sum.
+The usage is kept in the quota's status. It is raised by compare-and-swap before the object is stored, so that two
+writers cannot spend the same amount. The quota controller releases the usage of deleted objects and corrects the total.
 """
 
 import asyncio
@@ -23,7 +23,7 @@ from kubette.kube_apiserver.lister import Lister
 from kubette.stdx.mappings import get_in
 
 _IGNORED = frozenset({("", "events"), ("events.k8s.io", "events"), ("", "namespaces"), ("", "bindings")})
-# Kinds of which an update can take more.
+# The kinds whose usage can grow in an update.
 _GROWING = frozenset({"services", "persistentvolumeclaims"})
 
 _SELECTOR = Schema(
@@ -136,9 +136,8 @@ class ResourceQuota(Plugin):
     async def _charge(self, charge: "Charge") -> None:
         """Add a request's usage to the namespace's quotas.
 
-        Raises Forbidden when other writers were faster and have taken the rest.
-        Who comes first pays for all that wait in his namespace: a hundred pods at once are a few writes of the quota,
-        not a hundred.
+        Raises Forbidden when other writers were faster and have taken the rest. The first request writes the charges of
+        all that wait in its namespace, so a hundred pods at once need only a few writes of the quota.
         """
         queue = self._queues.setdefault(charge.attrs.namespace, Queue())
         queue.waiting.append(charge)
@@ -152,7 +151,7 @@ class ResourceQuota(Plugin):
             raise charge.refusal
 
     async def _settle(self, namespace: str, charges: Sequence["Charge"]) -> None:
-        """Each charge is taken from all of its quotas or from none."""
+        """Apply each charge to all of its quotas, or to none."""
         names = dict.fromkeys(name for charge in charges for name in charge.amounts)
         taken: dict[str, list[Charge]] = {}
         for name in names:
@@ -160,7 +159,7 @@ class ResourceQuota(Plugin):
             taken[name] = wanted
             await self._take(namespace, name, wanted)
         for name, asked in taken.items():
-            # What a later quota refused was no fault of the earlier ones.
+            # Refund the earlier quotas for a charge that a later quota has refused.
             back = [
                 charge
                 for charge in asked
@@ -178,7 +177,7 @@ class ResourceQuota(Plugin):
             for charge in charges:
                 charge.refusal = None
                 charge.refused_by = ""
-                # its controller will count the rest
+                # The quota controller will count the resources that are not in the status yet.
                 more = {key: amount for key, amount in charge.amounts[name].items() if key in used}
                 try:
                     _check(charge.attrs, latest, more, used)

@@ -82,7 +82,7 @@ class Addresses:
         return None
 
     async def claim(self, service: k8s.KubeObject, address: str, in_place_of: int = 0) -> bool:
-        """Write the IPAddress, if there is none, or only that of the given revision."""
+        """Create the IPAddress, or replace the one at the given revision. Return whether that succeeded."""
         parent = {"name": meta.name(service), "namespace": meta.namespace(service), "resource": "services"}
         labels = {
             "ipaddress.kubernetes.io/ip-family": f"IPv{ipaddress.ip_address(address).version}",
@@ -104,9 +104,9 @@ class Addresses:
         return bool((await self._etcd.delete_if(self._prefix + address.encode(), revision)).succeeded)
 
     async def stored(self) -> dict[str, k8s.IPAddress | None]:
-        """Every IPAddress, with its resourceVersion; None for one that is encrypted.
+        """Return every IPAddress with its resourceVersion, or None for an encrypted one.
 
-        From etcd itself, since not every release serves the kind.
+        They are read directly from etcd, because not every release serves the kind.
         """
         found: dict[str, k8s.IPAddress | None] = {}
         for kv in (await self._etcd.range(self._prefix, prefix_end(self._prefix))).kvs:

@@ -44,7 +44,7 @@ def settle(service: k8s.Service, old: k8s.Service | None, configured: Sequence[s
 
 
 def _prefers_as_before(spec: k8s.ServiceSpec, before: k8s.ServiceSpec) -> bool:
-    """A Service that only prefers both families stays as it is when the cluster gains or loses one."""
+    """Return whether a PreferDualStack Service is unchanged. It then ignores a change of the cluster's families."""
     is_same = all(spec.get(name) == before.get(name) for name in ("type", "ipFamilyPolicy", "clusterIPs", "ipFamilies"))
     return is_same and spec.get("ipFamilyPolicy") == "PreferDualStack"
 

@@ -1,4 +1,4 @@
-"""Pure: where what is allocated differs from what the Services say, in the words of upstream's repair controllers."""
+"""Pure: finds mismatches between allocations and Services, in the words of upstream's repair controllers."""
 
 import contextlib
 import enum
@@ -10,7 +10,7 @@ from kubette.apimachinery import k8s, meta, timestamps
 from kubette.kube_apiserver.allocators import needs
 from kubette.kube_apiserver.allocators.needs import MANAGED_BY, MANAGER, Network, range_text
 
-GRACE_S = 60.0  # so long a request may take between an allocation and the Service that has it
+GRACE_S = 60.0  # the time that a request may take between allocating and storing its Service
 
 
 class Remedy(enum.Enum):
@@ -21,7 +21,7 @@ class Remedy(enum.Enum):
 
 @dataclass(frozen=True, slots=True)
 class Finding:
-    """Equal from look to look for as long as nothing is done about it."""
+    """One mismatch. It compares equal across repair passes for as long as it persists."""
 
     what: str | int  # an address or a port
     remedy: Remedy
@@ -29,7 +29,7 @@ class Finding:
     message: str
     revision: int = 0  # of the IPAddress
     regarding: k8s.KubeObject | None = field(default=None, compare=False)
-    wait_s: float = field(default=0.0, compare=False)  # from when it is first seen
+    wait_s: float = field(default=0.0, compare=False)  # counted from when it is first seen
 
 
 def of_addresses(
@@ -63,7 +63,7 @@ def _of_used_address(
 ) -> Iterator[Finding]:
     try:
         parsed = ipaddress.ip_address(address)
-    except ValueError:  # written past the API
+    except ValueError:  # It was written directly to etcd, without validation.
         yield Finding(
             address,
             Remedy.NONE,

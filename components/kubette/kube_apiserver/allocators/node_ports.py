@@ -46,7 +46,10 @@ class NodePorts:
         return bool((await self._etcd.put_if(self._key, orjson.dumps(_encoded(used, self.range)), revision)).succeeded)
 
     async def take(self, service: k8s.Service, asked: Sequence[int], more: int) -> list[int]:
-        """Returns the `more` that it has chosen. Raises Invalid for a port that cannot be had."""
+        """Allocate the `asked` ports and `more` free ones, and return the latter.
+
+        Raises Invalid for an unavailable port.
+        """
         for _ in range(_SWAP_ATTEMPTS):
             used, revision = await self.stored()
             for port in asked:

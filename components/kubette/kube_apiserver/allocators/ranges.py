@@ -54,7 +54,7 @@ def family_of(network: Network) -> str:
 
 
 def _is_usable(service_cidr: k8s.ServiceCIDR) -> bool:
-    """A range without a Ready condition is usable, because the controller manager may not be running."""
+    """Return whether a range is usable. It needs no Ready condition, as the controller manager may not be running."""
     ready = meta.condition(service_cidr, "Ready")
     return not meta.is_being_deleted(service_cidr) and (ready is None or ready.get("status") == "True")
 

@@ -94,7 +94,7 @@ class ServiceAllocators:
     def __init__(self, addresses: Addresses, ports: NodePorts) -> None:
         self.addresses = addresses
         self.ports = ports
-        self._writes = Scope(report=lambda _: None)  # a failure is for the client that asked, if that still waits
+        self._writes = Scope(report=lambda _: None)  # A failure goes only to the client, if it is still waiting.
 
     async def write(self, work: Callable[[Reservation], Awaitable[T]], dry_run: bool) -> T:
         """Run the write even if its client disconnects, because a cancelled etcd call has an unknown outcome."""

@@ -1,1 +1,1 @@
-"""The audit log: who asked for what, what was decided, what was answered (upstream: apiserver's audit packages)."""
+"""The audit log: who asked for what, what was decided, and the response (upstream: apiserver's audit packages)."""

@@ -1,7 +1,7 @@
 """The audit of requests: one `Trail` for each that the policy wants recorded, written stage by stage (upstream:
 endpoints/filters/audit.go).
 
-Where nothing is to be recorded the trail is `UNRECORDED`, so that nobody has to ask.
+Other requests get the trail `UNRECORDED`, so that callers need not check.
 """
 
 import asyncio
@@ -67,7 +67,7 @@ def read_policy(path: str) -> Policy:
 
 
 def build(options: Options, clock: Clock, registry: Registry) -> "Auditor | NoAuditor":
-    """To audit takes a policy and a place to write to. Raises StartupError."""
+    """Build the auditor, which needs both a policy and a backend. Raises StartupError."""
     policy = read_policy(options.audit_policy_file) if options.audit_policy_file else None
     if not options.audit_log_path and not options.audit_webhook_config_file:
         return NoAuditor()
@@ -292,7 +292,7 @@ class RecordedTrail(Trail):
         self.annotate(LATENCY + what, flags.format_duration(seconds))
 
     def prepared(self, seconds: float) -> None:
-        """Defaults, admission, validation; again, when another writer was faster."""
+        """Add the time spent on defaults, admission and validation, which are repeated after a conflict."""
         self.preparing_s += seconds
         self.took("admission", self.preparing_s)
 
@@ -317,7 +317,7 @@ class RecordedTrail(Trail):
                     codec.decode_yaml(body, []) if "yaml" in media_type else event.as_json(body, False)
                 )
             except codec.CodecError:
-                return  # the verb refuses it in a moment
+                return  # The handler is about to reject it.
 
     def started(self, code: int) -> None:
         """Record that the response headers were sent. For a long-running request, emit that stage."""
@@ -371,7 +371,7 @@ class RecordedTrail(Trail):
         self.emit(audit_policy.PANIC)
 
     def unauthenticated(self, request: web.BaseRequest, error: ApiError) -> None:
-        """Nobody knows who asked: one record, of the refusal."""
+        """Record a failed authentication as a single event."""
         self._record["responseStatus"] = {
             "metadata": {},
             "message": attempted(request.headers, request.query, _has_certificate(request)),
@@ -381,7 +381,7 @@ class RecordedTrail(Trail):
         self.emit(audit_policy.RESPONSE_STARTED)
 
 
-_KEY = web.RequestKey("trail", Trail)  # what streams a response has the request, not the call
+_KEY = web.RequestKey("trail", Trail)  # Code that streams a response has only the request, and not the call.
 
 
 def of(request: web.BaseRequest) -> Trail:

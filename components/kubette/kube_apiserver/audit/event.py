@@ -39,7 +39,7 @@ def user_agent(text: str) -> str:
 
 
 def user_of(user: UserInfo) -> Object:
-    """authentication.k8s.io's UserInfo; who is not known has none of its fields."""
+    """Return the user as a UserInfo of authentication.k8s.io, which is empty for an unknown user."""
     found: Object = {}
     if user.name:
         found["username"] = user.name

@@ -42,7 +42,7 @@ class Output(Protocol):
 
 
 class Standard:
-    """--audit-log-path=-"""
+    """Writes to standard output, for `--audit-log-path=-`."""
 
     def write(self, lines: bytes) -> None:
         sys.stdout.buffer.write(lines)
@@ -50,7 +50,7 @@ class Standard:
 
 
 class RotatedFile:
-    """One file at a time; a line that would make it too long begins the next."""
+    """A log file that is rotated when a line would make it too long."""
 
     def __init__(
         self,
@@ -95,7 +95,7 @@ class RotatedFile:
         with contextlib.suppress(FileNotFoundError):
             os.rename(self._path, rotated)
         self._remove_old()
-        if self._compresses:  # it takes seconds, in which requests must go on
+        if self._compresses:  # Compression takes seconds, and must not block requests.
             threading.Thread(target=_compress, args=(rotated,), name="audit-log-compress").start()
 
     def _old(self) -> list[tuple[str, Path]]:
@@ -134,9 +134,9 @@ def _compress(path: Path) -> None:
 
 
 class Backend:
-    """Where the lines go.
+    """Writes audit lines to an output.
 
-    `put` returns whether a line is or will be written. `failed` is told of lost lines, and why.
+    `put` returns whether a line is or will be written. `failed` is called for lost lines, with the reason.
     """
 
     def __init__(
@@ -165,7 +165,7 @@ class Backend:
             self._write(b"".join(batch), len(batch))
 
     def flush(self) -> None:
-        """Write what waits."""
+        """Write the buffered lines."""
         lines = []
         while self._batches is not None and (batch := self._batches.take_nowait()):
             lines += batch

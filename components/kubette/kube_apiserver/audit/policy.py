@@ -86,7 +86,7 @@ class GroupResources:
 
 @dataclass(frozen=True, slots=True)
 class Rule:
-    """An empty collection means: whatever it is."""
+    """One rule of an audit policy. An empty collection matches everything."""
 
     outcome: Outcome
     users: frozenset[str]

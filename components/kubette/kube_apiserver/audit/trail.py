@@ -15,7 +15,7 @@ from kubette.kube_apiserver.filters.answer import Answer
 
 class Trail:
     records_bodies = False
-    preparing_s = 0.0  # in which an object was made ready to be stored
+    preparing_s = 0.0  # the time spent preparing an object for storage
 
     def unauthenticated(self, request: web.BaseRequest, error: ApiError) -> None: ...
     def impersonated(self, user: UserInfo) -> None: ...

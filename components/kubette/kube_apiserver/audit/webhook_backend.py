@@ -17,7 +17,7 @@ _LIST_HEAD = f'{{"kind":"EventList","apiVersion":"{API_VERSION}","metadata":{{}}
 class WebhookBackend:
     """The audit backend that posts events.
 
-    `lost` is told the plugin, the number of events that were lost, and why. The constructor raises ConfigError.
+    `lost` is called with the plugin, the number of events that were lost, and why. The constructor raises ConfigError.
     """
 
     def __init__(

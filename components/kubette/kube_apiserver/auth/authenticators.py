@@ -47,9 +47,9 @@ class CertificateAuthority:
         self._read = lru_cache(maxsize=_CERTIFICATE_CACHE)(self._identity)
 
     def subject(self, der: bytes) -> UserInfo | None:
-        """User and groups of a certificate that one of ours issued.
+        """Return the user and groups of a certificate that one of these CAs has issued.
 
-        Raises Unauthorized when its time is over, or has not come.
+        Raises Unauthorized if it has expired or is not yet valid.
         """
         user, not_before, not_after = self._read(der)
         now = SYSTEM_CLOCK.wall()
@@ -62,7 +62,7 @@ class CertificateAuthority:
         return user
 
     def _identity(self, der: bytes) -> tuple[UserInfo | None, float, float]:
-        """CN, O, a credential id as upstream gives it, and the time in which they hold."""
+        """Return a certificate's CN, its O, its credential ID in upstream's form, and its period of validity."""
         from cryptography import x509
         from cryptography.exceptions import InvalidSignature
         from cryptography.hazmat.primitives import hashes
@@ -107,7 +107,7 @@ class ClientCertificate:
 
 
 class RequestHeader:
-    """A front proxy with an allowed certificate says in headers for whom it asks."""
+    """Takes the user from the headers of a front proxy that has an allowed certificate."""
 
     def __init__(
         self,
@@ -153,7 +153,7 @@ def _all(request: Credentials, name: str) -> list[str]:
     return [request.headers[name]] if name in request.headers else []
 
 
-# A browser cannot set headers of a WebSocket: it offers its token as a subprotocol, beside a true one.
+# A browser cannot set a WebSocket's headers, so it sends its token as an extra subprotocol.
 TOKEN_PROTOCOL = "base64url.bearer.authorization.k8s.io."
 
 
@@ -232,7 +232,7 @@ class BootstrapToken:
         if data.get("usage-bootstrap-authentication") != "true" or _expired(data.get("expiration", "")):
             return None
         groups = sorted(set(filter(None, data.get("auth-extra-groups", "").split(","))))
-        # Else who may write one Secret could make himself a master.
+        # Otherwise anyone who may write one Secret could join system:masters.
         if not all(map(_BOOTSTRAP_GROUP.fullmatch, groups)):
             return None
         return UserInfo(f"system:bootstrap:{token_id}", groups=("system:bootstrappers", *groups))
@@ -250,7 +250,7 @@ def _expired(expiration: str) -> bool:
 
 
 class Anonymous:
-    """Last in the union: whoever brings no credential. If `paths` are given, only requests for exactly those."""
+    """Accepts requests without credentials, as the last authenticator. If `paths` are given, it accepts only those."""
 
     def __init__(self, paths: Collection[str] = ()) -> None:
         self._paths = paths
@@ -262,14 +262,14 @@ class Anonymous:
 
 
 def with_authenticated_group(user: UserInfo) -> UserInfo:
-    """Whoever is known is in the group of all authenticated users."""
+    """Add the group system:authenticated to an authenticated user."""
     if ALL_AUTHENTICATED in user.groups or ALL_UNAUTHENTICATED in user.groups:
         return user
     return UserInfo(user.name, user.uid, (*user.groups, ALL_AUTHENTICATED), user.extra)
 
 
 class Union:
-    """Each authenticator in turn; the group of all authenticated users is added to whoever is known.
+    """Tries each authenticator in turn, and adds the group system:authenticated to an authenticated user.
 
     A token or a certificate that none accepts is an error, not an anonymous request: a typo must not look like a
     missing right.
@@ -289,7 +289,7 @@ class Union:
         for authenticator in self._authenticators:
             try:
                 user = await authenticator.authenticate(request)
-            except Unauthorized as error:  # a good token counts beside a certificate whose time is over
+            except Unauthorized as error:  # A valid token is accepted even alongside an expired certificate.
                 refusals += error.args
                 continue
             if user is not None:

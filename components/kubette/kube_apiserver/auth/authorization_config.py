@@ -72,7 +72,7 @@ def load(source: Source, minor: int, has_selectors: bool) -> list[Mode]:
 
 
 def _in_file(field: str) -> str:
-    """Upstream's messages name the fields of a webhook without the step `webhook`."""
+    """Return a field's path in the file. Upstream's messages omit the `webhook` step from it."""
     entry, _, rest = field.partition(".")
     return field if rest in ("", "type", "name", "webhook") else f"{entry}.webhook.{rest}"
 

@@ -2,8 +2,8 @@
 authorizer packages).
 
 An authenticator looks at one kind of credential. `None` means "not mine, ask the next"; bad credentials raise
-`Unauthorized`. Authorizers are asked in the order of --authorization-mode; the first that does not answer
-`no_opinion` decides, and when all have no opinion the request is refused.
+`Unauthorized`. Authorizers are asked in the order of --authorization-mode; the first that does not return `no_opinion`
+decides, and when all have no opinion the request is refused.
 """
 
 from collections.abc import Mapping

@@ -1,6 +1,6 @@
 """Tokens in Secrets of type kubernetes.io/service-account-token (upstream: pkg/serviceaccount/legacy.go).
 
-They know neither an audience nor an end: one is good for the API server alone, for as long as its Secret holds it. The
+Such a token has no audience and no expiry. It is valid only for the API server, for as long as its Secret holds it. The
 day of its last use is written on the Secret, so that kube-controller-manager can clean up those that nobody uses.
 """
 
@@ -28,8 +28,7 @@ def is_legacy(claims: Mapping[str, object]) -> bool:
 class LegacyTokens:
     """Verifies the tokens that are stored in Secrets.
 
-    `write` puts a changed Secret back; it is there once the server can write.
-    Without `looks_up` the signature is enough.
+    `write` stores a changed Secret, and is set once the server can write. Without `looks_up` the signature is enough.
     """
 
     def __init__(self, lister: Lister, looks_up: bool = True) -> None:

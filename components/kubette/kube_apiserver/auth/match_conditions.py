@@ -65,7 +65,7 @@ def matches(conditions: Sequence[Condition], spec: Object) -> bool:
 
 
 def _with_empty_fields(spec: Object) -> Object:
-    """Expressions also see the empty fields, which JSON leaves out."""
+    """Add the empty fields, which JSON omits but expressions can read."""
     request = {"user": "", "uid": "", "groups": [], "extra": {}} | spec
     if "resourceAttributes" not in spec:
         return request | {"nonResourceAttributes": {"path": "", "verb": ""} | spec["nonResourceAttributes"]}

@@ -20,7 +20,7 @@ from kubette.stdx import derived
 
 _GROUP = "rbac.authorization.k8s.io"
 ROLE_RESOURCES = {"Role": "roles", "ClusterRole": "clusterroles"}
-USERS_MAX = 10_000  # whose cluster-wide bindings are remembered
+USERS_MAX = 10_000  # the most users whose ClusterRoleBindings are cached
 
 
 class PrivilegedGroups:
@@ -45,7 +45,7 @@ class Rbac:
 
     def __init__(self, lister: Lister) -> None:
         self._lister = lister
-        # by name and groups, as of a version
+        # The cached bindings by user name and groups, each with the lister's version.
         self._bound = derived.Dict[tuple[str, ...], tuple[int, list[tuple[k8s.RoleBinding, k8s.Subject]]]]()
 
     async def authorize(self, attrs: AuthzAttributes) -> Decision:

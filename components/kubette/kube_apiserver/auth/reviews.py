@@ -1,7 +1,6 @@
-"""The responses to "who is this" and "may he": TokenReview, the access reviews, SelfSubjectReview (groups
-authentication and authorization).
+"""Handles TokenReview, SelfSubjectReview and the access reviews (groups authentication and authorization).
 
-Each takes the posted object and answers it with its status filled in.
+Each function takes the posted object, and returns it with its status filled in.
 """
 
 from collections.abc import Awaitable, Callable, Sequence

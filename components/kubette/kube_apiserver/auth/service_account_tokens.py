@@ -21,10 +21,10 @@ from kubette.stdx import derived
 from kubette.stdx.clock import SYSTEM_CLOCK
 from kubette.stdx.mappings import get_in
 
-_LEEWAY_S = 60  # go-jose's: the clocks of two API servers differ
+_LEEWAY_S = 60  # As in go-jose. The clocks of two API servers may differ.
 MIN_EXPIRATION_S = 600
 MAX_EXPIRATION_S = 1 << 32
-# what the volume of every pod asks for, and what it may be given instead
+# The lifetime that every pod's token volume requests, and the extended lifetime that it may get instead.
 _PROJECTED_S = 3607
 _EXTENDED_S = 365 * 24 * 3600
 _CACHED_TOKENS = 1024  # verifying a signature costs more than most requests
@@ -70,7 +70,7 @@ def _algorithm(key: Any) -> str:
 class TokenIssuer:
     """Signs tokens with --service-account-signing-key-file.
 
-    Those of pods for the audiences `extended` outlive the expiry that is told.
+    A pod's token for the `extended` audiences stays valid beyond its reported expiry.
     """
 
     def __init__(

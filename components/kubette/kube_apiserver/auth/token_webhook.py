@@ -33,7 +33,10 @@ class Review:
 
 
 class TokenWebhook:
-    """Caches both kinds of answer, but no errors. The constructor raises ConfigError."""
+    """Authenticates tokens through a webhook.
+
+    It caches acceptances and rejections, but not errors. The constructor raises ConfigError.
+    """
 
     def __init__(self, options: AuthOptions, api_audiences: Sequence[str], connections: Connections) -> None:
         self._webhook = Webhook(options.authentication_token_webhook_config_file, connections)

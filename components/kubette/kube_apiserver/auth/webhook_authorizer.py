@@ -61,7 +61,7 @@ class WebhookMetrics:
 
 
 class WebhookAuthorizer:
-    """The constructor raises ConfigError."""
+    """Authorizes requests through one webhook. The constructor raises ConfigError."""
 
     def __init__(
         self,

@@ -66,7 +66,7 @@ class Webhook:
     ) -> Reply:
         """Post the body, and repeat that after a transient error. Raises WebhookError.
 
-        `observe` is told the outcome and the duration of each attempt.
+        `observe` is called with the outcome and the duration of each attempt.
         """
         backoff = Backoff(first_retry_delay_s, math.inf, _DELAY_FACTOR, _DELAY_JITTER)
         async for _ in polling.Attempts(pause=backoff, count_max=_ATTEMPTS):

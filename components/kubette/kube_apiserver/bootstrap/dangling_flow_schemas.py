@@ -46,5 +46,6 @@ async def reconcile(core: Core) -> None:
                 GROUP, SCHEMAS, schema | {"status": {"conditions": [*others, wanted]}}, "status"
             )
         except status.ApiError as error:
-            if not (status.is_conflict(error) or status.is_not_found(error)):  # the event of those is on its way
+            # In these cases, a watch event will trigger another pass.
+            if not (status.is_conflict(error) or status.is_not_found(error)):
                 raise

@@ -5,7 +5,7 @@ from kubette.apimachinery import k8s
 _API_VERSION = "flowcontrol.apiserver.k8s.io/v1"
 _ANNOTATIONS = {"apf.kubernetes.io/autoupdate-spec": "true"}
 
-# Name, shares, percent that it lends, queues and size of a hand (none: what does not fit is refused).
+# Name, shares, lendable percent, and the queues with their hand size (none: excess requests are rejected).
 _LEVELS = (
     ("catch-all", 5, 0, 0, 0),
     ("global-default", 20, 50, 128, 6),
@@ -19,7 +19,7 @@ _EVERYBODY = ("group:system:unauthenticated", "group:system:authenticated")
 _CONTROLLERS = ("user:system:kube-controller-manager", "user:system:kube-scheduler")
 _SYSTEM_ACCOUNTS = "account:kube-system"
 _LEASES = ("coordination.k8s.io", ("leases",))
-# Name, level, precedence, what tells one flow from another, whose requests, and which of them (none: all).
+# Name, level, precedence, distinguisher, subjects, and rules (none: all requests).
 _SCHEMAS: tuple[tuple[str, str, int, str, tuple[str, ...], str], ...] = (
     ("exempt", "exempt", 1, "", ("group:system:masters",), ""),
     ("probes", "exempt", 2, "", _EVERYBODY, "probes"),

@@ -28,7 +28,8 @@ log = logs.logger(__name__)
 
 RETRY_S = 0.5
 HOLD_S_MAX = 2.0  # A hook may be waiting for a webhook that needs this server.
-PASSING_CODES = (404, 409, 503, 504)  # the namespace is yet to come, another server was faster, etcd is away
+# Transient errors: a namespace that does not exist yet, a race with another server, or an unreachable etcd.
+PASSING_CODES = (404, 409, 503, 504)
 SERVICE_CIDR_PERIOD_S = 10.0  # upstream's defaultservicecidr controller
 NAMESPACES_PERIOD_S = 60.0  # upstream's systemnamespaces controller
 
@@ -63,7 +64,7 @@ def _read(path: str) -> str:
 
 
 async def _started() -> None:
-    """There is nothing to wait for."""
+    """Do nothing, for a hook that has nothing to wait for."""
 
 
 class PostStart:
@@ -146,7 +147,10 @@ class PostStart:
             scope.start(dangling_flow_schemas.follow(self._core, resource), f"dangling-{resource}")
 
     async def _attempt_unfinished(self) -> None:
-        """Most hooks need only the namespaces. They run side by side, so that etcd syncs their writes together."""
+        """Try the unfinished hooks.
+
+        Most hooks need only the namespaces. They run side by side, so that etcd syncs their writes together.
+        """
         await self._attempt_in_order([NAMESPACES_HOOK])
         others = [[name] for name in self._hooks if name not in (NAMESPACES_HOOK, *SERVICE_HOOKS)]
         await together(self._attempt_in_order(names) for names in (SERVICE_HOOKS, *others))
@@ -266,6 +270,6 @@ class PostStart:
         except ApiError as error:
             if error.code in PASSING_CODES:
                 raise
-            # An address that may not be an endpoint, as one of loopback, or a webhook in the way, which only a server
-            # that is ready can remove.
+            # The address may be invalid as an endpoint, as loopback is. Or a webhook may be in the way, and only a
+            # ready server can remove it.
             log.error("Unhandled Error", err=f"unable to sync kubernetes service: {error}")

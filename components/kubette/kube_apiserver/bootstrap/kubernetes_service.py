@@ -18,7 +18,7 @@ class KubernetesService:
         self._cluster_ip = str(config.service_range.network_address + 1)
 
     async def reconcile(self) -> None:
-        """Renew the own lease and make service, Endpoints and EndpointSlice say what is so."""
+        """Renew this server's lease, and bring the Service, its Endpoints and its EndpointSlice up to date."""
         service = objects.kubernetes_service(self._cluster_ip, self._port)
         if self._node_port:
             service["spec"]["type"] = "NodePort"
@@ -28,7 +28,7 @@ class KubernetesService:
         await self._publish(await self._leases.living())
 
     async def withdraw(self) -> None:
-        """Before a shutdown: clients should go elsewhere."""
+        """Remove this server from the endpoints before a shutdown, so that clients go elsewhere."""
         await self._leases.remove(self._address)
         addresses = await self._leases.living()
         if addresses:

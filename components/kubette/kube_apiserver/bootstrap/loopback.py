@@ -20,7 +20,7 @@ OPTIONS = options.WriteOptions(dry_run=False, manager="kube-apiserver", validati
 
 
 class Loopback:
-    """Typed by group and resource, in the stored version."""
+    """Reads and writes objects by group and resource, in their stored version."""
 
     def __init__(self, core: Core) -> None:
         self._core = core
@@ -45,7 +45,7 @@ class Loopback:
             subresource,
             name,
         )
-        # No request: nothing behind the decoding of a body looks at it.
+        # No HTTP request is needed, because nothing uses it once the body is decoded.
         return Call(self._core, cast(Any, None), info, USER, found, "", {})
 
     async def get(self, group: str, resource: str, namespace: str, name: str) -> Any | None:
@@ -69,7 +69,7 @@ class Loopback:
         return cast(Kind, (await create.create(call, copy(obj), OPTIONS)).object())
 
     async def ensure(self, group: str, resource: str, obj: Kind) -> Kind | None:
-        """Create it if it is not there; returns what was made."""
+        """Create the object if it is missing, and return what was created."""
         if await self.get(group, resource, meta.namespace(obj), meta.name(obj)) is not None:
             return None
         return await self.create_unless_taken(group, resource, obj)
@@ -104,9 +104,9 @@ class Loopback:
         await self.create_unless_taken(group, resource, new)
 
     async def delete_object(self, definition: Definition, obj: Mapping[str, object]) -> None:
-        """This very object, also of a version that is not served.
+        """Delete exactly this object, even in a version that is not served.
 
-        It is no error that it is gone, or another has its name.
+        It is not an error if the object is gone, or if another one has taken its name.
         """
         try:
             await delete.delete(

@@ -1,7 +1,7 @@
 """Which API servers are alive: a key with a lease for each in etcd (upstream's lease endpoint reconciler).
 
 `/registry/masterleases/<ip>` lives 15 s and is written again every 10 s. So the endpoints of `kubernetes` name every
-living server, and one that died without a word disappears.
+living server, and one that has crashed disappears.
 """
 
 import orjson

@@ -75,7 +75,10 @@ def service_cidr_status(now: str) -> k8s.ServiceCIDRStatus:
 
 
 def legacy_token_tracking(now: str) -> k8s.ConfigMap:
-    """Says since which day the use of tokens in Secrets is noted: none that may have been used before is cleaned up."""
+    """Return the ConfigMap that records since when the use of legacy tokens has been tracked.
+
+    It prevents the cleanup of tokens that may have been used before that day.
+    """
     metadata: k8s.ObjectMeta = {
         "name": "kube-apiserver-legacy-service-account-token-tracking",
         "namespace": "kube-system",

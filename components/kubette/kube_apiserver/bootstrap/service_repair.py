@@ -1,8 +1,7 @@
-"""Makes the allocations fit the Services again: after a server died in the middle of a write, or somebody deleted an
-IPAddress or wrote to etcd.
+"""Repairs the allocations of Services after a crash during a write, a deleted IPAddress or a direct write to etcd.
 
-Allocations and Services are not read at one instant, and a write under way looks like a fault. So only what a second
-look finds unchanged is repaired, by compare-and-swap: of several servers one succeeds, and tells of it in an event.
+Allocations and Services are not read at one instant, so a write in progress looks like a fault. Only a fault that a
+second pass finds unchanged is repaired, by compare-and-swap. Of several servers, one succeeds and records an event.
 """
 
 import asyncio
@@ -23,7 +22,7 @@ from kubette.stdx.cluster_time import ClusterClock
 log = logs.logger(__name__)
 
 PERIOD_S = 180.0  # upstream's
-PAUSE_S = 1.0  # between two looks, however much happens
+PAUSE_S = 1.0  # the minimum time between two passes
 SUSPICIOUS_PERIOD_S = 5.0
 
 
@@ -36,7 +35,7 @@ class Repair:
         self._due: dict[Finding, float] = {}
 
     async def run(self) -> None:
-        """Looks when an IPAddress changes, and now and then."""
+        """Run a repair pass periodically, and whenever an IPAddress changes."""
         watched = self._store("networking.k8s.io", "ipaddresses") or self._store("", "services")
         while watched is not None:
             await asyncio.sleep(PAUSE_S)
@@ -77,7 +76,7 @@ class Repair:
         )
         for finding in due:
             if finding.remedy is Remedy.NONE:
-                self._due[finding] = math.inf  # said once
+                self._due[finding] = math.inf  # Report it only once.
             elif not (are_ports_mended if finding in of_ports else await self._mend_address(finding)):
                 continue
             await self._tell(finding)

@@ -20,9 +20,9 @@ from kubette.kube_apiserver.storage.store import Store
 
 
 class Codec(Protocol):
-    """Between one version of a custom resource and a store whose objects are of any version.
+    """Converts between one version of a custom resource and a store that holds objects of any version.
 
-    A webhook may be asked: all raise ApiError.
+    Its methods may call a webhook, and so may raise ApiError.
     """
 
     versions: ManagedVersions
@@ -42,10 +42,11 @@ class Codec(Protocol):
 
 @dataclass(frozen=True, slots=True, eq=False)
 class Definition:
-    """One served group-version of one resource. Kinds that are only answered (reviews) have no store.
+    """One served group-version of one resource. Some kinds, such as reviews, have no store.
 
-    `stored` is the version in which strategy and admission see objects. A built-in kind lies in etcd in it. A custom
-    one is validated in the version of the request, so `stored` is `kind`, and `codec` stands before the store.
+    `stored` is the version in which strategy and admission see objects. A built-in kind is stored in etcd in that
+    version. A custom one is validated in the version of the request, so `stored` is `kind`, and `codec` converts to and
+    from the store.
     """
 
     kind: Kind
@@ -56,11 +57,11 @@ class Definition:
     minor: int = 0
     deprecation: str = ""  # the warning that every request gets
     codec: Codec | None = None
-    published: Published | None = None  # where the release's own definitions do not describe it
+    published: Published | None = None  # OpenAPI schemas, for a kind that the release's definitions lack
     is_served: bool = True  # False if --runtime-config hides it from clients; the server itself still uses it
 
     async def read(self, records: list[Record]) -> list[Record]:
-        """Records of the store, as objects of `stored`."""
+        """Convert records of the store to the version `stored`."""
         return records if self.codec is None else await self.codec.read(records)
 
     async def read_one(self, found: Record) -> Record:

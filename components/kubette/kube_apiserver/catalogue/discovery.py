@@ -19,7 +19,7 @@ from kubette.kube_apiserver.catalogue.remote import RemoteAPI
 
 JSON = "application/json"
 AGGREGATED = "application/json;g=apidiscovery.k8s.io;v=v2;as=APIGroupDiscoveryList"
-# Of the APIService that the server makes for a group-version of custom resources.
+# The priorities of the APIService that the server creates for a group-version of custom resources.
 CUSTOM_GROUP_PRIORITY = 1000
 CUSTOM_VERSION_PRIORITY = 100
 _HIGHEST_PRIORITY = GROUP_PRIORITY_MINIMUM[""]
@@ -27,9 +27,9 @@ _HIGHEST_PRIORITY = GROUP_PRIORITY_MINIMUM[""]
 
 @dataclass(frozen=True, slots=True)
 class Document:
-    """An encoded answer.
+    """An encoded response.
 
-    `etag` is quoted, fit for the header; empty for the unaggregated documents, which upstream sends without.
+    `etag` is quoted for the header. It is empty for the unaggregated documents, which upstream sends without one.
     """
 
     body: bytes
@@ -60,7 +60,7 @@ class Discovery:
             if kind.is_custom:
                 add(kind.group, kind.version, CUSTOM_GROUP_PRIORITY, CUSTOM_VERSION_PRIORITY)
             else:
-                # The group of the APIServices has none itself, and comes first.
+                # The group apiregistration.k8s.io has no APIService of its own, and comes first.
                 add(
                     kind.group,
                     kind.version,
@@ -170,7 +170,7 @@ def wants_aggregated(accept: str) -> bool:
 
 
 def storage_version_hash(kind: Kind) -> str:
-    """Tells clients when the stored version changes (the storage migrator's use)."""
+    """Return a hash that changes with the stored version. The storage migrator uses it."""
     stored = kind.stored_gv
     digest = hashlib.sha256(f"{stored.group}/{stored.version}/{kind.kind}".encode()).digest()
     return base64.b64encode(digest[:8]).decode()

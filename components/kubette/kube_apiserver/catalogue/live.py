@@ -1,4 +1,4 @@
-"""The swap: which snapshot is the current one.
+"""Holds the catalogue's current snapshot, and replaces it on each change.
 
 A change builds the next snapshot and puts it in place without an await between. A request keeps the definition that it
 began with. So does a watch, but it ends once it has sent all it has if that definition was replaced: it would show
@@ -14,7 +14,7 @@ from kubette.kube_apiserver.catalogue.snapshot import Snapshot
 
 
 class Catalogue:
-    """Three sources.
+    """Combines the served resources from three sources.
 
     A group-version belongs to the first that has it: built in, an APIService, CustomResourceDefinitions.
     """

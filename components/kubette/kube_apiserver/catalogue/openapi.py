@@ -116,7 +116,7 @@ _DELETE_PARAMETERS = (
 
 @dataclass(frozen=True, slots=True)
 class Document:
-    """An encoded answer, also compressed, with a quoted ETag."""
+    """An encoded response, also compressed, with a quoted ETag."""
 
     body: bytes
     gzipped: bytes
@@ -162,7 +162,7 @@ class OpenAPI:
         self._release = release
         self._custom = custom or {}
         self._remote = {_root(one.group, one.version)[1:]: one for one in remote}
-        self._documents: dict[str, Document] = {}  # those of group-versions by their hashes
+        self._documents: dict[str, Document] = {}  # A group-version's document is keyed by its hash.
 
     @cached_property
     def _hashes(self) -> dict[str, str]:
@@ -179,7 +179,7 @@ class OpenAPI:
         }
 
     def inherit(self, former: "OpenAPI") -> None:
-        """Keep what was built for the snapshot before and still holds."""
+        """Reuse the previous snapshot's documents that are still valid."""
         self._documents = {name: found for name, found in former._documents.items() if name in self._hashes.values()}
 
     def index(self) -> Document:
@@ -267,7 +267,7 @@ class OpenAPI:
         for operation in self._operations(kinds):
             entry = paths.setdefault(operation.path, {"parameters": _path_parameters(operation, v3=v3)})
             entry[operation.method] = (_v3_operation if v3 else _v2_operation)(operation, names, used)
-            # what all methods of a path take stands with the path
+            # Parameters that all methods share are listed once, on the path.
             if operation.kind.namespaced and not operation.namespaced:
                 entry["parameters"] = sorted(
                     entry["parameters"] + entry["get"].pop("parameters"), key=lambda one: one["name"]
@@ -359,7 +359,7 @@ def _group_word(kind: Kind) -> str:
 
 
 def _consumed(operation: Operation) -> list[str]:
-    """kubectl sends a strategic merge patch if it finds one here."""
+    """Return the media types that an operation accepts. kubectl sends a strategic merge patch if it is listed."""
     if operation.action == "patch":
         return [one for one in _PATCH_TYPES if not (operation.kind.is_custom and "strategic" in one)]
     return list(_MEDIA_TYPES) if operation.kind.is_custom else ["*/*"]

@@ -19,7 +19,7 @@ Encoder = Callable[[Any], bytes]
 Fields = Mapping[str, tuple[int, Callable[[int, Any], bytes]]]
 
 MEDIA_TYPE = "application/com.github.proto-openapi.spec.v2@v1.0+protobuf"
-# what kube-openapi says of it: RFC 7231 has no @ in a subtype
+# kube-openapi responds with this type, because RFC 7231 allows no @ in a subtype.
 ANSWERED_TYPE = "application/com.github.proto-openapi.spec.v2.v1.0+protobuf"
 METHODS = ("get", "put", "post", "delete", "options", "head", "patch")
 

@@ -1,4 +1,4 @@
-"""Pure: a group-version that another server answers, as far as this one has to know it."""
+"""Pure: what this server must know about a group-version that another server serves."""
 
 from collections.abc import Sequence
 from dataclasses import dataclass

@@ -1,5 +1,5 @@
 """Pure: the schemas that users write into CustomResourceDefinitions.
 
-Of a schema: `structure`, `schema_checks`, `default_checks` say whether it is sound, `merging` how apply sees it. Of an
-object: `decoding` prunes and defaults, `values` and `markers` validate.
+`structure`, `schema_checks` and `default_checks` validate a schema, and `merging` converts it for apply. `decoding`
+prunes and defaults an object, and `values` and `markers` validate it.
 """

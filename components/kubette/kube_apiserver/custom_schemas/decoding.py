@@ -16,7 +16,7 @@ _ANYTHING: Node = {PRESERVE: True}
 
 
 class Pruning:
-    """One walk. `unknown` are the paths of what it dropped, `resources` the embedded ones that it came across."""
+    """Prunes one object. It collects the dropped paths in `unknown`, and the embedded resources in `resources`."""
 
     def __init__(self, keeps_nulls: bool = False) -> None:
         self._keeps_nulls = keeps_nulls
@@ -84,7 +84,7 @@ def fill_defaults(value: Any, node: Node) -> Any:
 
 
 def type_metadata(resource: Object, object_meta: Schema, path: str) -> list[str]:
-    """Returns the paths of unknown fields. Raises DecodeError."""
+    """Decode a resource's metadata as ObjectMeta, and return the paths of unknown fields. Raises DecodeError."""
     if "metadata" not in resource:
         return []
     if resource["metadata"] is None:

@@ -41,13 +41,13 @@ def _date_time(text: str) -> bool:
 
 
 def _duration(text: str) -> bool:
-    """Go's, or anywhere in the text a number with a unit."""
+    """Accept a Go duration, or any text that contains a number with a unit."""
     unit = r"(?:ns|[uµμ]s|ms|[smhdw]|hr|wk)(?![a-zµ])|nano|micro|milli|sec|min|hour|day|week"
     return text in ("0", "+0", "-0") or re.search(rf"[0-9]\.?\s*(?:{unit})", text.lower()) is not None
 
 
 def _address_bits(text: str) -> int:
-    """0 for what is no address."""
+    """Return the size of an IP address in bits, or 0 if the text is not an address."""
     try:
         return 0 if "%" in text else ipaddress.ip_address(text).max_prefixlen
     except ValueError:
@@ -73,7 +73,7 @@ def _mac(text: str) -> bool:
 
 
 def _hostname(text: str) -> bool:
-    """Letters of every script count, and symbols as digits do.
+    """Check a host name. Letters of any script are allowed, and symbols are treated like digits.
 
     A name without dots may have one hyphen, as its second character.
     """

@@ -1,4 +1,4 @@
-"""Pure: the words of a definition's schema, and the ways through one.
+"""Pure: the keywords of a CRD's schema, and functions to traverse one.
 
 A schema is the plain dict of `openAPIV3Schema`.
 """
@@ -88,6 +88,6 @@ def item_key(item: Any, node: Node) -> Node:
 
 
 def listed(faults: Iterable[object]) -> str:
-    """Several faults in one sentence."""
+    """Join several errors into one message."""
     texts = list(dict.fromkeys(map(str, faults)))
     return field_errors.joined(texts)

@@ -58,7 +58,7 @@ class ManagedVersions:
         return None
 
     def can_track(self, old: Object | None, new: Object) -> bool:
-        """Return whether a write that is no apply can keep the managed fields."""
+        """Return whether a write other than an apply can keep the managed fields."""
         if old is not None and typed.stored_errors(_content(old), self.schemas[self.api_version]):
             return False
         managers = apply.managers_of(new) or apply.managers_of(old)

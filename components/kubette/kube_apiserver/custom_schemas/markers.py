@@ -27,7 +27,7 @@ def _marked(value: Any, node: Node, path: str, mark: str) -> Iterator[tuple[Any,
 
 
 def duplicates(obj: dict[str, Any], schema: Node) -> Iterator[FieldError]:
-    """Each is named where it stands for the second time."""
+    """Find duplicate items in sets and keyed lists. Each is reported at its second occurrence."""
     for items, node, path in _marked(obj, schema, "", LIST_TYPE):
         if not isinstance(items, list) or node[LIST_TYPE] == "atomic":
             continue

@@ -14,7 +14,10 @@ def resource_schema(root: Node, object_meta: Schema) -> Schema:
 
 
 def _schema(node: Node, object_meta: Schema, keeps: bool) -> Schema:
-    """Below a node that preserves unknown fields, apply takes them everywhere; pruning may drop them afterwards."""
+    """Convert one node of a schema.
+
+    Below a node that preserves unknown fields, apply accepts them at any depth. Pruning may drop them afterwards.
+    """
     form = node.get("type", "")
     keeps = keeps or PRESERVE in node
     if form in _SCALARS:

@@ -11,7 +11,7 @@ REPLICAS_MAX = 2**31 - 1
 
 
 class AccessError(ValueError):
-    """At a path, or on the way to it, is a value of another type."""
+    """A value at or above a path has the wrong type."""
 
 
 def read(obj: Object, path: str, wanted: type) -> Any:

@@ -20,7 +20,7 @@ from kubette.kube_apiserver.custom_schemas.keywords import (
 
 _TYPES = ("array", "boolean", "integer", "number", "object", "string")
 _UNSUPPORTED = ("id", "additionalItems", "patternProperties", "definitions", "dependencies", "$ref")
-# With these alone at the root, a status can be validated without the rest of its object.
+# If the root has only these keywords, a status can be validated without the rest of its object.
 _BESIDE_STATUS = (
     "Description Type Format Title Maximum ExclusiveMaximum Minimum ExclusiveMinimum MaxLength MinLength Pattern "
     "MaxItems MinItems UniqueItems MultipleOf Required Items Properties ExternalDocs Example "
@@ -31,7 +31,7 @@ _BESIDE_STATUS = (
 class _Place(NamedTuple):
     is_root: bool = False
     is_in_metadata: bool = False
-    without_defaults: str = ""  # where this is, if there may be none
+    without_defaults: str = ""  # If defaults are forbidden here, this names the place for the error.
 
 
 def errors(schema: Node, path: str, has_status: bool, minor: int, former: Sequence[Node] = ()) -> list[FieldError]:

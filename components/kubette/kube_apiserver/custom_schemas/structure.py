@@ -12,7 +12,7 @@ _ROOT = "at the root"
 _ITEM = "for specified array items"
 _FIELD = "for specified object fields"
 _FOREIGN = ("id", "$schema", "$ref", "patternProperties", "dependencies", "additionalItems", "definitions")
-# What an alternative may not say, and how its absence is called.
+# The keywords that an alternative may not have, and the error's word for their absence.
 _OF_STRUCTURE = {
     **dict.fromkeys(("type", "title", "description", keywords.LIST_KEYS, keywords.RULES), "empty"),
     **dict.fromkeys(("additionalProperties", "default", keywords.LIST_TYPE, keywords.MAP_TYPE), "undefined"),

@@ -1,4 +1,4 @@
-"""Pure: a custom resource must say its apiVersion and kind: there is no struct that would."""
+"""Pure: checks a custom resource's apiVersion and kind, which are required because no Go struct implies them."""
 
 from kubette.api.kinds import Kind
 from kubette.apimachinery import field_errors, status

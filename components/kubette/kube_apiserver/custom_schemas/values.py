@@ -1,7 +1,8 @@
-"""Pure: a value measured by the keywords of OpenAPI, in the order and words of kube-openapi's validator.
+"""Pure: validates a value against the keywords of OpenAPI, in the order and words of kube-openapi's validator.
 
-Ratcheting (KEP-4008): what an update leaves as it was is not measured, so a schema may become stricter than the objects
-are. The old value of a field is found by its name, that of a list's item by its keys; items of other lists have none.
+Ratcheting (KEP-4008): a value that an update leaves unchanged is not validated, so a schema may become stricter than
+the objects are. The old value of a field is found by its name, that of a list's item by its keys; items of other lists
+have none.
 """
 
 import math
@@ -27,7 +28,7 @@ _COMBINING = frozenset({*keywords.JUNCTORS, "not"})
 
 
 class WrongType(FieldError):
-    """Reads as any invalid value; programs see another reason."""
+    """A type error. It is printed like any invalid value, but has its own machine-readable reason."""
 
     @property
     def reason(self) -> str:
@@ -42,7 +43,7 @@ def errors(value: object, node: Node, minor: int, old: object = ABSENT, root: st
 
 
 def pattern_of(text: str) -> Any:
-    """Compiled by RE2, as upstream's are: no pattern takes long. Raises ValueError."""
+    """Compile a pattern with RE2, as upstream does, so that no match takes long. Raises ValueError."""
     from kubette.api.cel import regex
 
     return regex.compile_pattern(text)

@@ -1,1 +1,1 @@
-"""Encryption at rest (--encryption-provider-config): what lies in etcd is readable only for who has the keys."""
+"""Encryption at rest (--encryption-provider-config): values in etcd can be read only with the keys."""

@@ -1,8 +1,7 @@
-"""The encryption that is in force: a reading of the configuration file, and with
---encryption-provider-config-automatic-reload the next one.
+"""Holds the current encryption configuration, and reloads it with --encryption-provider-config-automatic-reload.
 
-Counterparts upstream: server/options/encryptionconfig and its controller. A file that changed is used when it is right
-and its plugins answer; until then the one before stays.
+Counterparts upstream: server/options/encryptionconfig and its controller. A changed file takes effect once it is valid
+and its plugins respond. Until then, the previous configuration stays.
 """
 
 import asyncio
@@ -40,7 +39,7 @@ CIPHERS: dict[str, tuple[Callable[[bytes], Transformer], str]] = {
     "aesgcm": (AesGcm, "AES"),
     "secretbox": (Secretbox, "Secretbox"),
 }
-PERIOD_S = 1.0  # upstream looks once a minute; the file is small, and whoever changes a key waits
+PERIOD_S = 1.0  # Upstream checks once a minute, but the file is small and a user who changes a key is waiting.
 _RETRY = Backoff(base_s=1.0, cap_s=60.0)
 PLUGINS_WAIT_S_MIN = 10.0
 
@@ -166,7 +165,7 @@ class AtRest:
         return await self._reading.check()
 
     async def run(self) -> None:
-        """Keep up with the plugins' keys, and with the file where that was asked for."""
+        """Follow the plugins' key rotations, and reload the file if that is enabled."""
         async with Scope() as scope:
             self._keep(self._reading, scope)
             if self.is_reloaded:

@@ -1,7 +1,7 @@
 """Pure: an EncryptionConfiguration (apiserver.config.k8s.io/v1): which resources are encrypted in etcd, how, and with
 which keys.
 
-Counterpart upstream: apis/apiserver/validation/validation_encryption.go. Keys are in no error text.
+Counterpart upstream: apis/apiserver/validation/validation_encryption.go. Error messages never contain keys.
 """
 
 import base64
@@ -18,7 +18,7 @@ from kubette.component_base.cli import flags
 from kubette.component_base.configuration import versioned_config
 from kubette.component_base.configuration.config_shape import ShapeError, Struct
 
-# Also as EncryptionConfig in v1: a mistake of upstream's documentation once, and in many files since.
+# EncryptionConfig in v1 is accepted too. Many files have copied that old mistake in upstream's documentation.
 KINDS = (("apiserver.config.k8s.io/v1", "EncryptionConfiguration"), ("v1", "EncryptionConfig"))
 PROVIDERS = {"aesgcm": "AESGCM", "aescbc": "AESCBC", "secretbox": "Secretbox", "identity": "Identity", "kms": "KMS"}
 KEY_SIZES = {"aesgcm": (16, 24, 32), "aescbc": (16, 24, 32), "secretbox": (32,)}
@@ -67,7 +67,7 @@ class Key:
 
 @dataclass(frozen=True, slots=True)
 class Kms:
-    """A key management plugin: who it is and where it listens."""
+    """The name and the endpoint of a KMS plugin."""
 
     api_version: str
     name: str
@@ -87,7 +87,7 @@ class Provider:
 
 @dataclass(frozen=True, slots=True)
 class Rule:
-    """The first provider writes, all of them read."""
+    """The providers for some resources. The first one encrypts, and any of them may decrypt."""
 
     resources: tuple[GroupResource, ...]
     providers: tuple[Provider, ...]

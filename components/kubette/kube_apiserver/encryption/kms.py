@@ -2,9 +2,9 @@
 keys.
 
 A *seed* is made once and encrypted by the plugin; each value's own key is derived from it and some random bytes that
-are stored with the value, as is the encrypted seed. So the plugin is asked once a seed, not once a value. Its Status
-says which key it encrypts with: with a new one comes a new seed, and what was written under the old one is stale.
-Counterparts upstream: envelope/kmsv2 and the kmsv2PluginProbe of encryptionconfig.
+are stored with the value, as is the encrypted seed. So the plugin is asked once per seed, not once per value. Its
+Status says which key it encrypts with: with a new one comes a new seed, and what was written under the old one is
+stale. Counterparts upstream: envelope/kmsv2 and the kmsv2PluginProbe of encryptionconfig.
 """
 
 import asyncio
@@ -35,9 +35,10 @@ SERVICE = "/v2.KeyManagementService/"
 SEED_BYTES = INFO_BYTES = KEY_BYTES = 32
 STATUS_PERIOD_S = 60.0
 STATUS_RETRY_S = 10.0
-# how long a plugin may be away before writes fail: within it a new key is used, or an error is seen
+# Writes fail after a plugin has been unreachable for this long. So within this time, either a new key is used or an
+# error shows.
 WRITE_SEED_S = 180.0
-# how long a response of the health check counts
+# How long the result of a health check is cached.
 HEALTHY_S = 20.0
 UNHEALTHY_S = 3.0
 FIELD_BYTES_MAX = 1024
@@ -47,7 +48,7 @@ SEED = pb.HKDF_SHA256_XNONCE_AES_GCM_SEED
 
 
 class Seeded:
-    """AES-GCM with a key of its own for each write, so that no nonce ever meets its key again."""
+    """AES-GCM with a new key for each write, so that a nonce is never reused with the same key."""
 
     def __init__(self, seed: bytes) -> None:
         self._seed = seed
@@ -78,7 +79,7 @@ class Writing:
 
 
 class Plugin:
-    """One plugin, and the transformer of the values that it has the key of. `keep` must run."""
+    """One KMS plugin, and the transformer for its values. `keep` must be running."""
 
     prefix = PREFIX
     _service = SERVICE
@@ -103,7 +104,7 @@ class Plugin:
         await self._channel.close()
 
     async def _call(self, method: str, request: Any, response: Any) -> Any:
-        """Call the plugin, and record how long that took. Raises TransformError with the plugin's answer."""
+        """Call the plugin, and record how long that took. Raises TransformError with the plugin's response."""
         call = self._channel.unary_unary(
             self._service + method,
             request_serializer=type(request).SerializeToString,
@@ -164,9 +165,9 @@ class Plugin:
         return f"kmsv2 Provider {self.name} is not healthy, error: {reason}"
 
     async def _follow_key(self, key_id: str) -> None:
-        """Have a seed that is encrypted with this key.
+        """Make sure that the current seed is encrypted with this key.
 
-        Raises TransformError; what there was is then used until its time is over.
+        Raises TransformError. The previous seed is then used until it expires.
         """
         until = SYSTEM_CLOCK.monotonic() + WRITE_SEED_S  # from before the call: it is an upper bound
         if self._writing is not None and self._writing.envelope.keyID == key_id:

@@ -17,7 +17,7 @@ _LENGTH_BYTES = 2
 
 
 class Plugin(kms.Plugin):
-    """Shares only the connection and the schedule of health checks with version 2."""
+    """A KMS v1 plugin. It shares only the connection and the schedule of health checks with version 2."""
 
     prefix = b"k8s:enc:kms:v1:"
     _service = f"/{_VERSION}.KeyManagementService/"

@@ -4,7 +4,7 @@ from kubette.component_base.monitoring.metrics import Registry
 from kubette.kube_apiserver.server_id import api_server_id, hashed
 from kubette.stdx.clock import Clock
 
-FAST_BUCKETS = tuple(5e-6 * 2**power for power in range(25))  # from what a cipher takes to what a plugin may
+FAST_BUCKETS = tuple(5e-6 * 2**power for power in range(25))  # These span both fast ciphers and slow plugins.
 CALL_BUCKETS = tuple(1e-4 * 2**power for power in range(20))
 
 

@@ -1,7 +1,6 @@
-"""etcd as the store of one resource sees it when its objects may be encrypted there: values are sealed on the way in
-and opened on the way out.
+"""Wraps etcd for a resource that may be encrypted. Values are encrypted on writes and decrypted on reads.
 
-The stores of all other resources have etcd's client itself, and this module has no part in what they do.
+The stores of all other resources use etcd's client directly.
 """
 
 from collections.abc import Iterable
@@ -29,7 +28,7 @@ class SealedValues:
 
     @property
     def _transformer(self) -> Transformer:
-        return self._at_rest.transformer(self._resource)  # each time: a new configuration holds at once
+        return self._at_rest.transformer(self._resource)  # Look it up each time, so that a reload applies at once.
 
     def _place(self, key: bytes) -> Place:
         return Place(key, str(self._resource))
@@ -50,7 +49,7 @@ class SealedValues:
         return await self._outcome(await self._client.delete_if(key, mod_revision))
 
     async def _outcome(self, answer: pb.TxnResponse) -> pb.TxnResponse:
-        if not answer.succeeded:  # it carries the object as it is
+        if not answer.succeeded:  # A failed transaction carries the current object.
             await self._open(answer.responses[0].response_range.kvs)
         return answer
 

@@ -1,6 +1,6 @@
-"""Values on their way to etcd and back: what each provider makes of them, and how the right one is found.
+"""Encrypts and decrypts values with each provider, and finds the provider of a stored value.
 
-Bytes are upstream's, so that either server reads what the other wrote: a prefix for the provider
+The format is upstream's, so that either server reads what the other wrote: a prefix for the provider
 (`k8s:enc:aescbc:v1:`), one for the key (`key1:`), then nonce and cipher text. Counterparts upstream: storage/value and
 storage/value/encrypt.
 """
@@ -45,7 +45,7 @@ class Place:
 
 
 class Transformer(Protocol):
-    """Either way may wait, for a plugin that has the key. Both raise TransformError."""
+    """Encrypts and decrypts values. Both methods may wait for a KMS plugin, and raise TransformError."""
 
     async def to_storage(self, data: bytes, place: Place) -> bytes: ...
 
@@ -67,7 +67,7 @@ class Identity:
 
 
 class AesCbc:
-    """AES-CBC with PKCS#7 padding. It says nothing of where or whether a value was changed."""
+    """AES-CBC with PKCS#7 padding. It cannot detect that a value was changed or moved."""
 
     def __init__(self, key: bytes) -> None:
         from cryptography.hazmat.primitives import padding
@@ -152,9 +152,9 @@ Observe = Callable[[str, str, str, float, str], None]  # resource, from_storage 
 
 
 class Chain:
-    """Several transformers, told apart by what values begin with.
+    """Several transformers, selected by a value's prefix.
 
-    The first one writes; a value that is not its work is stale.
+    The first one encrypts. A value that any other one has written is stale.
     """
 
     def __init__(self, links: Sequence[tuple[bytes, Transformer]], no_match: str, observe: Observe) -> None:
@@ -182,7 +182,7 @@ class Chain:
             try:
                 value, is_stale = await transformer.from_storage(data[len(prefix) :], place)
             except TransformError as error:
-                if prefix:  # identity only says that the value is another one's
+                if prefix:  # An error from identity only means that the value belongs to another provider.
                     self._record(place, "from_storage", prefix.decode(), began, error.code)
                     failures.append(error)
                 continue  # a provider may be there twice, with other keys

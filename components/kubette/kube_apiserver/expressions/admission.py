@@ -1,4 +1,4 @@
-"""Pure: the run of expressions about a request that is being admitted, within a budget (admission/plugin/cel)."""
+"""Pure: evaluates expressions about a request that is being admitted, within a budget (admission/plugin/cel)."""
 
 from collections.abc import Iterable, Mapping
 from dataclasses import dataclass, field

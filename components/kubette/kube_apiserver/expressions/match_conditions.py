@@ -49,7 +49,7 @@ def _compiled(text: str) -> Expression:
 
 
 async def matches(conditions: Sequence[k8s.MatchCondition], inputs: Inputs) -> bool:
-    """They do not see the namespace. Raises ConditionError."""
+    """Return whether all conditions hold. They cannot read the namespace object. Raises ConditionError."""
     if not conditions:
         return True
     try:

@@ -17,7 +17,7 @@ from kubette.apimachinery import field_errors
 
 KEYWORD = "x-kubernetes-validations"
 _REMEMBERED_BYTES_MAX = 256 * 1024
-_SELF_TYPE = "selfType0"  # upstream draws the number
+_SELF_TYPE = "selfType0"  # Upstream's number varies.
 Rule = Mapping[str, Any]
 
 _STEP = re.compile(r"\.([^.\[\]]+)|\['((?:[^'\\]|\\[abfnrtv'\\])*)'\]")
@@ -63,7 +63,7 @@ _recent_subject = lru_cache(maxsize=64)(Subject)
 
 
 def subject_of(schema: Schema, is_resource: bool) -> Subject:
-    """Generated definitions repeat a part in many places and in each version: it is compiled once."""
+    """Return a schema's Subject from a cache, because generated CRDs repeat their parts in many places and versions."""
     packed = orjson.dumps(schema)
     return (_recent_subject if len(packed) <= _REMEMBERED_BYTES_MAX else Subject)(packed, is_resource)
 

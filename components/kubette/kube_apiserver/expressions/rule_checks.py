@@ -23,7 +23,8 @@ _LINE_BREAK = re.compile("[\n\r]")
 class _Place(NamedTuple):
     schema: Schema
     path: str
-    count_max: int | None = 1  # of such values in one object; None if only the size of a request limits it
+    # How often the value can occur in one object, or None if only the request's size limits that.
+    count_max: int | None = 1
     uncorrelatable: str = ""  # the outermost list above whose items have no keys
 
 
@@ -123,7 +124,7 @@ def _too_costly(path: str, what: str, factor: float) -> FieldError:
 class _Compilation:
     minor: int
     stored: set[str]
-    is_unchanged: bool  # what was accepted once stays so, also when a release estimates otherwise
+    is_unchanged: bool  # An accepted rule stays valid, even if a release estimates its cost differently.
     costs: dict[str, int] = field(default_factory=dict)
 
     def place(self, place: _Place, is_resource: bool) -> Iterator[FieldError]:

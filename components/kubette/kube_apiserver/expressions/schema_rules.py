@@ -1,4 +1,4 @@
-"""Pure: the x-kubernetes-validations of a schema, held against an object (apiextensions-apiserver's schema/cel).
+"""Pure: checks an object against its schema's x-kubernetes-validations (apiextensions-apiserver's schema/cel).
 
 A value is *correlated* with the old object's by its field's name, or in a list of type map by its keys. Rules with
 `oldSelf` need that. So does *ratcheting*: a rule that fails on a value that the update leaves as it was is a warning

@@ -15,9 +15,9 @@ JSON = "application/json"
 TEXT = "text/plain; charset=utf-8"
 _TOO_MANY = f"{in_flight.MESSAGE}\n".encode()
 GZIP_FROM_BYTES = 128 * 1024  # upstream's defaultGzipThresholdBytes
-GZIP_LEVEL = 1  # likewise: the level that costs least
+GZIP_LEVEL = 1  # Upstream also uses the cheapest level.
 _HAND_TOOLS = ("curl", "Wget", "Mozilla/5.0")
-# How the responses begin that no verb has rendered, and that have a message of Protobuf.
+# The prefixes of the responses that no verb renders, but that have a Protobuf form.
 _UNVERSIONED = tuple(
     b'{"kind":"%b"' % kind for kind in (b"Status", b"APIVersions", b"APIGroup", b"APIGroupList", b"APIResourceList")
 )

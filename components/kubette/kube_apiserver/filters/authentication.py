@@ -128,7 +128,7 @@ def authorizer_failure(request: web.BaseRequest, error: str) -> answer.Answer:
 
 
 def forbidden(attrs: AuthzAttributes, reason: str) -> status.ApiError:
-    """403 in the words kubectl users know."""
+    """Return a 403 with upstream's message."""
 
     def quote(text: str) -> str:
         return html.escape(go_values.quoted(text), quote=False)

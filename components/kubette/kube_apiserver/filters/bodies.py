@@ -28,7 +28,7 @@ async def read(request: web.BaseRequest) -> bytes:
 
 
 def media_type(request: web.BaseRequest) -> str:
-    """JSON, YAML or Protobuf; JSON when nothing is said. Everything else is refused with 415."""
+    """Return the body's media type: JSON (the default), YAML or Protobuf. Any other is refused with 415."""
     given = request.headers.get("Content-Type", "").partition(";")[0].strip().lower()
     if given in ("", "application/json", "*/*"):
         return "application/json"

@@ -16,7 +16,7 @@ def too_many(retry_after_s: int = RETRY_AFTER_S) -> status.ApiError:
 
 
 class InFlight:
-    """Counts; `enter` and `leave` come in pairs. A limit of 0 is no limit."""
+    """Counts the requests in flight. `enter` and `leave` come in pairs. A limit of 0 is no limit."""
 
     def __init__(self, read_limit: int, mutate_limit: int) -> None:
         self._limits = {False: read_limit, True: mutate_limit}

@@ -7,11 +7,11 @@ all others need.
 from kubette.apimachinery import status
 from kubette.kube_apiserver.filters.in_flight import MESSAGE, RETRY_AFTER_S
 
-PER_USER_MAX = 5000  # many may be one user: every kube-proxy is, and a thousand kubelets of a scale test
+PER_USER_MAX = 5000  # Many clients may share a user, such as all kube-proxies or a scale test's thousand kubelets.
 
 
 class LongRunning:
-    """Counts; `enter` and `leave` come in pairs."""
+    """Counts each user's long-running requests. `enter` and `leave` come in pairs."""
 
     def __init__(self) -> None:
         self.by_user: dict[str, int] = {}

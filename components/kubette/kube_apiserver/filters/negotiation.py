@@ -54,10 +54,10 @@ def negotiate(accept: str, transforms: bool = True, is_custom: bool = False, has
         form = _form(media, values, transforms)
         if form is not None and form.transform == "Table" and not has_table:
             continue
-        # Of a custom kind only the metadata has a message.
+        # For a custom kind, only the metadata has a Protobuf form.
         if form is not None and not (is_custom and form.is_protobuf and not form.transform):
             return form
-    if is_custom or not has_table:  # upstream's router, which refuses in its own words, is not on their way
+    if is_custom or not has_table:  # These requests bypass upstream's router, which has a different message.
         raise status.ApiError(
             406, "NotAcceptable", f"only the following media types are accepted: {', '.join(ENCODABLE)}"
         )

@@ -26,6 +26,6 @@ async def run(core: Core, gate: Gate | None) -> None:
 
 async def reconcile(core: Core, gate: Gate | None) -> None:
     schemas, levels = [await core.lister.list(GROUP, resource) for resource in RESOURCES]
-    if gate is not None and schemas:  # none: a new cluster, whose own are about to be made
+    if gate is not None and schemas:  # A new cluster has no schemas yet.
         gate.configure(schemas, levels)
     await dangling_flow_schemas.reconcile(core)

@@ -1,4 +1,4 @@
-"""The filter of priority and fairness: a request waits here for a seat, or is told 429."""
+"""The filter of priority and fairness: a request waits here for a seat, or gets a 429."""
 
 import asyncio
 from collections.abc import Sequence
@@ -17,7 +17,7 @@ from kubette.stdx.clock import SYSTEM_CLOCK
 
 CATCH_ALL = "catch-all"
 MANDATORY = ("exempt", CATCH_ALL)
-USERS_MAX = 10_000  # whose rules are remembered
+USERS_MAX = 10_000  # the most users whose rules are cached
 _WAIT_BUCKETS = (0, 0.005, 0.02, 0.05, 0.1, 0.2, 0.5, 1, 2, 5, 10, 15, 30)
 
 
@@ -31,7 +31,7 @@ class Class(NamedTuple):
 
 
 class Gate:
-    """Works by upstream's suggested configuration until it is told the stored one."""
+    """Gives seats to requests. It uses upstream's suggested configuration until it gets the stored one."""
 
     def __init__(self, seats: int, registry: Registry) -> None:
         self._seats = Seats(seats)
@@ -150,7 +150,7 @@ class Gate:
             self._waited.observe(loop.time() - began, str(is_let_in).lower(), *kind.labels)
             if not seated.is_set():
                 kind.level.withdraw(number, seated)
-            elif not is_let_in:  # its seat came in the moment in which it gave up
+            elif not is_let_in:  # The request got its seat just as it gave up.
                 self._release(kind.level)
 
     def _plan_turn(self) -> None:

@@ -1,4 +1,4 @@
-"""Pure: whether a FlowSchema is about a request, and which flow of it the request belongs to."""
+"""Pure: whether a FlowSchema matches a request, and which flow of it the request belongs to."""
 
 from collections.abc import Sequence
 

@@ -31,12 +31,12 @@ TURN_S = 0.04  # Turns are kept about this long while requests wait.
 
 
 class Rejected(Exception):
-    """The text is upstream's reason: concurrency-limit, queue-full, time-out."""
+    """A request was rejected. The text is upstream's reason: concurrency-limit, queue-full or time-out."""
 
 
 @dataclass(slots=True)
 class Level:
-    """A PriorityLevelConfiguration at work."""
+    """The runtime state of a PriorityLevelConfiguration."""
 
     name: str
     uid: str = ""
@@ -46,8 +46,8 @@ class Level:
     seats_max: float = math.inf
     queuing: k8s.QueuingConfiguration | None = None
     executing: int = 0
-    begun: int = 0  # in this turn
-    # those in which somebody waits; whose turn it is comes first
+    begun: int = 0  # requests begun in this turn
+    # The non-empty queues, with the one to serve next first.
     queues: dict[int, deque[Any]] = field(default_factory=dict)
 
     def is_full_for(self, flow: str) -> bool:
@@ -61,7 +61,7 @@ class Level:
         return True
 
     def enqueue(self, flow: str, ticket: object) -> int:
-        """Returns the number of the queue. Raises Rejected."""
+        """Queue a request, and return the number of its queue. Raises Rejected."""
         if self.queuing is None:
             raise Rejected("concurrency-limit")
         number = min(
@@ -96,7 +96,7 @@ class Seats:
         self._affordable = 0.0  # how many requests of one level fit into a turn
 
     def configure(self, configurations: Iterable[k8s.PriorityLevelConfiguration]) -> None:
-        """Requests under way keep their seats; a level that is gone stays while some are."""
+        """Replace the levels. Running requests keep their seats, and a deleted level stays until they finish."""
         wanted = [
             (each["metadata"], each["spec"], each["spec"].get("limited") or each["spec"].get("exempt") or {})
             for each in configurations

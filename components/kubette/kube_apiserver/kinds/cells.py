@@ -1,4 +1,4 @@
-"""Pure: the words printers are made of: columns, and the formatting that several kinds share."""
+"""Pure: the building blocks of printers: columns, and the formatting that several kinds share."""
 
 from collections.abc import Mapping, Sequence
 from typing import Any, NamedTuple, TypedDict

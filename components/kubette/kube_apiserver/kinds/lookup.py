@@ -19,7 +19,7 @@ def strategy_for(
 ) -> Strategy:
     """Return the strategy of a stored kind; kinds without a file (reviews, bindings) get the common one.
 
-    `served` is the kind of the request, where it is another: one group may ask more of the same objects.
+    `served` is the request's kind if it differs, because one group may validate the same objects more strictly.
     """
     named = served or kind
     folder = f"{__package__}.{named.group.partition('.')[0] or 'core'}"

@@ -48,11 +48,11 @@ class Row(TypedDict, total=False):
 
 
 class Strategy(Generic[Stored]):
-    """The behaviour of a resource without peculiarities; kinds override what they must."""
+    """The default behaviour of a resource. Each kind overrides what it needs."""
 
     # Which names are valid (upstream's ValidateNameFunc).
     name_check: NameCheck = staticmethod(names.dns1123_subdomain)
-    # An update checks `generateName` by it again.
+    # Whether an update validates `generateName` again.
     rechecks_name = True
     # Whether `metadata.generation` counts changes of the spec.
     has_generation = False
@@ -64,7 +64,7 @@ class Strategy(Generic[Stored]):
     initial_status: Object | None = None
     # The fields of the metadata that a write to the status cannot change.
     status_keeps: tuple[str, ...] = ()
-    # Finalizers of others have a domain before their name.
+    # Whether non-standard finalizers must have a domain prefix.
     qualified_finalizers = True
     # Fields beside metadata.name and metadata.namespace that a field selector may name.
     selectable: tuple[str, ...] = ()
@@ -100,7 +100,7 @@ class Strategy(Generic[Stored]):
     def prepare_for_update(
         self, obj: Stored, old: Stored, subresource: str = "", context: Context | None = None
     ) -> None:
-        """Takes from the old object what this write may not touch, and counts generations."""
+        """Restore the fields that this write may not change, and update the generation."""
         if context is not None:
             gated_fields.drop_disabled(self.gated, obj, old, context.features)
             gated_fields.drop_newer(self.introduced, obj, old, self.minor)

@@ -1,1 +1,1 @@
-"""The way from the API server to kubelets, pods, Services and aggregated servers, on behalf of a client."""
+"""Proxies clients' requests to kubelets, pods, Services and aggregated servers."""

@@ -18,7 +18,7 @@ KUBELET_PORT = 10250
 class Location:
     """Where a proxied request goes.
 
-    `target` is path and query; `address` that of the host, where it was looked up already.
+    `target` is the path and query. `address` is the host's IP address, if it has already been resolved.
     """
 
     scheme: str
@@ -29,9 +29,10 @@ class Location:
 
 
 def is_proxyable(address: str) -> bool:
-    """Go's IsGlobalUnicast.
+    """Return whether an address may be proxied to (Go's IsGlobalUnicast).
 
-    Who may write a node's or a pod's status must not reach the server's own loopback, or a cloud's metadata.
+    A user who may write a node's or a pod's status must not reach the server's own loopback, or a cloud's metadata
+    service.
     """
     parsed = ipaddress.ip_address(address)
     ip = getattr(parsed, "ipv4_mapped", None) or parsed

@@ -1,5 +1,5 @@
-"""Connections to kubelets, pods and services on behalf of a client: whole answers streamed, upgraded connections passed
-through as bytes.
+"""Connections to kubelets, pods and services on behalf of a client: responses are streamed, and upgraded connections
+are passed through as bytes.
 
 An upgrade (exec, attach, port-forward; WebSocket and SPDY alike) is authorized, admitted and located here, and from
 then on is two sockets joined: whatever client and kubelet agree on works.
@@ -214,8 +214,8 @@ async def stream(
 ) -> Answer | web.StreamResponse:
     """Forward the request and stream the response (logs, proxies).
 
-    When `checked`, a refusal becomes a Status (upstream's GenericHttpResponseChecker). With a `page_prefix`, the path
-    here of what is the root there, redirections and the links of web pages lead where the client can follow them.
+    When `checked`, a refusal becomes a Status (upstream's GenericHttpResponseChecker). `page_prefix` is the proxy path
+    of the backend's root. If it is given, redirects and the links of web pages are rewritten to lead through the proxy.
     """
     from kubette.kube_apiserver.proxying import proxied_links
 
@@ -248,7 +248,7 @@ async def stream(
             if is_page and len(page) + len(data) <= PAGE_BYTES_MAX:
                 page += data
                 continue
-            # Too large to be held: the rest, and with it the page, goes as it is.
+            # The page is too large to buffer, so it is sent without rewriting.
             is_page = False
             await response.write(bytes(page) + data)
             page.clear()

@@ -1,5 +1,4 @@
-"""Pure: what a web page says of its own place, said again for the place where a client finds it (apimachinery's
-proxy.Transport).
+"""Pure: rewrites a proxied page's links to lead through the proxy (apimachinery's proxy.Transport).
 
 Behind `/api/v1/namespaces/default/services/web/proxy/` a page that links to `/style.css` means `…/proxy/style.css`.
 Only addresses that begin at the root of the same server are changed; the rest of the page stays as it is, to the byte.
@@ -78,7 +77,7 @@ class _StartTags(HTMLParser):
 
 def rewritten(page: bytes, host: str, prefix: str) -> bytes:
     """Return the page with its URLs rewritten to lead through the proxy."""
-    text = page.decode("latin-1")  # one character a byte, whatever the encoding: marks and addresses are ASCII
+    text = page.decode("latin-1")  # Latin-1 preserves the bytes of any encoding, and markup and URLs are ASCII.
     parts = []
     position = 0
     for start, element, tag in _StartTags(text).found:

@@ -1,9 +1,8 @@
 """The watch cache of one resource: a snapshot, and the ordered log of what changed it lately.
 
 Counterpart of upstream's cacher and watch cache. A watcher is a position in the log, not a queue: it costs nothing
-while it waits, cannot hold memory, and one that is slower than the log is long has simply lost its place and is
-dropped. The log remembers at least --default-watch-cache-size events and, while changes come fast, those of the last 75
-s (up to a limit).
+while it waits, cannot hold memory, and is dropped if it falls behind the start of the log. The log remembers at least
+--default-watch-cache-size events and, while changes come fast, those of the last 75 s (up to a limit).
 
 Invariants: `items` is exactly the resource at revision `feed.revision` whenever no code of this class runs; the log
 holds every event after `floor`, in order; records are immutable.
@@ -29,7 +28,7 @@ log = logs.logger(__name__)
 
 FRESH_S = 75.0  # upstream's eventFreshDuration: the usual watch bookmark interval and some slack
 CAPACITY_MAX = 100 * 1024  # upstream's upper bound
-PAGE = 5000  # objects a request while listing from etcd
+PAGE = 5000  # objects per request when listing from etcd
 
 
 class Event:
@@ -57,7 +56,7 @@ class HistoryGone(Exception):
 
 
 class Cacher:
-    """Starts when it is first needed; `wait_ready` before use."""
+    """The watch cache of one resource. It starts on first use, so call `wait_ready` before reading it."""
 
     def __init__(
         self,
@@ -189,7 +188,7 @@ class Cacher:
         if now - self._log[0].at < FRESH_S and self._capacity < CAPACITY_MAX:
             self._capacity = min(self._capacity * 2, CAPACITY_MAX)
             return
-        # A quarter at once: removing from the front of a list costs its length.
+        # Drop a quarter at once, because removing from the front of a list takes linear time.
         cut = max(1, len(self._log) // 4)
         self.floor = self._log[cut - 1].revision
         del self._log[:cut]
@@ -198,7 +197,7 @@ class Cacher:
             self._capacity = max(self._capacity_min, self._capacity // 2)
 
     def wake(self) -> None:
-        """Let the watchers look."""
+        """Wake the watchers."""
         waiters = self._waiters
         self._waiters = set()
         for future in waiters:

@@ -6,13 +6,13 @@ progress notices (whose order etcd got wrong for years, #15220). A consistent re
 it is at (`probe`, shared by all requests that wait), wait until the stream has reached it, answer from memory
 (KEP-2340).
 
-Several events of one revision arrive in one response; subscribers are woken once a response.
+Several events of one revision arrive in one response; subscribers are woken once per response.
 
 The stream cannot stay behind: when it is, writers wait for it (`keep_pace`), and a read waits for as long as it moves.
 
 An etcd that was restored from a backup has another history. Whenever the watch is opened anew, the last events are
-looked up again (`history_fingerprint`) before anything that follows is believed. If they are not there, every
-subscriber lists again and its watchers are told 410: what they know did not happen.
+looked up again (`history_fingerprint`) before anything that follows is trusted. If they are not there, every subscriber
+lists again and its watchers get a 410, because the events that they have seen were undone.
 """
 
 import asyncio
@@ -39,9 +39,9 @@ LAG_REVISIONS_MAX = 32
 
 
 class Rewound(EtcdError):
-    """etcd answers from another history than the one that was followed: it was restored from a backup.
+    """etcd was restored from a backup, so its history differs from the one that was followed.
 
-    The watch sees it too, and then caches are filled anew.
+    The watch notices that too, and the caches are then refilled.
     """
 
     def __init__(self, message: str) -> None:
@@ -49,14 +49,14 @@ class Rewound(EtcdError):
 
 
 class TooLarge(Exception):
-    """The stream did not reach the revision in time; the argument is where it is."""
+    """The stream did not reach the revision in time; the argument is the revision that it has reached."""
 
 
 class Subscriber(Protocol):
     """One resource's cache."""
 
     prefix: str
-    sealed: Sealed | None  # given where its values are encrypted
+    sealed: Sealed | None  # set if the resource's values are encrypted
 
     def apply(self, event: kv_pb2.Event) -> None:
         """Take in one event. Raises Unreadable."""
@@ -101,13 +101,13 @@ class Feed:
         self._when_reset.append(act)
 
     async def start(self) -> None:
-        """Learn where etcd is. Raises EtcdError at once when it cannot be reached."""
+        """Read etcd's current revision. Raises EtcdError at once when it cannot be reached."""
         answer = await self._client.range(b"\0", limit=1, keys_only=True, patience_s=0)
         self.revision = int(answer.header.revision)
         self._cluster_id = answer.header.cluster_id
 
     async def run(self) -> None:
-        """Follow etcd for ever. History that is gone, or another one, resets every subscriber: they list again."""
+        """Follow etcd for ever. If the history was compacted or replaced, make every subscriber list again."""
         while True:
             self._watcher = watcher = self._client.watch(
                 b"\0", b"\0", start_revision=self.revision + 1, on_created=self._created
@@ -117,7 +117,8 @@ class Feed:
                     async for response in watcher:
                         events: Sequence[kv_pb2.Event] = response.events
                         if events:
-                            self._fingerprint.remember(events)  # as they are in etcd, which is asked for them again
+                            # Keep the raw events, because they are later compared with etcd's.
+                            self._fingerprint.remember(events)
                             if self._is_sealed:
                                 events = [await self._opened(event) for event in events]
                         self._deliver(events, int(response.header.revision))
@@ -193,7 +194,7 @@ class Feed:
                 try:
                     subscriber.apply(event)
                 except Unreadable as error:
-                    # Who asks for the resource lists it again and is told of the object.
+                    # The next request for the resource lists it again, and gets the error about this object.
                     log.error("Failed to decode an object of the watch", err=error, key=kv.key.decode(errors="replace"))
                     subscriber.reset()
                     continue
@@ -239,9 +240,9 @@ class Feed:
             raise TooLarge(self.revision) from None
 
     async def keep_pace(self, written: int) -> None:
-        """Holds up the response to a write that is far ahead of the stream.
+        """Delay the response to a write that is far ahead of the stream.
 
-        The write has happened: a stream that stands still does not fail it.
+        The write has already happened, so a stalled stream does not fail it.
         """
         if written - self.revision > LAG_REVISIONS_MAX and self._watcher is not None and self._watcher.is_open:
             with contextlib.suppress(TooLarge):
@@ -277,12 +278,12 @@ class Feed:
             try:
                 return await self._probe()
             except EtcdCancelled:
-                continue  # the caller that was to send it for all is gone
+                continue  # The caller that was to send the shared probe was cancelled.
 
     async def _probe(self) -> int:
         if self._probe_sent is None:
             return await self._send_probe()
-        # One is under way, but it may have been answered before this call: share the next one.
+        # A probe is in flight, but etcd may have served it before this call. Share the next one instead.
         if self._probe_next is None:
             self._probe_next = asyncio.get_running_loop().create_future()
         mine = self._probe_next
@@ -320,8 +321,8 @@ class Feed:
         """Wait until all writes acknowledged before this call are delivered. Return the revision that proves it."""
         revision = await self.probe()
         if self._watcher is None or not self._watcher.is_open:
-            # etcd is back before the watch is: until its history has been recognised its revision says nothing about
-            # what is in the caches.
+            # etcd may be back before the watch is. Until its history is verified, its revision says nothing about the
+            # caches.
             await self._wait_resumed()
         await self._catch_up(revision)
         return revision

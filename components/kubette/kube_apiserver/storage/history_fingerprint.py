@@ -1,10 +1,9 @@
-"""Pure: what is remembered of etcd's history, to tell later whether a server goes on with that history or with another
-one.
+"""Pure: a fingerprint of etcd's history, which shows later whether etcd still has the same history.
 
 An etcd restored from a snapshot begins again at the snapshot's revision. Once it is past what was seen, its revisions
-alone look like progress, and its cluster and member ids are those of before when the names, addresses and token are.
-But no two histories have the same record at one revision: so the last events are kept, and are looked up again as of
-their revisions.
+alone look like progress, and its cluster and member ids are unchanged if the names, addresses and token are. But no two
+histories have the same record at one revision: so the last events are kept, and are looked up again as of their
+revisions.
 """
 
 from collections.abc import Callable, Sequence
@@ -32,7 +31,7 @@ class HistoryFingerprint:
         self._deletion: kv_pb2.KeyValue | None = None
 
     def remember(self, events: Sequence[kv_pb2.Event]) -> None:
-        """Events as etcd sent them, in order."""
+        """Record events as etcd sent them, in order."""
         last = events[-1]
         self._deletion = last.kv if last.type == kv_pb2.Event.DELETE else None
         for event in reversed(events):

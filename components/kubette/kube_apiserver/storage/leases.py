@@ -1,7 +1,7 @@
 """etcd leases for objects that expire (events): one lease is shared by all objects written within a minute, as upstream
 does.
 
-An object lives at least its TTL and at most a minute longer; etcd keeps a few dozen leases instead of one an event.
+An object lives at least its TTL and at most a minute longer; etcd keeps a few dozen leases instead of one per event.
 """
 
 import asyncio
@@ -14,19 +14,18 @@ ATTACHED_MAX = 1000  # upstream's defaultMaxObjectCount
 
 
 class Leases:
-    """Grants and reuses."""
+    """Grants etcd leases and reuses them."""
 
     def __init__(self, client: Client, clock: Clock) -> None:
         self._client = client
         self._clock = clock
         self._current: dict[int, tuple[int, float, int]] = {}  # TTL → lease, when it was granted, objects attached
-        # No lock: that lets one waiter through in a turn of the loop, and on a busy server the queue at it would never
-        # end.
+        # A lock would admit one waiter per loop iteration, so on a busy server its queue would never drain.
         self._no_grant = asyncio.Event()
         self._no_grant.set()
 
     def forget(self) -> None:
-        """Another etcd does not know them."""
+        """Forget the leases, because a replaced etcd does not know them."""
         self._current.clear()
 
     async def lease_for(self, ttl_s: int) -> int:
@@ -46,7 +45,7 @@ class Leases:
         return lease
 
     def _maybe_reuse(self, ttl_s: int) -> int:
-        """0 when there is none that is young and has room."""
+        """Return a recent lease that has room for another object, or 0 if there is none."""
         lease, granted, attached = self._current.get(ttl_s, (0, 0.0, 0))
         if not lease or self._clock.monotonic() - granted > min(REUSE_S, ttl_s * 0.05) or attached >= ATTACHED_MAX:
             return 0

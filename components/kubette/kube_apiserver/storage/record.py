@@ -48,7 +48,7 @@ def with_revision(head: bytes, value: bytes, revision: int) -> bytes:
         rest = value[len(head) :]
         comma = b"" if rest.startswith(b"}") else b","
         return b'%b"resourceVersion":"%d"%b%b' % (head, revision, comma, rest)
-    # Somebody else wrote it (upstream's API server, an etcdctl put): the slow way gives the same.
+    # Another program wrote this value (upstream's API server, or etcdctl), so take the slow path.
     obj = decode(value)
     if value.startswith(protobuf.MAGIC):
         obj = _as_upstream_reads(obj, head)
@@ -100,7 +100,7 @@ class Record:
         self._labels: dict[str, str] | None = None
         self._fields: dict[str, str] | None = None
         self._views: dict[Any, bytes] | None = None
-        # Of a custom resource: by apiVersion, the mark of a converter and the record that it made of this one.
+        # A custom resource's converted records by apiVersion, each with the mark of its converter.
         self.versions: dict[str, tuple[object, Record]] | None = None
 
     @property

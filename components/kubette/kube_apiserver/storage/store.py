@@ -1,4 +1,4 @@
-"""The write path, and reads that must not be old: one `Store` a stored kind.
+"""The write path, and reads that must not be stale. Each stored kind has one `Store`.
 
 Every write is a transaction that compares the key's mod_revision. `update` takes the function that makes the new object
 from the current one and calls it again when somebody else was faster; the first guess at "current" comes from the watch
@@ -25,7 +25,8 @@ from kubette.kube_apiserver.storage.record import Record
 from kubette.kube_apiserver.storage.values import Sealed, Values
 from kubette.stdx.clock import Clock
 
-RETRIES = 100  # of a compare-and-swap that always comes second; upstream tries without end, a limit names the trouble
+# The limit on compare-and-swap retries. Upstream retries for ever, but a limit makes the problem visible.
+RETRIES = 100
 BEHIND = "the watch cache did not catch up with etcd"
 
 
@@ -40,7 +41,7 @@ Update = Callable[[Object], "Awaitable[Object | Remove]"]
 
 
 def translate(error: EtcdError) -> ApiError:
-    """etcd's failures as the API shows them. What may have happened nevertheless is a 5xx."""
+    """Convert an etcd failure to an API error. It is a 5xx if the request may have taken effect."""
     if isinstance(error, CompactedError):
         return status.expired("The resourceVersion for the provided list is too old.")
     if error.code is Code.DATA_LOSS:
@@ -110,7 +111,7 @@ class Store:
         return self._record(answer.kvs[0]) if answer.kvs else None
 
     async def wait_ready(self) -> None:
-        """Have the watch cache."""
+        """Wait until the watch cache is filled."""
         if not self.cacher.ready:
             try:
                 await self.cacher.wait_ready()
@@ -193,7 +194,7 @@ class Store:
         raise status.conflict(self.kind.group_resource, name)
 
     async def _current(self, namespace: str, name: str, create: bool) -> Record | None:
-        """Straight from etcd."""
+        """Read the current record directly from etcd."""
         try:
             answer = await self._values.range(self._key(namespace, name))
         except EtcdError as error:
@@ -231,9 +232,9 @@ class Store:
         return (self._record(found[0]),) if found else None
 
     async def erase_unreadable(self, namespace: str, name: str, dry_run: bool = False) -> bool:
-        """Remove an object that cannot be read, as it lies in etcd.
+        """Delete an unreadable object directly from etcd.
 
-        False for one that can: nothing is done to it. Raises NotFound.
+        Return False and do nothing if the object is readable. Raises NotFound.
         """
         try:
             await self._current(namespace, name, create=False)

@@ -1,4 +1,4 @@
-"""`pods/binding` (and the old `bindings`): the scheduler's answer, written once."""
+"""`pods/binding` (and the old `bindings`): the scheduler's decision, written once."""
 
 from dataclasses import replace
 
@@ -38,7 +38,7 @@ async def bind(call: Call, binding: Object, dry_run: bool) -> None:
     """Give a pod its node. Raises Conflict when the pod has a node already or is being deleted."""
     write.settle_metadata(call, binding)
     attrs = write.attributes(call, Operation.create, binding, None, dry_run)
-    attrs.subresource = "binding"  # also of the old `bindings`
+    attrs.subresource = "binding"  # This applies to the old `bindings` too.
     await call.core.chain.admit(attrs)
     await call.core.chain.validate(attrs)
     binding = attrs.object or binding

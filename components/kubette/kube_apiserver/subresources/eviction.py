@@ -48,7 +48,7 @@ async def create(call: Call) -> Answer:
 
 
 async def _mark(call: Call, deleting: delete.DeleteOptions) -> delete.DeleteOptions:
-    """Say in the pod why it goes: a Job's failure policy reads that.
+    """Record in the pod why it is evicted, because a Job's failure policy reads that.
 
     Returns the options, whose precondition this write must not break.
     """

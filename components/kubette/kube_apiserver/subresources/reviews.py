@@ -1,4 +1,4 @@
-"""Kinds that are questions: token and access reviews, token requests. What is posted is answered, nothing is stored."""
+"""Serves token reviews, access reviews and token requests. They get a response, but are not stored."""
 
 from typing import cast
 
@@ -24,7 +24,7 @@ async def _read(call: Call) -> Object:
 
 
 async def create(call: Call) -> Answer:
-    """Any review."""
+    """Handle a POST of any kind of review."""
     obj = await _read(call)
     core = call.core
     match call.resource.kind.kind:

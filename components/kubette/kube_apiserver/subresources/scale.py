@@ -17,7 +17,7 @@ from kubette.kube_apiserver.verbs import body, options, patch, persist, render, 
 from kubette.stdx.mappings import get_in
 
 API_VERSION = "autoscaling/v1"
-_UNSET = -(2**31)  # in a Scale that is patched, where zero and absence look alike
+_UNSET = -(2**31)  # marks unset replicas in a patched Scale, where zero and absence look alike
 _BUILT_IN = ScalePaths(".spec.replicas", ".status.replicas", "")
 
 
@@ -88,7 +88,7 @@ async def replace(call: Call) -> Answer:
 
 
 async def change(call: Call) -> Answer:
-    """PATCH, of every type."""
+    """Handle a PATCH of any type."""
     opts = options.write_options(call.query, call.request.headers.get("User-Agent", ""), "PatchOptions")
     schema = _schema(call)
     patch_type = patch.media_type(call)

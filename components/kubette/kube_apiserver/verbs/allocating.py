@@ -34,7 +34,7 @@ def _service(obj: Object) -> k8s.Service:
 
 
 async def fill_in(call: Call, obj: Object, old: Object | None) -> None:
-    """Before `obj` is validated; it is changed in place."""
+    """Allocate the addresses and ports of `obj` in place, before it is validated."""
     if call.reservation is not None:
         await call.reservation.fill_in(_service(obj), None if old is None else _service(old))
 

@@ -14,11 +14,12 @@ from kubette.kube_apiserver.custom_schemas import type_meta
 from kubette.kube_apiserver.filters import bodies
 from kubette.kube_apiserver.verbs import verbatim
 
-SHOWN_BYTES_MAX = 30  # of a body that is no object
+SHOWN_BYTES_MAX = 30  # how much of an unreadable body an error shows
 FREE_DEPTH_MAX = 100  # every walk along a value is recursive
 _ENCODER_DEPTH_MAX = 255
-CONTAINERS_MAX = 10_000  # of one list; with their defaults and managed fields they are more than etcd takes
-SCHEME = "pkg/api/legacyscheme/scheme.go:30"  # how upstream's table of kinds calls itself
+# The limit per list. With their defaults and managed fields, this many containers are too large for etcd.
+CONTAINERS_MAX = 10_000
+SCHEME = "pkg/api/legacyscheme/scheme.go:30"  # the name of upstream's scheme in its errors
 
 
 async def read_object(call: Call, api_version: str, kind: str, schema: Schema | None, field_validation: str) -> Object:
@@ -59,7 +60,7 @@ def decode(
 
 
 def check_names(obj: Object) -> None:
-    """Raise CodecError for an apiVersion or a kind that cannot be one."""
+    """Raise CodecError for an apiVersion or a kind that is malformed."""
     for name in ("apiVersion", "kind"):
         if not isinstance(obj.get(name, ""), str | None):
             raise codec.CodecError(
@@ -154,7 +155,7 @@ def conform(
 
 
 def _in_order_of_text(texts: list[str], raw: bytes) -> list[str]:
-    """Go's decoder reports unknown and repeated fields as it meets them. It does not look into an unknown field."""
+    """Order the reports as Go's decoder meets the fields. It does not look inside an unknown field."""
     wanted = set(texts)
     seen: set[str] = set()
     ordered = []
@@ -173,7 +174,7 @@ def _in_order_of_text(texts: list[str], raw: bytes) -> list[str]:
 
 
 def check_depth(call: Call, document: Object | list[Any]) -> None:
-    """No schema limits how deep an object is: each has managed fields, some have free ones. Raises BadRequest."""
+    """Raise BadRequest for an object nested too deeply. No schema limits managed fields or free-form fields."""
     kind = call.resource.kind
     if _may_be_deep(document):
         for name, part in document.items() if isinstance(document, dict) else [("", document)]:
@@ -203,7 +204,7 @@ def _may_be_deep(document: Any) -> bool:
     try:
         text = codec.encode(document)
         if text.count(b"{") - text.count(b"{}") + text.count(b"[") < FREE_DEPTH_MAX:
-            return False  # most have not even so many brackets
+            return False  # Most documents do not even have that many brackets.
         for _ in range(_ENCODER_DEPTH_MAX - FREE_DEPTH_MAX):
             document = [document]
         codec.encode(document)

@@ -25,8 +25,8 @@ from kubette.kube_apiserver.verbs import body, options, persist, render, write
 from kubette.stdx.mappings import get_in
 
 POLICIES = ("Foreground", "Background", "Orphan")
-ERASE = "unsafe-delete-ignore-read-errors"  # the verb that it takes, beside delete
-# Kinds whose default is from before garbage collection (kubectl always says what it wants).
+ERASE = "unsafe-delete-ignore-read-errors"  # the verb that it requires in addition to delete
+# Kinds whose default policy predates garbage collection. kubectl always names a policy.
 ORPHANING = frozenset({("", "ReplicationController"), ("batch", "Job")})
 JOB_WARNING = (
     "child pods are preserved by default when jobs are deleted; set propagationPolicy=Background to remove them or set "
@@ -34,7 +34,7 @@ JOB_WARNING = (
 )
 IGNORE_READ_ERROR = "ignoreStoreReadErrorWithClusterBreakingPotential"
 DEFAULT_POD_GRACE_S = 30
-# Kinds whose delete answers the object instead of a Status (upstream's ReturnDeletedObject).
+# Kinds whose delete returns the object instead of a Status (upstream's ReturnDeletedObject).
 RETURNS_OBJECT = frozenset(
     {
         ("", "persistentvolumeclaims"),

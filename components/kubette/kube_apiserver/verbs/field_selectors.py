@@ -1,4 +1,4 @@
-"""Pure: by which fields a resource can be selected, and what is said of others (upstream's field label conversions)."""
+"""Pure: a resource's selectable fields, and the errors for other fields (upstream's field label conversions)."""
 
 from kubette.api.kinds import Kind
 from kubette.apimachinery import status

@@ -16,11 +16,14 @@ MANAGER_LENGTH_MAX = 128
 EXACT = "Exact"
 NOT_OLDER_THAN = "NotOlderThan"
 CONTINUE_VERSION = "meta.k8s.io/v1"
-_DIGITS_MAX = 100  # Python refuses to read thousands
+_DIGITS_MAX = 100  # Python refuses to parse thousands of digits.
 
 
 def resource_version(text: str, watching: bool = True) -> int:
-    """0 for an empty one. Raises BadRequest with the text of upstream's ParseResourceVersion."""
+    """Parse a resourceVersion, which is 0 if empty.
+
+    Raises BadRequest with the text of upstream's ParseResourceVersion.
+    """
     if not text:
         return 0
     is_number = text.isascii() and text.isdigit()
@@ -74,7 +77,7 @@ def list_options(query: Mapping[str, str], watching: bool, has_watch_list: bool 
         fields,
         query.get("resourceVersion", ""),
         query.get("resourceVersionMatch", ""),
-        max(integer(query, "limit"), 0),  # less than none is all of them
+        max(integer(query, "limit"), 0),  # A negative limit means no limit.
         query.get("continue", ""),
         integer(query, "timeoutSeconds"),
         is_true(query.get("allowWatchBookmarks")),
@@ -206,7 +209,7 @@ def write_options(query: Mapping[str, str], user_agent: str, kind: str = "Create
         errors.append(field_errors.not_supported("fieldValidation", validation, ("", *sorted(FIELD_VALIDATION))))
     if errors:
         raise status.invalid(f"{kind}.meta.k8s.io", "", errors)
-    # The name of a client that does not say one is its program: the user agent up to the slash.
+    # The default field manager is the user agent up to its first slash.
     program = user_agent.partition("/")[0]
     if not program.isprintable():
         program = "".join(filter(str.isprintable, program))

@@ -47,7 +47,10 @@ def check_merged(call: Call, live: Object | None, merged: Object, applier: apply
 
 
 async def take_changed(call: Call, old: Object, new: Object, force: bool) -> None:
-    """Managers of other versions lose what `new` changes. Without `force` that is a Conflict. Raises ApiError."""
+    """Take the changed fields from the managers of other versions.
+
+    Without `force`, that is a Conflict. Raises ApiError.
+    """
     ignored = call.resource.strategy.reset_fields(call.info.subresource)
     for other, schema in _managed_in(call, new):
         before = await call.resource.convert(old, other)
@@ -80,7 +83,7 @@ async def renamed_fields(call: Call, live: Object, applier: apply.Manager) -> di
         there = await call.resource.convert(live, other)
         for manager, entry in managed.items():
             if manager.api_version == other.api_version:
-                # Who made a struct does not own all that is in it.
+                # The manager that created a struct does not own everything in it.
                 owned = field_set.intersection(entry.fields, typed.field_set_of(there, schema))
                 without = await call.resource.convert(typed.remove(there, owned, schema), call.resource.kind)
                 found[manager] = typed.compare(live, without, call.resource.schema or ANY).removed

@@ -24,7 +24,7 @@ MERGE_PATCH = "application/merge-patch+json"
 STRATEGIC = "application/strategic-merge-patch+json"
 APPLY = "application/apply-patch+yaml"
 TYPES = (JSON_PATCH, MERGE_PATCH, STRATEGIC, APPLY)
-CUSTOM_TYPES = (JSON_PATCH, MERGE_PATCH, APPLY)  # merge keys are marks on structs of Go
+CUSTOM_TYPES = (JSON_PATCH, MERGE_PATCH, APPLY)  # A strategic merge needs merge keys, which only Go structs have.
 DECODERS_TYPE = {
     JSON_PATCH: "[]handlers.jsonPatchOp",
     MERGE_PATCH: "map[string]interface {}",
@@ -35,7 +35,7 @@ REJECTED = "the server rejected our request due to an error in our request"
 
 @dataclass(frozen=True, slots=True)
 class Change:
-    """A decoded patch that is no apply."""
+    """A decoded patch other than an apply."""
 
     type: str
     document: Any
@@ -57,11 +57,11 @@ class Change:
                 )
         except patch.PatchError as error:
             if self.type == JSON_PATCH:
-                raise ApiError(422, "Invalid", REJECTED) from None  # upstream keeps the cause to itself
-            raise status.bad_request(str(error)) from None  # upstream answers most of these with 500
+                raise ApiError(422, "Invalid", REJECTED) from None  # Upstream does not report the cause.
+            raise status.bad_request(str(error)) from None  # Upstream responds to most of these with 500.
         own = {"apiVersion": api_version, "kind": kind}
         if self.type == STRATEGIC:
-            # The result is made into this type, whichever it names.
+            # The result gets this apiVersion and kind, whichever ones the patch names.
             patched |= {name: text for name, text in own.items() if isinstance(patched.get(name, ""), str)}
             shown = ""
         elif call.resource.kind.is_custom and schema is call.resource.schema:
@@ -148,7 +148,8 @@ async def handle(call: Call, subresource: str = "") -> Answer:
     async def apply_patch(old: Object) -> Object | Remove:
         current = call.resource.to_served(old)
         if patch_type == JSON_PATCH:
-            current = call.resource.with_zero_values(current)  # Its paths lead through what the client has read.
+            # The patch's paths refer to the object as the client read it.
+            current = call.resource.with_zero_values(current)
         patched = change.applied_to(call, current, call.resource.schema, kind.api_version, kind.kind, opts.validation)
         update.check_name(call, patched)
         return await _finish(call, patched, old, opts, subresource, tracked=False)

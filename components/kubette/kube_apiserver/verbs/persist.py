@@ -15,7 +15,7 @@ from kubette.kube_apiserver.verbs import allocating, verbatim
 
 
 def ttl_of(call: Call) -> int:
-    """Events expire; nothing else does."""
+    """Return an object's TTL. Only events expire."""
     return (
         int(call.core.config.options.event_ttl)
         if call.resource.stored.resource == "events" and not call.resource.stored.group
@@ -62,13 +62,13 @@ async def create(call: Call, obj: Object, dry_run: bool) -> Record:
         try:
             found = await store.find(namespace, name)
         except status.ApiError:
-            raise error from None  # what cannot be read is there all the same
+            raise error from None  # The object exists even if it cannot be read.
         raise _taken(store, name, found) from None
     return await call.resource.read_one(made)
 
 
 def _taken(store: Store, name: str, by: Record | None) -> status.ApiError:
-    """Whoever has just deleted the object learns why its name is not free yet."""
+    """Return the AlreadyExists error, which says so if the existing object is being deleted."""
     error = status.already_exists(store.kind.group_resource, name)
     if by is None or not meta.is_being_deleted(by.shared()):
         return error
@@ -101,9 +101,9 @@ async def _update(call: Call, change: Update, dry_run: bool, create: bool) -> Re
 
 
 def _check_defined(call: Call, name: str) -> None:
-    """Asked of the newest snapshot, and last: an object that is made while its definition goes would stay behind.
+    """Raise Forbidden if the resource's definition is being deleted.
 
-    Raises Forbidden.
+    This runs last and uses the newest snapshot, because an object created during that deletion would be left behind.
     """
     kind = call.resource.kind
     current = call.core.resources.by_group(kind.group, kind.resource)

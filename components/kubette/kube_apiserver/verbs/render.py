@@ -17,7 +17,7 @@ def encode(obj: Object) -> bytes:
 
 
 def partial_metadata(obj: Object, api_version: str) -> Object:
-    """PartialObjectMetadata: the object without all but its metadata."""
+    """Return the object as a PartialObjectMetadata, which has only its metadata."""
     return {"kind": "PartialObjectMetadata", "apiVersion": api_version, "metadata": obj.get("metadata") or {}}
 
 
@@ -101,7 +101,7 @@ def many(call: Call, records: Sequence[Record], metadata: Object) -> Answer:
     kind = "PartialObjectMetadataList" if call.form.transform else call.resource.kind.list_kind
     if call.form.is_protobuf:
         return finish(call, protobuf_encoding.list_of(api_version, kind, metadata, _items(call, records)))
-    if call.resource.kind.is_custom and not call.form.transform:  # a map upstream, so by the alphabet
+    if call.resource.kind.is_custom and not call.form.transform:  # Upstream uses a map here, so the keys are sorted.
         listed = orjson.dumps({"continue": "", **metadata}, option=orjson.OPT_SORT_KEYS)
         parts = (api_version.encode(), b",".join(_items(call, records)), kind.encode(), listed)
         return finish(call, b'{"apiVersion":"%b","items":[%b],"kind":"%b","metadata":%b}' % parts)

@@ -1,8 +1,8 @@
 """Which records a list or watch shows: a namespace, a label selector, a field selector.
 
-The name and the namespace are read off the key; labels and other fields are parsed once a record, and only when a
-selector asks. A list first passes over the records in whose bytes a wanted value does not even occur:
-`kubectl describe` looks for a few among all events.
+The name and the namespace are read off the key; labels and other fields are parsed once per record, and only when a
+selector asks. A list first skips the records in whose bytes a wanted value does not even occur: `kubectl describe`
+looks for a few among all events.
 """
 
 import re
@@ -14,7 +14,7 @@ from kubette.kube_apiserver.storage.record import Record
 
 Fields = Callable[[dict[str, Any]], dict[str, str]]
 KEY_FIELDS = frozenset({"metadata.name", "metadata.namespace"})
-_SPELT_AS_IT_IS = re.compile(r"[\w.-]+", re.ASCII)  # by every writer of JSON
+_SPELT_AS_IT_IS = re.compile(r"[\w.-]+", re.ASCII)  # No JSON encoder escapes these characters.
 _OF_ABSENT_FIELDS = ("0", "false")
 
 

@@ -19,7 +19,7 @@ from kubette.kube_apiserver.filters import bodies
 
 _STRING = r'"[^"\\]*(?:\\.[^"\\]*)*"'
 _MEMBER = re.compile(rf"\s*[{{,]\s*({_STRING})\s*:\s*")
-_ONE_LINE = str.maketrans("\t\r\n", "   ")  # a watch sends an object a line
+_ONE_LINE = str.maketrans("\t\r\n", "   ")  # A watch sends one object per line.
 
 
 def with_blanks(document: bytes, name: str) -> str:
@@ -35,7 +35,7 @@ def with_blanks(document: bytes, name: str) -> str:
             _, at = json.JSONDecoder().raw_decode(text, member.end())
             if json.loads(member[1]) == name:
                 found = text[member.end() : at].translate(_ONE_LINE)
-        orjson.loads(found)  # it is stored as it is, and this is what reads it
+        orjson.loads(found)  # The text is stored unchanged, so orjson must be able to read it.
     except (ValueError, RecursionError):
         return ""
     return found if " " in re.sub(_STRING, "", found) else ""

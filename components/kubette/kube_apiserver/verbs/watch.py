@@ -32,7 +32,8 @@ from kubette.kube_apiserver.verbs.selection import Selection
 from kubette.stdx.tasks import Scope
 
 BOOKMARK_S = 60.0  # "about every minute" (API concepts)
-CHUNK_BYTES = 256 * 1024  # written at once, but for the last frame: what a watcher that does not read can hold
+# The size of one write, not counting its last frame. This bounds the memory that a stalled watcher holds.
+CHUNK_BYTES = 256 * 1024
 WRITE_TIMEOUT_S = 60.0  # a peer that takes nothing for this long is gone
 # A busy server lets changes collect for this long after each write to a watcher. Each is a system call, and wakes a
 # client that competes for the core.
@@ -85,7 +86,7 @@ class _Chunks:
     async def send(self, frames: Iterable[bytes]) -> None:
         for piece in _pieces(frames):
             await self._writer.write(piece, drain=False)
-            if self._connection.writing_paused:  # only then a timer: it costs as much as the writing
+            if self._connection.writing_paused:  # Start a timer only now, because it costs as much as the write.
                 async with _patience(self._connection):
                     await self._writer.drain()
 
@@ -143,7 +144,7 @@ async def handle(call: Call) -> Answer | web.StreamResponse:
 
 
 async def _discard_input(socket: web.WebSocketResponse) -> None:
-    """Only reading responds to the client's pings and to its close."""
+    """Read and discard the client's messages, because only reading handles its pings and its close."""
     async for _ in socket:
         pass
 
@@ -172,10 +173,10 @@ class Watcher:
         except ApiError as error:
             await sink.send([self._plain(watch.ERROR, error.to_status())])
         except HistoryGone:
-            # Not only closed: watched again from where it was, it might be shown the events of another history.
+            # Closing is not enough. The client would resume, and might get the events of another history.
             await sink.send([self._plain(watch.ERROR, status.expired().to_status())])
         except LostPlace:
-            # Closing is the message: the client watches again from where it was and is told 410 if that is gone.
+            # Just close. The client resumes from its last revision, and gets a 410 if that is gone.
             return
         except TimeoutError:
             return

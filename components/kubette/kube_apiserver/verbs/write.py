@@ -122,7 +122,7 @@ def track_create(call: Call, obj: Object, options: WriteOptions) -> None:
     resource = call.resource
     resource.strategy.default(obj)
     if resource.strategy.initial_status is not None and resource.kind.has_status():
-        obj.pop("status", None)  # not the client's to give, so not the client's to own
+        obj.pop("status", None)  # The client may not set the status, so it must not own it.
     _track_as_served(call, None, obj, options.manager, call.core.now())
 
 
@@ -158,7 +158,7 @@ async def _admit_create(call: Call, obj: Object, options: WriteOptions) -> Objec
         "generation",
     ):
         metadata.pop(name, None)
-    call.resource.strategy.default(obj)  # again, for the status that was taken away: webhooks see its defaults
+    call.resource.strategy.default(obj)  # Default the dropped status too, so that webhooks see its defaults.
     return await _mutated(call, attributes(call, Operation.create, obj, None, options.dry_run))
 
 
@@ -243,7 +243,7 @@ def expected_version(obj: Object) -> str:
 
 
 def check_update(call: Call, obj: Object, old: Object) -> None:
-    """Preconditions an update carries in itself: name, uid, resourceVersion. Fills in what only the server knows."""
+    """Check an update's name, uid and resourceVersion, and fill in the fields that the server manages."""
     resource = call.resource
     group_resource = resource.kind.group_resource
     metadata = meta.metadata(obj)
@@ -260,8 +260,8 @@ def check_update(call: Call, obj: Object, old: Object) -> None:
     _check_uid_precondition(call, obj, old)
     for field in ("uid", "creationTimestamp", "deletionTimestamp", "deletionGracePeriodSeconds", "generation"):
         if field in old_metadata:
-            # An absent field is not a removal: what the server wrote stays; so do its times. Another grace period is
-            # refused by validation.
+            # Omitting a field does not remove the values and timestamps that the server wrote. Validation refuses a
+            # different grace period.
             if field in ("generation", "creationTimestamp", "deletionTimestamp") or field not in metadata:
                 metadata[field] = old_metadata[field]
         elif field == "generation":
@@ -304,7 +304,7 @@ async def _prepare_update(
         zero_values.layout_of(stored_schema(call), call.resource.minor).drop_added(obj, old)
     call.resource.strategy.default(obj)
     attrs = attributes(call, Operation.update, obj, old, options.dry_run)
-    is_admitted = subresource == "scale"  # as a Scale
+    is_admitted = subresource == "scale"  # It was already admitted as a Scale.
     mutated = obj if is_admitted else await _mutated(call, attrs)
     # Admission has judged the metadata as it was sent, and its refusal comes before a conflict.
     check_update(call, obj, old)
@@ -327,7 +327,7 @@ def _track_update(call: Call, said: Object, mutated: Object, old: Object, manage
     """Update the managed fields. The manager owns what it sent, and nobody owns a webhook's or a policy's changes."""
     if said is not mutated:
         call.resource.strategy.prepare_for_update(said, old, subresource, call.context())
-    time = "" if subresource == "scale" else call.core.now()  # upstream loses it on the way from the Scale
+    time = "" if subresource == "scale" else call.core.now()  # Upstream loses the time when it converts from the Scale.
     _track_as_served(call, old, said, manager, time, subresource)
     restore(mutated["metadata"], said["metadata"], "managedFields")
 

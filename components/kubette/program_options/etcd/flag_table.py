@@ -67,7 +67,7 @@ def sections() -> dict[str, list[Flag]]:
 
 
 def deprecations(changed: set[str]) -> list[str]:
-    """Upstream's warnings for what was said by an older name."""
+    """Return upstream's warnings for the deprecated flag names that were used."""
     lines = [
         f"--{name} is deprecated in v3.6 and will be decommissioned in v3.7. Use '--{newer}' instead."
         for name, newer in RENAMED.items()
@@ -92,7 +92,7 @@ def strings(text: str) -> tuple[str, ...]:
 
 
 def urls(text: str) -> tuple[str, ...]:
-    """URLs of listeners or members. Raises ValueError with upstream's words."""
+    """Parse the URLs of listeners or members. Raises ValueError with upstream's words."""
     found = strings(text)
     return url_rules.checked(found) if found else ()
 

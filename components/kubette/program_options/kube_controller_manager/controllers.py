@@ -2,7 +2,7 @@
 default.
 
 A class is imported only when its controller runs. The names are upstream's (`kube-controller-manager --help`), v1.28
-and later; the aliases are those of before.
+and later; the aliases are the older names.
 """
 
 from collections.abc import Sequence

@@ -1,10 +1,10 @@
 """Pure: the fields of KubeletConfiguration (v1beta1): their types, the release that brought them, the flag of each, and
 what has no effect here.
 
-A field that the release does not know is passed over, as upstream's lenient decoding
-does; a value of the wrong type is an error in the words of Go's JSON decoder. A field whose matter does not exist on a
-machine of ours (swap, for example) is taken, and `without_effect` names it for the log when it asks
-for something. If such a field concerns security, `refusals` names it instead, and no new cluster may have it.
+A field that the release does not know is ignored, as upstream's lenient decoding does; a value of the wrong type is an
+error in the words of Go's JSON decoder. A field for something that our machines lack (swap, for example) is accepted,
+and `without_effect` names it for the log when it asks for something. If such a field concerns security, `refusals`
+names it instead, and no new cluster may have it.
 """
 
 from collections.abc import Iterator, Mapping

@@ -76,7 +76,7 @@ def _is_windows(spec: k8s.PodSpec) -> bool:
 
 
 def _has_own_users(spec: k8s.PodSpec) -> bool:
-    """Root in a user namespace is nobody outside."""
+    """Return whether the pod has a user namespace, whose root has no privileges on the host."""
     return spec.get("hostUsers") is False
 
 
@@ -238,7 +238,7 @@ _SECCOMP_TYPES = ("RuntimeDefault", "Localhost")
 
 
 def _seccomp_annotations(metadata: k8s.ObjectMeta, spec: k8s.PodSpec) -> Violation | None:
-    """Before v1.19 the profile was an annotation."""
+    """Check the seccomp annotations, which held the profile before v1.19."""
     annotations = metadata.get("annotations") or {}
     keys = {_SECCOMP_POD, *(_SECCOMP_CONTAINER + container["name"] for container in all_containers(spec))}
     bad = sorted(
@@ -275,7 +275,7 @@ _SYSCTLS = frozenset(
         *("net.ipv4.ping_group_range", "net.ipv4.ip_unprivileged_port_start"),
     }
 )
-# What became safe later, by release.
+# The sysctls that became safe later, by release.
 _SYSCTLS_SINCE: dict[int, frozenset[str]] = {
     27: frozenset({"net.ipv4.ip_local_reserved_ports"}),
     29: frozenset(
@@ -431,7 +431,7 @@ _CHECKS: dict[str, dict[str, tuple[Revision, ...]]] = {
 
 @cache
 def _checks(level: str, minor: int) -> tuple[Check, ...]:
-    """Baseline first, then by name: the order of the sentences."""
+    """Return a level's checks in the order of their messages: baseline first, then by name."""
     chosen: dict[str, Revision] = {}
     for each in (BASELINE, RESTRICTED) if level == RESTRICTED else (BASELINE,):
         for name, revisions in _CHECKS[each].items():

@@ -1,4 +1,4 @@
-"""Pure: a PodSecurityConfiguration: what holds where a namespace has no labels, and who is exempt."""
+"""Pure: a PodSecurityConfiguration, which has the defaults for unlabelled namespaces and the exemptions."""
 
 from collections.abc import Callable, Iterable
 from dataclasses import dataclass

@@ -18,8 +18,8 @@ from kubette.kube_apiserver.admission.pod_security.policy import PREFIX, PRIVILE
 from kubette.kube_apiserver.lister import Lister
 from kubette.stdx.mappings import get_in
 
-PODS_MAX = 3000  # that are looked at when a namespace's labels change
-PODS_AT_ONCE = 100  # before other requests have their turn
+PODS_MAX = 3000  # the most pods that are checked when a namespace's labels change
+PODS_AT_ONCE = 100  # pods checked before yielding to other requests
 
 # Where the pod, or its template, is in each kind.
 _TEMPLATES = {
@@ -33,7 +33,7 @@ _TEMPLATES = {
     ("batch", "jobs"): ("spec", "template"),
     ("batch", "cronjobs"): ("spec", "jobTemplate", "spec", "template"),
 }
-# Those that do not change what a pod may do.
+# The subresources that do not change what a pod may do.
 _HARMLESS = frozenset({"exec", "attach", "binding", "eviction", "log", "portforward", "proxy", "status"})
 
 
@@ -120,7 +120,7 @@ class PodSecurity(Plugin):
     def _evaluate(
         self, attrs: AdmissionAttributes, wanted: Policy, metadata: k8s.ObjectMeta, spec: k8s.PodSpec, is_enforced: bool
     ) -> None:
-        """Hold a pod against the namespace's three standards. Raises Forbidden."""
+        """Check a pod against the namespace's three standards. Raises Forbidden."""
         found: dict[Standard, str] = {}
 
         def violations(standard: Standard) -> str:
@@ -159,7 +159,7 @@ class PodSecurity(Plugin):
     async def _namespace(self, attrs: AdmissionAttributes[k8s.Namespace]) -> None:
         """Check a namespace's labels, and warn of the pods that a stricter standard would refuse.
 
-        Raises Invalid for labels that mean nothing.
+        Raises Invalid for invalid labels.
         """
         assert attrs.object is not None
         labels = meta.labels(attrs.object)

@@ -1,7 +1,7 @@
 """Pure: which level of the Pod Security Standards holds in a namespace, by its labels.
 
-What a label says wrongly is refused when it is written; what is stored wrongly anyway errs on the strict side for
-`enforce` and on the quiet one for `audit` and `warn`.
+An invalid label is refused when it is written. If one is stored anyway, it is read strictly for `enforce` and leniently
+for `audit` and `warn`.
 """
 
 import re
@@ -90,8 +90,8 @@ def of_labels(labels: Mapping[str, str], defaults: Policy) -> tuple[Policy, list
         found[mode] = standard
     enforce = found["enforce"]
     warn = found["warn"]
-    # Who asks for more than the warnings say is warned of as much, so that a Deployment whose pods will be refused says
-    # so.
+    # Without its own label, `warn` follows a stricter `enforce`. So a Deployment whose pods would be refused gets a
+    # warning.
     if (
         labels.get(PREFIX + "enforce") in LEVELS
         and PREFIX + "warn" not in labels

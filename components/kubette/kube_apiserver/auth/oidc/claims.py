@@ -131,7 +131,7 @@ def _extra(claims: Claims, mappings: Mapping[str, Expression]) -> dict[str, tupl
 
 
 def _strings_of_result(expression: Expression, result: Any, error_prefix: str) -> tuple[str, ...]:
-    """Null and empty strings count as no value."""
+    """Convert an expression's result to strings. Null and empty strings count as no value."""
     if result is None:
         return ()
     items = result if isinstance(result, list) else [result]

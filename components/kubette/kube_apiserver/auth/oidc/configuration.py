@@ -352,5 +352,5 @@ def _bundle_problem(bundle: str) -> str:
 
 
 def ascii_only(bundle: str) -> str:
-    """OpenSSL takes only ASCII. Other characters can only be in comments between the certificates."""
+    """Reduce a PEM text to ASCII for OpenSSL. Other characters can only be in comments between the certificates."""
     return bundle.encode("ascii", "replace").decode()

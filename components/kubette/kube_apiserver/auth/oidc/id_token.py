@@ -42,7 +42,7 @@ class IdToken:
 
 
 def parse(text: str) -> IdToken | None:
-    """Return None for what is not a compact JWT with an issuer."""
+    """Parse a token. Return None unless it is a compact JWT with an issuer."""
     parts = text.split(".")
     claims = _json_object(parts[1]) if len(parts) == 3 else None
     if claims is None or not isinstance(claims.get("iss"), str):
@@ -91,7 +91,7 @@ def check(token: IdToken, audiences: Sequence[str], now: float) -> float:
 
 
 def _time(claims: dict[str, Any], name: str) -> float:
-    """Some providers write a time as a string of digits. A missing time is Go's zero time, which is long past."""
+    """Read a time, which some providers write as a string. A missing one is Go's zero time, which is long past."""
     value = claims.get(name)
     if value is None:
         return _GO_ZERO_TIME

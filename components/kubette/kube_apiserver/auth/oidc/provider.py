@@ -176,7 +176,7 @@ class Provider:
         return False
 
     async def _refresh_keys(self) -> None:
-        """Requests that arrive during a fetch share its result. Raises Unauthorized."""
+        """Fetch the keys again. Requests that arrive during a fetch share its result. Raises Unauthorized."""
         fetches_before = self._fetches
         async with self._fetching:
             if self._fetches == fetches_before:

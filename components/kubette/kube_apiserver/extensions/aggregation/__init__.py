@@ -1,1 +1,1 @@
-"""Group-versions that other servers answer, each named by an APIService (upstream: kube-aggregator)."""
+"""Group-versions that other servers serve, each named by an APIService (upstream: kube-aggregator)."""

@@ -1,6 +1,7 @@
-"""The way to the server of an APIService, and what this server asks it on its own account.
+"""Finds the server of an APIService, and sends it this server's own requests.
 
-The other server trusts --proxy-client-cert-file, and takes the user from the X-Remote-* headers of who shows it.
+That server trusts --proxy-client-cert-file, and takes the user from the X-Remote-* headers of a client that presents
+it.
 """
 
 import asyncio
@@ -21,7 +22,7 @@ log = logs.logger(__name__)
 
 
 TIMEOUT_S = 5.0
-PROBED_MAX = 5  # endpoints; one that answers is enough
+PROBED_MAX = 5  # The most endpoints that are probed. One response is enough.
 _OURSELVES = {"X-Remote-User": "system:kube-aggregator", "X-Remote-Group": PRIVILEGED_GROUP}
 
 

@@ -1,7 +1,7 @@
-"""Follows APIServices: whether their servers answer, and what they serve, which goes into the catalogue.
+"""Follows APIServices: whether their servers respond, and what they serve, which goes into the catalogue.
 
-Each API server goes by its own probes. It writes the condition after a probe only, so two that disagree do not write
-against each other without pause.
+Each API server goes by its own probes. It writes the condition after a probe only, so two that disagree do not
+overwrite each other in a tight loop.
 """
 
 import asyncio
@@ -31,7 +31,7 @@ log = logs.logger(__name__)
 PERIOD_S = 30.0
 RETRY = Backoff(base_s=0.2, cap_s=10.0, factor=2.0, jitter=0.1)
 PAUSE_S = 0.05  # endpoints change in bursts
-OPENAPI_PERIOD_S = 300.0  # and whenever the endpoints or the resources are others
+OPENAPI_PERIOD_S = 300.0  # It is also fetched whenever the endpoints or the resources change.
 
 
 @dataclass(slots=True)
@@ -114,7 +114,7 @@ class Aggregator:
             remote.is_available = found.is_available
             if not found.is_available:
                 remote.api = replace(remote.api, is_current=False)
-            # Before the condition: who has waited for it finds the kinds.
+            # Do this before writing the condition, so that a client that waits for it finds the kinds.
             self._publish()
             if (stored := await self._core.lister.get(*API_SERVICES, "", name)) is not None:
                 await registration.report(self._core, stored, found)

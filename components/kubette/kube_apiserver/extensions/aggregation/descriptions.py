@@ -1,6 +1,6 @@
-"""Pure: what another server says of itself, made fit to stand in this one's documents.
+"""Pure: converts an aggregated server's description of itself for use in this server's documents.
 
-What is malformed must not spoil those for everybody.
+A malformed description must not break those documents for everybody.
 """
 
 from kubette.apimachinery import codec, validation

@@ -10,7 +10,7 @@ from kubette.kube_apiserver.kinds.apiregistration.conditions import Availability
 
 API_SERVICES = ("apiregistration.k8s.io", "apiservices")
 DEFINITIONS = ("apiextensions.k8s.io", "customresourcedefinitions")
-MANAGED = "kube-aggregator.kubernetes.io/automanaged"  # "true" on those that go with their last definition
+MANAGED = "kube-aggregator.kubernetes.io/automanaged"  # "true" on APIServices that are deleted with their last CRD
 
 
 async def reconcile(core: Core) -> None:
@@ -34,7 +34,7 @@ async def reconcile(core: Core) -> None:
 
 
 async def report(core: Core, api_service: k8s.APIService, found: Availability) -> None:
-    """Write the condition, if it is news. Raises ApiError."""
+    """Write the condition if it has changed. Raises ApiError."""
     status = conditions.status_of(api_service, found, core.now())
     if status != api_service.get("status"):
         await Loopback(core).update(*API_SERVICES, {**api_service, "status": status}, "status")

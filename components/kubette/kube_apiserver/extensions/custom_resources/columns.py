@@ -18,7 +18,7 @@ AGE: k8s.CustomResourceColumnDefinition = {
     "name": "Age",
     "type": "date",
     "jsonPath": ".metadata.creationTimestamp",
-}  # of a version that names none
+}  # the column of a version that declares none
 
 
 @cache

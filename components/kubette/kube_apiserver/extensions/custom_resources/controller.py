@@ -1,5 +1,5 @@
-"""Writes the status of CustomResourceDefinitions, and deletes the objects of those that are to go (upstream's naming,
-establishing and finalizing controllers).
+"""Writes the status of CustomResourceDefinitions, and deletes the objects of those that are being deleted (upstream's
+naming, establishing and finalizing controllers).
 
 Every API server runs it. They agree on who gets a contested name: each decides in the order of etcd's revisions, and
 writes with a precondition.
@@ -81,7 +81,10 @@ class Controller:
         return True
 
     async def _write(self, crd: k8s.CustomResourceDefinition) -> bool:
-        """Afterwards the cache has this write, or the one that was faster: the next decision counts on it."""
+        """Write the status, and wait until the cache has this write or a competing one.
+
+        The next decision needs that.
+        """
         is_written = False
         try:
             await self._loopback.update(GROUP, RESOURCE, crd, "status")
@@ -132,9 +135,9 @@ class Controller:
         return conditions.DELETION_IN_PROGRESS
 
     async def _delete(self, definition: Definition, objects: list[Object]) -> list[str]:
-        """Returns the first refusals.
+        """Delete the objects, and return the first few error messages.
 
-        By UID, so that a server which is late takes nothing from a definition made anew under the same name.
+        They are deleted by UID, so that a lagging server deletes nothing of a new definition with the same name.
         """
         refusals: list[str] = []
         pending = iter(objects)

@@ -1,4 +1,4 @@
-"""Between the versions of a custom resource.
+"""Converts between the versions of a custom resource.
 
 Its store and its watch cache hold objects as they were written, each in the storage version of its day. They are
 pruned, defaulted and converted when they are read, once for each version and revision. So a webhook that is down fails
@@ -22,7 +22,7 @@ from kubette.kube_apiserver.extensions.webhooks.client import WebhookClient, Web
 from kubette.kube_apiserver.storage.record import Record
 from kubette.stdx import derived
 
-BATCH_BYTES = 512 * 1024  # of the objects of one review: many servers take no body above a megabyte
+BATCH_BYTES = 512 * 1024  # The size of one review's objects. Many servers accept no body above a megabyte.
 
 
 class Converter:
@@ -43,7 +43,7 @@ class Converter:
         self.mark = object()
 
     async def loaded(self, objects: list[Object], api_version: str) -> list[Object]:
-        """Objects of etcd, which are changed. Their defaults are those of the version that they lay in."""
+        """Prune and default objects from etcd in place, by the version that they were stored in. Then convert them."""
         for obj in objects:
             decoder = self.decoders.get(obj.get("apiVersion", ""))
             if decoder is None:

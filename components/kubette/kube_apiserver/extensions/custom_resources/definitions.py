@@ -48,7 +48,7 @@ class Versions(NamedTuple):
 
 
 def stamp_of(crd: k8s.CustomResourceDefinition) -> str:
-    """Changes when the definitions do."""
+    """Return a value that changes whenever the definitions do."""
     return f"{meta.uid(crd)} {meta.generation(crd)} {sorted(conditions.accepted_names(crd).items())}"
 
 

@@ -1,7 +1,7 @@
 """Pure: a definition's schema as /openapi shows it.
 
-Version 2 has no words for null or for alternatives, and clients that read it refuse fields that it does not list: what
-it cannot say is left open there.
+OpenAPI v2 cannot express null or alternatives, and its clients refuse fields that it does not list. So the parts that
+it cannot express are left unconstrained there.
 """
 
 from kubette.api.kinds import Kind

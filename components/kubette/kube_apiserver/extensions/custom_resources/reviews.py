@@ -13,7 +13,7 @@ from kubette.kube_apiserver.kinds.shared.client_config import REVIEW_VERSIONS
 
 
 class BadAnswer(Exception):
-    """The text continues "conversion webhook for … "."""
+    """The webhook's response is invalid. The message follows the words "conversion webhook for … "."""
 
 
 def request(understood: Sequence[str], uid: str, objects: list[Object], api_version: str) -> Object:

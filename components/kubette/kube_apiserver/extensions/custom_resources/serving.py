@@ -25,7 +25,7 @@ log = logs.logger(__name__)
 
 GROUP = "apiextensions.k8s.io"
 RESOURCE = "customresourcedefinitions"
-DRAIN_S = 5.0  # for which the cache of a resource that is gone is left to its last watchers
+DRAIN_S = 5.0  # how long a deleted resource's cache is kept for its last watchers
 RESYNC_S = 300.0
 
 
@@ -91,7 +91,7 @@ class Serving:
         if not meta.is_condition_true(crd, "Established") or self.overlaps(crd):
             return None
         versions = self.versions.get(meta.name(crd))
-        # A definition ceases to be deleted when etcd is restored.
+        # A restore of etcd can undo a definition's deletion.
         is_revived = (
             versions is not None
             and not meta.is_being_deleted(crd)

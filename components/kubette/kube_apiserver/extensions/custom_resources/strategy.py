@@ -18,7 +18,7 @@ if TYPE_CHECKING:
     from kubette.kube_apiserver.expressions.schema_rules import Rules
 
 
-# Rules count on types, presence and sizes: their cost was estimated by them.
+# CEL rules rely on types, required fields and sizes, from which their cost was estimated.
 _BLOCKING = frozenset(
     {"FieldValueNotSupported", "FieldValueRequired", "FieldValueTooLong", "FieldValueTooMany", "FieldValueTypeInvalid"}
 )
@@ -29,7 +29,7 @@ _NOT_CHECKED = (
 
 
 class CustomStrategy(Strategy[Object]):
-    """Defaults are not its business: they come with decoding."""
+    """The strategy of a custom resource. It sets no defaults, because decoding has done that."""
 
     has_generation = True
     allow_unconditional_update = False
@@ -47,8 +47,8 @@ class CustomStrategy(Strategy[Object]):
             if scale
             else None
         )
-        # The rules that the object validated last breaks where it did not change. `warnings` follows validation without
-        # an await.
+        # The violations that ratcheting tolerated in the last validated object. This is safe because `warnings` follows
+        # validation without an await.
         self._tolerated: list[str] = []
 
     @cached_property

@@ -59,7 +59,7 @@ class Mutator:
                 for error in errors
                 if error and not policy.ignores_failures
             ]
-        # Unlike a webhook, a policy that is willing runs again after any mutation, its own too.
+        # Unlike a webhook, a policy that asks for reinvocation runs again after any mutation, including its own.
         rounds.invoked(None, changed=has_mutated, if_needed=False)
         rounds.end(attrs.object)
         if denials:

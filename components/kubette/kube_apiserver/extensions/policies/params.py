@@ -12,7 +12,7 @@ from kubette.kube_apiserver.storage import keys
 
 
 class Misconfigured(Exception):
-    """A policy cannot be asked; its failure policy decides."""
+    """A policy cannot be evaluated; its failure policy decides."""
 
 
 def definition_of(catalogue: Catalogue, param_kind: k8s.ParamKind) -> Definition | None:
@@ -60,9 +60,9 @@ def _described(user: UserInfo) -> str:
 
 
 class ParamAccess(Plugin):
-    """A policy's message can show its parameters, Secrets for instance: who names them must be allowed to read them.
+    """Requires that a user who names a policy's parameters may read them.
 
-    This cannot be switched off.
+    A policy's message can reveal its parameters, which may be Secrets. This check cannot be switched off.
     """
 
     name = "ParamAccess"

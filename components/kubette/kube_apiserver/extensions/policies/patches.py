@@ -14,7 +14,7 @@ from kubette.apimachinery.schema import Schema
 
 
 class MutationError(Exception):
-    """The policy's failure policy decides."""
+    """A mutation has failed. The policy's failure policy decides what happens."""
 
 
 def with_json_patch(obj: Object, operations: Any, schema: Schema) -> Object:
@@ -43,7 +43,7 @@ def with_json_patch(obj: Object, operations: Any, schema: Schema) -> Object:
 
 
 def with_configuration(obj: Object, configuration: Any, schema: Schema) -> Object:
-    """Merged as by a server-side apply, but nobody comes to own a field. Raises MutationError."""
+    """Merge a configuration like server-side apply, but without recording owners. Raises MutationError."""
     if not isinstance(configuration, Constructed):
         raise MutationError(f"unsupported return type from ApplyConfiguration expression: {type_of(configuration)}")
     plain = _Json().of(configuration)

@@ -14,7 +14,7 @@ if TYPE_CHECKING:
     from kubette.kube_apiserver.extensions.policies.mutating import Mutator
     from kubette.kube_apiserver.extensions.policies.validating import Validator
 
-# A policy can always be taken back, and cannot keep anybody from being authenticated or authorized.
+# These are exempt, so that a policy can always be removed and cannot block authentication or authorization.
 _EXEMPT_GROUPS = ("authentication.k8s.io", "authorization.k8s.io")
 
 

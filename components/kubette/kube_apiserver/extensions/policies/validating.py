@@ -18,7 +18,7 @@ from kubette.stdx.clock import SYSTEM_CLOCK
 _CODES = {"Unauthorized": 401, "Forbidden": 403, "RequestEntityTooLarge": 413}
 _AUDIT_KEY = "validation.policy.admission.k8s.io/validation_failure"
 _AUDITED_MAX = 50
-_ALL_AUDITED_SINCE = 37  # before, the first failure only
+_ALL_AUDITED_SINCE = 37  # Earlier releases audit only the first failure.
 
 
 class Validator:

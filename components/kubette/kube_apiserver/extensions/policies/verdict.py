@@ -15,7 +15,7 @@ class Failure(NamedTuple):
     position: int  # of the validation
     message: str
     reason: str = ""
-    is_error: bool = False  # the expression could not say
+    is_error: bool = False  # The expression could not be evaluated.
 
 
 @dataclass(slots=True)

@@ -1,1 +1,1 @@
-"""Servers that the API server asks by HTTPS: for admission and for conversion."""
+"""Calls admission and conversion webhooks over HTTPS."""

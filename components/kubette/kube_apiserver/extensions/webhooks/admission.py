@@ -1,8 +1,8 @@
 """The plugins MutatingAdmissionWebhook and ValidatingAdmissionWebhook.
 
-Mutating webhooks are asked one after another, in the order of their configurations' names, each about what the one
-before has left; validating ones all at once. Configurations are read from the watch cache at each request: nothing is
-derived from them that could be out of date.
+Mutating webhooks are asked one after another, in the order of their configurations' names, each with the previous one's
+result. Validating webhooks are called all at once. Configurations are read from the watch cache at each request:
+nothing is derived from them that could be out of date.
 """
 
 import asyncio
@@ -73,7 +73,7 @@ class _Webhooks(Plugin):
         return not matching.is_exempt(attrs)
 
     async def _hooks(self) -> list[tuple[str, k8s.MutatingWebhook]]:
-        """Each with the name of its configuration."""
+        """Return all webhooks, each with the name of its configuration."""
         found = await self._means.lister.list(matching.GROUP, self.resource)
         return [(meta.name(one), hook) for one in sorted(found, key=meta.name) for hook in one.get("webhooks") or ()]
 
@@ -202,7 +202,7 @@ class ValidatingAdmissionWebhook(_Webhooks):
             self._call(attrs, one, f"failed-open.validating.{_ANNOTATIONS}/round_0_index_{index}")
             for index, one in enumerate(invocations)
         )
-        # All are heard out: the warnings of one are told with the refusal of another.
+        # Wait for all webhooks, so that one's warnings are returned along with another's denial.
         for outcome in await asyncio.gather(*calls, return_exceptions=True):
             if isinstance(outcome, BaseException):
                 raise outcome

@@ -11,7 +11,7 @@ from kubette.kube_apiserver.extensions.services import Address
 
 
 class Identity(NamedTuple):
-    """The server of `config` is yet to be filled in."""
+    """The credentials for a webhook. The server in `config` is filled in later."""
 
     config: ClientConfig
     headers: dict[str, str]

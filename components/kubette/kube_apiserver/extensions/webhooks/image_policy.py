@@ -63,7 +63,7 @@ class ImagePolicyWebhook(Plugin):
         """
         self._connections = connections
         self._clock = clock
-        self._answers = derived.Dict[bytes, tuple[float, Object]]()  # by question: until when, and the status
+        self._answers = derived.Dict[bytes, tuple[float, Object]]()  # the expiry and the status, by request
         try:
             if not isinstance(document, dict):
                 raise ShapeError("no config specified")
@@ -157,7 +157,7 @@ def _question(pod: k8s.Pod, namespace: str, subresource: str) -> bytes:
 
 
 def _seconds(given: int | None, unit_s: float, *, default_s: float, min_s: float, max_s: float) -> float:
-    """0 means the default, -1 none."""
+    """Convert a configured duration to seconds. 0 selects the default, and -1 means no time at all."""
     if not given or given == -1:
         return 0 if given else default_s
     if not min_s <= given * unit_s <= max_s:

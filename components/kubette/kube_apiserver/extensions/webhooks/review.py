@@ -1,4 +1,4 @@
-"""Pure: an AdmissionReview, and what a webhook's answer to it means."""
+"""Pure: an AdmissionReview, and what a webhook's response to it means."""
 
 import base64
 from dataclasses import dataclass
@@ -79,7 +79,7 @@ def _fault(asked: Object, answer: Object, may_patch: bool) -> str:
     response = answer.get("response")
     if response is None:
         return "webhook response was absent"
-    if asked["apiVersion"] != _V1:  # the older version asked for no more
+    if asked["apiVersion"] != _V1:  # v1beta1 has no further requirements.
         return ""
     if response.get("uid") != asked["request"]["uid"]:
         return f"expected response.uid={show(asked['request']['uid'])}, got {show(response.get('uid', ''))}"

@@ -1,4 +1,4 @@
-"""Pure: whether client-go can read a JSONPath (`spec.validations[0].expression`), and its words if not.
+"""Pure: whether client-go can read a JSONPath (`spec.validations[0].expression`), and its error if not.
 
 `apimachinery.jsonpath` evaluates templates, and finds a fault only where a document leads it. This is about syntax
 alone.
@@ -27,7 +27,7 @@ _ESCAPE = r"\\(?:[abfnrtv\\]|x[0-9a-fA-F]{2}|[0-3][0-7]{2}|u[0-9a-fA-F]{4}|U[0-9
 
 
 def fault(path: str) -> str:
-    """Empty if there is none."""
+    """Return the path's syntax error, or an empty string."""
     template = path + "}"
     at = 0
     descends = False

@@ -4,4 +4,4 @@ from kubette.kube_apiserver.kinds.admissionregistration.webhook_configuration im
 
 
 class ValidatingWebhookConfigurationStrategy(WebhookConfigurationStrategy):
-    """They have nothing that the mutating ones lack."""
+    """Needs only the shared rules, because validating webhooks have no field that mutating ones lack."""

@@ -44,7 +44,7 @@ class WebhookConfigurationStrategy(Strategy[k8s.ValidatingWebhookConfiguration])
     def validate_transition(
         self, obj: k8s.ValidatingWebhookConfiguration, old: k8s.ValidatingWebhookConfiguration
     ) -> Errors:
-        """Conditions that are stored already may use what a newer release had."""
+        """Validate the webhooks. Match conditions that are already stored may use a newer release's features."""
         stored = {one["expression"] for hook in old.get("webhooks") or () for one in hook.get("matchConditions") or ()}
         errors: Errors = []
         seen: set[str] = set()

@@ -16,7 +16,7 @@ from kubette.kube_apiserver.kinds.shared.walk import Field
 CLEANUP_FINALIZER = "customresourcecleanup.apiextensions.k8s.io"
 APPROVAL_ANNOTATION = "api-approved.kubernetes.io"
 _APPROVAL_POLICY = "see https://github.com/kubernetes/enhancements/pull/1111"
-# Names compete within a group: those of paths with each other, and those of kinds.
+# Names must be unique within a group. Resource names conflict with each other, and so do kind names.
 _NAME_POOLS = (("plural", "singular", "shortNames"), ("kind", "listKind"))
 
 
@@ -126,7 +126,7 @@ def _established(crd: k8s.CustomResourceDefinition, has_names: bool) -> Conditio
 
 
 def _non_structural(crd: k8s.CustomResourceDefinition) -> Condition:
-    """Such a definition cannot be created any more; the etcd of a cluster from the days of v1beta1 may hold one."""
+    """Return the NonStructuralSchema condition. Only a definition stored in the days of v1beta1 can need it."""
 
     def violations() -> Iterator[field_errors.FieldError]:
         spec = Field(crd)["spec"]
@@ -139,7 +139,7 @@ def _non_structural(crd: k8s.CustomResourceDefinition) -> Condition:
 
 
 def approval(crd: k8s.CustomResourceDefinition) -> Condition | None:
-    """Groups of the Kubernetes project say where they were reviewed. None for all others."""
+    """Return the approval condition for a group of the Kubernetes project, or None for any other group."""
     if not f".{crd['spec'].get('group', '')}".endswith((".k8s.io", ".kubernetes.io")):
         return None
     said = meta.annotations(crd).get(APPROVAL_ANNOTATION, "")

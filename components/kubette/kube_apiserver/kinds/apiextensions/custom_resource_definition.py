@@ -1,6 +1,6 @@
-"""Pure: CustomResourceDefinition. What is asked of its schemas is in `extensions.custom_resources`.
+"""Pure: CustomResourceDefinition. Its schemas are checked in `custom_schemas`.
 
-Errors name the fields of upstream's internal form, in which what all versions have alike stands once, beside them:
+Errors name the fields of upstream's internal form, which moves a value that all versions share to the top level:
 `spec.validation.openAPIV3Schema`.
 """
 
@@ -170,7 +170,7 @@ def _spec(crd: k8s.CustomResourceDefinition, old: k8s.CustomResourceDefinition |
     shared = spec.showing(common)
     own = spec["versions"].showing([without_keys(version, common) for version in versions])
     former = _schemas(old) if old is not None else []
-    # What an older cluster let in may stay as it is.
+    # A value that an older cluster has accepted may stay.
     is_legacy = old is not None and old["spec"].get("preserveUnknownFields") and spec["preserveUnknownFields"].value
 
     def schema_errors(holder: Field, users: list[k8s.CustomResourceDefinitionVersion]) -> list[FieldError]:
@@ -348,7 +348,7 @@ def _conversion(crd: k8s.CustomResourceDefinition, old: k8s.CustomResourceDefini
         yield from config.required("required when strategy is set to Webhook")
     else:
         yield from config.check(client_config.validate)
-        # A placeholder keeps a new definition from being established; one that works may not be broken.
+        # A placeholder only keeps a new definition from being established. A working CA bundle may not be broken.
         if (
             old is not None
             and meta.is_condition_true(old, "Established")

@@ -3,7 +3,7 @@
 from kubette.apimachinery.objects import Object
 
 API_VERSION = "apiextensions.k8s.io/v1beta1"
-# What stands once for all versions there, and its name in each.
+# The fields that v1beta1 shares among all versions, and their names within a version.
 _SHARED = {
     "validation": "schema",
     **{name: name for name in ("subresources", "additionalPrinterColumns", "selectableFields")},

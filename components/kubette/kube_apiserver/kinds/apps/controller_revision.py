@@ -1,4 +1,4 @@
-"""Pure: controller revisions: what a daemon set or stateful set was like."""
+"""Pure: controller revisions: the history of a daemon set or stateful set."""
 
 from kubette.apimachinery import k8s, meta
 from kubette.apimachinery.field_errors import FieldError

@@ -1,4 +1,4 @@
-"""Pure: replica sets: so many pods of one template."""
+"""Pure: replica sets: a number of pods from one template."""
 
 from kubette.apimachinery import k8s
 from kubette.apimachinery.field_errors import Errors

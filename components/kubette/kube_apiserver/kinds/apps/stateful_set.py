@@ -44,7 +44,7 @@ _STATUS = rules.all_of(
 
 
 class StatefulSetStrategy(workload.WorkloadStrategy[k8s.StatefulSet]):
-    name_check = staticmethod(names.dns1123_label)  # it begins the host names of the pods
+    name_check = staticmethod(names.dns1123_label)  # The name is the prefix of the pods' host names.
     initial_status = {"replicas": 0, "availableReplicas": 0}
     status_rule = staticmethod(_STATUS)
     printer_columns = cells.columns("Name", "Ready", "Age", "Containers*", "Images*")
@@ -88,7 +88,7 @@ class StatefulSetStrategy(workload.WorkloadStrategy[k8s.StatefulSet]):
         obj.setdefault("status", {}).setdefault("availableReplicas", 0)
 
     def validate(self, obj: k8s.StatefulSet) -> Errors:
-        # What cannot change later is looked at once.
+        # Immutable fields are validated only on creation.
         spec = Field(obj)["spec"]
         errors: Errors = []
         if self.minor >= _VALID_CLAIM_TEMPLATES_SINCE_MINOR:

@@ -8,7 +8,7 @@ from kubette.kube_apiserver.kinds.shared import workload
 from kubette.kube_apiserver.kinds.shared.walk import Field
 from kubette.stdx.mappings import get_in
 
-# Appended to the name for each job.
+# The length of the suffix in each job's name.
 _SUFFIX_LENGTH = 11
 
 

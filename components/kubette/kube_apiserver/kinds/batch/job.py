@@ -1,4 +1,4 @@
-"""Pure: jobs, and what a cron job says of them."""
+"""Pure: jobs, and the job templates of cron jobs."""
 
 from kubette.apimachinery import field_errors, k8s, meta, names, object_meta, prefixed_paths, timestamps
 from kubette.apimachinery.field_errors import OMITTED, Errors, child
@@ -22,7 +22,7 @@ _INDEXED = "Indexed"
 _MANAGED_BY_LENGTH_MAX = 63
 _INDEXED_PARALLELISM_MAX = 100_000
 _FAILED_INDEXES_MAX = 100_000
-# Above so many completions the two next limits hold for jobs with a limit per index.
+# Above this many completions, the next two limits apply to jobs with a limit per index.
 _COMPLETIONS_SOFT_LIMIT = 100_000
 _HIGH_COMPLETIONS_PARALLELISM_MAX = 10_000
 _HIGH_COMPLETIONS_FAILED_INDEXES_MAX = 10_000
@@ -65,7 +65,7 @@ class JobStrategy(workload.TemplateStrategy[k8s.Job]):
         default_failure_policy(spec)
         labels = get_in(spec, "template", "metadata", "labels")
         if labels and not meta.labels(obj):
-            # One map, as upstream: what the template is given later, the job has too.
+            # As upstream, both share one map, so labels added to the template later appear on the job too.
             meta.metadata(obj)["labels"] = labels
 
     def prepare_for_create(self, obj: k8s.Job, context: Context) -> None:
@@ -147,7 +147,7 @@ def _generated_labels(obj: k8s.Job) -> dict[str, str]:
 
 
 def _generated_selector(obj: k8s.Job) -> Errors:
-    """Whoever sends these labels himself would have the job count other pods."""
+    """Check the generated selector and labels. Other values would make the job count foreign pods."""
     spec = Field(obj)["spec"]
     selector = spec["selector"]
     labels = spec["template"]["metadata"]["labels"].otherwise({})
@@ -168,7 +168,7 @@ def _generated_selector(obj: k8s.Job) -> Errors:
 
 
 def _completions_transition(spec: Field, before: Field) -> Errors:
-    """Indexed jobs can be made larger and smaller together with their parallelism."""
+    """Check a change of completions. An indexed job may change them together with its parallelism."""
     completions = spec["completions"]
     parallelism = spec["parallelism"]
     if spec["completionMode"].value != _INDEXED:
@@ -213,7 +213,7 @@ def _template(spec: k8s.JobSpec, path: str) -> Errors:
     errors = pod_validation.pod_template(template, path)
     policy = get_in(template, "spec", "restartPolicy")
     where = child(child(path, "spec"), "restartPolicy")
-    # The defaulted Always means that nothing was said: jobs have no default, and upstream says so.
+    # Always is the pod's default, so it counts as unset. Jobs have no default, as upstream's error says.
     if policy in ("", "Always", None):
         errors.append(field_errors.required(where, 'valid values: "OnFailure", "Never"'))
     elif policy not in ("OnFailure", "Never"):

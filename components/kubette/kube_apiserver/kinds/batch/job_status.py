@@ -1,7 +1,7 @@
 """Pure: how the status of a job may change. Another controller may manage a job (`managedBy`), and its readers rely on
-the same course of things.
+the same sequence of states.
 
-Most rules are asked only when what they are about changes: an old fault must not keep the controller from writing
+Most rules are checked only when their fields change, because an old fault must not keep the controller from writing
 anything else.
 """
 

@@ -1,6 +1,6 @@
 """Pure: trust bundles: the certificates of CAs, for everybody to read.
 
-One that belongs to a signer has that in its name.
+A signer's bundle has the signer's name in its own name.
 """
 
 import re

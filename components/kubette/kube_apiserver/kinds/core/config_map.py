@@ -6,7 +6,7 @@ from kubette.kube_apiserver.kinds import cells
 from kubette.kube_apiserver.kinds.shared.walk import Field
 from kubette.kube_apiserver.kinds.strategy import Strategy
 
-# Of the values of a ConfigMap or Secret together.
+# The limit on the total size of a ConfigMap's or Secret's values.
 DATA_BYTES_MAX = 1024 * 1024
 
 

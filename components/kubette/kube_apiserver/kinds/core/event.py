@@ -14,7 +14,7 @@ class EventStrategy(Strategy[k8s.Event]):
     name_check = staticmethod(names.path_segment)
     qualified_finalizers = False
     allow_create_on_update = True
-    # What the group of the request calls the field.
+    # The field's name in the request's API group.
     reporter = "reportingComponent"
     selectable = (
         "involvedObject.kind",

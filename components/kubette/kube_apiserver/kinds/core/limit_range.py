@@ -13,8 +13,8 @@ from kubette.stdx.mappings import get_in
 
 _TYPES = ("Container", "PersistentVolumeClaim", "Pod")
 _AMOUNTS = ("max", "min", "default", "defaultRequest", "maxLimitRequestRatio")
-# (field that is wrong, the lesser amount, the greater one, their names): where the first is more than the second,
-# upstream says so.
+# Each row has the field to blame, an amount that must not exceed the next one, and the names of both in upstream's
+# message.
 _ORDER = (
     ("min", "min", "max", "min value", "max value"),
     ("defaultRequest", "min", "defaultRequest", "min value", "default request value"),

@@ -183,5 +183,5 @@ class NodeStrategy(Strategy[k8s.Node]):
 
 
 def _drop_config_source(node: k8s.Node) -> None:
-    """No kubelet takes its configuration from the API any more. NodeRestriction has seen the field by now."""
+    """Drop `configSource`, which no kubelet uses any more. NodeRestriction has already checked the field."""
     node.get("spec", {}).pop("configSource", None)

@@ -77,7 +77,7 @@ class PersistentVolumeStrategy(Strategy[k8s.PersistentVolume]):
         former = {name: value for name, value in (before.value or {}).items() if name not in _COMMON}
         errors: Errors = []
         if new != former:
-            source = spec["persistentvolumesource"]  # the struct of Go's that holds them all
+            source = spec["persistentvolumesource"]  # the Go struct that holds all sources
             errors += source.forbidden(
                 f"{source.path} is immutable after creation"
                 + go_structs.difference(former, new, "core.PersistentVolumeSource")

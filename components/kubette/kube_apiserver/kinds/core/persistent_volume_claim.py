@@ -209,11 +209,11 @@ class PersistentVolumeClaimStrategy(Strategy[k8s.PersistentVolumeClaim]):
         new = copy(obj.get("spec") or {})
         former = copy(old.get("spec") or {})
         if get_in(old, "status", "phase") == "Bound":
-            # The volume may be resized, and changed in what its driver calls a class.
+            # The volume's size and its attributes class may change.
             for spec in (new, former):
                 (spec.get("resources") or {}).pop("requests", None)
                 spec.pop("volumeAttributesClassName", None)
-        # What the binder sets may change once; so may an absent class be filled in.
+        # An absent volume name or storage class may be set once.
         if not former.get("volumeName"):
             restore(new, former, "volumeName")
         if former.get("storageClassName") is None:
@@ -229,10 +229,10 @@ class PersistentVolumeClaimStrategy(Strategy[k8s.PersistentVolumeClaim]):
         if after < before and self.minor < _RECOVERY_SINCE_MINOR:
             errors += wanted["resources"]["requests"]["storage"].forbidden("field can not be less than previous value")
         elif after < before and after <= quantity.parse(_capacity(old)):
-            # A growth that failed may be taken back, as far as the volume has not grown.
+            # A failed expansion may be reverted, down to the volume's actual size.
             errors += wanted["resources"]["requests"]["storage"].forbidden("field can not be less than status.capacity")
         errors += _attributes_class_stays(wanted["volumeAttributesClassName"], Field(old))
-        # Upstream names the mode without its spec.
+        # Upstream omits `spec` from this field's path.
         return errors + wanted["volumeMode"].named_as(Field(obj)["volumeMode"]).same_as(
             Field(old)["spec"]["volumeMode"]
         )

@@ -152,7 +152,7 @@ class PodStrategy(Strategy[k8s.Pod]):
         return [] if obj.get("spec") == old.get("spec") else super().new_violations(obj, old)
 
     def validate_change(self, obj: k8s.Pod, old: k8s.Pod) -> list[FieldError]:
-        # Most updates of a pod are of its labels or finalizers, and its spec is the dearest of all to validate.
+        # Most updates of a pod are of its labels or finalizers, and its spec is the most expensive part to validate.
         is_as_it_was = obj.get("spec") == old.get("spec") and meta.annotations(obj) == meta.annotations(old)
         return [] if is_as_it_was else super().validate_change(obj, old)
 
@@ -185,7 +185,7 @@ class PodStrategy(Strategy[k8s.Pod]):
         errors += _gates_only_shrink(spec["schedulingGates"], old_gates)
         restore(allowed, old_spec, "schedulingGates")
         if old_gates:
-            # While it is gated a pod may be made more demanding about its node.
+            # While a pod has scheduling gates, its node constraints may be tightened.
             restore(allowed, old_spec, "nodeSelector")
             restore(allowed, old_spec, "affinity")
         if not go_structs.same(allowed, old_spec, "core.PodSpec"):
@@ -197,7 +197,7 @@ class PodStrategy(Strategy[k8s.Pod]):
 
     def warnings(self, obj: k8s.Pod, old: k8s.Pod | None = None) -> list[str]:
         if old is not None:
-            return []  # nothing of it could be mended now
+            return []  # The user could not fix any of it now.
         pod = Field(obj)
         annotations = pod["metadata"]["annotations"]
         texts = app_armor.warnings(annotations) + pod_warnings.of_name(obj, used_in="the Pod's hostname")
@@ -246,7 +246,7 @@ def _mend_grace_period(spec: k8s.PodSpec) -> None:
 
 
 def _tokens_without_account(volumes: Field) -> list[FieldError]:
-    """Projected tokens need an account; admission has set one by now if there is any."""
+    """Refuse projected tokens in a pod without a service account. Admission has already set any default."""
     tokens = (source["serviceAccountToken"] for volume in volumes for source in volume["projected"]["sources"])
     return [
         error

@@ -1,4 +1,4 @@
-"""Pure: what may be said of a pod in its status, whoever says it (upstream's ValidatePodStatusUpdate)."""
+"""Pure: validates a pod's status, whoever writes it (upstream's ValidatePodStatusUpdate)."""
 
 from collections.abc import Sequence
 from typing import Final, Literal
@@ -81,7 +81,7 @@ def validate(status: k8s.PodStatus, path: str, old: k8s.Pod, minor: int = NEWEST
     errors += _host_addresses(status.get("hostIPs", []), status.get("hostIP", ""), child(path, "hostIPs"))
     errors += _ALL_USERS(status, path)
     for name, group in _LISTS.items():
-        # Nearly no status tells of devices, and every pod's is written several times.
+        # This shortcut matters, because few statuses report devices and every pod's is written several times.
         if any(_HEALTH in one for one in status.get(name, ())):
             errors += _health_of_devices(Field(status, path)[name], spec, group)
     return errors

@@ -10,7 +10,7 @@ from kubette.kube_apiserver.kinds.core.config_map import DATA_BYTES_MAX, immutab
 from kubette.kube_apiserver.kinds.shared.walk import Field
 from kubette.kube_apiserver.kinds.strategy import Strategy
 
-# Of the values of a ConfigMap or Secret together.
+# The limit on the total size of a ConfigMap's or Secret's values.
 
 
 _SECRET_KEYS = {
@@ -27,7 +27,7 @@ _JSON_SECRETS = ("kubernetes.io/dockercfg", "kubernetes.io/dockerconfigjson")
 
 
 def _json_problem(content: bytes) -> str:
-    """Return why the content is no JSON object, in Go's words for the common cases."""
+    """Return why the content is not a JSON object, in Go's words for the common cases."""
     try:
         found = json.loads(content)
     except ValueError as error:

@@ -1,4 +1,4 @@
-"""Pure: service accounts: who pods are."""
+"""Pure: service accounts, which are the identities of pods."""
 
 from kubette.apimachinery import k8s
 from kubette.kube_apiserver.kinds import cells
@@ -32,6 +32,6 @@ class ServiceAccountStrategy(Strategy[k8s.ServiceAccount]):
 
 
 def _keep_names(obj: k8s.ServiceAccount) -> None:
-    """Secrets of an account are of its namespace."""
+    """Keep only the names of the account's Secrets, which are always in its own namespace."""
     if obj.get("secrets"):
         obj["secrets"] = [{"name": secret["name"]} if secret.get("name") else {} for secret in obj["secrets"]]

@@ -39,7 +39,7 @@ class EndpointSliceStrategy(Strategy[k8s.EndpointSlice]):
         meta.metadata(obj)["generation"] = meta.generation(old) + (not same)
 
     def warnings(self, obj: k8s.EndpointSlice, old: k8s.EndpointSlice | None = None) -> list[str]:
-        # Upstream names a spec, which the kind has not.
+        # Upstream's path includes `spec`, although this kind has none.
         return (
             Field(obj)["spec"]["addressType"].warning("FQDN endpoints are deprecated")
             if obj.get("addressType") == "FQDN"

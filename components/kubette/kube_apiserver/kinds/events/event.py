@@ -1,11 +1,11 @@
-"""Pure: events that come by events.k8s.io. They are stored as those of the core group, but more is asked of them."""
+"""Pure: events written through events.k8s.io. They are stored as core events, but validated more strictly."""
 
 from kubette.apimachinery import k8s, names, object_meta
 from kubette.apimachinery.field_errors import Errors
 from kubette.kube_apiserver.kinds.core import event
 from kubette.kube_apiserver.kinds.shared.walk import Field
 
-# What nobody may change of an event that came by events.k8s.io, beside `related` and who reports.
+# The fields that are immutable in events.k8s.io, besides `related` and the reporter.
 _FIXED = {
     "involvedObject": None,
     "reason": "",

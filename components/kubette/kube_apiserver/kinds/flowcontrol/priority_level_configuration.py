@@ -11,7 +11,7 @@ from kubette.kube_apiserver.kinds.shared.walk import Field
 from kubette.kube_apiserver.kinds.strategy import USER_METADATA, Strategy
 from kubette.stdx.mappings import get_in
 
-# The queues that a request may go to are dealt like cards, out of a number of 60 bits.
+# Shuffle sharding picks a request's candidate queues from a 60-bit number.
 _HAND_ENTROPY_BITS_MAX = 60
 _QUEUES_MAX = 10_000_000
 

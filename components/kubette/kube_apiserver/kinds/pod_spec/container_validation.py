@@ -165,7 +165,7 @@ def _container(container: k8s.Container, volumes: dict[str, k8s.Volume], path: s
 
 
 def untrimmed_images(spec: k8s.PodSpec, path: str) -> Errors:
-    """Templates may have them: some wrote one on purpose, to be replaced."""
+    """Refuse image names with surrounding whitespace. Templates may have them, since some use them as placeholders."""
     errors: Errors = []
     field: ContainerList
     for field in ("containers", "initContainers"):

@@ -1,7 +1,6 @@
-"""Pure: fields of pods whose features are off in a release: they are as if nobody had sent them (upstream's
-`dropDisabledFields`).
+"""Pure: drops the pod fields whose features are off in a release (upstream's `dropDisabledFields`).
 
-What an object has from a time when the feature was on stays.
+An object keeps the fields that it got while the feature was on.
 """
 
 from collections.abc import Callable, Iterator, Mapping
@@ -105,7 +104,7 @@ def _stop_signals(spec: k8s.PodSpec) -> Places:
 
 
 def _restart_rules(spec: k8s.PodSpec) -> Places:
-    """Before there were rules only sidecars had a policy of their own."""
+    """Yield the fields of container restart rules. Before that feature, only sidecars had their own policy."""
     for field in CONTAINER_LISTS:
         for container in spec.get(field) or []:
             yield container, "restartPolicyRules"

@@ -51,7 +51,7 @@ def validate(spec: Field, minor: int) -> list[FieldError]:
     for term in _merged_terms(spec, minor):
         for index, key in enumerate(term["matchLabelKeys"]):
             if _selected_keys(term).count(key.value) > 1:
-                # Upstream gives the index of the key to the term.
+                # Upstream appends the key's index to the term's path.
                 errors += Field(key.value, f"{term.path}[{index}]").invalid(_IN_BOTH)
     if minor < _SPREAD_MERGE_SINCE_MINOR:
         for constraint in spec["topologySpreadConstraints"]:

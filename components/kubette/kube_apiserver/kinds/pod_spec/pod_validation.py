@@ -24,7 +24,7 @@ DNS_SEARCHES_LENGTH_MAX = 2048
 
 
 def pod_template(template: k8s.PodTemplateSpec, path: str) -> Errors:
-    """Metadata and spec of a template."""
+    """Validate a template's metadata and spec."""
     metadata = template.get("metadata") or {}
     errors = object_meta.labels(metadata.get("labels"), child(path, "labels"))
     errors += object_meta.annotations(metadata.get("annotations"), child(path, "annotations"))
@@ -116,7 +116,7 @@ def _resource_claims(claims: list[k8s.PodResourceClaim], path: str) -> Errors:
 
 
 def _host_processes(spec: k8s.PodSpec, path: str) -> Errors:
-    """On Windows all containers of a pod are processes of the host, or none is."""
+    """Check that either all or none of a Windows pod's containers are host processes."""
 
     def wish(holder: k8s.PodSpec | k8s.Container, otherwise: bool) -> bool:
         return bool(holder.get("securityContext", {}).get("windowsOptions", {}).get("hostProcess", otherwise))
@@ -136,7 +136,7 @@ def _host_processes(spec: k8s.PodSpec, path: str) -> Errors:
 
 
 def _host_users(spec: k8s.PodSpec, path: str) -> Errors:
-    """Users of its own are no use to a pod in namespaces of the host."""
+    """Forbid host namespaces in a pod that has its own user namespace."""
     if spec.get("hostUsers") is not False:
         return []
     text = "when `hostUsers` is false"
@@ -224,7 +224,7 @@ def _dns_config(spec: k8s.PodSpec, path: str) -> Errors:
         text = f"must not have more than {DNS_SEARCHES_LENGTH_MAX} characters (including spaces) in the search list"
         errors.append(field_errors.invalid(child(where, "searches"), searches, text))
     for index, search in enumerate(searches):
-        # Underscores are fine in what is searched.
+        # Search domains may contain underscores.
         problems = names.dns1123_subdomain(search.removesuffix(".").replace("_", "a")) if search != "." else []
         errors += [
             field_errors.invalid(child(child(where, "searches"), index), search.removesuffix("."), text)

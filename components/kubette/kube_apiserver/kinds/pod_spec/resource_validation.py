@@ -42,7 +42,7 @@ def of_container(resources: k8s.ResourceRequirements, claims: set[str | None], p
 
 
 def of_pod(spec: k8s.PodSpec, path: str) -> Errors:
-    """Resources that the containers of a pod share."""
+    """Validate the pod-level resources, which its containers share."""
     resources = spec.get("resources")
     if resources is None:
         return []
@@ -57,7 +57,7 @@ def of_pod(spec: k8s.PodSpec, path: str) -> Errors:
 
 
 def _consistency(spec: k8s.PodSpec, resources: k8s.ResourceRequirements, path: str) -> Errors:
-    """Containers ask for no more together than the pod does, and none may use more than the pod."""
+    """Check that the containers' total requests and each container's limits stay within the pod's."""
     errors: Errors = []
     requests = resources.get("requests") or {}
     limits = resources.get("limits") or {}

@@ -144,7 +144,7 @@ def _pod_affinity_term(term: k8s.PodAffinityTerm, path: str) -> Errors:
 
 
 def _label_keys(term: Mapping[str, Any], path: str) -> Errors:
-    """Labels of the new pod whose values other pods must have too, or must not."""
+    """Validate a term's `matchLabelKeys` and `mismatchLabelKeys`."""
     errors: Errors = []
     matched = term.get("matchLabelKeys") or []
     mismatched = term.get("mismatchLabelKeys") or []

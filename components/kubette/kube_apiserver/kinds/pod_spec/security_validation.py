@@ -15,7 +15,7 @@ _LOCAL_PROFILE_LENGTH_MAX = 4095
 _SYSCTL_LENGTH_MAX = 253
 _SYSCTL = r"^([a-z0-9]([-_a-z0-9]*[a-z0-9])?[\./])*[a-z0-9]([-_a-z0-9]*[a-z0-9])?$"
 _GMSA_SPEC_LENGTH_MAX = 64 * 1024
-# Kernel parameters that belong to a namespace; of the host's namespaces a pod may not set them.
+# Namespaced sysctls. A pod may not set them in a namespace that it shares with the host.
 _NET_SYSCTLS = ("net.",)
 _IPC_SYSCTLS = ("kernel.shm", "kernel.msg", "kernel.sem", "fs.mqueue.")
 
@@ -23,7 +23,7 @@ _IPC_SYSCTLS = ("kernel.shm", "kernel.msg", "kernel.sem", "fs.mqueue.")
 def pod_context(spec: k8s.PodSpec, path: str) -> Errors:
     context = spec.get("securityContext") or {}
     if not context and not spec.get("hostPID"):
-        return []  # as most pods; no path need be made for them
+        return []  # This is the usual case, and it saves building a path.
     where = child(path, "securityContext")
     errors: Errors = []
     for name in ("fsGroup", "runAsUser", "runAsGroup"):

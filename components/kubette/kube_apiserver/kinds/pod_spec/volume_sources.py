@@ -25,7 +25,7 @@ _PARTITION_MAX = 255
 _TOKEN_LIFE_S_MIN = 600
 _TOKEN_LIFE_S_MAX = 2**32
 
-# Of each kind of source the fields it cannot do without. A reference to a secret, if there is one, names it.
+# The required fields of each kind of source. A reference to a secret, if present, must have a name.
 _REQUIRED: dict[str, tuple[str, ...]] = {
     "gitRepo": ("repository",),
     "gcePersistentDisk": ("pdName",),
@@ -50,9 +50,9 @@ _REQUIRED: dict[str, tuple[str, ...]] = {
     "local": ("path",),
 }
 _NAMED_SECRET = frozenset({"cinder", "storageos"})
-# Upstream names one source differently inside itself.
+# One source has a different name in upstream's internal types.
 _PATHS = {"gcePersistentDisk": "persistentDisk"}
-# In the order in which upstream looks: of several sources the first is judged and the others are too many.
+# This is upstream's order. If there are several sources, the first is validated and the others are refused.
 _ORDER = (
     *(
         "emptyDir",
@@ -102,7 +102,7 @@ def source(holder: Mapping[str, Any], path: str, *, persistent: bool = False) ->
     """Validate the volume source of `holder`, which is a pod's volume or the spec of a persistent volume."""
     kinds = [name for name in _ORDER if holder.get(name) is not None]
     if persistent and len(kinds) > 1 and "flexVolume" in kinds[1:]:
-        # Upstream forgot to count it: it is judged beside the other.
+        # Upstream does not count flexVolume as a second source, and validates it along with the other.
         flex = (
             [field_errors.required(child(path, "flexVolume.driver"))] if not holder["flexVolume"].get("driver") else []
         )
@@ -429,7 +429,7 @@ def _projected(found: k8s.ProjectedVolumeSource, path: str) -> Errors:
         for kind in kinds:
             one: Any = projection.get(kind)
             at = child(where, kind)
-            written: list[tuple[str, str]] = []  # paths, and what upstream calls the culprit when one is there already
+            written: list[tuple[str, str]] = []  # each path, and the name that upstream's error shows for a duplicate
             if kind in ("secret", "configMap"):
                 errors += ([] if one.get("name") else [field_errors.required(child(at, "name"))]) + _items(one, at)
                 written = [(item.get("path") or "", one.get("name") or "") for item in one.get("items") or []]
@@ -515,7 +515,7 @@ _CHECKS: dict[str, _Check] = {
     "image": _image,
     "local": _local,
 }
-# What persistent volumes say more, or otherwise.
+# The additional or different checks for persistent volumes.
 _OF_PERSISTENT_VOLUMES: dict[str, _Check] = {
     "csi": _csi_of_volume,
     "glusterfs": _glusterfs_of_volume,

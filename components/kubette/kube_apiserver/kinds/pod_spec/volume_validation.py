@@ -32,7 +32,7 @@ def volumes(found: list[k8s.Volume], path: str, pod_name: str = "") -> tuple[dic
 
 
 def mounts(container: k8s.Container, known: dict[str, k8s.Volume], path: str) -> Errors:
-    """volumeMounts and volumeDevices of one container."""
+    """Validate one container's volumeMounts and volumeDevices."""
     errors: Errors = []
     paths: set[str] = set()
     found = container.get("volumeMounts") or []
@@ -65,7 +65,7 @@ def mounts(container: k8s.Container, known: dict[str, k8s.Volume], path: str) ->
 
 
 def _mount_options(mount: k8s.VolumeMount, container: k8s.Container, where: str, list_path: str) -> Errors:
-    """Upstream does not say of which mount it speaks in some of these."""
+    """Validate a mount's options. As upstream, some of the errors omit the mount's index."""
     errors: Errors = []
     for name in ("subPath", "subPathExpr"):
         if not mount.get(name):

@@ -4,4 +4,4 @@ from kubette.kube_apiserver.kinds.rbac.role import RoleStrategy
 
 
 class ClusterRoleStrategy(RoleStrategy):
-    """The rules of its namespaced sibling ask for the scope where it matters."""
+    """Reuses the rules for Roles, which check the scope where it matters."""

@@ -4,4 +4,4 @@ from kubette.kube_apiserver.kinds.rbac.role_binding import RoleBindingStrategy
 
 
 class ClusterRoleBindingStrategy(RoleBindingStrategy):
-    """The rules of its namespaced sibling ask for the scope where it matters."""
+    """Reuses the rules for RoleBindings, which check the scope where it matters."""

@@ -1,7 +1,7 @@
 """Pure: the counters that the partitions of one device share, and what each partition consumes of them.
 
-At first both stood in one slice, which limited their totals and held the references. Later they stand in slices of
-their own, and each list has a limit.
+In earlier releases both are in one slice, which limits their totals and contains the references. In later ones they are
+in separate slices, and each list has a limit.
 """
 
 from kubette.apimachinery.field_errors import Errors

@@ -44,7 +44,7 @@ _CONDITION_TYPES = each(QUALIFIED_NAME, at_most(4))
 POOL = required(
     bytes_at_most(253), lambda name, path: [error for part in name.split("/") for error in SUBDOMAIN(part, path)]
 )
-NEWER_TAINTS_SINCE_MINOR = 35  # a device may have more of them, and they may be without effect
+NEWER_TAINTS_SINCE_MINOR = 35  # A device may have more taints, and a taint may have no effect.
 
 
 def effect(minor: int) -> Rule:
@@ -103,7 +103,7 @@ def binding_conditions(holder: k8s.Device | k8s.DeviceRequestAllocationResult, p
 
 
 def stamp(taint: k8s.DeviceTaint, now: str) -> None:
-    """Tolerations that end count from this time."""
+    """Set a taint's `timeAdded`, from which time-limited tolerations count."""
     taint.setdefault("timeAdded", now)
 
 

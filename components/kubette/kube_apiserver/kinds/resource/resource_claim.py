@@ -129,7 +129,7 @@ def _allocation(spec: k8s.ResourceClaimSpec) -> Rule:
 
 
 def _share_id(given: str, path: str) -> Errors:
-    """Upstream reads a UUID in four spellings, and takes one."""
+    """Validate a share ID. Upstream parses four spellings of a UUID, but accepts only the normalized one."""
     share = Field(given, path)
     length = len(given.encode())
     if re.fullmatch(_UUID, given):

@@ -31,7 +31,7 @@ from kubette.kube_apiserver.kinds.strategy import Context, Strategy
 _PLACES = ("nodeName", "nodeSelector", "allNodes", "perDeviceNodeSelection")
 _PROPERTIES_MAX = 32
 _DEVICES_MAX = 128
-_LARGE_DEVICES_MAX = 64  # where any has taints or consumes counters
+_LARGE_DEVICES_MAX = 64  # the limit if any device has taints or consumes counters
 _NUMBER = "(0|[1-9][0-9]*)"
 _PRERELEASE = f"({_NUMBER}|[0-9]*[A-Za-z-][0-9A-Za-z-]*)"
 _SEMVER = re.compile(

@@ -1,4 +1,4 @@
-"""Pure: defaults and validation of a `clientConfig`, the way to a webhook."""
+"""Pure: defaults and validation of a `clientConfig`, which says how to reach a webhook."""
 
 import re
 
@@ -83,7 +83,7 @@ def _unparsable(parts: re.Match[str]) -> str:
 
 
 def _service(service: k8s.AdmissionregistrationServiceReference, path: str) -> Errors:
-    # Upstream mistakes the two for each other.
+    # Upstream swaps name and namespace in these errors.
     errors = [
         field_errors.required(child(path, blamed))
         for name, blamed in (("namespace", "name"), ("name", "namespace"))

@@ -1,4 +1,4 @@
-"""Pure: fields of a feature that is off are as if nobody had sent them.
+"""Pure: drops the fields of features that are off.
 
 An object that uses the feature already keeps it.
 """

@@ -1,4 +1,4 @@
-"""Pure: where a load balancer says that a Service or an Ingress is reached."""
+"""Pure: the load balancer status of Services and Ingresses."""
 
 from kubette.apimachinery import field_errors, k8s
 from kubette.apimachinery.field_errors import Errors, child

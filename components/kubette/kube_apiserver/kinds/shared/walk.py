@@ -1,11 +1,10 @@
-"""Pure: a value of an object together with the path that has led to it, for rules that are decisions. An error made of
-it cannot name another field.
+"""Pure: pairs a value with its path for hand-written rules, so that an error cannot name the wrong field.
 
     spec = Field(obj)["spec"]
     errors = spec["replicas"].not_negative() + spec["template"].check(pod_template)
 
-Patterns are declared with `rules`, which `check` takes too. Below what is absent all is absent. Methods that refuse
-return lists, as rules do.
+Patterns are declared with `rules`, which `check` takes too. Every child of an absent field is absent too. Methods that
+refuse return lists, as rules do.
 """
 
 from collections.abc import Callable, Iterable, Iterator

@@ -1,4 +1,4 @@
-"""Pure: errors in the words of a release. Validation is written in those of the newest."""
+"""Pure: rewords errors for older releases. Validation itself uses the newest release's wording."""
 
 import re
 from collections.abc import Sequence

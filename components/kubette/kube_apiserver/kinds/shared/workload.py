@@ -86,7 +86,7 @@ def unmatched(template: Field, selector: k8s.LabelSelector | None) -> Errors:
 
 
 def runs_for_ever(template: Field, kind: str) -> Errors:
-    """Pods of a template that are replaced when they end: they restart always, and have no deadline."""
+    """Check that a template's pods always restart and have no deadline, since they are replaced when they end."""
     deadline = template["spec"]["activeDeadlineSeconds"]
     errors = template["spec"]["restartPolicy"].otherwise("").one_of("Always")
     return errors + (deadline.forbidden(f"activeDeadlineSeconds in {kind} is not Supported") if deadline.is_set else [])
@@ -128,7 +128,7 @@ class WorkloadStrategy(TemplateStrategy[Stored]):
     """The behaviour that Deployment, ReplicaSet, DaemonSet and StatefulSet share."""
 
     rechecks_name = False
-    # What must hold of the numbers of pods in the status.
+    # The rule for the pod counts in the status.
     status_rule: rules.Rule
 
     def validate_transition(self, obj: Stored, old: Stored) -> Errors:
@@ -141,7 +141,7 @@ class WorkloadStrategy(TemplateStrategy[Stored]):
         before = Field(old)["status"]["collisionCount"]
         errors = status.check(self.status_rule)
         count = status["collisionCount"]
-        # names of revisions that were taken would be tried again
+        # A lower count would make the controller retry revision names that are taken.
         if before.is_set and (not count.is_set or count.value < before.value):
             errors += count.otherwise(0).invalid("cannot be decremented")
         return errors

@@ -42,7 +42,7 @@ class CSINodeStrategy(Strategy[k8s.CSINode]):
         return errors
 
     def validate_transition(self, obj: k8s.CSINode, old: k8s.CSINode) -> Errors:
-        """Drivers come and go, but do not change; from some release on the number of their volumes may."""
+        """Forbid changes to an existing driver's entry. Later releases allow its volume count to change."""
         before = {driver.get("name"): driver for driver in get_in(old, "spec", "drivers") or ()}
         free = {"allocatable": None} if self.minor >= _MUTABLE_COUNT_SINCE_MINOR else {}
         changed = [

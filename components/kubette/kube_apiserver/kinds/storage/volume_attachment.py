@@ -1,4 +1,4 @@
-"""Pure: volume attachments: which volume is to be at which node."""
+"""Pure: volume attachments: which volume should be attached to which node."""
 
 from kubette.apimachinery import field_errors, k8s, names
 from kubette.apimachinery.field_errors import Errors
@@ -20,7 +20,7 @@ def _metadata(found: dict[str, str] | None, path: str) -> Errors:
 
 
 def _message(text: str | None, path: str) -> Errors:
-    """Upstream names the limit of the metadata here."""
+    """Check a message's length. As upstream, the error names the metadata's limit instead."""
     return [field_errors.too_long(path, _METADATA_BYTES_MAX)] if len((text or "").encode()) > _MESSAGE_BYTES_MAX else []
 
 
@@ -36,7 +36,7 @@ class VolumeAttachmentStrategy(Strategy[k8s.VolumeAttachment]):
     printer_columns = cells.columns("Name", "Attacher", "PV", "Node", "Attached?", "Age")
 
     def validate(self, obj: k8s.VolumeAttachment) -> Errors:
-        """Names are looked at more closely in what is new."""
+        """Validate a new attachment, whose names are checked more strictly than in an update."""
         spec = Field(obj)["spec"]
         errors = super().validate(obj) + spec["attacher"].otherwise("").check(volume_sources.csi_driver)
         return errors + spec["source"]["persistentVolumeName"].check(rules.optional(rules.SUBDOMAIN))

@@ -1,4 +1,4 @@
-"""Pure: the wish that all objects of a resource be written again, in the version and with the key of today."""
+"""Pure: requests to rewrite all objects of a resource with the current storage version and encryption key."""
 
 from kubette.apimachinery import k8s, meta, names
 from kubette.apimachinery.field_errors import Errors
