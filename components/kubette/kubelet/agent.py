@@ -51,7 +51,8 @@ NETWORK_RETRY_S = 5.0  # All pods are woken when the network becomes ready. This
 SANDBOX_RETRY_S = 2.0
 RESIZE_RETRY_S = 2.0
 HOUSEKEEPING_S = 10.0
-ORPHAN_GRACE_S = 1  # As upstream. The pod went while the kubelet was away, and its successor may be running already.
+# As upstream. The pod was deleted while the kubelet was down, and its successor may be running already.
+ORPHAN_GRACE_S = 1
 
 
 @dataclass(frozen=True, slots=True)
@@ -173,7 +174,7 @@ class Agent:
         self._retry_resizes()
         self.workers.update(pod)
         if old is None and pod_spec.is_finished(pod.get("status") or {}):
-            # It ended before this kubelet began.
+            # The pod ended before this kubelet started.
             self.workers.terminate(uid, Termination())
 
     def remove_pod(self, pod: k8s.Pod) -> None:
@@ -189,8 +190,8 @@ class Agent:
         self.workers.remove(pod)
         self._retry_resizes()
         if not self.workers.knows(uid):
-            # The same pod may come back with an old state of the cluster, and must not be over then: its containers
-            # start again.
+            # The same pod may return if the cluster is restored to an older state. It must then start again, and not
+            # count as finished.
             self.statuses.forget(uid)
             self._runtime.pop(uid, None)
         self.housekeeping_wake.set()
@@ -245,7 +246,7 @@ class Agent:
     def evict(
         self, pod: k8s.Pod, signal: str, termination: Termination, annotations: dict[str, str] | None = None
     ) -> None:
-        """End the pod for the node's sake. Its status says why, and `annotations` go onto the event."""
+        """Evict the pod. Its status says why, and `annotations` go onto the event."""
         self.measures.evictions.inc(signal)
         if termination.reason is not None:
             self._recorder.pod(pod, WARNING, *termination.reason, annotations=annotations)
@@ -273,7 +274,7 @@ class Agent:
         self.workers.wake(uid)
 
     def sandbox_ready(self, pod: k8s.Pod) -> None:
-        """Since 1.36 the pod shows that it has a sandbox while its images are still being pulled."""
+        """Report that the pod has a sandbox. Since 1.36 the status shows this while images are still being pulled."""
         known = self.statuses.get(pod_spec.uid(pod))
         if known is not None and self._release >= (1, 36):
             self.statuses.set(pod, pod_status.with_sandbox(known, self._clock.wall()))
@@ -342,7 +343,7 @@ class Agent:
         pod = self._allocations.applied(self.shown(self._pods.get(pod_spec.uid(pod)) or pod))
         old = pod.get("status") or {}
         if pod_spec.is_finished(old) and not runtime.containers:
-            # It ended before (or was rejected and never began) and left no trace here: what is known of it stays.
+            # The pod has ended or was rejected, and has left nothing on this node. Its known status stays.
             self.statuses.set(pod, old)
             return old.copy()
         status = pod_status.compute_status(
@@ -414,7 +415,7 @@ class Agent:
         return SyncOutcome(outcome.is_terminal, _soonest(outcome.after_s, mount_retry_s, deadline_s))
 
     async def _maybe_assign_devices(self, pod: k8s.Pod, runtime: PodRuntime) -> bool:
-        """This part of admission waits for device plugins, so the pod's own worker does it."""
+        """Assign the pod's devices, or reject it. This waits for device plugins, so it runs in the pod's own worker."""
         rejection = await self._devices.admit(pod, runtime.ready_sandbox is not None) if self._devices else None
         if rejection is not None:
             self.measures.rejections.inc(rejection.reason)
@@ -438,7 +439,7 @@ class Agent:
             retry_after_s = _soonest(retry_after_s, RESIZE_RETRY_S)
         if changes is None and actions.is_empty():
             return SyncOutcome(after_s=retry_after_s)
-        # Shown at once, not only when the runtime's events come back.
+        # Update the status now, without waiting for the runtime's events.
         runtime = await self._look(uid)
         if pod_spec.is_finished(self._set_status(pod, runtime)):
             return SyncOutcome(is_terminal=True)
@@ -500,7 +501,7 @@ class Agent:
         self._set_status(pod, runtime, termination, is_terminal=True)
 
     async def sync_terminated_pod(self, pod: k8s.Pod, termination: Termination) -> None:
-        """Give back what the pod held."""
+        """Release the pod's resources."""
         uid = pod_spec.uid(pod)
         if not self.statuses.get(uid):
             self._set_status(pod, await self._look(uid), termination, is_terminal=True)
@@ -523,8 +524,8 @@ class Agent:
             self._allocations.release(uid)
         self._retry_resizes()
         if self._pods.get(uid) is None or self.workers.is_restarting(uid):
-            # Else a pod whose file was taken away and put back would begin with the status of one that is over, and end
-            # at once.
+            # Otherwise a static pod whose file was removed and put back would start with a finished status, and end at
+            # once.
             self.statuses.forget(uid)
             self._runtime.pop(uid, None)
             self.housekeeping_wake.set()

@@ -359,7 +359,7 @@ def _node_facts(settings: config.Config, node: NodeState, cgroups: Tree, cgroup_
 
 
 def _log_feature_gates(settings: config.Config) -> None:
-    """Guides tell users to search the log for a gate that they have set."""
+    """Log the configured feature gates, because guides tell users to search the log for them."""
     if gates := settings.raw.get("featureGates"):
         shown = " ".join(f"{name}:{str(value).lower()}" for name, value in sorted(gates.items()))
         log.v(1, f"feature gates: {{map[{shown}]}}")

@@ -11,7 +11,7 @@ from kubette.stdx.clock import SYSTEM_CLOCK
 _MINUTE_BUCKETS = (60, 120, 180, 240, 300, 360, 480, 600, 900, 1200, 1800, 2700, 3600)
 _START_BUCKETS = (0.5, 1, 2, 3, 4, 5, 6, 8, 10, 20, 30, 45, *_MINUTE_BUCKETS)
 _PULL_BUCKETS = (1, 5, 10, 20, 30, *_MINUTE_BUCKETS)
-# The label of an image's size, by the mebibytes up to which it holds.
+# The labels for image sizes, each with its upper bound in mebibytes.
 _IMAGE_SIZES = {
     0: "N/A",
     10: "0-10MB",

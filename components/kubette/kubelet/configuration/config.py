@@ -1,8 +1,8 @@
-"""Flags and KubeletConfiguration (v1beta1), checked once.
+"""Reads and validates the flags and the KubeletConfiguration (v1beta1).
 
-The file is decoded as upstream does it: what the release does not know is passed over with a line in the log. A flag
-that stands for a field of the file sets that field. Every valid file is accepted: what it asks for that does not exist
-here is named in the log, once (`config_fields`).
+The file is decoded as upstream does it: a field that the release does not know is logged and skipped. A flag that
+corresponds to a field sets that field. Every valid file is accepted, and settings that have no effect here are logged
+once (`config_fields`).
 """
 
 import os
@@ -44,7 +44,7 @@ _WITHOUT_A_FILE: Object = {
 
 @dataclass(slots=True)
 class Config:
-    """Everything that was said on the command line and in the file."""
+    """All settings from the command line and the configuration file."""
 
     hostname: str
     node_name: str
@@ -60,7 +60,7 @@ class Config:
     register_node: bool = True
     make_iptables_util_chains: bool = True
     runtime_endpoint: str = DEFAULT_RUNTIME_ENDPOINT
-    sandbox_image: str = ""  # never collected, whatever the runtime says of it
+    sandbox_image: str = ""  # This image is never garbage-collected, whatever the runtime reports.
     static_pod_path: str = ""
     pod_logs_dir: str = "/var/log/pods"
     sync_frequency_s: float = 60.0
@@ -115,7 +115,7 @@ class Config:
     eviction_grace_s_max: int = 0
     limits_local_storage: bool = True
     pressure_transition_s: float = 300.0
-    log_bytes_max: int = 10 << 20  # less than nothing: logs are not rotated
+    log_bytes_max: int = 10 << 20  # A negative value disables rotation.
     log_files_max: int = 5
     log_check_s: float = 10.0
     system_reserved: dict[str, str] = field(default_factory=dict)
@@ -273,7 +273,7 @@ def _with_flags(document: Object, options: Options) -> Object:
             value = {
                 name: flags.format_duration(value) if one.kind == config_fields.DURATION and name == path[-1] else value
             }
-        # Gates are added to those of the file, every other value takes the place of the file's.
+        # Feature gates are merged with the file's. Every other flag replaces the file's value.
         inner = document if one.flag == "feature-gates" else _without(document, path)
         document = mappings.merged(inner, value)
     return document
@@ -289,7 +289,7 @@ def _without(document: Object, path: tuple[str, ...]) -> Object:
 
 
 def _apply(config: Config, document: Object) -> None:
-    """Take over a valid document. Raises ValueError for what upstream's kubelet finds only when it starts."""
+    """Apply a valid document. Raises ValueError for the mistakes that upstream's kubelet finds only at startup."""
 
     def duration(value: Any, default: float) -> float:
         return (flags.parse_duration(value) if value else 0.0) or default
@@ -403,7 +403,7 @@ _PLAIN = {
     "system_log_handler": "enableSystemLogHandler",
     "runtime_endpoint": "containerRuntimeEndpoint",
 }
-# Fields whose 0 says nothing.
+# In these fields, 0 means unset.
 _NONZERO = {
     "port": "port",
     "lease_duration_s": "nodeLeaseDurationSeconds",
@@ -461,7 +461,7 @@ def _apply_reservations(config: Config, document: Object) -> None:
     config.reserved_memory = list(document.get("reservedMemory") or ())
     config.reserved_cpus = cpu_lists.parse(document.get("reservedSystemCPUs") or "")
     if config.reserved_cpus:
-        # A list of processors takes the place of both amounts.
+        # A list of reserved CPUs replaces both CPU reservations.
         config.kube_reserved.pop("cpu", None)
         config.system_reserved["cpu"] = str(len(config.reserved_cpus))
 

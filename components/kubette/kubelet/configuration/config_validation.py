@@ -254,7 +254,7 @@ def _crash_loops(document: Mapping[str, Any], features: FeatureGates) -> Iterato
 
 
 def _gated(document: Mapping[str, Any], features: FeatureGates) -> Iterator[str]:
-    """These features do nothing unless a field asks for them, so their gates only forbid those fields."""
+    """Yield errors for fields whose feature gate is off. These gates have no other effect."""
     if document.get("serverTLSBootstrap") and not features["RotateKubeletServerCertificate"]:
         yield "serverTLSBootstrap true requires feature gate RotateKubeletServerCertificate"
     has_periods = _seconds(document, "shutdownGracePeriod") or _seconds(document, "shutdownGracePeriodCriticalPods")

@@ -8,7 +8,7 @@ from kubette.stdx import derived
 
 INITIAL_S = 10.0
 MAX_S = 300.0
-REDUCED = (1.0, 60.0)  # both, with the feature ReduceDefaultCrashLoopBackOffDecay
+REDUCED = (1.0, 60.0)  # the initial and maximum delay with ReduceDefaultCrashLoopBackOffDecay
 
 
 @dataclass(slots=True)
@@ -18,7 +18,7 @@ class _Entry:
 
 
 class KeyedBackoff:
-    """Delays by key. `event_at` is when the failure happened, `now` the present; both of one clock."""
+    """Tracks a delay for each key. `event_at` is the time of the failure, on the same clock as `now`."""
 
     def __init__(self, initial_s: float = INITIAL_S, max_s: float = MAX_S) -> None:
         self._initial_s = initial_s
@@ -66,7 +66,7 @@ class KeyedBackoff:
             entry.updated_at = min(entry.updated_at, now)
 
     def forget(self, prefix: str) -> None:
-        """Drop every key that begins so (the pod's uid)."""
+        """Drop every key with this prefix, which is a pod's UID."""
         for key in [k for k in self._entries if k.startswith(prefix)]:
             del self._entries[key]
 

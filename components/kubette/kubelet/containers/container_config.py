@@ -57,7 +57,7 @@ class NodeFacts:
     allows_user_namespaces: bool = True  # The feature gate UserNamespacesSupport.
     ids_per_pod: int = 65536  # The size of a pod's user namespace.
     max_pods: int = 110
-    pinned_resources: tuple[str, ...] = ()  # Those whose manager has its static policy.
+    pinned_resources: tuple[str, ...] = ()  # The resources whose manager uses its static policy.
     throttles_own_cpus: bool = False
 
     def lifts_quota(self, pod: k8s.Pod, container: k8s.Container) -> bool:
@@ -69,7 +69,7 @@ class NodeFacts:
 
 @dataclass(frozen=True, slots=True)
 class BindMount:
-    """One mount of a container; `propagation` in the API's words."""
+    """One mount of a container. `propagation` has the API's value."""
 
     host_path: str
     container_path: str
@@ -90,7 +90,7 @@ class ContainerInputs:
     mounts: list[BindMount] = field(default_factory=list)
     image_uid: int | None = None
     image_user: str = ""
-    target_id: str = ""  # ephemeral containers: whose processes to see
+    target_id: str = ""  # the container whose processes an ephemeral container sees
     volume_images: dict[str, api_pb2.ImageSpec] = field(default_factory=dict)  # by the name of the image volume
     stand_in: str = ""  # what runs instead of the real image, if anything
 

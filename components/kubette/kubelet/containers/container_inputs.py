@@ -183,7 +183,7 @@ class ContainerInputs:
             log_path = directory / "containers" / container["name"] / f"{attempt}-{secrets.token_hex(4)}"
             log_path.parent.mkdir(parents=True, exist_ok=True)
             for old in log_path.parent.iterdir():
-                # Of the attempts before the last one nobody asks any more.
+                # Older attempts than the previous one are no longer needed.
                 if old.name.partition("-")[0].isdigit() and int(old.name.partition("-")[0]) < attempt - 1:
                     old.unlink(missing_ok=True)
             log_path.touch(mode=0o666)
@@ -199,7 +199,7 @@ class ContainerInputs:
             node_hosts = ""
         directory.mkdir(parents=True, exist_ok=True)
         path = directory / "etc-hosts"
-        # Written in place: it is bound into the pod's other containers by its inode.
+        # The file is written in place, because its inode is bind-mounted into the pod's other containers.
         path.write_text(network_files.hosts_file(pod, ips, hostname, domain, node_hosts))
         os.chmod(path, 0o644)
         return path

@@ -1,4 +1,4 @@
-"""Pure: the files from which `fileKeyRef` takes variables (KEP-3721): `NAME='value'` a line, as a shell reads it.
+"""Pure: the files from which `fileKeyRef` takes variables (KEP-3721): one `NAME='value'` per line, as a shell reads it.
 
 Between single quotes everything is taken literally, line ends too. A value without quotes goes to the end of its line,
 as v1.34 has it.
@@ -10,7 +10,7 @@ _LINE = re.compile(r"[ \t]*(?:#[^\n]*|([^=\s#'][^=\n]*)=(?:'([^']*)'[ \t]*|([^'\
 
 
 class EnvFileError(ValueError):
-    """Not such a file; the text names the line."""
+    """The env file is invalid. The message names the line."""
 
 
 def parse(text: str) -> dict[str, str]:

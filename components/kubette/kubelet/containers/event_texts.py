@@ -30,7 +30,7 @@ def pulled(release: Release, image: str, pulling_s: float, waiting_s: float, siz
 
 
 def _rounded(seconds: float) -> str:
-    """Durations of pulls are rounded to the millisecond upstream."""
+    """Format a pull's duration, rounded to the millisecond as upstream does."""
     return format_duration(round(seconds, 3))
 
 

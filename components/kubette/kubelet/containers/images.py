@@ -21,7 +21,7 @@ from kubette.stdx.clock import Clock
 from kubette.stdx.token_bucket import TokenBucket
 
 log = logs.logger(__name__)
-PULLS_UNLIMITED = 64  # maxParallelImagePulls unset: still a limit
+PULLS_UNLIMITED = 64  # This limit applies if maxParallelImagePulls is unset.
 
 ProvidedCredentials = Callable[[k8s.Pod, str], Awaitable[list[credentials.Credentials]]]
 

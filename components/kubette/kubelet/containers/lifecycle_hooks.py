@@ -64,7 +64,7 @@ async def _execute(cri: CriClient, container_id: str, command: list[str], failed
 
 
 async def _get(request: http_probe.Request) -> str:
-    """Any response counts as success, whatever its status. Raises ProbeError."""
+    """Send a hook's HTTP request. Any response counts as success, whatever its status. Raises ProbeError."""
     try:
         await http_probe.get(request)
     except OSError as error:

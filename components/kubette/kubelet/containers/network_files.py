@@ -106,7 +106,7 @@ def pod_dns(pod: k8s.Pod, node: Dns, cluster_dns: tuple[str, ...], cluster_domai
     elif policy == "None":
         dns = Dns()
     else:
-        # A node without a resolver is its own.
+        # If the node has no name servers, use localhost.
         dns = node if node.servers else Dns(("127.0.0.1",), (".",), node.options)
     return _limited(_with_config(dns, pod["spec"].get("dnsConfig") or {})), warning
 

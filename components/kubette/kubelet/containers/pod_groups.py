@@ -25,7 +25,7 @@ CLASS_SHARES_MIN = 102
 
 
 class PodGroups:
-    """Does nothing on a machine without controllers, or without cgroupsPerQOS."""
+    """Manages the pods' cgroups. It does nothing without cgroup controllers, or without cgroupsPerQOS."""
 
     def __init__(
         self, tree: control_groups.Tree, node: container_config.NodeFacts, pids_max: int, measures: Measures

@@ -1,6 +1,6 @@
 """Carries out a pod's actions through the CRI (kuberuntime's SyncPod and KillPod).
 
-One instance for all pods; the pod's worker guarantees that only one call for a pod runs at a time. Failures of single
+One instance serves all pods. A pod's worker guarantees that only one call for a pod runs at a time. Failures of single
 containers are remembered as their waiting reasons and do not stop the others.
 """
 
@@ -59,7 +59,7 @@ class _Sandbox:
 
 
 def _log_failure(pod: k8s.Pod, action: str, target: str, error: StartError) -> None:
-    """While the API is down, this line is the only place that says why a static pod does not start."""
+    """Log a failed sync. While the API is down, only this line says why a static pod does not start."""
     cause = f'failed to "{action}" for "{target}" with {error.reason}: {go_values.quoted(error.message)}'
     log.error("Error syncing pod, skipping", err=cause, pod=pod_spec.key(pod), podUID=pod_spec.uid(pod))
 
@@ -290,7 +290,7 @@ class PodRunner:
                 raise StartError("CreateContainerError", error.message) from error
 
     def _warn(self, pod: k8s.Pod, container: str, found: Iterable[shortfalls.Shortfall]) -> None:
-        """Tell each once for a pod: repeated at every restart, they would use up its share of events."""
+        """Record each warning once per pod. Repeating them at every restart would use up the pod's share of events."""
         for shortfall in found:
             told = self._told.setdefault(pod_spec.uid(pod), set())
             if shortfall not in told:
@@ -394,7 +394,7 @@ class PodRunner:
     def _check_backoff(self, pod: k8s.Pod, container: k8s.Container, runtime: PodRuntime) -> None:
         """Raise StartError while the container has to wait for its back-off."""
         name = container["name"]
-        # Another image or other resources may be the cure, so they get a fresh back-off.
+        # A new image or new resources may fix the failure, so they get a fresh back-off.
         resources = json.dumps(container.get("resources") or {}, sort_keys=True)
         key = f"{pod_spec.uid(pod)}/{name}/{pod_spec.container_hash(container)}/{resources}"
         remaining_s = restart_delay_s(
@@ -419,7 +419,7 @@ class PodRunner:
             log.error("Failed to create legacy symbolic link", err=error, path=str(link))
 
     async def resize(self, pod: k8s.Pod, name: str, running: Container) -> None:
-        """Let a running container have what the spec says now. Raises CriError."""
+        """Give a running container the resources of its current spec. Raises CriError."""
         container = pod_spec.find_container(pod, name)
         assert container is not None, "a change names a container of the pod"
         await self._cri.update_resources(running.id, container_config.linux_resources(pod, container, self.node))

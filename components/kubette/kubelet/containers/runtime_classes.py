@@ -12,7 +12,7 @@ class RuntimeClassError(Exception):
 
 
 class RuntimeClasses:
-    """Asked once a sandbox, and only for pods that name a class."""
+    """Looks up RuntimeClasses. That happens once per sandbox, and only for pods that name a class."""
 
     def __init__(self, client: Client | None) -> None:
         self._client = client

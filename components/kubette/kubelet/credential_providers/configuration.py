@@ -27,7 +27,7 @@ _DIRECTORY_SINCE = 34
 
 @dataclass(frozen=True, slots=True)
 class TokenAttributes:
-    """The plugin is given a token of the pod's service account."""
+    """The settings for passing a token of the pod's service account to the plugin."""
 
     audience: str
     requires_service_account: bool

@@ -97,7 +97,8 @@ class Keyring:
             raise
         finally:
             self._seconds.observe(self._clock.monotonic() - started, provider.name)
-        # Cached for the whole account, one pod's token would be used for other pods, and after that pod has gone.
+        # If this were cached for the whole account, one pod's token would be used for other pods, and after that pod
+        # has gone.
         is_shared = provider.token is not None and not provider.token.caches_by_token
         passwords = [entry.get("password") for entry in response.auths.values()]
         if is_shared and account.token and account.token in passwords:
@@ -108,7 +109,7 @@ class Keyring:
         return response
 
     async def _account(self, pod: k8s.Pod, wanted: TokenAttributes) -> _Account | None:
-        """Return None if the plugin is not to be run for this pod. Raises PluginError."""
+        """Return the pod's service account, or None if the plugin must not run for this pod. Raises PluginError."""
         name = pod["spec"].get("serviceAccountName")
         if not name or self._client is None:
             return None if wanted.requires_service_account else _Account()

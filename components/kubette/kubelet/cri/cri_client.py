@@ -1,6 +1,6 @@
 """Calls the container runtime over CRI, and words errors as Go's gRPC does (upstream: cri-client).
 
-Every call names its limit; a pull is limited by its progress, not by the clock. Nothing here retries: the pod's next
+Every call has a timeout, but a pull is limited by its progress, not by the clock. Nothing here retries: the pod's next
 sync does.
 """
 
@@ -30,7 +30,7 @@ _Result = TypeVar("_Result")
 
 
 class CriError(Exception):
-    """The runtime answered with an error; `code` is gRPC's name (`NotFound`, `Unavailable`)."""
+    """The runtime returned an error; `code` is gRPC's name (`NotFound`, `Unavailable`)."""
 
     def __init__(self, code: str, message: str) -> None:
         super().__init__(f"rpc error: code = {code} desc = {message}")
@@ -42,7 +42,7 @@ class CriError(Exception):
 class ContainerDetails:
     """A container's status.
 
-    `pid` is that of the container's first process where the runtime tells it as containerd does, else 0.
+    `pid` is that of the container's first process if the runtime reports it as containerd does, and otherwise 0.
     """
 
     status: api_pb2.ContainerStatus
@@ -341,7 +341,7 @@ def _container(status: api_pb2.ContainerStatus, sandbox_id: str) -> Container:
     state = _STATES[min(status.state, 3)]
     message = status.message
     if state is ContainerState.EXITED:
-        # What the runtime says of the end comes before what the container said itself.
+        # The runtime's message comes before the container's own termination message.
         message = ": ".join(filter(None, (message, termination_message(status, annotations))))
     user = status.user.linux if status.HasField("user") and status.user.HasField("linux") else None
     return Container(

@@ -45,7 +45,7 @@ class Pleg:
         self._seen: dict[str, tuple[tuple[str, int], ...]] = {}
         self._relisted_at: float | None = None
         self._streaming = False
-        self._has_events = True  # until the runtime says that it knows none (containerd before 1.7)
+        self._has_events = True  # until the runtime says that it has no events (containerd before 1.7)
 
     def healthy(self) -> str:
         """Return why the node is not ready, in upstream's words, or an empty string if the PLEG is healthy."""
@@ -56,7 +56,7 @@ class Pleg:
         return f"pleg was last seen active {elapsed:.0f}s ago; threshold is {limit:.0f}s" if elapsed > limit else ""
 
     async def relist(self) -> None:
-        """Compare what runs with what ran at the last look."""
+        """Compare the runtime's current state with that of the last relist."""
         began = self._clock.monotonic()
         sandboxes, containers = await asyncio.gather(self._cri.list_sandboxes(), self._cri.list_containers())
         seen: dict[str, list[tuple[str, int]]] = {}

@@ -50,7 +50,10 @@ def durations_in(registry: Registry) -> Histogram:
 
 
 class NodeClient:
-    """The capabilities are those of the last call to `read_capabilities`. `durations` is from `durations_in`."""
+    """Calls one driver's Node service.
+
+    The capabilities are those of the last call to `read_capabilities`. `durations` comes from `durations_in`.
+    """
 
     def __init__(self, name: str, endpoint: str, durations: Histogram | None = None) -> None:
         self._durations = durations or durations_in(Registry())

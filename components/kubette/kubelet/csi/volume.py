@@ -1,4 +1,4 @@
-"""Pure: a CSI volume as one pod uses it, whether it comes from a PersistentVolume or stands inline in the pod."""
+"""Pure: a CSI volume as one pod uses it, whether it comes from a PersistentVolume or is inline in the pod."""
 
 import hashlib
 from collections.abc import Mapping

@@ -1,1 +1,1 @@
-"""Pure: what is to be done with a pod: admit, start, restart, resize, evict; and with which environment and share."""
+"""Pure: decides whether to admit, start, restart, resize or evict a pod, and computes its environment and resources."""

@@ -75,7 +75,7 @@ def _failed(predicate: str, why: str) -> Rejection:
 
 
 def under_pressure(pod: k8s.Pod, conditions: Sequence[str]) -> Rejection | None:
-    """A node under pressure admits only critical pods.
+    """Reject a pod that is not critical while the node is under pressure.
 
     Memory pressure alone keeps out only BestEffort pods that do not tolerate it.
     """
@@ -108,7 +108,7 @@ def is_extended(resource: str) -> bool:
 def requests_of(pod: k8s.Pod) -> dict[str, int]:
     """Return the pod's requests, including one of the node's `pods`. CPU is counted in thousandths."""
     requests = {name: _number(name, amount) for name, amount in pod_resources.total(pod["spec"], "requests").items()}
-    # What a claim provides is not the node's to count.
+    # Resources that a claim provides do not count against the node.
     for mapping in get_in(pod, "status", "extendedResourceClaimStatus", "requestMappings") or ():
         requests.pop(mapping["resourceName"], None)
     return {**requests, "pods": 1}
@@ -127,8 +127,7 @@ def shortages(pod: k8s.Pod, active: Iterable[k8s.Pod], allocatable: Mapping[str,
     available = {"pods": "110", **allocatable}
     found = []
     for name in dict.fromkeys([*_FIRST_RESOURCES, *sorted(wanted)]):
-        # An extended resource that the node does not list may belong to the cluster, and is then not the node's to
-        # count.
+        # An extended resource that the node does not list may belong to the cluster, so the node does not count it.
         if not wanted.get(name) or (is_extended(name) and name not in available):
             continue
         shortage = Shortage(name, wanted[name], used[name], _number(name, quantity.parse(available.get(name, "0"))))

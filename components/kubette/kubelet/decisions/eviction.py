@@ -1,4 +1,4 @@
-"""Pure: pressure of the node: which signals are below their threshold, and which pod goes first (upstream's eviction).
+"""Pure: decides which signals are below their thresholds, and which pod to evict first (upstream's eviction).
 
 A condition set by pressure stays for `transition_s` after the signal is good again, so that it does not flap.
 """
@@ -47,12 +47,15 @@ class Signal:
 
 @dataclass(frozen=True, slots=True)
 class Threshold:
-    """Is met below `limit`, which is a quantity or a percentage. A soft threshold must stay met for `grace_s`."""
+    """An eviction threshold. It is met below `limit`, which is a quantity or a percentage.
+
+    A soft threshold must stay met for `grace_s`.
+    """
 
     signal: str
     limit: str
-    grace_s: float | None = None  # None: hard
-    reclaim: str = ""  # how much more than the limit an eviction has to bring
+    grace_s: float | None = None  # None means a hard threshold.
+    reclaim: str = ""  # how much an eviction must free beyond the limit
     evicts: bool = True  # False: it only sets the node's condition
 
     @property

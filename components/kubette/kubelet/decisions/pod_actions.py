@@ -21,7 +21,7 @@ _OTHER_NETWORK = "network namespace mode changed and sandbox needs to be recreat
 
 @dataclass(frozen=True, slots=True)
 class Kill:
-    """A running container that has to go, and why as the event says it."""
+    """A running container to kill, with the reason for its event."""
 
     container: Container
     message: str
@@ -33,7 +33,7 @@ class PodActions:
     """Lists the actions in their order: kill, create the sandbox, start ephemeral, init and regular containers."""
 
     kill_pod: bool = False
-    restart_all: str = ""  # the container whose end begins the pod anew, in its sandbox
+    restart_all: str = ""  # the container whose exit restarts all containers in the same sandbox
     create_sandbox: bool = False
     sandbox_id: str = ""
     attempt: int = 0
@@ -161,7 +161,7 @@ def stopped_before(pod: k8s.Pod, name: str) -> set[str]:
 
 def _plan_new_sandbox(pod: k8s.Pod, runtime: PodRuntime, actions: PodActions) -> None:
     if actions.attempt != 0 and runtime.containers and not any(_may_restart(pod, c) for c in pod_spec.containers(pod)):
-        # The pod ran once and may not run again: a lost sandbox is its end.
+        # The pod has run and may not restart, so the loss of its sandbox ends it.
         actions.create_sandbox = False
         return
     to_start = []
@@ -282,13 +282,13 @@ def _plan_containers(pod: k8s.Pod, runtime: PodRuntime, probes: ProbeResults, ac
             kept += 1
             continue
         changed = why[1] == ""  # Only a failed probe has a reason.
-        # Rules ask for an exit code, which a container that still runs has not.
+        # Restart rules need an exit code, which a running container does not have.
         if changed or (container.get("restartPolicy") or pod_spec.restart_policy(pod)) != "Never":
             actions.start.append(name)
             actions.kill.append(Kill(latest, f"{why[0]}, will be restarted", why[1]))
         else:
             actions.kill.append(Kill(latest, why[0], why[1]))
     if kept == 0 and not actions.start:
-        # Nothing left to run: sidecars and the sandbox go too.
+        # Nothing is left to run, so the sidecars and the sandbox are stopped too.
         actions.kill_pod = True
         actions.start_init.clear()

@@ -1,6 +1,6 @@
 """Pure: which pods make room for a critical pod that does not fit (kubelet/preemption).
 
-As few Guaranteed pods as possible go, then as few Burstable ones, then as few BestEffort ones.
+As few Guaranteed pods as possible are preempted, then as few Burstable ones, then as few BestEffort ones.
 """
 
 from collections.abc import Iterable, Mapping
@@ -16,7 +16,7 @@ DISRUPTION_MESSAGE = "Pod was preempted by Kubelet to accommodate a critical pod
 
 
 class NoVictims(Exception):
-    """Even without all the pods that may be preempted there is too little. The text is the message of the rejection."""
+    """Preempting all eligible pods would not free enough. The text is the message of the rejection."""
 
 
 def victims(pod: k8s.Pod, active: Iterable[k8s.Pod], shortages: Iterable[admission.Shortage]) -> list[k8s.Pod]:

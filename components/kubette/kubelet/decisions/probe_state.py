@@ -65,7 +65,7 @@ class ProbeState:
         changed = self.result is not outcome
         self.result = outcome
         if self.kind in (Kind.LIVENESS, Kind.STARTUP) and outcome is Result.FAILURE:
-            # The container is about to be killed: probing on would count failures of the next one.
+            # The container is about to be killed, and further failures would count against its successor.
             self.on_hold = True
             self.run = 0
         return changed

@@ -116,7 +116,7 @@ class Claims:
 
     @contextlib.asynccontextmanager
     async def _locked(self, keys: Iterable[str]) -> AsyncIterator[None]:
-        """Pods wait for each other only if they share a claim."""
+        """Lock these claims, so that pods wait for each other only if they share one."""
         async with contextlib.AsyncExitStack() as stack:
             for key in sorted(set(keys)):
                 await stack.enter_async_context(self._locks.setdefault(key, asyncio.Lock()))
@@ -166,7 +166,7 @@ class Claims:
                 f"pod {meta.name(pod)} ({meta.uid(pod)}) is not allowed to use ResourceClaim {name} ({meta.uid(claim)})"
             )
         drivers = sorted({result["driver"] for result in device_claims.results(claim)})
-        # A pod whose driver was never there must not wait for it to be deleted.
+        # If a driver was never registered, the pod's deletion must not have to wait for it.
         for driver in drivers:
             self.drivers.check_registered(driver)
         return Claim(meta.namespace(pod), name, meta.uid(claim), drivers)

@@ -98,7 +98,7 @@ class DevicePlugins:
             self._run(plugin.name, self._expire(plugin.name))
 
     def _run(self, name: str, work: Coroutine[object, object, None]) -> None:
-        """Each resource has one task. A plugin that registers takes over from its predecessor."""
+        """Replace the resource's only task, so that a newly registered plugin takes over from its predecessor."""
         if old := self._tasks.get(name):
             old.cancel()
         self._tasks[name] = self._services.scope.start(work, f"device plugin {name}")

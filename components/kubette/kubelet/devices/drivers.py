@@ -42,7 +42,7 @@ class Health:
 
 @dataclass(slots=True)
 class _Instance:
-    """A driver has two instances while it is being updated."""
+    """One instance of a driver. There are two while the driver is being updated."""
 
     plugin: Plugin
     service: str

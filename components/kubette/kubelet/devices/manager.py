@@ -1,4 +1,4 @@
-"""The kubelet's one entrance to devices, and to the CPUs and memory that are placed beside them.
+"""The kubelet's single interface to devices, and to the CPUs and memory that are placed beside them.
 
 It loads the code for claims and for device plugins on first use.
 """

@@ -50,7 +50,10 @@ class NodeServices:
         return self.root / "device-plugins"
 
     def inactive(self, uids: set[str]) -> set[str]:
-        """Admission counts only the active pods, so whatever the others hold must be freed first."""
+        """Return the UIDs of inactive pods.
+
+        Admission counts only active pods, so what these hold must be freed first.
+        """
         return uids - set(map(meta.uid, self.active())) if self.sources_ready() else set()
 
     async def wipe_slices(self, driver: str = "") -> bool:

@@ -1,5 +1,5 @@
-"""hollow-nodes: one process that plays many kubelets (upstream: kubemark).
+"""Simulates many kubelets in one process, hollow-nodes (upstream: kubemark).
 
-What a node reports, whether a pod is admitted, what is started or restarted and what its status says are the kubelet's
-own functions. In the runtime's place is a book of what would run. One watch of pods and one of nodes serve all.
+The kubelet's own functions compute a node's status, admit pods, plan starts and restarts, and compute pod statuses. A
+`Book` replaces the runtime, and records what would run. All nodes share one watch of pods and one of nodes.
 """

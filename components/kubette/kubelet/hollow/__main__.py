@@ -18,8 +18,8 @@ def main(argv: Sequence[str] | None = None) -> int:
         "Simulates many nodes in one process. Their pods are reported as running, but have no containers.",
     )
     run.collect_seldom()
-    # Nodes are other computers: an answer that wakes them must not take the core from the API server that is sending
-    # it.
+    # Real nodes run on other computers. So a response that wakes this process must not take the CPU from the API server
+    # that is sending it.
     with contextlib.suppress(OSError):
         os.sched_setscheduler(0, os.SCHED_BATCH, os.sched_param(0))
     return run.run(flags, argv, app.serve)

@@ -30,7 +30,7 @@ class Event(NamedTuple):
 
 
 class Book:
-    """After `sync`, `events` lists what has happened, and `due` is the time of the next change."""
+    """Simulates one pod. After `sync`, `events` lists what happened, and `due` is the time of the next change."""
 
     def __init__(self, pod: k8s.Pod, now: float) -> None:
         """Resume from the pod's status, so that a restart of this process restarts no container."""
@@ -42,7 +42,7 @@ class Book:
         self._stopping_since: float | None = None
         self._backoff = KeyedBackoff()
         self._waiting: dict[str, tuple[str, str]] = {}
-        # by container id; with the time of the next
+        # Each probe's state and next run time, by container ID and kind.
         self._probes: dict[tuple[str, Kind], tuple[ProbeState, float]] = {}
         self._runtime = PodRuntime(pod_spec.uid(pod))
         for shown in (one for one in container_statuses.all_of(status) if one.get("containerID")):
@@ -66,7 +66,7 @@ class Book:
                 probe[0].result = Result.SUCCESS
 
     def sync(self, pod: k8s.Pod, settings: Object, inputs: Inputs) -> k8s.PodStatus:
-        """Let all happen that is due at `inputs.now`; returns the pod's status."""
+        """Carry out everything that is due at `inputs.now`, and return the pod's status."""
         self._now = inputs.now
         self.due = math.inf
         self.events = []
@@ -90,7 +90,7 @@ class Book:
         return moment <= self._now
 
     def _run(self, pod: k8s.Pod, settings: Object, release: tuple[int, int]) -> bool:
-        """Do as the kubelet decides, until that changes nothing more. Returns whether the pod is over."""
+        """Apply the kubelet's decisions until nothing changes any more. Return whether the pod has finished."""
         before = None
         while self._runtime is not before:
             for container in self._runtime.running():

@@ -24,7 +24,7 @@ from kubette.stdx.backoff import Backoff
 from kubette.stdx.clock import Clock
 
 RETRIES = Backoff(base_s=0.5, cap_s=7.0)
-_STATUS_CHECK_S = 60.0  # whether the last report has grown old; a change is reported at once
+_STATUS_CHECK_S = 60.0  # How often to check whether a report is due. A change is reported at once.
 
 
 @dataclass(slots=True)
@@ -40,7 +40,7 @@ class HollowNode:
 
 
 class Nodes:
-    """The hollow nodes of one process. `resumed(name)` is called when a node can see to its pods, at last or again."""
+    """The hollow nodes of one process. `resumed(name)` is called when a node starts or resumes handling its pods."""
 
     def __init__(
         self, client: Client, informer: Informer[k8s.Node], plan: hollow_nodes.Plan, common: Config, clock: Clock
@@ -92,7 +92,7 @@ class Nodes:
             node.is_registered = True
             self._leases.enqueue_key(name)
         if (shown := self.informer.get(name)) is None:
-            # It is on its way to the cache; or it was deleted, and a kubelet registers only when it starts.
+            # Either the Node has not reached the cache yet, or it was deleted. A kubelet registers only when it starts.
             return None
         now = self._clock.wall()
         behaviour = self._plan.of_node(shown, now)

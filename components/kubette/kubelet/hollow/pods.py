@@ -33,7 +33,7 @@ class _Entry:
     book: Book
     is_admitted: bool
     due: float = math.inf
-    written: str = ""  # the resourceVersion of our last write, whose echo is no news
+    written: str = ""  # the resourceVersion of our last write, whose watch event we ignore
     mistakes: tuple[str, ...] = ()
 
 

@@ -1,4 +1,4 @@
-"""The one kubelet port of all hollow nodes: logs. Who asks needs the right to every node."""
+"""Serves the logs of all hollow nodes on one kubelet port. A client needs access to every node."""
 
 import contextlib
 

@@ -1,6 +1,6 @@
 """Decides whether a new pod may run, and which pods must make room for it (kubelet's admit handlers).
 
-A kubelet that starts anew judges its running pods again, as upstream's does.
+A restarted kubelet checks its running pods again, as upstream's does.
 """
 
 from dataclasses import dataclass, field

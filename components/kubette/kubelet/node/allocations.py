@@ -17,7 +17,7 @@ log = logs.logger(__name__)
 
 @dataclass(slots=True)
 class Allocation:
-    """Only the resources of the two pods count."""
+    """A pod's allocated and actuated resources. Each is stored as a pod, of which only the resources matter."""
 
     allocated: k8s.Pod
     actuated: k8s.Pod
@@ -36,7 +36,7 @@ class Allocations:
         ] = {}  # The pods whose spec differs from their allocation, longest waiting first.
 
     def admit(self, pod: k8s.Pod) -> None:
-        """Begin with what the pod's status shows, because an earlier kubelet may have run it."""
+        """Record a pod's allocation from its status, because an earlier kubelet may have run it."""
         allocation = Allocation(resize.allocated(pod), resize.actuated(pod))
         if resize.differs(allocation.allocated, allocation.actuated):
             allocation.progress = resize.Progress(_generation(pod))

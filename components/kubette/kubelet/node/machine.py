@@ -86,7 +86,7 @@ def of_host(root_dir: str) -> Machine:
         disk_bytes=disk.f_blocks * disk.f_frsize,
         inodes=disk.f_files,
         machine_id=machine_id,
-        # A namespace has no firmware of its own: its machine id stands for the board's.
+        # A namespace has no firmware, so the machine ID is used as the board's ID.
         system_uuid=machine_id,
         boot_id=boot_id.read(),
         kernel_version=uname.release,

@@ -1,7 +1,7 @@
 """Keeps the Node, its lease and the runtime's pod CIDR up to date (upstream: kubelet_node_status and nodelease).
 
-The status is computed every `nodeStatusUpdateFrequency` and after each change that is told, but written only if it
-differs or the last report is `nodeStatusReportFrequency` old. The lease is the heartbeat.
+The status is computed every `nodeStatusUpdateFrequency` and after each reported change, but written only if it differs
+or the last report is `nodeStatusReportFrequency` old. The lease is the heartbeat.
 """
 
 import asyncio
@@ -111,7 +111,7 @@ class NodeAgent:
                 continue
 
     def _log_not_ready(self) -> None:
-        """Keep saying what is wrong, because people read only the end of the journal."""
+        """Log repeatedly why the node is not ready, because people read only the end of the journal."""
         if self._clock.monotonic() - self._logged_at < RUNTIME_CHECK_S:
             return
         self._logged_at = self._clock.monotonic()
@@ -219,7 +219,10 @@ class NodeAgent:
             self._recorder.node(WARNING, "CheckLimitsForResolvConf", str(error))
 
     def _registration_refused(self) -> None:
-        """Admission can refuse the creation of a Node that exists. Upstream's kubelet renews its lease regardless."""
+        """Let the heartbeat start if the Node already exists.
+
+        Admission can refuse the creation of a Node that exists, and upstream's kubelet renews its lease regardless.
+        """
         if self._state.registered() is not None:
             self._has_node.set()
 

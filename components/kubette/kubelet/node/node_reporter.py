@@ -43,7 +43,7 @@ class NodeReporter:
     async def register(
         self, facts: Callable[[], node_status.Facts], refused: Callable[[], None] = lambda: None
     ) -> None:
-        """Try until it succeeds. `refused` is called each time that the API server says no."""
+        """Register the node, and retry until that succeeds. `refused` is called each time the API server refuses."""
         delay_s = 0.1
         while True:
             node = node_status.initial_node(

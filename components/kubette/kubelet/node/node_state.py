@@ -30,7 +30,7 @@ class DeviceCount:
 
 
 class NodeState:
-    """Each field that changes has one writer, who then sets `changed`."""
+    """The state of this node. Each field that changes has one writer, which then sets `changed`."""
 
     def __init__(self, config: Config, client: Client | None) -> None:
         self._config = config
@@ -42,12 +42,13 @@ class NodeState:
         self.informer = (
             Informer(client, resources.NODES, field_selector=f"metadata.name={self.name}") if client else None
         )
-        self.runtime_conditions: dict[str, tuple[bool, str, str]] = {}  # by node_agent
-        self.abilities = Abilities()  # by node_agent
-        self.pressure = eviction.PressureState(config.pressure_transition_s)  # by eviction_manager
-        self.evicting = eviction.PressureState(config.pressure_transition_s)  # likewise, of the thresholds that evict
-        self.shutting_down = False  # by node_shutdown
-        self.devices: dict[str, DeviceCount] = {}  # by devices/assignments
+        self.runtime_conditions: dict[str, tuple[bool, str, str]] = {}  # written by node_agent
+        self.abilities = Abilities()  # written by node_agent
+        self.pressure = eviction.PressureState(config.pressure_transition_s)  # written by eviction_manager
+        # This has only the thresholds that evict, and is also written by eviction_manager.
+        self.evicting = eviction.PressureState(config.pressure_transition_s)
+        self.shutting_down = False  # written by node_shutdown
+        self.devices: dict[str, DeviceCount] = {}  # written by devices/assignments
         self.changed = asyncio.Event()
 
     def registered(self) -> k8s.Node | None:

@@ -1,6 +1,6 @@
 """Pure: the Node object this kubelet registers and the status it reports (nodestatus setters).
 
-`conditions` keep their transition time while their status is the same; heartbeats alone are no change worth a write.
+`conditions` keep their transition time while their status is the same; heartbeats alone do not justify a write.
 """
 
 from collections.abc import Iterable, Mapping

@@ -12,7 +12,7 @@ from kubette.stdx import cpu_lists
 
 
 class CpuPool:
-    """No container may own a `reserved` CPU. `enabled` has the policy's options."""
+    """Assigns exclusive CPUs. No container may own a `reserved` CPU. `enabled` has the policy's options."""
 
     def __init__(self, topology: Topology, reserved: Cpus, enabled: frozenset[str]) -> None:
         self._topology = topology

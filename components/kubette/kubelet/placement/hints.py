@@ -31,7 +31,7 @@ class PlacementError(Exception):
 
 @dataclass(frozen=True, slots=True)
 class Hint:
-    """Without nodes, it allows any."""
+    """A set of NUMA nodes. An empty set allows any node."""
 
     nodes: Nodes = frozenset()
     is_preferred: bool = False
@@ -84,7 +84,10 @@ class Policy:
         return min(candidates, key=lambda hint: self._rank(hint, needed), default=Hint(self.topology.nodes))
 
     def _rank(self, hint: Hint, needed: int) -> tuple[int, ...]:
-        """Of hints that are not preferred, the best is as wide as the widest resource needs, or a little narrower."""
+        """Return a hint's sort key.
+
+        Among hints that are not preferred, the best is as wide as the widest resource needs, or a little narrower.
+        """
         width = len(hint.nodes)
         fit = (0, 0, width) if hint.is_preferred else (1, width > needed, abs(width - needed))
         pairs = itertools.product(hint.nodes, hint.nodes) if self.prefers_closest else ()

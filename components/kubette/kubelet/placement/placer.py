@@ -158,7 +158,7 @@ class Placer:
         if self.cpus is not None and (count := demand(functools.partial(self.cpus.missing, pod))):
             offers["cpu"] = self.cpus.offer(pod, count)
         size = demand(functools.partial(self.memory.missing, pod)) if self.memory else 0
-        # As upstream, memory without room has no say here. Its assignment fails afterwards.
+        # As upstream, a lack of memory does not affect this choice. Its assignment fails afterwards.
         if self.memory is not None and size and (found := self.memory.offer(pod, size)):
             offers["memory"] = found
         best = self._policy.merge(list(offers.values()))

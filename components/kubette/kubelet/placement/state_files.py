@@ -42,7 +42,7 @@ class StateFile:
         return state
 
     def write(self, state: Object, durable: bool = True) -> None:
-        """As upstream, a kubelet whose disk is full goes on without the file."""
+        """Write the state. As upstream, a kubelet whose disk is full keeps running without the file."""
         if state == self._written:
             return
         try:

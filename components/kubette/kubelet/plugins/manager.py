@@ -26,7 +26,7 @@ POLL_S = 1.0  # Only where inotify cannot be used.
 
 @dataclass(frozen=True, slots=True)
 class _Socket:
-    """A plugin that restarts makes a new socket at the old path, and may get the old inode for it."""
+    """Identifies a socket. A restarted plugin creates a new one at the old path, and may even get the old inode."""
 
     path: str
     inode: int

@@ -57,7 +57,7 @@ async def follow(
 
 
 def _target(socket: str) -> str:
-    """gRPC reads a target as a URI, and takes one that it cannot parse for the name of a host."""
+    """Return a socket's escaped URI, because gRPC treats a target that it cannot parse as a hostname."""
     return f"unix:{quote(os.fsencode(socket))}"
 
 

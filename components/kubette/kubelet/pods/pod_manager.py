@@ -1,7 +1,7 @@
 """The pods this node shall run, from all sources, and which mirror stands for which static pod (kubelet/pod).
 
-Holds state only; who changes it tells the workers. Keys: uid for pods, `name_namespace` to pair a static pod with its
-mirror.
+It only holds state, and the caller that changes it notifies the workers. Keys: uid for pods, `name_namespace` to pair a
+static pod with its mirror.
 """
 
 from kubette.apimachinery import k8s

@@ -4,7 +4,7 @@
         ──(no container runs)──► TERMINATED ──(cleaned up)──► FINISHED
 
 Work for one pod never overlaps; pods are independent of each other. A request to terminate interrupts a sync in the
-middle (an image pull may take an hour), a shorter grace period interrupts a termination. A finished stream stays known
+middle (an image pull may take an hour), a shorter grace period interrupts a termination. A finished worker stays known
 until its pod is gone from the sources, so that a pod once ended does not begin again; only a static pod that was
 removed and put back does.
 """
@@ -43,7 +43,7 @@ class Termination:
     grace_s: int | None = None
     reason: tuple[str, str] | None = None  # of the status: Evicted, DeadlineExceeded, …
     is_disruption: bool = False  # the pod is not to blame: the node needed the room, or shuts down
-    removed: bool = False  # its object is gone from the sources: nobody is left to tell
+    removed: bool = False  # No source has the pod any more, so there is nowhere to report its status.
     disruption_message: str = ""  # for the DisruptionTarget condition, where it differs from the status message
 
 
@@ -107,7 +107,7 @@ class PodWorkers:
                 self._measures.pod_seen(uid)
             self._scope.start(self._run(uid, worker), name=f"pod {pod_spec.key(pod)}")
         elif worker.termination is not None and worker.termination.removed and pod_spec.is_static(pod):
-            # Its file was taken away and put back: the same pod again, once this one has ended.
+            # Its manifest was removed and put back, so the same pod starts again once this one has ended.
             worker.restart_with = pod
             self._maybe_restart(uid, worker)
             return

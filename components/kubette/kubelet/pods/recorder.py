@@ -29,7 +29,7 @@ class EventRecorder:
         metadata = pod["metadata"]
         uid = pod_spec.uid(pod)
         if pod_spec.is_static(pod):
-            # What the API server knows as this pod is its mirror; its hash is the uid upstream's events name.
+            # The API server knows only the mirror pod. Upstream's events use the static pod's hash as the UID.
             uid = pod_spec.annotations(pod).get(pod_spec.CONFIG_HASH, uid)
         reference: k8s.ObjectReference = {
             "kind": "Pod",

@@ -1,1 +1,1 @@
-"""Asking containers whether they live and are ready."""
+"""Probes the liveness and readiness of containers."""

@@ -19,7 +19,7 @@ REDIRECTS_MAX = 10
 
 
 class ProbeError(Exception):
-    """The response is no HTTP, or the host cannot be asked."""
+    """The response is not HTTP, or the request cannot be sent."""
 
 
 @dataclass(frozen=True, slots=True)

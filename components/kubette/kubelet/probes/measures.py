@@ -1,4 +1,4 @@
-"""The metrics of /metrics/probes. A pod's series go when the pod goes."""
+"""The metrics of /metrics/probes. A pod's series are removed with the pod."""
 
 from dataclasses import dataclass
 

@@ -1,9 +1,9 @@
-"""Probes of running containers (kubelet's prober): one task a probe, results by container id.
+"""Probes of running containers (kubelet's prober): each probe has a task, and results are kept by container ID.
 
 A probe runs at once when its container has started and its initial delay is over, then once a period; a liveness probe
 gives a new container the first period, as upstream's ticker does: with a failure threshold of 1 the container would
-otherwise never live to listen. While there is nothing to probe the task sleeps until it is poked. Results are told by
-`changed(uid)`; only changes are told.
+otherwise be killed before it could listen. While there is nothing to probe the task sleeps until it is poked.
+`changed(uid)` is called only when a result changes.
 """
 
 import asyncio
@@ -177,7 +177,10 @@ class Prober:
             await worker.poked.wait()
 
     def _first_state(self, worker: "_Worker", container: Container) -> ProbeState:
-        """Since 1.35, a container stays started or ready across a restart of the kubelet until a probe fails."""
+        """Return a probe's initial state.
+
+        Since 1.35, a container stays started or ready across a restart of the kubelet until a probe fails.
+        """
         state = ProbeState.begin(worker.kind, worker.spec)
         flag = {Kind.READINESS: "ready", Kind.STARTUP: "started"}.get(worker.kind)
         if flag is None or version.major_minor() < (1, 35):
@@ -194,7 +197,7 @@ class Prober:
         return latest if latest is not None and latest.state is ContainerState.RUNNING else None
 
     def _startup_done(self, uid: str, name: str, kind: Kind, container_id: str) -> bool:
-        """Other probes wait for the startup probe."""
+        """Return whether this probe may run. Other probes wait for the startup probe to succeed."""
         startup = self._workers.get((uid, name, Kind.STARTUP))
         if kind is Kind.STARTUP or startup is None:
             return True
@@ -254,8 +257,8 @@ class Prober:
             )
         ip = self._address_of(worker.pod)
         if "httpGet" in spec:
-            # Departure: upstream dials anew for each probe. The control plane's readiness is asked each second; that it
-            # still listens, its liveness probes find out.
+            # Upstream opens a new connection for each probe. We keep it for the control plane's readiness probes, which
+            # run every second. The liveness probes check that the server still listens.
             is_kept = (
                 worker.kind is Kind.READINESS
                 and pod_spec.is_static(worker.pod)

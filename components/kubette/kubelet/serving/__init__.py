@@ -1,1 +1,1 @@
-"""The kubelet's own port: who may ask, and logs, streams and statistics; and the certificates by which it is known."""
+"""The kubelet's server: its authorization, logs, streams and statistics, and the kubelet's certificates."""

@@ -98,7 +98,7 @@ class _Certificates:
         }
         body: k8s.CertificateSigningRequest = {"metadata": {"generateName": "csr-"}, "spec": spec}
         if self.role == "client" and self._config.bootstrap_kubeconfig and not self.current.exists():
-            # A name made of the request: a kubelet that restarts while it waits asks for the same object.
+            # The name is derived from the request, so a kubelet that restarts while it waits finds the same object.
             suffix = base64.urlsafe_b64encode(digest).decode().rstrip("=")
             suffix = suffix.replace("_", "x").replace("-", "y").lower()
             body["metadata"] = {"name": f"node-csr-{suffix}"}
@@ -161,7 +161,7 @@ class ClientCertificates(_Certificates):
         if not self._config.rotate_certificates:
             return found
         if not self.current.exists() and found.cert_data and found.key_data:
-            # kubeadm's first kubelet.conf carries the certificate itself: from now on it is ours to rotate.
+            # kubeadm's first kubelet.conf embeds the certificate. From now on, the kubelet rotates it.
             self._store((found.cert_data.rstrip("\n") + "\n" + found.key_data).encode())
         if self.current.exists():
             import dataclasses

@@ -1,6 +1,6 @@
 """Reads a container's log file for `kubectl logs`: tail, since, timestamps, limits, following (kuberuntime/logs).
 
-Following waits for the kernel's word about the file, and once a second makes sure that the container still runs.
+Following waits for inotify events, and once a second makes sure that the container still runs.
 """
 
 import asyncio
@@ -56,14 +56,14 @@ async def read(
     left = options.limit_bytes
     file = _open(path)
     with contextlib.ExitStack() as stack:
-        stack.callback(lambda: file.close())  # whichever it is by then
+        stack.callback(lambda: file.close())  # Rotation may have replaced the file by then.
         watcher: inotify.Watcher | None = None
         if options.follow and is_notified:
             # Without inotify, the check once a second finds the new lines.
             with contextlib.suppress(OSError):
                 watcher = stack.enter_context(inotify.Watcher())
                 watcher.add(path, inotify.CHANGES_OF_FILE)
-        # So many lines are so many, even if the container goes on writing.
+        # Fix the end now, so that a tail has the requested number of lines even if the container keeps writing.
         end = file.seek(0, os.SEEK_END)
         file.seek(tail_position(file, options.tail, end) if options.tail is not None else 0)
         rest = b""

@@ -48,14 +48,14 @@ RUNTIME_METRICS_TIMEOUT_S = 2.0
 HEALTH_PORT_RETRY_S = 5.0
 _ENDINGS = ("", "/")  # Upstream's router ignores a slash at the end of these paths.
 SANDBOX_IMAGE = "registry.k8s.io/pause:3.10"
-# logs, exec, attach, run and port-forward together; upstream counts only those that are not yet connected
+# This limits logs, exec, attach, run and port-forward together. Upstream counts only those not yet connected.
 STREAMS_MAX = 512
-# beyond them a followed log does without inotify: a user has 128 instances for all machines, and kubelets need theirs
+# Further followed logs do without inotify. A user has 128 instances for all machines, and the kubelets need theirs.
 NOTIFIED_STREAMS_MAX = 16
 
 
 class KubeletServer:
-    """The handlers, one a path."""
+    """Has a handler for each path of the kubelet's API."""
 
     def __init__(
         self,
@@ -76,7 +76,7 @@ class KubeletServer:
         self._streams = 0
 
     def install(self, app: web.Application, read_only: bool = False) -> None:
-        """Add the routes; with `read_only` those of the port that asks nobody who he is."""
+        """Add the routes. With `read_only`, add those of the unauthenticated read-only port."""
         routes = app.router
         for slash in _ENDINGS:
             routes.add_get(f"/pods{slash}", self.list_pods)
@@ -320,7 +320,7 @@ def file_below(root: Path, name: str) -> Path | None:
     try:
         path = (root / name).resolve()
         return path if path.is_relative_to(root) and (path.is_file() or path.is_dir()) else None
-    except (OSError, RuntimeError, ValueError):  # too long, links in a circle, a NUL
+    except (OSError, RuntimeError, ValueError):  # The name is too long, or has a symlink loop or a NUL.
         return None
 
 
@@ -482,7 +482,7 @@ async def _listen(
 
 
 async def _serve_health(app: web.Application, config: Config) -> None:
-    """The kubelet works without this port, so it keeps trying as upstream's does."""
+    """Serve the health port. The kubelet works without it, so a failure to listen is retried, as upstream does."""
     async for _ in polling.Attempts(pause=HEALTH_PORT_RETRY_S):
         try:
             async with http_server.serving(app, config.healthz_address, config.healthz_port):
@@ -500,7 +500,7 @@ def _certificate_ttl(path: str) -> float:
 
 
 async def _log_is_written() -> str | None:
-    """The log is written from the event loop, so a process whose log is blocked never gets as far as this check."""
+    """Always pass. The log is written from the event loop, so a process with a blocked log never gets this far."""
     return None
 
 

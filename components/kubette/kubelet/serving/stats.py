@@ -38,7 +38,7 @@ _RESOURCE_METRICS = {
     "resource_scrape_error": gauge("[STABLE] 0 if the containers' usage could be read."),
 }
 _LOG_METRIC = "kubelet_container_log_filesystem_used_bytes"
-# The fields of which a pod has the sum of its containers'.
+# For these fields, a pod's value is the sum of its containers' values.
 _SUMMED: dict[Literal["cpu", "memory", "swap"], tuple[str, ...]] = {
     "cpu": ("usageNanoCores", "usageCoreNanoSeconds"),
     "memory": ("usageBytes", "workingSetBytes", "rssBytes", "pageFaults", "majorPageFaults"),
@@ -77,7 +77,7 @@ class Summary(TypedDict):
 
 
 class Statistics:
-    """Reads on demand; the rate of CPU use is between two readings. Calls raise CriError."""
+    """Reads statistics on demand. The CPU rate is computed between two readings. Its methods raise CriError."""
 
     def __init__(
         self,

@@ -9,7 +9,7 @@ from kubette.component_base.http import http1, tunnel
 
 DIAL_TIMEOUT_S = 10.0
 REFUSAL_BYTES_MAX = 64 * 1024
-# Credentials are for the kubelet; how this connection is kept is between each two ends.
+# These headers are not forwarded. Credentials are for the kubelet, and the others concern only one hop.
 PRIVATE = frozenset({"authorization", "host", "content-length", "transfer-encoding", "accept-encoding"})
 
 

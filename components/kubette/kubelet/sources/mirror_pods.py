@@ -1,6 +1,6 @@
 """Shows the static pods in the API server: creates and deletes their mirrors (kubelet/pod's mirror client).
 
-Runs beside the workers: static pods do not wait for an API server, because one of them is it.
+Runs beside the workers: static pods do not wait for an API server, because one of them is the API server.
 """
 
 import asyncio
@@ -41,7 +41,7 @@ class MirrorPods:
         self._wake.set()
 
     async def run(self) -> None:
-        """Keep them equal until cancelled."""
+        """Keep the mirror pods in line with the static pods until cancelled."""
         while True:
             await self._wake.wait()
             self._wake.clear()
@@ -52,7 +52,7 @@ class MirrorPods:
     async def _sync(self) -> bool:
         node = self._node()
         if node is None or not self._ready():
-            # Both poke us when they are there.
+            # We are poked when the Node appears, and when the sources are ready.
             return True
         done = True
         for pod in [p for p in self._pods.pods() if pod_spec.is_static(p)]:
@@ -63,7 +63,7 @@ class MirrorPods:
                 elif pod_spec.is_deleted(mirror) or not static_pods.is_mirror_of(mirror, pod):
                     log.v(2, "Trying to delete mirror pod", pod=pod_spec.key(mirror))
                     await self._delete(mirror)
-                    # Its deletion is told by the watch, and the new one is made then.
+                    # The new mirror pod is created when the watch reports this deletion.
             except (ApiError, TransportError) as error:
                 log.v(2, "Failed to sync mirror pod", pod=pod_spec.key(pod), err=error)
                 done = False

@@ -76,7 +76,7 @@ class FileSource:
         self._told = Told(put, remove)
         self._by_file: dict[str, tuple[bytes, k8s.Pod | None]] = {}
         self._unparsable: set[str] = set()
-        self._doubles: dict[str, str] = {}  # file -> the one that counts in its place
+        self._doubles: dict[str, str] = {}  # file -> the file that overrides it
         self._has_reported_inotify = False
         self.has_synced = False
 
@@ -228,7 +228,7 @@ class ApiSource:
         return self._synced.is_set()
 
     async def wait_synced(self) -> None:
-        """Wait until the kubelet has been told of all pods of the first list."""
+        """Wait until the kubelet has received all pods of the first list."""
         await self._synced.wait()
 
     async def run(self) -> None:
@@ -247,7 +247,7 @@ class ApiSource:
 
     def _replaced(self, old: k8s.Pod, new: k8s.Pod) -> None:
         if pod_spec.uid(old) != pod_spec.uid(new):
-            # Deleted and created again under the same name between two looks.
+            # The pod was deleted and recreated under the same name between two updates.
             self._remove(old)
         self._put(new)
 

@@ -21,7 +21,7 @@ PROBE_DEFAULTS: k8s.Probe = {"timeoutSeconds": 1, "periodSeconds": 10, "successT
 
 
 class InvalidManifest(Exception):
-    """The file is no pod; the text says why."""
+    """The file is not a valid pod. The message says why."""
 
 
 def checked(document: Any, path: str) -> k8s.Pod:
@@ -74,7 +74,7 @@ def from_manifest(
         return pod
     except ValueError as error:
         raise no_pod(path, str(error)) from None
-    except (AttributeError, LookupError, TypeError) as error:  # a kubelet has no schemas to hold the file against
+    except (AttributeError, LookupError, TypeError) as error:  # The kubelet has no schemas to validate the file with.
         raise no_pod(path, f"a field is missing or of the wrong type: {error}") from None
 
 
@@ -124,7 +124,7 @@ def set_defaults(pod: k8s.Pod) -> None:
     spec.setdefault("schedulerName", "default-scheduler")
     spec.setdefault("securityContext", {})
     if str(spec.get("priorityClassName", "")).startswith("system-") and "priority" not in spec:
-        # Admission would have resolved these two, which every cluster has.
+        # Admission would have resolved the priority. Every cluster has the two system classes.
         spec["priority"] = priorities.SYSTEM_PRIORITY_CLASSES.get(spec["priorityClassName"], 0)
     for volume in spec.get("volumes") or []:
         for kind in ("configMap", "secret", "projected", "downwardAPI"):

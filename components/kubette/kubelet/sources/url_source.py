@@ -1,7 +1,7 @@
 """Static pods from a web server (`staticPodURL`, `--manifest-url`): one Pod or a PodList, asked for every
 `httpCheckFrequency`.
 
-While the server does not answer, or answers what is no pod, everything stays as it is.
+While the server does not respond, or returns something that is not a pod, everything stays as it is.
 """
 
 import asyncio
@@ -78,7 +78,7 @@ class UrlSource:
         self.has_synced = True
 
     async def run(self) -> None:
-        """Ask until cancelled."""
+        """Poll the URL until cancelled."""
         async with http_client.session(ANSWER_S, tls.trusting(), headers=self._headers) as session:
             while True:
                 try:

@@ -62,7 +62,7 @@ class Inputs:
     started: Mapping[str, bool] = field(default_factory=dict)  # container id -> startup (absent: no probe)
     is_terminal: bool = False  # all containers are stopped for good
     terminated_reason: tuple[str, str] | None = None  # why the kubelet ended the pod: Evicted, DeadlineExceeded
-    is_disruption: bool = False  # and that it did so for the node's sake
+    is_disruption: bool = False  # whether the kubelet ended it because of the node
     resize: tuple[str, str, str] | None = None  # the condition of a resize that waits, its reason and message
     resize_progress: Progress | None = None  # a resize that is allocated, but not yet carried out
     # the pod with the resources that its running containers have, if these are not the allocated ones
@@ -133,7 +133,7 @@ def _from_runtime(attempts: list[Container], old: Status | None, inputs: Inputs)
     if len(attempts) > 1 and attempts[1].state is ContainerState.EXITED:
         status["lastState"] = _terminated(attempts[1])
     elif old_state.get("terminated") and (old or {}).get("containerID") != status["containerID"]:
-        # The runtime keeps no trace of the one before; what was told of it stays true.
+        # The runtime no longer has the previous attempt, so keep what was reported about it.
         status["lastState"] = old_state
     elif old_last.get("terminated"):
         status["lastState"] = old_last
@@ -173,7 +173,8 @@ def _without_runtime(
     elif group is Group.INIT and not pod_spec.is_sidecar(spec) and any(c.name in regular for c in runtime.containers):
         status["state"] = {"terminated": unknown_end(_INITIALIZED_BEFORE) | {"exitCode": 0, "reason": "Completed"}}
     elif old_state.get("running") and not old_last.get("terminated"):
-        # It ran and is gone without a trace (a reboot, the runtime's store lost): counted as one end.
+        # The container ran and has vanished, after a reboot or the loss of the runtime's store. That counts as one
+        # exit.
         status["lastState"] = {"terminated": unknown_end(_NOT_LOCATED_USED_TO_RUN)}
         status["restartCount"] += not pod_spec.is_deleted(pod)
     return status
@@ -241,7 +242,7 @@ def _resources(spec: k8s.Container, status: Status, actuated: k8s.Pod | None) ->
 
 
 def limit_messages(status: k8s.PodStatus) -> None:
-    """Containers share the room that a pod has for their termination messages."""
+    """Truncate the termination messages, because the containers share one size limit per pod."""
     entries = all_of(status)
     for entry in entries:
         for state in (entry["state"], entry.get("lastState") or {}):

@@ -16,7 +16,7 @@ from kubette.kubelet.status.container_statuses import Group, Inputs
 from kubette.stdx import ip_family
 from kubette.stdx.mappings import get_in
 
-# Nobody else writes these: one that is not there any more is over.
+# Only the kubelet writes these conditions, so one that it no longer reports has ended.
 PASSING_CONDITIONS = frozenset({"PodResizePending", "PodResizeInProgress", "AllContainersRestarting"})
 OWN_CONDITIONS = PASSING_CONDITIONS | {
     "PodReadyToStartContainers",

@@ -1,7 +1,7 @@
-"""Tells the API server how the pods are, and that they are gone (kubelet/status).
+"""Writes pod statuses to the API server, and deletes the pods that have terminated (kubelet/status).
 
 The newest status of each pod is kept here, by the pod's own uid; a static pod's goes to its mirror. Writes are ordered
-a pod, repeated until the server has them, and merged: only the newest is sent. A pod that has ended completely is
+per pod, repeated until the server has them, and merged: only the newest is sent. A pod that has ended completely is
 deleted from the API, once and with its uid as precondition.
 """
 
@@ -83,7 +83,7 @@ class StatusManager:
                     self._terminations.inc(container_type, str(ended.get("exitCode", 0)), ended.get("reason", ""))
 
     def mark(self, uid: str) -> None:
-        """Look again at what the server shows of this pod."""
+        """Queue the pod, so that its status is compared with the server's again."""
         self._dirty[uid] = None
         self._wake.set()
         if self._client is not None:
@@ -106,8 +106,8 @@ class StatusManager:
         now = self._clock.monotonic()
         last = self._reconciled_at.get(uid, -RECONCILE_S)
         if last <= now and status_patch.status_patch(shown.get("status") or {}, known):
-            # At most once in ten seconds: a server that does not keep a field must not make us write for ever. What
-            # comes sooner, or during a write, is put off and not dropped: no later event may bring it up again.
+            # Rewrite at most once in ten seconds, or a server that drops a field would make us write for ever. A change
+            # that comes sooner, or during a write, is postponed and not dropped, because no later event may repeat it.
             self._reconciled_at[uid] = due = max(last + RECONCILE_S, now + (RETRY_S if uid in self._busy else 0))
             asyncio.get_running_loop().call_later(due - now, self.mark, uid)
 
@@ -120,7 +120,7 @@ class StatusManager:
             log.warning("Not all pod statuses were written")
 
     async def run(self) -> None:
-        """Write until cancelled."""
+        """Write statuses until cancelled."""
         if self._client is None:
             return
         while True:

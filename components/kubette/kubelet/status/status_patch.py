@@ -56,8 +56,8 @@ def status_patch(shown: k8s.PodStatus, known: k8s.PodStatus) -> dict[str, object
         old = shown.get(name)
         new = known.get(name)
         if name == "qosClass" and old:
-            # the server refuses another, and admission may have given a mirror pod resources that the static one has
-            # not
+            # The server refuses a change of the QoS class, and admission may have given a mirror pod resources that the
+            # static pod lacks.
             continue
         if normalized(old) == normalized(new) or (not new and not old):
             continue

@@ -1,8 +1,8 @@
 """Sets the node's pressure conditions and evicts pods (kubelet/eviction).
 
-A pod goes when it writes more than its own limits allow, or when the node is short of memory, disk space, inodes or
-process ids. For a full disk, unused images are removed first. Then one pod goes at a time, and the manager looks again
-when it is cleaned up.
+A pod is evicted when it writes more than its own limits allow, or when the node is short of memory, disk space, inodes
+or process ids. For a full disk, unused images are removed first. Then one pod is evicted at a time, and the manager
+looks again when it is cleaned up.
 """
 
 import asyncio
@@ -72,7 +72,7 @@ class EvictionManager:
         self._wake = asyncio.Event()
 
     def poke(self) -> None:
-        """Look now, without waiting for the period to end."""
+        """Check the node now, without waiting for the period to end."""
         self._wake.set()
 
     async def run(self) -> None:

@@ -19,7 +19,7 @@ log = logs.logger(__name__)
 
 
 class LogRotation:
-    """Looks at the logs of running containers now and then."""
+    """Checks the logs of running containers periodically."""
 
     def __init__(self, config: Config, cri: CriClient) -> None:
         self._config = config
@@ -77,7 +77,7 @@ class LogRotation:
         try:
             await self._cri.reopen_log(container_id)
         except CriError:
-            # The container writes on into the renamed file: give it its name back.
+            # The container is still writing to the renamed file, so restore its name.
             os.rename(rotated, path)
             raise
 

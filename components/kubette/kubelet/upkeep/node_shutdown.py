@@ -1,8 +1,8 @@
 """Ends the node's pods before the machine goes down, each within its time (kubelet/nodeshutdown).
 
-The machine's init is asked to wait, as upstream asks logind. When it tells of a shutdown the node says so, takes no new
-pods, and those that run are ended by priority, the lowest first; then init goes on, at the latest when all periods are
-over.
+The machine's init is asked to wait, as upstream asks logind. When init announces a shutdown, the node reports that and
+admits no new pods. Running pods are ended by priority, the lowest first. Then init continues, at the latest when all
+periods are over.
 """
 
 import asyncio

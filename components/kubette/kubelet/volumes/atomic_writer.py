@@ -64,7 +64,7 @@ def _finish(directory: Path, payload: Mapping[str, File], stamp: str) -> None:
         if not os.path.lexists(visible):
             visible.symlink_to(f"{DATA}/{name}")
     for entry in os.listdir(directory):
-        # What is no link is the mount point of another volume.
+        # An entry that is not a link is the mount point of another volume.
         if not entry.startswith("..") and entry not in wanted and (directory / entry).is_symlink():
             (directory / entry).unlink(missing_ok=True)
     for entry in os.listdir(directory):

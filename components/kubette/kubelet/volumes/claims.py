@@ -13,7 +13,7 @@ from kubette.stdx.mappings import get_in
 
 
 class ClaimReader:
-    """Asked at every sync of a pod: what was bound may have been lost."""
+    """Reads claims and their volumes. It does so at every sync of a pod, because a bound claim may be lost."""
 
     def __init__(self, client: Client | None) -> None:
         self._client = client

@@ -1,4 +1,4 @@
-"""Pure: one file of a volume, as it shall be."""
+"""Pure: the desired state of one file in a volume."""
 
 from dataclasses import dataclass
 

@@ -1,4 +1,4 @@
-"""hostPath volumes: the type is checked, or made, as the pod asks (volume/hostpath)."""
+"""Checks the type of a hostPath volume, or creates the path, as the pod asks (volume/hostpath)."""
 
 import os
 import stat

@@ -81,7 +81,7 @@ class LocalVolumes:
         return target
 
     def grow(self, held: Claimed) -> None:
-        """Only a file system that the kubelet has mounted needs to grow. Raises ToolError."""
+        """Grow the volume's file system, but only if the kubelet has mounted it. Raises ToolError."""
         if not held.is_block and _source(held).is_block_device():
             with self._lock:
                 file_systems.grow(_source(held), self._device_mounts / held.name)

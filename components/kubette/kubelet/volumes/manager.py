@@ -1,4 +1,4 @@
-"""Sets up and tears down the volumes of pods (volumemanager), and answers where each lies.
+"""Sets up and tears down the volumes of pods (volumemanager), and returns their paths.
 
 Setting up is idempotent: it runs at every sync, which is also how a changed ConfigMap or a renewed token reaches the
 pod.

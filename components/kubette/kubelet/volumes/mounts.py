@@ -43,7 +43,7 @@ def maybe_bind(source: str, target: Path) -> bool:
 
 
 def mount_tmpfs(path: Path, options: str) -> bool:
-    """Mount a tmpfs; False where this user may not (an unprivileged test run). Raises OSError for anything else."""
+    """Mount a tmpfs. Return False if that is not permitted, as in an unprivileged test. Other errors raise OSError."""
     # Secrets should not reach the disk by way of swap. Kernels before 6.4 and user namespaces refuse the option.
     with contextlib.suppress(OSError):
         syscalls.mount("tmpfs", path, "tmpfs", data=f"{options},noswap")

@@ -13,7 +13,7 @@ _EXECUTE = 0o110
 def give_to_group(path: Path, group: int | None) -> None:
     """Change the group; `None` leaves it.
 
-    Where the machine has no such group it is the one that the runtime gives the pod's processes instead.
+    If the machine has no such group, use the one that the runtime gives the pod's processes instead.
     """
     if group is not None:
         os.lchown(path, -1, id_maps.nearest(group, "gid_map"))
@@ -28,7 +28,7 @@ def give_tree(root: Path, group: int, policy: str) -> None:
     root = root.resolve()
     if policy == "OnRootMismatch" and is_right(root.stat(), group):
         return
-    # The root last: one that was interrupted is not taken for done.
+    # The root comes last, so that an interrupted run does not look complete.
     for directory, _, names in os.walk(root, topdown=False):
         for name in names:
             _give(Path(directory, name), group)

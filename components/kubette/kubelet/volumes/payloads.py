@@ -20,7 +20,7 @@ class VolumeError(Exception):
 
     def __init__(self, message: str, stage: str = "MountVolume.SetUp failed") -> None:
         super().__init__(message)
-        # `volume`: the PersistentVolume, where it is one that fails
+        # `volume` names the PersistentVolume, if that is what has failed.
         self.stage = stage
         self.volume = ""
 

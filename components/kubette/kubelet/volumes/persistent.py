@@ -1,4 +1,4 @@
-"""Pure: whether a pod may use the PersistentVolume of its claim on this node, and what of the node's files it is."""
+"""Pure: whether a pod may use the PersistentVolume of its claim on this node, and which host path it has."""
 
 from collections.abc import Mapping
 from dataclasses import dataclass

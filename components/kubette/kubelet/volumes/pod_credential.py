@@ -27,7 +27,10 @@ class Issued(NamedTuple):
 
 @dataclass(slots=True)
 class Credential:
-    """An issued certificate stays in use while its successor is pending. A signer's refusal is final."""
+    """The state of one pod certificate.
+
+    An issued certificate stays in use while its successor is pending. A signer's refusal is final.
+    """
 
     source: k8s.PodCertificateProjection
     pending: Pending | None = None

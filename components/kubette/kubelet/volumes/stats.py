@@ -19,7 +19,7 @@ _METRICS = {
 
 @dataclass(frozen=True, slots=True)
 class Usage:
-    """Bytes and inodes: of the files, and of the file system they are on."""
+    """The bytes and inodes of a volume's files, and of the file system that holds them."""
 
     used: int
     inodes_used: int

@@ -31,7 +31,7 @@ class _Token:
 
 
 class TokenManager:
-    """A cache of tokens by what they are for."""
+    """Caches tokens by the parameters of their requests."""
 
     def __init__(self, client: Client | None, clock: Clock) -> None:
         self._client = client
