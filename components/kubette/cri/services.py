@@ -1,5 +1,4 @@
-"""Pure: the two CRI services as tables: method name, messages, streaming; for servers' handlers and clients' stubs
-alike.
+"""Pure: lists the methods of the two CRI services, with their messages and streaming, for servers and clients.
 
 The tables are read from the generated descriptor, so that `api.proto` stays the only place that names a method. No gRPC
 library is imported: a server passes `Method` to `grpc.unary_unary_rpc_method_handler`, a client builds a `Stub`.
@@ -15,10 +14,10 @@ from kubette.cri import api_pb2
 
 RUNTIME_SERVICE = "runtime.v1.RuntimeService"
 IMAGE_SERVICE = "runtime.v1.ImageService"
-# Where a kubeadm node's kubelet looks for its runtime.
 # Marks an image that only stands in for the real one, and its containers. The value says what runs instead.
 STAND_IN = "kubette.dev/stand-in"
-PROVIDED_BY = "kubette.dev/provided-by"  # an annotation of images: where the embedded runtime got it, in words
+PROVIDED_BY = "kubette.dev/provided-by"  # This annotation says where the embedded runtime got an image.
+# Where a kubeadm node's kubelet looks for its runtime.
 SOCKET = "unix:///run/containerd/containerd.sock"
 
 

@@ -37,7 +37,7 @@ class Packed:
 
 
 class _Tar:
-    """Members are read in place, by several threads."""
+    """A tar archive whose members several threads can read in place."""
 
     def __init__(self, file: IO[bytes]) -> None:
         self._fd = file.fileno()
@@ -103,8 +103,8 @@ def opened(source: Path | IO[bytes], scratch: Path) -> Iterator[list[Packed]]:
 
 def _images(files: _Tar | _Folder) -> list[Packed]:
     platform = manifests.platform_of(os.uname().machine)
-    # Docker writes both since release 25; its own list names just what the archive holds, the index also platforms that
-    # were left out.
+    # Docker writes both since release 25. Its own list names only what the archive holds, but the index also names
+    # platforms that were left out.
     if files.size("manifest.json") is not None and isinstance(
         entries := manifests.document(_read(files, "manifest.json")), list
     ):
@@ -140,7 +140,7 @@ def _of_layout(files: _Tar | _Folder, entry: object, platform: str) -> Packed:
     name = manifests.member(annotations, "io.containerd.image.name", str) or manifests.member(
         annotations, "org.opencontainers.image.ref.name", str
     )
-    names = [_name(name)] if ":" in name or "/" in name else []  # else it is a tag of nothing
+    names = [_name(name)] if ":" in name or "/" in name else []  # A bare tag names no repository.
     sources = [_source(files, _blob_path(blob.digest), blob.digest) for blob in blobs]
     written = document(config.digest)
     return Packed(names, digest, manifests.configuration(written, platform, len(blobs)), sources, written)

@@ -15,7 +15,7 @@ _DOCKER_HUB = "https://index.docker.io/v1/"  # the name under which Docker files
 
 
 def lookup(repository: str) -> Credentials:
-    """Read anew each time: a login counts at once. Raises ImageError."""
+    """Return a repository's credentials. They are not cached, so a new login works at once. Raises ImageError."""
     path = Path(os.environ.get("DOCKER_CONFIG") or Path.home() / ".docker") / "config.json"
     try:
         config = json.loads(input_files.read(path))

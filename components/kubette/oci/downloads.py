@@ -1,4 +1,4 @@
-"""Downloads a file from outside the cluster. It takes the way of image pulls, with their proxies and offline mode."""
+"""Downloads a file from outside the cluster. It uses the same proxies and offline mode as image pulls."""
 
 import hashlib
 import http.client

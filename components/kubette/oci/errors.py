@@ -1,8 +1,8 @@
-"""Pure: why an image cannot be had. The texts are containerd's, with the cause behind them."""
+"""Pure: the errors for an unavailable image. The messages are containerd's, followed by the cause."""
 
 
 class ImageError(Exception):
-    """The text is for the user."""
+    """An image operation has failed. The message is for the user."""
 
     def within(self, doing: str) -> "ImageError":
         """Return an error of the same class, with `doing` in front of its message."""
@@ -10,15 +10,15 @@ class ImageError(Exception):
 
 
 class NotFound(ImageError):
-    """The registry does not have it, or not for this platform."""
+    """The registry does not have the image, or not for this platform."""
 
 
 class Denied(ImageError):
-    """The registry wants other credentials; most say so of a repository that does not exist too."""
+    """The registry requires other credentials. Most also say that for a repository that does not exist."""
 
 
 class Unreachable(ImageError):
-    """No connection came about."""
+    """No connection could be made."""
 
 
 class Offline(Unreachable):
@@ -26,8 +26,8 @@ class Offline(Unreachable):
 
 
 class NoRoute(Unreachable):
-    """No connection came about, and the host has neither a route to the internet nor a proxy."""
+    """No connection could be made, and the host has neither a route to the internet nor a proxy."""
 
 
 class Silent(Unreachable):
-    """No connection came about, and finding that out took all the time there was."""
+    """The attempt to connect has timed out."""

@@ -26,7 +26,7 @@ class Host:
     authorities: str = ""
     client: str = ""
     skip_verify: bool = False
-    plain_too: bool = False  # it may turn out to speak no TLS
+    plain_too: bool = False  # The server may turn out to speak plain HTTP.
     headers: dict[str, str] = field(default_factory=dict)
 
     @property
@@ -65,7 +65,7 @@ def configured(registry: str, folders: Iterable[Path]) -> list[Host]:
                     )
                 ]
         except PermissionError:
-            continue  # root's own settings
+            continue  # Only root may read these settings.
         except OSError as error:
             raise ImageError(
                 f"failed to load {place}: open {error.filename}: {system_errors.of_transfer(error)}"

@@ -11,7 +11,7 @@ from kubette.oci.errors import ImageError
 from kubette.stdx import files
 
 FILE = "index.json"
-# in a layer's directory until its files are known to be on the disk; holds the id of the boot that wrote them
+# This file stays in a layer's directory until the layer is synced to disk. It holds the ID of the boot that wrote it.
 UNSYNCED = "unsynced"
 
 
@@ -20,7 +20,7 @@ class Image:
     configuration: manifests.Configuration
     layers: list[str]  # names of directories, the lowest first
     size: int  # as it was packed
-    owners: str  # `id_maps.fingerprint` of who unpacked it
+    owners: str  # `id_maps.fingerprint` of the process that unpacked it
     directories: dict[str, list[int]]  # `Stack.covered_directories`
     notes: list[str]
     loaded: bool = False  # from an archive: it cannot be fetched again
@@ -32,7 +32,7 @@ class Image:
 
 @dataclass(slots=True)
 class Index:
-    """Names are whole references, with a tag or with a digest; machines go by their machine id."""
+    """The store's index. Names are full references with a tag or a digest, and machines are keyed by machine ID."""
 
     images: dict[str, Image] = field(default_factory=dict)
     names: dict[str, str] = field(default_factory=dict)  # the image that each name meant last

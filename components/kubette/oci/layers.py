@@ -22,7 +22,7 @@ class Description:
     whiteouts: list[str] = field(default_factory=list)  # what it removes from the layers below
     opaque: list[str] = field(default_factory=list)  # directories that it empties
     implied: list[str] = field(default_factory=list)  # directories of which its archive had only the content
-    unmarked: str = ""  # why overlayfs could not be told of whiteouts and opaque directories
+    unmarked: str = ""  # why whiteouts and opaque directories could not be marked for overlayfs
     notes: list[str] = field(default_factory=list)  # what was left out or changed, and why
     bytes: int = 0
     inodes: int = 0
@@ -68,8 +68,8 @@ class Stack:
 
     def __init__(self, lowest_first: Sequence[str]) -> None:
         self.layers: list[tuple[str, Description]] = []
-        # Of a layer that comes twice the upper one says everything; overlayfs refuses the repetition, and overlooks an
-        # opaque root.
+        # overlayfs refuses a repeated layer, so keep only its upper copy, which covers the lower one. overlayfs also
+        # ignores an opaque root, so stop at one.
         for layer in dict.fromkeys(reversed(lowest_first)):
             self.layers.append((f"{layer}/fs", describe(layer)))
             if "" in self.layers[-1][1].opaque:

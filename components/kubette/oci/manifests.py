@@ -28,7 +28,7 @@ _BASELINES = ("", "v1", "v8")  # the variants that every processor of an archite
 
 @dataclass(frozen=True, slots=True)
 class Blob:
-    """A descriptor. Docker's older archives name no digest of a layer as it is packed: there it is empty."""
+    """A descriptor. The digest is empty in Docker's older archives, which do not name that of a packed layer."""
 
     digest: str
     size: int

@@ -15,7 +15,7 @@ from kubette.oci.credentials import Credentials
 from kubette.oci.errors import Denied, ImageError, NoRoute, NotFound, Offline, Silent, Unreachable
 from kubette.oci.reference import Reference
 
-STALLS_MAX = 4  # attempts in a row that bring no byte
+STALLS_MAX = 4  # consecutive attempts that receive no data
 T = TypeVar("T")
 
 
@@ -23,7 +23,7 @@ T = TypeVar("T")
 class Outcome:
     image_id: str
     source: str  # in words, for the pull's event
-    silent: bool = False  # the registry was waited for in vain
+    silent: bool = False  # The registry has timed out.
 
 
 def repositories(
@@ -51,20 +51,20 @@ def _hosts_of_user(image: Reference) -> list[hosts.Host]:
 
 
 def may_be_at_hand(kept: store.Store, image: Reference, urls: Sequence[str]) -> bool:
-    """Return whether the image might be had without the internet: from the store, or from a mirror."""
+    """Return whether the image might be available without the internet: from the store, or from a mirror."""
     known = urls or [host.url for host in _hosts_of_user(image)]
     has_mirror = any(url != hosts.default(image.registry).url for url in known)
     return has_mirror or kept.find(image.key) is not None
 
 
 def pull(kept: store.Store, image: Reference, places: Sequence[registry.Repository], machine: str) -> Outcome:
-    """Give a machine an image. Raises ImageError; Unreachable only when no registry has said a word."""
+    """Pull an image for a machine. Raises ImageError, which is Unreachable only if no registry has responded."""
     resolvers = [place for place in places if ("pull" if image.digest else "resolve") in place.host.capabilities]
     try:
         answering, digest = _first(resolvers, lambda place: (place, place.resolve(image.digest or image.tag)))
     except ImageError as error:
         return stored_copy(kept, image, machine, error.within(f'failed to resolve reference "{image}"'))
-    # Who has just failed is not waited for again with each layer.
+    # Skip the hosts that have just failed, so that we do not wait for them again for each layer.
     failed = resolvers[: resolvers.index(answering)]
     sources = [place for place in places if "pull" in place.host.capabilities and place not in failed]
     by_digest = f"{image.repository}@{digest}"

@@ -17,7 +17,7 @@ OFFICIAL = "library"
 
 
 class InvalidReference(ValueError):
-    """Not a reference; the text is distribution/reference's."""
+    """The reference is invalid. The message is that of distribution/reference."""
 
 
 @dataclass(frozen=True, slots=True)

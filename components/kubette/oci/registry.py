@@ -20,7 +20,7 @@ from kubette.stdx.clock import SYSTEM_CLOCK
 
 REDIRECTS_MAX = 10
 RETRIES_MAX = 4
-WAIT_S_MAX = 120.0  # for one request; a kubelet's other pulls stand behind it
+WAIT_S_MAX = 120.0  # for one request; a kubelet's other pulls wait behind it
 _REDIRECTS = (301, 302, 303, 307, 308)
 _PASSING = (408, 500, 502, 503, 504)
 _PARAMETER = re.compile(r'(\w+)=(?:"([^"]*)"|([^\s,]*))')
@@ -30,7 +30,7 @@ Response = http.client.HTTPResponse
 
 
 class Repository:
-    """Used by several threads.
+    """A client of one repository, which several threads may share.
 
     `credentials` is called when the registry asks who we are. `login` is called with the name of another host that the
     registry has redirected to, if that host asks too: like containerd, we authenticate against each host by itself.
@@ -78,7 +78,7 @@ class Repository:
         with self._request("GET", path, {"Range": f"bytes={offset}-"} if offset else None) as response:
             if response.status not in (200, 206):
                 raise self._refusal(response, "GET", path)
-            position = offset if response.status == 206 else 0  # a server may know no ranges
+            position = offset if response.status == 206 else 0  # A server may not support ranges.
             while position < blob.size:
                 try:
                     piece = response.read(

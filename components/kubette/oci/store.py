@@ -5,8 +5,8 @@
                       verified
     incoming/         layers that are being made, their locks, and downloads that broke
 
-Who adds holds `lock` shared, who deletes files holds it alone. The directory is closed to other users: there are setuid
-programs in it.
+A process holds `lock` shared while it adds files, and exclusively while it deletes them. The directory is closed to
+other users: there are setuid programs in it.
 """
 
 import contextlib
@@ -41,7 +41,7 @@ class Source:
 
 
 class Interrupted(ImageError):
-    """The rest of a blob does not come; nothing is wrong with what has come."""
+    """A download has broken off. The part that has arrived is usable."""
 
 
 @contextlib.contextmanager
@@ -112,7 +112,7 @@ class Store:
         final = index.layer_path(self.root, name)
         making = self._incoming / name
         spool = self._incoming / f"{name}.{source.blob.digest[-16:]}"
-        # Who comes second waits here, and finds the layer made.
+        # A second caller waits here, and then finds the layer unpacked.
         with _locked(self._incoming / f"{name}.lock"):
             if index.is_whole(final) or failed.is_set():
                 return

@@ -33,7 +33,7 @@ async def ask(request: dict[str, Any], socket: str = store_protocol.SOCKET) -> A
 
 
 async def why_stand_in(image: Reference | None = None) -> str:
-    """Return why a stand-in is all that can be had, or an empty string if a pull must decide.
+    """Return why only a stand-in is available, or an empty string if a pull must decide.
 
     With `image`, the host also considers its store and the mirrors of that image's registry.
     """

@@ -1,6 +1,6 @@
 """Pure: what a machine's runtime and the host agree on about images; the paths are the machine's.
 
-At `SOCKET` one JSON object on a line is answered by one; who hangs up has called the work off.
+At `SOCKET`, a request and its response are each one line of JSON. Closing the connection cancels the request.
 
     {"method": "pull", "machine", "image", "credentials", "logins", "hosts", "names", "patience_s", "silence"}
         -> {"image_id", "source", "silent"}
@@ -28,6 +28,6 @@ CATALOGUE_PATHS = ("/own/v2", "/all/v2")  # how the catalogue's two mirrors end 
 MACHINE_ID = "/etc/machine-id"
 # Below the runtime's root, written by it and read by the host, also while the machine has no power.
 RUNTIME_ROOT = "/var/lib/containerd"
-IN_USE = "images-in-use"  # the ids of the images that containers are made of, one a line
+IN_USE = "images-in-use"  # the ids of the images that containers are made of, one per line
 NO_OVERLAY = "no-overlay"  # why a container's tree had to be copied
 CATALOGUE_IMAGES = "io.containerd.grpc.v1.cri/images.json"  # the names that were pulled from the catalogue

@@ -214,12 +214,12 @@ def _dial(name: str, port: int, timeout_s: float) -> socket.socket:
             if isinstance(outcome, socket.socket):
                 return outcome
             failures.append(outcome)
-    # A timeout says most, and an address without a route says least.
+    # A timeout is the most informative error, and a missing route is the least.
     raise min(reversed(failures), key=lambda failure: (not isinstance(failure, Silent), isinstance(failure, _Nowhere)))
 
 
 def _dial_outside(name: str, port: int, timeout_s: float) -> socket.socket:
-    """Dial first and judge afterwards: a registry on the local network needs no route to the internet."""
+    """Dial a host. Check for an internet route only after a failure, because a local registry needs none."""
     try:
         return _dial(name, port, timeout_s)
     except _Nowhere as error:

@@ -1,5 +1,5 @@
-"""One layer's archive becomes a tree, without a look at other layers: so all are unpacked side by side, and once
-(containerd's pkg/archive).
+"""Unpacks one layer's archive independently of the others, so layers unpack in parallel and only once (containerd's
+pkg/archive).
 
 The archive is read while it arrives, before its digest is known to be right. `tarfile` reads the headers; every path is
 resolved here, inside the tree.
@@ -39,7 +39,7 @@ def bytes_allowed(packed: int) -> int:
 
 
 def unpack(archive: streams.Pieces, root: str, bytes_max: int) -> layers.Description:
-    """Make the directory `root` of an uncompressed archive, which is read to its end. Raises ImageError."""
+    """Unpack an uncompressed archive into the new directory `root`, and read it to its end. Raises ImageError."""
     source = _Source(archive, bytes_max)
     tree = _Tree(root, bytes_max)
     for entry in source.entries():
@@ -55,7 +55,7 @@ def _too_big(bytes_max: int) -> ImageError:
 
 
 class _Source:
-    """The archive as a file that goes forward only."""
+    """Presents the archive as a file that can only be read forwards."""
 
     def __init__(self, pieces: streams.Pieces, bytes_max: int) -> None:
         self._file = streams.as_file(pieces)
@@ -123,7 +123,7 @@ class _Tree:
         self._root = root
         self._bytes_max = bytes_max
         self._description = layers.Description()
-        # Every directory there is, with its entry unless it is only implied. No link is on the way to any of them.
+        # All directories, each with its archive entry unless it is only implied. None of their paths contains a link.
         self._directories: dict[str, tarfile.TarInfo | None] = {"": None}
         self._whiteouts: set[str] = set()
         self._opaque: set[str] = set()
@@ -133,7 +133,8 @@ class _Tree:
 
     def add(self, entry: tarfile.TarInfo, source: _Source) -> None:
         parent, name = self._locate(entry.name)
-        if name == "." or f"/{_WHITEOUT}" in parent:  # the root is the runtime's; the other is the bookkeeping of aufs
+        # The runtime owns the root, and entries below a whiteout are the bookkeeping of aufs.
+        if name == "." or f"/{_WHITEOUT}" in parent:
             return
         self._make_directory(parent)
         path = f"{parent}/{name}"
@@ -245,7 +246,7 @@ class _Tree:
         if (uid, gid) != self._own:
             os.chown(target, uid, gid)
         mode = entry.mode & 0o7777
-        if entry.isreg():  # a program must not become someone whom its author did not name
+        if entry.isreg():  # A setuid or setgid program must not run as an ID that its author did not choose.
             mode &= ~((stat.S_ISUID if uid != entry.uid else 0) | (stat.S_ISGID if gid != entry.gid else 0))
         os.chmod(target, mode)
         for key, value in entry.pax_headers.items():

@@ -52,7 +52,7 @@ VERSION_LINE = f"containerd (kubette) v{config.RUNTIME_VERSION}"
 
 
 class _Refusal(run.StartupError):
-    """containerd does not use klog, and ends with a plain line."""
+    """A startup error that prints a plain line, because containerd does not use klog."""
 
     def report(self) -> int:
         print(f"containerd: {self}", file=sys.stderr)
@@ -75,7 +75,7 @@ def _command_output(options: Options) -> str:
 
 
 def _settings(options: Options, values: document.Values) -> config.Settings:
-    """A flag that was given wins over the file."""
+    """Return the settings from the file and the flags. An explicit flag overrides the file."""
     of_file = config_toml.settings(values)
     given = options.changed
     cni_programs = (Path(options.cni_bin_dir), *config.CNI_PROGRAMS_OF_HOST)

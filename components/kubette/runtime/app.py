@@ -38,7 +38,7 @@ STOP_GRACE_S = 1.0
 
 
 class _Backend(streaming.Backend):
-    """Streaming's way to containers and sandboxes."""
+    """Gives the streaming server access to containers and sandboxes."""
 
     def __init__(
         self,
@@ -173,7 +173,7 @@ def _set_oom_score(score: int) -> None:
 
 
 async def serve(settings: settings_module.Settings) -> None:
-    """Run until cancelled. The socket is there once everything behind it is."""
+    """Run until cancelled. The socket appears only when all services are ready."""
     now = clock.SYSTEM_CLOCK
     for directory in (settings.cri_root, settings.cri_state):
         try:
@@ -216,7 +216,7 @@ async def serve(settings: settings_module.Settings) -> None:
     )
     async with tasks.Scope() as scope, server.serving(settings.streaming_port):
         scope.start(init.listen(), name="init")
-        # What happened while nobody listened is taken over before anyone may ask.
+        # Catch up with what happened while the runtime was down, before serving any call.
         await init.connected.wait()
         try:
             async with serving_cri:

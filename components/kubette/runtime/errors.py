@@ -1,4 +1,4 @@
-"""Pure: what a CRI call answers when it cannot be done: a gRPC code and containerd's text."""
+"""Pure: the error of a failed CRI call, with a gRPC code and containerd's message."""
 
 
 class CriError(Exception):

@@ -5,8 +5,8 @@ and both end together. Standard input is a socket; each message on it is one exe
 `Order`.
 
 Everything is imported beforehand: in a container there may be no Python, or one that is not to be trusted with the
-machine's rights. And as little as can be: `threading` and `logging` (and so setproctitle) have hooks that make each
-fork a millisecond slower.
+machine's rights. Imports are also kept to a minimum, because `threading` and `logging` (and so setproctitle) have hooks
+that make each fork a millisecond slower.
 """
 
 import array
@@ -38,9 +38,9 @@ FAILURE = b"E"
 class Order(NamedTuple):
     """The descriptors of one exec."""
 
-    life: int  # a socket that is told the exit code, in one byte; when its other end hangs up the process is killed
-    # a socket that is told TERMINAL with the master's descriptor, or FAILURE and why; its end says that the process
-    # runs
+    life: int  # This socket gets the exit code as one byte. If its other end closes, the process is killed.
+    # This socket gets TERMINAL with the master's descriptor, or FAILURE with the reason. It closes once the process
+    # runs.
     start: int
     # a file of JSON: `pid` of the container's first process, and `process`, `programs`, `cgroups` as in its
     # specification
@@ -91,7 +91,7 @@ def serve(orders: socket.socket) -> None:
     children = _Children(poll)
     own_pids = os.open("/proc/self/ns/pid", os.O_RDONLY)
     while True:
-        # One at a time: attending to it closes descriptors, whose numbers the next order brings again.
+        # Handle one event at a time. That closes descriptors, whose numbers the next order may reuse.
         fd, _ = poll.poll()[-1]
         if fd != orders.fileno():
             children.attend(fd)

@@ -9,7 +9,7 @@ from kubette.stdx import clock
 
 
 class ImageService:
-    """Methods are named as in api.proto."""
+    """Serves CRI's ImageService. The methods are named as in api.proto."""
 
     def __init__(self, store: images.Images, settings: settings_module.Settings, now: clock.Clock) -> None:
         self._store = store
@@ -47,7 +47,7 @@ class ImageService:
             )
         except errors.ImageError as error:
             raise CriError("INVALID_ARGUMENT", str(error)) from error
-        # containerd answers the image's id; the kubelet shows its digest from ImageStatus.
+        # containerd returns the image's id; the kubelet shows its digest from ImageStatus.
         return api_pb2.PullImageResponse(image_ref=await self._store.pull(request.image.image, given))
 
     async def RemoveImage(self, request: api_pb2.RemoveImageRequest) -> api_pb2.RemoveImageResponse:

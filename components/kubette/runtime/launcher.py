@@ -1,4 +1,4 @@
-"""kubette-runc: turns a launch specification into a running container and is gone (runc's place).
+"""kubette-runc: turns a launch specification into a running container and exits, as runc does.
 
     kubette-runc create SPEC.json                 ExecStart of a container's unit (Type=forking, PIDFile=)
 
@@ -42,7 +42,7 @@ class ExecError(LaunchError):
     """The program was found, but the kernel refused it: for its format or a missing interpreter, say."""
 
     def exit(self) -> NoReturn:
-        """runc has reported a successful start by then, so this is the process's output and exit code."""
+        """Print the error and exit as the container's process, because runc has reported a successful start by then."""
         with contextlib.suppress(OSError):
             os.write(2, f"{self}\n".encode(errors="replace"))
         os._exit(EXEC_REFUSED)
@@ -341,7 +341,8 @@ def _release_terminal() -> None:
     import fcntl
     import termios
 
-    before = signal.signal(signal.SIGHUP, signal.SIG_IGN)  # the kernel tells a session that lost its terminal
+    # The kernel sends SIGHUP to a session that loses its terminal.
+    before = signal.signal(signal.SIGHUP, signal.SIG_IGN)
     with contextlib.suppress(OSError):
         fcntl.ioctl(0, termios.TIOCNOTTY)
     signal.signal(signal.SIGHUP, before)

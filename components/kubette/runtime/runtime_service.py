@@ -1,4 +1,4 @@
-"""runtime.v1.RuntimeService: each call found, carried out, and answered with containerd's errors.
+"""Serves runtime.v1.RuntimeService, with containerd's errors.
 
 The class holds no state of its own: it joins sandboxes, containers, network, sessions and statistics. Streaming calls
 only hand out addresses of the streaming server.
@@ -24,7 +24,7 @@ def _selected(labels: dict[str, str], selector: Mapping[str, str]) -> bool:
 
 
 class RuntimeService:
-    """Methods are named as in api.proto; each takes and answers messages. Streaming methods are async generators."""
+    """Serves the calls, which are named as in api.proto. Streaming methods are async generators."""
 
     def __init__(
         self,
@@ -349,7 +349,7 @@ class RuntimeService:
         record_id = name.removeprefix("cri-").removesuffix(".scope")
         container = self._containers.store.get(record_id)
         if container is not None:
-            # Of one that is being started, StartContainer tells the end, after it has told the start.
+            # For a container that is being started, StartContainer publishes the exit after the start.
             if self._containers.unit_changed(container, unit) and container.id not in self._starting:
                 self._publish(container.id, container.status.sandbox_id, api_pb2.CONTAINER_STOPPED_EVENT)
             return

@@ -83,7 +83,7 @@ class Attachment:
         variables = {
             "CNI_COMMAND": command,
             "CNI_CONTAINERID": self.sandbox_id,
-            "CNI_NETNS": self.namespace if Path(self.namespace).exists() else "",  # A reboot takes the namespace.
+            "CNI_NETNS": self.namespace if Path(self.namespace).exists() else "",  # A reboot removes the namespace.
             "CNI_IFNAME": protocol.INTERFACE,
             "CNI_ARGS": protocol.arguments(self.sandbox_id, self.config),
             "CNI_PATH": ":".join(map(str, self.directories)),

@@ -19,7 +19,7 @@ _TEXT_MAX = 500
 
 
 class CniError(Exception):
-    """The text is what the kubelet puts into its event."""
+    """A CNI call has failed. The kubelet puts the message into its event."""
 
 
 @dataclass(frozen=True, slots=True)

@@ -11,7 +11,7 @@ _TIMES = {"createdAt": "created_at", "startedAt": "started_at", "finishedAt": "f
 
 
 def _shown(options: Options, statuses: list[Any], responses: list[Any]) -> str:
-    """One object is printed as a document, and several as a list."""
+    """Format one object as a document, or several as a list."""
     documents = []
     for status, response in zip(statuses, responses, strict=True):
         fields = output.document(status)

@@ -18,7 +18,7 @@ ID_DIGITS = 13
 
 
 def age(created_ns: int, now_ns: int) -> str:
-    """units.HumanDuration's words: `About a minute ago`."""
+    """Format an age as units.HumanDuration does, such as `About a minute ago`."""
     seconds = max(0, (now_ns - created_ns) // 10**9)
     if seconds < 1:
         text = "Less than a second"
@@ -44,7 +44,7 @@ def age(created_ns: int, now_ns: int) -> str:
 
 
 def size(number: int, digits: int = 3) -> str:
-    """units.HumanSizeWithPrecision: decimal units."""
+    """Format a size in decimal units, as units.HumanSizeWithPrecision does."""
     value = float(number)
     units = ["B", "kB", "MB", "GB", "TB"]
     while value >= 1000 and len(units) > 1:
@@ -54,7 +54,7 @@ def size(number: int, digits: int = 3) -> str:
 
 
 def table(header: Sequence[str], rows: Sequence[Sequence[str]]) -> str:
-    """Go's tabwriter as crictl sets it: columns as wide as their widest cell, and at least 20."""
+    """Format a table as crictl's tabwriter does. A column is as wide as its widest cell, and at least 20."""
     widths = tables.column_widths([header, *rows])
     widths = [max(width + 3, 20) for width in widths]
     return "\n".join("".join(tables.padded(row[:-1], widths[:-1])) + row[-1] for row in (header, *rows))
@@ -65,7 +65,7 @@ def now_ns() -> int:
 
 
 def timestamp(nanoseconds: int) -> str:
-    """Go's RFC3339Nano. A time that is not set is Go's zero time."""
+    """Format a time as Go's RFC3339Nano. An unset time becomes Go's zero time."""
     if not nanoseconds:
         return "0001-01-01T00:00:00Z"
     seconds, fraction = divmod(nanoseconds, 10**9)
@@ -93,7 +93,7 @@ def document(message: Message) -> dict[str, object]:
 
 
 def verbose_info(info: Mapping[str, str]) -> dict[str, object]:
-    """A runtime's verbose information is a map of strings, most of which hold JSON."""
+    """Parse a runtime's verbose information. It is a map of strings, most of which hold JSON."""
     parsed = {}
     for key in sorted(info):
         try:

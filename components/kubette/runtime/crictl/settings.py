@@ -24,7 +24,7 @@ _TIMEOUT_S = 2.0
 
 
 class GlobalOptions(flags.Options):
-    """The flags that stand before the command."""
+    """The flags that come before the command."""
 
     config: str = option.string(
         "", f"The file with crictl's own settings, such as the endpoints (default: {DEFAULT_FILE})", shorthand="c"

@@ -20,7 +20,7 @@ def _watched(options: Options, show: Callable[[], str]) -> str:
 
 
 def _cpu_percent(before: api_pb2.CpuUsage, after: api_pb2.CpuUsage) -> str:
-    """A rate needs two samples."""
+    """Format the CPU usage between two samples as a percentage."""
     elapsed_ns = after.timestamp - before.timestamp
     used_ns = after.usage_core_nano_seconds.value - before.usage_core_nano_seconds.value
     return f"{100 * used_ns / elapsed_ns if elapsed_ns > 0 else 0:.2f}"

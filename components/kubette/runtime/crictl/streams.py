@@ -106,7 +106,7 @@ async def _send_input(socket: Socket) -> None:
     room = threading.Semaphore()
 
     def read() -> None:
-        """Standard input may be a file, which the event loop cannot wait for."""
+        """Read standard input in a thread. It may be a file, which the event loop cannot wait for."""
         with contextlib.suppress(OSError, RuntimeError):
             while room.acquire():
                 loop.call_soon_threadsafe(chunks.put_nowait, os.read(0, _CHUNK_BYTES))

@@ -1,7 +1,7 @@
 """Adds the mounts of a catalogue image's `parts` to a bundle before `runc create`, ahead of all other mounts.
 
-It runs as a script, in the bundle and without `site`, once a container. Any image may carry the mark, so nothing but a
-name is taken from it.
+It runs as a script, in the bundle and without `site`, once per container. Any image may carry the mark, so nothing but
+a name is taken from it.
 """
 
 import json
@@ -29,7 +29,7 @@ def complete(bundle: str, usr_lowerdir: str = "/usr") -> None:
         {"destination": "/usr", "type": "overlay", "source": "overlay", "options": options},
         *mounts,
     ]
-    if config["root"].get("readonly"):  # not before the volumes have their mount points
+    if config["root"].get("readonly"):  # /usr may only become read-only after the volumes have their mount points.
         config["linux"]["readonlyPaths"] = [*(config["linux"].get("readonlyPaths") or ()), "/usr"]
     with open(f"{bundle}/config.json", "w") as file:
         json.dump(config, file)

@@ -42,7 +42,7 @@ def _descriptor(kind: str, blob: bytes) -> dict[str, object]:
 def blobs(
     image: image_catalogue.Image, tag: str, files: dict[str, specs.File], architecture: str
 ) -> tuple[bytes, bytes, bytes]:
-    """Manifest, configuration and layer."""
+    """Return the manifest, the configuration and the layer."""
     layer = _layer(files)
     labels = {
         "org.opencontainers.image.description": f"provided by {image.described}",

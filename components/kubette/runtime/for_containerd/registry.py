@@ -28,11 +28,11 @@ class Options(flags.Options):
 
 FLAGS = option.flag_set(Options, "kubette-catalogue", "The image catalogue as a registry for containerd.")
 
-BLOBS_MAX = 1000  # the oldest is forgotten; asking for its tag makes it again
+BLOBS_MAX = 1000  # The oldest blob is dropped, and is rebuilt when its tag is requested.
 
 
 class Mirror:
-    """An image is packed when its tag is asked for."""
+    """A registry mirror that packs an image when its tag is requested."""
 
     def __init__(self, catalogue: dict[str, image_catalogue.Image]) -> None:
         self._catalogue = catalogue

@@ -20,7 +20,7 @@ SILENCE_S = 60.0  # After a registry has timed out, the store's copies are used 
 
 
 class HostStore:
-    """Outside of a kubette machine there is none: it is empty, and no registry can be reached."""
+    """The host's image store. Outside a kubette machine it is empty, and no registry can be reached."""
 
     def __init__(
         self,
@@ -43,7 +43,7 @@ class HostStore:
         self._silent_until.clear()
 
     def images(self) -> list[tuple[index.Image, list[str]]]:
-        """This machine's, with their names; the same list as long as nothing has changed."""
+        """Return this machine's images with their names. The same list is returned until something changes."""
         try:
             status = (self._root / index.FILE).stat()
             version = (status.st_ino, status.st_mtime_ns, status.st_size)
@@ -67,7 +67,7 @@ class HostStore:
         return [str(index.layer_path(self._root, name)) for name in image.layers]
 
     def usage(self) -> tuple[int, int]:
-        """Bytes and inodes of this machine's images; a layer counts once."""
+        """Return the bytes and inodes of this machine's images. A shared layer counts once."""
         distinct = {layer for image, _ in self.images() for layer in self.layers(image)}
         found = [layers.describe(layer) for layer in distinct]
         return sum(one.bytes for one in found), sum(one.inodes for one in found)

@@ -1,7 +1,7 @@
-"""Pure: the image catalogue: which programs of the machine play an image's part.
+"""Pure: the image catalogue: which programs of the machine stand in for an image.
 
 It is for the cluster's own images and for work without a network (`images` has the rule). An entry says what the
-image's configuration would say (entrypoint, command, environment, stop signal, user) and which programs stand at which
+image's configuration would say (entrypoint, command, environment, stop signal, user) and which programs are at which
 paths of its tree. A program is one of three: ours by name (a console script: `ours`), the machine's own (`host`), or a
 stand-in for a program the machine does not have. `described` says in words which; the words travel in the image's
 annotations, so that the kubelet's Pulled event can repeat them. Nothing pretends to be what it is not. An image has the
@@ -50,7 +50,7 @@ class Image:
 
     def digest(self, tag: str) -> str:
         """Return the `sha256:…` digest of this image at a tag."""
-        # Which other tags there are says nothing of what is at this one.
+        # The set of other tags must not affect this tag's digest.
         content = json.dumps({**asdict(self), "tags": [], "tag": tag}, sort_keys=True).encode()
         return "sha256:" + hashlib.sha256(content).hexdigest()
 
@@ -193,7 +193,7 @@ _NGINX_DEFAULT = """server {
 
 
 def _of_the_machine() -> list[Image]:
-    """Images of one program that a machine may have itself; the first word of the command is the program."""
+    """Return the images that run one of the machine's own programs, which is the first word of their command."""
     images = [
         Image("docker.io/library/redis", command=("redis-server",), size=45_900_000, tags=image_tags.REDIS),
         Image("docker.io/library/perl", command=("perl", "-de0"), size=340_000_000, tags=image_tags.PERL),
@@ -216,7 +216,7 @@ def _curl(host: Host) -> Image:
 
 
 def _commands(repository: str, host: Host) -> Commands:
-    """Return the commands that the real image has, as far as the machine's own do not serve."""
+    """Return the real image's commands that the machine lacks, or whose version on the machine will not do."""
     match repository.rpartition("/")[2]:
         case "busybox" | "alpine":
             return image_commands.of_busybox(host)
@@ -239,7 +239,7 @@ def _commands(repository: str, host: Host) -> Commands:
 
 
 def _of_the_task_pages() -> list[Image]:
-    """Small images that the task pages of Kubernetes' documentation use."""
+    """Return the small images that the task pages of Kubernetes' documentation use."""
     return [
         _shell("docker.io/library/fedora", image_tags.FEDORA, "/bin/bash", 59_000_000),
         _shell("gcr.io/google-containers/busybox", image_tags.BUSYBOX, "sh", 1_150_000),
@@ -399,6 +399,6 @@ def has_no_shell(image: Image) -> bool:
 
 
 def _is_release(tag: str) -> bool:
-    """Kubernetes' images have release tags only: `v1.31.0`, never `latest`."""
+    """Return whether the tag names a release, such as `v1.31.0`. Kubernetes' images have no tags like `latest`."""
     parts = tag.removeprefix("v").split("-")[0].split(".")
     return tag.startswith("v") and len(parts) == 3 and all(p.isdigit() for p in parts)

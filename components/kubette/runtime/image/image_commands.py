@@ -86,7 +86,7 @@ def missing(host: Host, *names: str) -> Commands:
 
 
 def bash_as_sh(host: Host) -> Commands:
-    """Debian's sh is dash, which lacks `echo -e`, `[[` and `source`. BusyBox's sh has them, and so has bash."""
+    """Link sh to bash, which has `echo -e`, `[[` and `source` as BusyBox's sh does. Debian's dash lacks them."""
     bash = host.which("bash")
     return Commands(links=((f"{_SYSTEM}/sh", bash),) if bash else ())
 
@@ -101,7 +101,7 @@ def of_busybox(host: Host) -> Commands:
 
 
 def of_python(host: Host) -> Commands:
-    """Debian has no command `python`, and a host that runs kubette with uv may have no Python of its own."""
+    """Link `python` and `python3`. Debian has no `python`, and a host that uses uv may have no Python of its own."""
     python = host.which("python3") or host.own_python
     paths = (f"{_OWN}/python", f"{_OWN}/python3")
     return Commands(links=tuple((path, python) for path in paths if python not in ("", path)))

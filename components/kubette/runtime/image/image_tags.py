@@ -16,7 +16,7 @@ _ANYWHERE = (r"rc\d*", r"20\d{6}(?:\.\d+)?")  # candidates, and snapshots: `nobl
 
 @dataclass(frozen=True, slots=True)
 class Tags:
-    """A version, a word or nothing, and any variants behind it, with dashes between them.
+    """The tags of an image. A tag has an optional version or word, followed by any variants, separated by dashes.
 
     `first` and `last` are version lines, (1, 7) for 1.7; without them there are no versions. `variants` are regular
     expressions.

@@ -5,7 +5,7 @@
 3. Where the registry cannot be reached: the copy in the host's store.
 4. Only if the cluster is offline or the host has no route: the catalogue's stand-in. Otherwise the pull fails.
 
-Which of the store's images this machine has is written in the store; which of the catalogue's, in one file here.
+The store records which of its images this machine has. A local file does the same for the catalogue's images.
 """
 
 import json
@@ -66,7 +66,7 @@ class Pulled:
             *([f"provided by {self._provider()}"] if self.entry.described else []),
             *(self.stored.notes if self.stored else ()),
         ]
-        told = "; ".join(words).encode(errors="replace").decode()  # names of files are any bytes
+        told = "; ".join(words).encode(errors="replace").decode()  # File names may contain any bytes.
         annotations = {services.PROVIDED_BY: told} if told else {}
         if self.stored is None and not image_catalogue.is_the_clusters_own(self.entry):
             annotations[services.STAND_IN] = self.entry.described
@@ -114,7 +114,7 @@ class Images:
         self._missed.clear()
 
     def _load(self) -> None:
-        """The host replaces the file when it rolls the cluster back, as it does with the store's index."""
+        """Reload the file if it has changed. The host replaces it in a rollback, as it does the store's index."""
         try:
             saved = self._path.read_text()
         except FileNotFoundError:
@@ -175,7 +175,7 @@ class Images:
         )
 
     async def pull(self, text: str, credentials: Credentials = Credentials()) -> str:
-        """Returns the image's id. Raises CriError in containerd's words."""
+        """Pull an image, and return its ID. Raises CriError with containerd's message."""
         try:
             wanted = reference.parse(self._unpinned(text))
         except reference.InvalidReference as error:
@@ -233,7 +233,7 @@ class Images:
         return pulled.id
 
     async def remove(self, text: str) -> None:
-        """Forget an image with all its names; one that is not here is no error."""
+        """Remove an image with all its names. A missing image is not an error."""
         pulled = self.find(text)
         if pulled is None:
             return

@@ -21,7 +21,7 @@ class Tables:
     group: str
 
     def find(self, user: str, group: str = "") -> Account:
-        """Each is a name or a number; a number needs no entry."""
+        """Look up a user and a group. Each is a name or a number, and a number needs no entry."""
         groups = _rows(self.group, 4)
         row = next(
             (row for row in _rows(self.passwd, 6) if row[2 if user.isdecimal() else 0] == user and row[3].isdecimal()),

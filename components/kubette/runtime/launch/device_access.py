@@ -99,7 +99,7 @@ def maybe_restrict(directories: list[Path], granted: Sequence[Granted] = ()) -> 
 
 
 def _write_rules(directory: Path, granted: Sequence[Granted]) -> None:
-    """cgroup v1 takes the rules as text."""
+    """Write the rules as text, for cgroup v1."""
     (directory / "devices.deny").write_text("a")
     rules = ["b *:* m", "c *:* m"]
     for device in ALLOWED:
@@ -111,7 +111,7 @@ def _write_rules(directory: Path, granted: Sequence[Granted]) -> None:
 
 
 def _attach_filter(directory: Path, granted: Sequence[Granted]) -> None:
-    """cgroup v2 takes the rules as a BPF program."""
+    """Attach the rules as a BPF program, for cgroup v2."""
     group = os.open(directory, os.O_RDONLY | os.O_DIRECTORY)
     try:
         bpf.filter_devices(group, _filter(granted))
@@ -120,7 +120,10 @@ def _attach_filter(directory: Path, granted: Sequence[Granted]) -> None:
 
 
 def _filter(granted: Sequence[Granted]) -> list[bytes]:
-    """Register 1 points to the request: the access and the type in one word, the major, the minor."""
+    """Build the BPF program.
+
+    Register 1 points to the request, which has the access and the type in one word, then the major and the minor.
+    """
     kind, access, major, minor = range(2, 6)
     allow = [_instruction(_MOVE, 0, value=1), _instruction(_EXIT, 0)]
     program = [

@@ -80,7 +80,7 @@ def _report(path: str, refusal: str) -> None:
 
 
 def _overlay(trees: list[str], upper: str, work: str, root: str) -> str:
-    """Returns why not, or nothing."""
+    """Mount the overlay. Return why that failed, or an empty string."""
     os.makedirs(work, exist_ok=True)
     # The options must fit into one page: the numbers of descriptors are the shortest names there are.
     fds = [os.open(path, os.O_PATH) for path in (work, *trees)]
@@ -109,7 +109,7 @@ def _overlay(trees: list[str], upper: str, work: str, root: str) -> str:
 def _flatten(stack: layers.Stack, target: str, users: UserNamespace | None = None) -> None:
     for tree, description in reversed(stack.layers):
         _copy(tree, target, {tree + path for path in description.opaque}, {}, users)
-        for path in description.whiteouts:  # their directories are this layer's now, and no links
+        for path in description.whiteouts:  # Their parent directories now come from this layer, so they are not links.
             _remove(target + path)
 
 
@@ -154,7 +154,7 @@ def _copy(
 
 
 def _copy_content(source: str, target: str, size: int) -> None:
-    """Holes stay holes."""
+    """Copy a file's content, and keep the holes of a sparse file."""
     with open(source, "rb", buffering=0) as reading, open(target, "xb", buffering=0) as writing:
         writing.truncate(size)
         position = 0

@@ -85,7 +85,7 @@ def _mount_cgroups(target: str, own_directories: list[str], privileged: bool) ->
 
 
 def _mount_hierarchies(target: str, own_directories: list[str], privileged: bool) -> None:
-    """cgroup v1: the root of each hierarchy is the container's own directory in it."""
+    """Mount the hierarchies of cgroup v1, each with the container's own directory as its root."""
     syscalls.mount("tmpfs", target, "tmpfs", _QUIET, "mode=755")
     for directory in own_directories:
         hierarchy = directory.removeprefix(f"{CGROUPS}/").partition("/")[0]

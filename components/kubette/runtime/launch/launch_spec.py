@@ -68,7 +68,7 @@ def resolv_conf(dns: api_pb2.DNSConfig) -> str:
 
 
 def hosts_file(hostname: str, address: str) -> str:
-    """/etc/hosts of a sandbox, for containers to which the kubelet gives none."""
+    """Return a sandbox's /etc/hosts, for containers to which the kubelet gives none."""
     lines = ["127.0.0.1\tlocalhost", "::1\tlocalhost ip6-localhost ip6-loopback"]
     return "\n".join([*lines, *(f"{ip}\t{hostname}" for ip in ip_family.listed(address))]) + "\n"
 
@@ -227,7 +227,7 @@ def has_local_seccomp(config: api_pb2.ContainerConfig) -> bool:
 
 
 def has_default_seccomp(config: api_pb2.ContainerConfig) -> bool:
-    """As in containerd, a privileged container is never filtered."""
+    """Return whether the container gets RuntimeDefault. As in containerd, a privileged one is never filtered."""
     context = config.linux.security_context
     is_asked = context.HasField("seccomp") and context.seccomp.profile_type == api_pb2.SecurityProfile.RuntimeDefault
     return is_asked and not context.privileged
@@ -301,7 +301,7 @@ def catalogue_content(
     program, warm = program_files(image, interpreter, entry_points)
     directories = dict(DIRECTORIES)
     if any(path.startswith("/root/") for path in binds):
-        directories["/root"] = 0o711  # the interpreter lies below it: other users must pass
+        directories["/root"] = 0o711  # Other users must be able to reach the interpreter below it.
     return Content(
         {"directories": directories, "binds": binds, "files": {**image_files(image), **program}},
         warm,

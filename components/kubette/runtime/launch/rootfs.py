@@ -58,8 +58,7 @@ def _own_directories(lower: str, upper: str, writable: list[str]) -> None:
         parts = os.path.dirname(path)[len(lower) :].strip("/").split("/") if path.startswith(lower + "/") else []
         for part in parts:
             here = f"{here}/{part}"
-            # Where the lower tree has no directory, the overlay can make one; what it reaches by a link has a path of
-            # its own.
+            # The overlay can create a directory that the lower tree lacks. The target of a link has a path of its own.
             if os.path.islink(lower + here) or not os.path.isdir(lower + here):
                 break
             os.makedirs(upper + here, exist_ok=True)
@@ -67,7 +66,7 @@ def _own_directories(lower: str, upper: str, writable: list[str]) -> None:
 
 
 def _overlay(lower: str, target: str, layers: list[str], writable: list[str]) -> bool:
-    """Lay a writable view of `lower` on `target`; False when no layer directory can carry one."""
+    """Mount a writable overlay of `lower` on `target`. Return False if no layer directory supports one."""
     lowerdir = host_paths.usr_lowerdir() if lower == "/usr" else lower
     for layer in layers:
         upper = f"{layer}/upper{lower}"
@@ -88,7 +87,7 @@ def _overlay(lower: str, target: str, layers: list[str], writable: list[str]) ->
 
 
 def _bind_read_only(source: str, target: str) -> None:
-    """The mounts below `source` become read-only too, because the machine itself can write to some of them."""
+    """Bind `source` read-only. That includes the mounts below it, because the machine can write to some of them."""
     syscalls.bind(source, target, readonly=True)
     for point in syscalls.submounts(target):
         with contextlib.suppress(OSError):  # Another mount covers this one.
@@ -170,7 +169,8 @@ def write_files(root: str, files: dict[str, "specs.File"]) -> None:
                 os.unlink(target)
             os.symlink(file["link"], target)
         elif "content" in file:
-            if os.path.lexists(target):  # replaced, not written into: it may be the host's root's
+            # Replace the file instead of writing to it, because the host's root may own it.
+            if os.path.lexists(target):
                 os.unlink(target)
             with open(target, "w") as opened:
                 opened.write(file["content"])
@@ -314,7 +314,7 @@ def build(spec: "specs.Spec", mounted: Callable[[], None] | None = None) -> None
         mounted()
     _hide(root, spec["masked"], spec["readonly_paths"])
     if tree["readonly"]:
-        with contextlib.suppress(OSError):  # entering it will say what is wrong
+        with contextlib.suppress(OSError):  # Entering the directory will report the error.
             os.makedirs(inside(root, spec["process"]["cwd"]), exist_ok=True)
         syscalls.remount_readonly(root)
         if image is None and os.path.ismount(f"{root}/usr"):

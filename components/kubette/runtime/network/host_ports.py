@@ -26,7 +26,7 @@ class Port(TypedDict):
 
 
 def open_ports(sandbox_id: str, address: str, ports: list[Port], bridge: str) -> None:
-    """Lead the host ports of a sandbox to its address. Raises CriError when the kernel cannot."""
+    """Forward the host ports of a sandbox to its address. Raises CriError when the kernel cannot."""
     family = ip_family.of(address)
     ports = [port for port in ports if ip_family.of(port.get("host_ip") or address) == family]
     try:
@@ -40,7 +40,7 @@ def open_ports(sandbox_id: str, address: str, ports: list[Port], bridge: str) ->
 
 
 def _delete_udp_flows(ports: list[Port], family: Family) -> None:
-    """A client that already sends to one of these ports would otherwise never reach the new pod."""
+    """Delete the UDP flows to these ports. Otherwise an existing client would never reach the new pod."""
     numbers = {port["host_port"] for port in ports if port["protocol"] == "UDP"}
     if not numbers:
         return
@@ -77,7 +77,7 @@ def _table(sandbox_id: str, address: str, ports: list[Port]) -> nftables.Batch:
             match += nftables.protocol() + nftables.equals(nftables.PROTOCOLS[port["protocol"]])
             match += nftables.destination_port() + nftables.equals(port["host_port"].to_bytes(2, "big"))
             batch.rule(name, match, nftables.lead_to(address, port["container_port"]))
-    # The pod would answer itself, or its own loopback, instead of this machine.
+    # Without masquerading, the pod would reply to itself or to its own loopback instead of this machine.
     batch.hooked_chain("postrouting", nftables.POSTROUTING, nftables.SOURCE_NAT, "nat")
     masquerade = nftables.destination_is(address) + nftables.masquerade()
     batch.rule("postrouting", nftables.source_is(address), masquerade)

@@ -65,7 +65,7 @@ class HostLocal:
         return next((address for address, who in self._reservations() if who == owner), "")
 
     def release(self, owner: str) -> None:
-        """Give back whatever `owner` holds."""
+        """Release the addresses that `owner` holds."""
         for address, who in self._reservations():
             if who == owner:
                 (self._directory / address).unlink(missing_ok=True)

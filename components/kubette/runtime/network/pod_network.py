@@ -83,7 +83,7 @@ def _set_sysctls(family: Family, settings: dict[str, str]) -> None:
 
 
 def _hardware_address(address: str) -> bytes:
-    """Derive it from the address, so that a neighbour's entry stays right when the address is used again."""
+    """Derive a MAC address from the IP, so that a neighbour's entry stays valid when the IP is reused."""
     return b"\x0a\x58" + ip_family.packed(address)[-4:]
 
 
@@ -141,7 +141,7 @@ class PodNetwork:
         return path
 
     def remove_namespace(self, path: str) -> None:
-        """Let a namespace go; gone already is no error."""
+        """Remove a namespace. A missing one is not an error."""
         try:
             syscalls.umount(path)
         except OSError:
@@ -222,7 +222,7 @@ class PodNetwork:
         return f"veth{sandbox_id[:8]}"
 
     def detach(self, sandbox_id: str, ports: list[host_ports.Port]) -> None:
-        """Take interface, ports and address back; each may be gone already."""
+        """Release the interface, the ports and the address. Each may already be gone."""
         self.unplug(sandbox_id, ports)
         self.release(sandbox_id)
 

@@ -1,6 +1,6 @@
-"""The process beside a container that answers its changes of user.
+"""The process beside a container that handles its changes of user.
 
-It is of the container's unit, so it survives the runtime and ends with the container.
+It belongs to the container's unit, so it survives the runtime and ends with the container.
 """
 
 import contextlib
@@ -53,7 +53,7 @@ class _Agent:
     def __init__(self) -> None:
         self._calls = interception.CALLS[os.uname().machine]
         self._namespace = os.readlink("/proc/self/ns/user")
-        self._wishes: dict[tuple[int, bytes], _Wish] = {}  # by process and its time of birth
+        self._wishes: dict[tuple[int, bytes], _Wish] = {}  # by process and its start time
 
     def serve(self, server: socket.socket) -> None:
         links = {server.accept()[0].detach()}
@@ -63,7 +63,7 @@ class _Agent:
             for fd in (server.fileno(), *links, *listeners):
                 poll.register(fd, select.POLLIN)
             for fd, events in poll.poll():
-                with contextlib.suppress(OSError):  # who asked has been killed or interrupted
+                with contextlib.suppress(OSError):  # The calling thread has been killed or interrupted.
                     if fd == server.fileno():
                         links.add(server.accept()[0].detach())
                     elif fd in links:
@@ -82,16 +82,16 @@ class _Agent:
                 self._execute(call)
             else:
                 self._set_id(call)
-        except OSError:  # a debugger has it, or the host forbids tracing
+        except OSError:  # A debugger is attached, or the host forbids tracing.
             call.answer(errno.EPERM)
 
     def _set_id(self, call: interception.Notification) -> None:
         of_user = call.number in self._calls.set_user
         if self._is_moved(call.thread):
-            # It has been moved: the kernel lets it be who it is, and never root again.
+            # The process is in its own user namespace. The kernel lets it keep its user, and never become root again.
             (call.let_pass if of_user else call.answer)()
             return
-        if call.argument == _UNCHANGED:  # only the effective id: it means to come back
+        if call.argument == _UNCHANGED:  # It changes only its effective ID, so it intends to change back.
             call.answer()
             return
         key, threads = _process(call.thread)
@@ -104,10 +104,11 @@ class _Agent:
             wish.gid = call.argument
             call.answer()
         elif not call.argument:
-            del self._wishes[key]  # busybox confirms who it is at each start
+            del self._wishes[key]  # busybox sets its current user again at each start.
             call.answer()
         elif threads > 1:
-            wish.uid = call.argument  # only a single thread can be moved: gosu is one when it has executed its command
+            # Only a single-threaded process can be moved. gosu becomes one when it executes its command.
+            wish.uid = call.argument
             call.answer()
         else:
             wish.uid = call.argument

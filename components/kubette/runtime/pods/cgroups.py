@@ -10,7 +10,7 @@ STAND_IN_BYTES_MIN = control_groups.STAND_IN_BYTES_MIN
 
 
 def group(parent: str, container_id: str) -> str:
-    """Inside its pod's, under the name that containerd gives it."""
+    """Return a container's cgroup, which is inside its pod's and has the name that containerd gives it."""
     return f"{control_groups.path_of(parent or 'kubepods.slice')}/cri-containerd-{container_id}.scope"
 
 

@@ -1,8 +1,8 @@
 """Containers: transient units of the machine's init, made by the launcher from a specification.
 
-Counterpart of containerd's container_create.go, container_start.go, container_stop.go. What a container is, this module
-keeps (records); whether it runs and how it ended, init knows and tells by events; so the runtime may be killed and
-restarted at any moment without a container noticing.
+Counterpart of containerd's container_create.go, container_start.go, container_stop.go. This module keeps each
+container's record. init knows whether it runs and how it ended, and reports that in events. So the runtime may be
+killed and restarted at any moment without a container noticing.
 """
 
 import asyncio
@@ -37,7 +37,7 @@ log = logs.logger(__name__)
 
 CONTAINERS_MAX = 5000
 KILL_TIMEOUT_S = 30.0  # how long a SIGKILLed container may take to be gone
-STARTING_S_MAX = 5.0  # how long after its start a program may still be on its way to its signal handlers
+STARTING_S_MAX = 5.0  # how long a new program may take to install its signal handlers
 STARTING_LOOK_S = 0.05
 EXIT_UNKNOWN = 255  # containerd's exit code for a container whose end nobody saw
 EXIT_START_FAILED = 128
@@ -71,7 +71,7 @@ class Containers:
         self._entry_points = entry_points
         self._cgroups = groups
         self._exited: dict[str, asyncio.Event] = {}
-        self._starting: dict[str, units.Unit] = {}  # what init has told meanwhile of those that are being started
+        self._starting: dict[str, units.Unit] = {}  # what init has reported about containers during their start
         self._signalled: set[str] = set()  # those that have been sent their stop signal
         self._start_ended: dict[str, asyncio.Event] = {}
 
@@ -289,7 +289,7 @@ class Containers:
         finally:
             told = self._starting.pop(container.id)
             self._start_ended.pop(container.id).set()
-        # Its end may have been told before it was known as started.
+        # init may have reported its exit before it was recorded as started.
         self.unit_changed(container, told)
 
     def _confine(self, container: records.Container, spec: specs.Spec) -> None:
@@ -394,7 +394,7 @@ class Containers:
         await self._init.call("ReopenLog", name=container.unit)
 
     def update_resources(self, container: records.Container, resources: api_pb2.LinuxContainerResources) -> None:
-        """UpdateContainerResources: what is not given stays as it is."""
+        """Serve UpdateContainerResources. Resources that are not given stay as they are."""
         merged = api_pb2.LinuxContainerResources()
         json_format.ParseDict(container.status.resources, merged)
         merged.MergeFrom(resources)
@@ -427,7 +427,7 @@ class Containers:
         return container.status.exit_code
 
     def unit_changed(self, container: records.Container, unit: units.Unit) -> bool:
-        """Take over what init says of a container's unit; returns whether it has now ended."""
+        """Apply init's report about a container's unit. Return whether the container has now ended."""
         status = container.status
         if container.id in self._starting:
             self._starting[container.id] = unit
@@ -450,7 +450,7 @@ class Containers:
         return True
 
     def _notice_start(self, container: records.Container) -> None:
-        """The runtime that started a container may have been killed before it had written that down.
+        """Record a container's start, in case an earlier runtime was killed before it could do so.
 
         The container may also have ended since. If it still counted as created, the kubelet would run it again.
         """
@@ -461,7 +461,7 @@ class Containers:
             self.store.save_observed(container)
 
     def unit_missing(self, container: records.Container) -> bool:
-        """No unit of a running container is left (a reboot): nobody saw its end."""
+        """Record an unknown exit if a running container's unit is gone, as after a reboot. Return whether it did."""
         if container.status.state != api_pb2.CONTAINER_RUNNING or container.id in self._starting:
             return False
         self._finish(container, EXIT_UNKNOWN, "Unknown", "")
@@ -537,7 +537,7 @@ class Containers:
 
 
 def _own_rlimits() -> list[list[int]]:
-    """Containers inherit the runtime's limits, so that `LimitNOFILE=` in containerd.service reaches them."""
+    """Return the runtime's rlimits. Containers inherit them, so `LimitNOFILE=` in containerd.service reaches them."""
     kinds = {value for name, value in vars(resource).items() if name.startswith("RLIMIT_")}
     return [[kind, *resource.getrlimit(kind)] for kind in sorted(kinds)]
 

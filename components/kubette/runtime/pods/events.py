@@ -29,7 +29,7 @@ class Broadcast:
         return bool(self._queues)
 
     async def stream(self) -> AsyncIterator[api_pb2.ContainerEventResponse]:
-        """Events from now on; ends when this reader has fallen behind."""
+        """Yield the events from now on. The stream ends if its reader falls behind."""
         queue: asyncio.Queue[api_pb2.ContainerEventResponse | None] = asyncio.Queue(EVENTS_MAX)
         self._queues.add(queue)
         try:

@@ -46,14 +46,14 @@ async def _ready(fds: Collection[int], write: bool = False) -> None:
 
 
 class Execution:
-    """A further process: our ends of its streams, and of the sockets that tell of its start and its end."""
+    """An exec's process. This holds our ends of its streams, and of the sockets that report its start and exit."""
 
     ends_with_input = False
 
     def __init__(self, command: Command) -> None:
         self._command = command
         self._ends: dict[str, int] = {}  # by the names of `Order`
-        self._end: bytes | None = None  # what `life` has said
+        self._end: bytes | None = None  # what was read from `life`
 
     def order(self, request: specs.Spec, handed_over: contextlib.ExitStack) -> exec_helper.Order:
         """Make the descriptors; those for the helper are closed with `handed_over`."""
@@ -118,7 +118,7 @@ class Execution:
             except BlockingIOError:
                 await _ready([self._ends["stdin"]], write=True)
             except OSError:
-                return  # a process that no longer reads is not the session's end
+                return  # The session continues even if the process no longer reads.
 
     async def close_input(self) -> None:
         if "stdin" in self._ends:

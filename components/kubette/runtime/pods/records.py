@@ -21,7 +21,7 @@ log = logs.logger(__name__)
 
 @dataclass(slots=True)
 class SandboxStatus:
-    """The changing half of a sandbox. Times are Unix nanoseconds."""
+    """The mutable state of a sandbox. Times are Unix nanoseconds."""
 
     created_at: int = 0
     ready: bool = False
@@ -33,7 +33,7 @@ class SandboxStatus:
 
 @dataclass(slots=True)
 class ContainerStatus:
-    """The changing half of a container: created, then running (`started_at`), then exited (`finished_at`)."""
+    """The mutable state of a container: created, then running (`started_at`), then exited (`finished_at`)."""
 
     sandbox_id: str = ""
     image: str = ""
@@ -118,7 +118,8 @@ class Store(Generic[R]):
                 parsed = config.FromString((path / "config").read_bytes())
                 self._records[path.name] = kind(path.name, parsed, status(**json.loads((path / "status").read_text())))  # type: ignore[call-arg]
             except (OSError, ValueError, TypeError):
-                # Killed between making the directory and writing it: the kubelet never learned this id.
+                # The runtime was killed between creating the directory and filling it. The kubelet never learned this
+                # ID.
                 shutil.rmtree(path, ignore_errors=True)
 
     def __iter__(self) -> Iterator[R]:
@@ -162,7 +163,7 @@ class Store(Generic[R]):
             raise
 
     def save(self, record: R) -> None:
-        """Write the changing half. A record that was removed meanwhile stays removed."""
+        """Write the record's status. A record that was removed meanwhile stays removed."""
         if record.id in self._records:
             files.write_atomic(self.path(record.id) / "status", json.dumps(asdict(record.status)))
 

@@ -1,8 +1,8 @@
 """Manages pod sandboxes. Each has a pause process, a pinned network namespace, an address and files for /etc.
 
 Counterpart of containerd's sandbox_run.go, sandbox_stop.go, sandbox_remove.go. A sandbox is ready exactly as long as
-its pause process lives, which init tells; so a reboot makes every sandbox NotReady, as on a real node, and the kubelet
-makes new ones.
+its pause process lives, which init reports. So a reboot makes every sandbox NotReady, as on a real node, and the
+kubelet makes new ones.
 """
 
 import contextlib
@@ -113,7 +113,7 @@ class Sandboxes:
             files.write_atomic(directory / name, text)
 
     async def run(self, config: api_pb2.PodSandboxConfig, handler: str) -> str:
-        """RunPodSandbox. On failure everything made so far is taken back."""
+        """Serve RunPodSandbox. A failure undoes everything that was created so far."""
         if refusal := self.settings.handlers.get(handler, f'no runtime for "{handler}" is configured'):
             raise CriError("UNKNOWN", f"failed to get sandbox runtime: {refusal}")
         await self._ensure_image()
@@ -250,7 +250,7 @@ class Sandboxes:
         tree_removal.remove(self.settings.task(sandbox.id))
 
     async def remove(self, sandbox: records.Sandbox) -> None:
-        """Stop it and forget it. Its containers are gone already."""
+        """Stop and remove a sandbox whose containers are already gone."""
         await self.stop(sandbox)
         self.store.remove(sandbox.id)
 
@@ -301,8 +301,8 @@ async def launch(
 ) -> None:
     """Have init run the launcher on a bundle. Raises CriError with the launcher's text if the start fails.
 
-    Whatever it raises, the caller ends the unit. It is cancelled when who asked is gone: a kubelet that is restarted,
-    for instance.
+    Whatever it raises, the caller ends the unit. It is cancelled when the client goes away, for example when the
+    kubelet restarts.
     """
     (bundle / "error_file").unlink(missing_ok=True)
     failure = ""
@@ -328,7 +328,7 @@ async def launch(
     if (bundle / "error_file").exists():
         failure = (bundle / "error_file").read_text()
     elif failure and (bundle / "pid_file").exists():
-        failure = ""  # it ran, and was over before init could look: an exit, not a failed start
+        failure = ""  # The process ran and ended before init could check. That is an exit, not a failed start.
     if failure:
         text = f"unable to start container process: error during container init: {failure}"
         raise CriError("UNKNOWN", f"{_CREATE_FAILED}: {text}: unknown")

@@ -1,6 +1,6 @@
 """Reads the CPU time, proportional memory and network traffic of containers and pods from /proc.
 
-Cgroups are not asked: without root there are none to ask, and the figures must mean the same on every machine.
+It does not read cgroups, because there are none without root, and the figures must mean the same on every machine.
 Processes belong to a container by its PID namespace, or, where it shares one, by descent. What a process shares with
 others (a warm-started program shares most of it) counts proportionally.
 """
@@ -41,7 +41,7 @@ class _Process:
 
 
 def _memory(pid: int) -> tuple[int, int, int]:
-    """Proportional bytes of a process: all in memory, the anonymous of them, and those swapped out."""
+    """Return a process's proportional memory in bytes: resident, anonymous and swapped out."""
     found = {"Pss": 0, "Pss_Anon": 0, "SwapPss": 0}
     try:
         with open(f"/proc/{pid}/smaps_rollup") as table:
@@ -121,7 +121,7 @@ class Collector:
         return cpu, memory, api_pb2.SwapUsage(timestamp=now_ns, swap_usage_bytes=_value(swapped)), len(members)
 
     def container(self, container: records.Container, layer: Path) -> api_pb2.ContainerStats:
-        """ContainerStats; zero for one that does not run."""
+        """Return the ContainerStats, which are zero for a container that is not running."""
         cpu, memory, swap, _ = self._usage(container.id, container.status.pid)
         used, inodes = _layer_usage(layer)
         return api_pb2.ContainerStats(
@@ -145,7 +145,7 @@ class Collector:
     def sandbox(
         self, sandbox: records.Sandbox, containers: list[tuple[records.Container, Path]]
     ) -> api_pb2.PodSandboxStats:
-        """PodSandboxStats: the pause process and the pod's containers."""
+        """Return the PodSandboxStats, which cover the pause process and the pod's containers."""
         cpu, memory, _, count = self._usage(sandbox.id, sandbox.status.pid)
         parts = [self.container(container, layer) for container, layer in containers]
         cpu.usage_core_nano_seconds.value += sum(p.cpu.usage_core_nano_seconds.value for p in parts)

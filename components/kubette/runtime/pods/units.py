@@ -57,7 +57,7 @@ class Units:
                 self.connected.clear()
 
     async def _follow(self, connection: init_client.Connection) -> None:
-        # Subscribe first: what changes during the listing is then told twice rather than never.
+        # Subscribe first, so that a change during the listing is reported twice rather than never.
         await connection.call("Subscribe")
         self._listed({unit["Id"]: unit for unit in await connection.call("ListUnits", patterns=["cri-*.scope"])})
         self._connection = connection
@@ -74,20 +74,20 @@ class Units:
         return await self._connection.call(method, **params)
 
     async def start(self, name: str, properties: Mapping[str, object]) -> None:
-        """Make a unit and wait until it has started. Raises InitError.
+        """Create a unit and wait until it has started. Raises InitError.
 
-        Whoever is cancelled meanwhile gets to know when init is ready with it: a unit can be ended when all its
-        processes are known.
+        A cancellation is delayed until init has finished, because a unit can only be ended once all its processes are
+        known.
         """
         await tasks.uninterrupted(self.call("StartTransientUnit", name=name, properties=properties))
 
     async def kill(self, name: str, number: int, whom: str = "main") -> None:
-        """Signal a unit; one that is gone is no error."""
+        """Signal a unit. A missing unit is not an error."""
         with contextlib.suppress(init_client.InitError):
             await self.call("KillUnit", name=name, whom=whom, signal=number)
 
     async def end(self, name: str) -> None:
-        """Kill what runs of a unit, wait until nothing does, and forget it; one that is gone is no error."""
+        """Kill a unit's processes, wait until they are gone, and forget the unit. A missing unit is not an error."""
         await self.kill(name, signal.SIGKILL, whom="all")
         with contextlib.suppress(init_client.InitError):
             await self.call("StopUnit", name=name)

@@ -141,7 +141,7 @@ def _test_webserver(words: list[str]) -> int:
 
 
 def _liveness(words: list[str]) -> int:
-    """Healthy for ten seconds, then no more: what a liveness probe is there to notice."""
+    """Serve /healthz, which fails after ten seconds so that a liveness probe has something to detect."""
     _flags(words, {})
     began = clock.SYSTEM_CLOCK.monotonic()
 

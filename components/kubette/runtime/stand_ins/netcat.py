@@ -238,7 +238,7 @@ def _nc(words: Sequence[str]) -> int:
 
 
 def _telnet(words: Sequence[str]) -> int:
-    """People use telnet to try a port, so this one negotiates no options with a real telnet server."""
+    """Run telnet. People use it to test a port, so it negotiates no options with a real telnet server."""
     _, names = getopt.gnu_getopt(list(words), "")
     if len(names) not in (1, 2):
         raise getopt.GetoptError("")

@@ -111,7 +111,7 @@ def shown(record: dnslib.RR) -> str:
 
 
 def look_up(name: str, types: Sequence[str], server: str, resolver: Resolver) -> int:
-    """Ask and print; the exit code."""
+    """Look up a name, print the result, and return the exit code."""
     failure = "NXDOMAIN"
     last = name
     for last in candidates(name, resolver):
@@ -126,7 +126,7 @@ def look_up(name: str, types: Sequence[str], server: str, resolver: Resolver) ->
             if failure != "NOERROR":
                 break
             authoritative &= bool(answer.header.aa)
-            # Asked for both kinds of address, a name behind an alias is said twice.
+            # The queries for A and AAAA both return an alias, so drop the duplicate.
             found += [text for text in map(shown, answer.rr) if text not in found]
         if found:
             print("" if authoritative else "Non-authoritative answer:\n", end="")

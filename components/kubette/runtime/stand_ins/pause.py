@@ -10,7 +10,7 @@ from collections.abc import Sequence
 
 
 def main(argv: Sequence[str] | None = None) -> int:
-    """Upstream's pause: exit 0 on a signal."""
+    """Run pause, which exits with 0 on a signal, as upstream's does."""
     if "-v" in (sys.argv[1:] if argv is None else argv):
         print("pause.c", flush=True)
         return 0

@@ -33,7 +33,7 @@ def _scaled(text: str, units: dict[str, int]) -> int:
 
 
 def _resident(size: int) -> mmap.mmap:
-    """Memory that counts towards the cgroup's limit, because the kernel allocates every page at once."""
+    """Allocate memory with every page populated, so that it counts towards the cgroup's limit."""
     return mmap.mmap(-1, size, flags=mmap.MAP_PRIVATE | mmap.MAP_POPULATE)
 
 

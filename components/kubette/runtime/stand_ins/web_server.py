@@ -71,7 +71,7 @@ def _tokens(text: str) -> list[str]:
     return [next(filter(None, groups)) for groups in found if any(groups)]
 
 
-# What changes nothing about a static page served in the foreground.
+# These directives make no difference to a static page that is served in the foreground.
 _ACCEPTED = {
     "user", "worker_processes", "error_log", "pid", "events", "http", "include", "default_type", "access_log",
     "log_format", "sendfile", "tcp_nopush", "keepalive_timeout", "server_name", "error_page", "gzip",
@@ -83,7 +83,7 @@ _ACCEPTED = {
 def parse_nginx(text: str, where: str) -> list[Site]:
     """Return the `server` blocks of a configuration.
 
-    Raises ConfigurationError for a directive that would matter and is not played.
+    Raises ConfigurationError for a directive that would matter and is not implemented.
     """
     sites: list[Site] = []
     stack: list[tuple[str, object]] = []

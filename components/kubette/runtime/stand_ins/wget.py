@@ -1,5 +1,4 @@
-"""BusyBox' wget, for images that have it: one try, and BusyBox' words. What the machine has is GNU's, which tries again
-for minutes.
+"""Stands in for BusyBox's wget, with its messages and a single attempt. The machine's GNU wget retries for minutes.
 
 wget [-cqS] [--spider] [-O FILE] [-o LOGFILE] [--header STR]… [--post-data STR | --post-file FILE] [-Y on/off]
 [--no-check-certificate] [-P DIR]

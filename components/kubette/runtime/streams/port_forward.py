@@ -1,8 +1,8 @@
 """port-forward over an upgraded connection (kubelet's pkg/cri/streaming/portforward).
 
-SPDY, plain or tunnelled in a WebSocket as kubectl does since 1.31: per connection of the user's a pair of streams,
-`error` and `data`, with the headers `port` and `requestid`. Plain WebSocket (the Python and JavaScript clients): per
-port two channels, data and error, each begun by the port's number.
+SPDY, plain or tunnelled in a WebSocket as kubectl does since 1.31: each forwarded connection has a pair of streams,
+`error` and `data`, with the headers `port` and `requestid`. Plain WebSocket (the Python and JavaScript clients): each
+port has two channels, data and error, each begun by the port's number.
 """
 
 import asyncio
@@ -68,7 +68,7 @@ async def _forward_spdy(server: wire.SpdyServer, dial: Dial) -> None:
 
 
 async def _expire(waiting: dict[str, wire.SpdyStream], request_id: str, stream: wire.SpdyStream) -> None:
-    """Half of a pair whose other half does not come is given up."""
+    """Give up a stream if the other stream of its pair does not arrive."""
     await asyncio.sleep(PAIR_TIMEOUT_S)
     if waiting.get(request_id) is stream:
         del waiting[request_id]

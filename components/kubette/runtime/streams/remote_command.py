@@ -114,7 +114,7 @@ def terminal_sizes(data: bytes) -> list[tuple[int, int]]:
 
 
 class Client(Protocol):
-    """The user's end, whatever the protocol: output and the end go there, `input` comes from there."""
+    """The user's end of a session, for any protocol. It receives the output and the result, and supplies `input`."""
 
     async def output(self, stream: str, data: bytes) -> None: ...
 
@@ -156,7 +156,7 @@ async def serve(
 
 async def _carry(client: Client, open_session: SessionOpener, command: sessions.Command, is_exec: bool) -> None:
     try:
-        # In this order: nobody waits for the session's streams any more when they are closed.
+        # The order matters: the tasks must end before the session's streams are closed.
         async with open_session() as session, tasks.Scope(wire.report) as group:
             detached = asyncio.Event()
             incoming = group.start(_pump_input(client, session, detached))

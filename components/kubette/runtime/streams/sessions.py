@@ -12,7 +12,7 @@ from kubette.component_base.node import init_client
 
 
 class Session(Protocol):
-    """Output, input, size, end."""
+    """A session with a process: its output, its input, its terminal's size and its exit."""
 
     @property
     def ends_with_input(self) -> bool:

@@ -1,8 +1,8 @@
 """Pure: SPDY/3.1 as the streaming endpoints of Kubernetes speak it (the server's side of moby/spdystream).
 
-`Connection.feed` takes bytes and answers events; its methods answer the bytes to send. Flow control is announced by
-neither side of spdystream and ignored by both; so it is here. Header blocks are compressed with the dictionary of
-SPDY/3 (draft-mbelshe-httpbis-spdy-00, 2.6.10.1), one zlib stream a direction.
+`Connection.feed` takes bytes and returns events. The other methods return the bytes to send. Flow control is announced
+by neither side of spdystream and ignored by both; so it is here. Header blocks are compressed with the dictionary of
+SPDY/3 (draft-mbelshe-httpbis-spdy-00, 2.6.10.1), one zlib stream per direction.
 """
 
 import struct
@@ -89,7 +89,7 @@ class Connection:
         self._deflate = zlib.compressobj(zdict=DICTIONARY)
 
     def feed(self, data: bytes) -> list[Event]:
-        """Take bytes; return what happened. Raises ProtocolError."""
+        """Parse received bytes, and return the events. Raises ProtocolError."""
         self._buffer += data
         events: list[Event] = []
         while len(self._buffer) >= 8:
@@ -148,7 +148,7 @@ class Connection:
         return _control(SYN_REPLY, 0, struct.pack("!I", stream) + block)
 
     def data(self, stream: int, data: bytes, finished: bool = False) -> bytes:
-        """Data of a stream, in frames of moderate size."""
+        """Encode a stream's data as frames of moderate size."""
         frames = []
         for start in range(0, max(len(data), 1), DATA_BYTES):
             part = data[start : start + DATA_BYTES]

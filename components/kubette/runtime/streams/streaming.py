@@ -3,7 +3,7 @@
 It listens on 127.0.0.1 only. An address carries a token that is good for one connection within a minute (upstream's
 streaming request cache); kubelet and API server pass the upgraded connection through as bytes, so that this module
 meets the user's own client: WebSocket (v5, v4 and older sub-protocols), SPDY/3.1, and SPDY tunnelled in a WebSocket.
-After the head of one request the connection is no HTTP any more.
+After the head of one request the connection no longer speaks HTTP.
 """
 
 import asyncio

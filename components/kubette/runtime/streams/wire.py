@@ -23,8 +23,8 @@ from kubette.stdx import transports
 log = logs.logger(__name__)
 
 READ_BYTES = 64 << 10
-# What upstream's server takes (the limit of golang.org/x/net/websocket): the Python client sends what it is given as
-# one message.
+# This is the limit of upstream's server (golang.org/x/net/websocket). The Python client sends each write as one
+# message.
 MESSAGE_BYTES_MAX = 32 << 20
 PROTOCOL_ERRORS = (spdy.ProtocolError, ValueError)
 
@@ -81,7 +81,7 @@ class Request:
 
 
 def report(error: BaseException) -> None:
-    """One direction or stream of a connection has failed; the others may still have something to deliver."""
+    """Log the failure of one stream or direction. The others continue, because they may still have data."""
     log.info("Stream ended", err=error)
 
 
@@ -190,7 +190,7 @@ class Bytes:
 
 
 class SpdyStream:
-    """One stream of a SPDY connection: what it brings is queued, what is sent goes out at once."""
+    """One stream of a SPDY connection. Incoming data is queued, and outgoing data is sent at once."""
 
     # Frames waiting for a slow consumer; beyond it the whole connection waits (there is no flow control per stream).
     FRAMES_MAX = 64
@@ -199,7 +199,7 @@ class SpdyStream:
         self._connection = connection
         self.number = number
         self.headers = headers
-        # The end has no need of room, so that it never takes the place of data.
+        # The end marker does not count against the limit, so it never displaces data.
         self._incoming: asyncio.Queue[bytes | None] = asyncio.Queue()
         self._room = asyncio.Semaphore(self.FRAMES_MAX)
         self._is_abandoned = False
@@ -212,7 +212,7 @@ class SpdyStream:
             yield data
 
     async def take(self, data: bytes) -> None:
-        """Data from the client; waits while there is no room for it."""
+        """Queue data from the client, and wait while there is no room for it."""
         if not self._is_abandoned:
             await self._room.acquire()
             self._incoming.put_nowait(data)
@@ -222,12 +222,12 @@ class SpdyStream:
         self._incoming.put_nowait(None)
 
     def take_reset(self) -> None:
-        """The client neither sends nor reads any more."""
+        """Note that the client neither sends nor reads any more."""
         self.is_reset = True
         self.take_end()
 
     def abandon(self) -> None:
-        """Nobody reads this stream any more: what comes is dropped, and holds nothing up."""
+        """Drop all further data, so that a stream without a reader does not block the others."""
         self._is_abandoned = True
         self._room.release()
 
@@ -239,7 +239,7 @@ class SpdyStream:
             await self._connection.send_data(self.number, data)
 
     async def close(self) -> None:
-        """Half-close: nothing more comes from us."""
+        """Half-close the stream. We send nothing more."""
         if not self._ended:
             self._ended = True
             await self._connection.send_data(self.number, b"", finished=True)
