@@ -1,4 +1,4 @@
-"""PID 1 of a machine: systemd's place.
+"""PID 1 of a machine, the counterpart of systemd.
 
 PID 1 reads `unit_files/`, tracks `units/`, starts processes in `execution/` and stores their `output/`. `commands/` has
 `systemctl`, `journalctl` and `service`.

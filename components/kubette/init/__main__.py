@@ -1,8 +1,8 @@
 """`kubette-init`: PID 1 of a machine.
 
-The contract with who powers the machine is `kubette.machines.supervision.power`: SIGRTMIN+4 and SIGTERM ask for power
-off, SIGRTMIN+5 and SIGINT for a reboot, SIGRTMIN+3 for a halt; PID 1 then stops its units within SHUTDOWN_S and exits
-with 0 (off) or 133 (boot again). PID 1 never ends otherwise: what fails in it is logged, and it goes on.
+`kubette.machines.supervision.power` defines the contract with the machine's supervisor. SIGRTMIN+4 and SIGTERM ask for
+power off, SIGRTMIN+5 and SIGINT for a reboot, SIGRTMIN+3 for a halt. PID 1 then stops its units within SHUTDOWN_S and
+exits with 0 (off) or 133 (boot again). PID 1 never ends otherwise. It logs its own failures and keeps running.
 """
 
 import asyncio
@@ -34,7 +34,7 @@ SIGNALS = {
     signal.SIGTERM: "poweroff",
     signal.SIGINT: "reboot",
 }
-# What PID 1 is given and every service gets: the machine's locale and our own settings.
+# PID 1 passes these variables on to every service. They are the machine's locale and our own settings.
 INHERITED_VARIABLES = ("LANG", "TZ", "container")
 INHERITED_PREFIX = "KUBETTE_"
 
@@ -77,11 +77,11 @@ async def _run(ready: Callable[[], None]) -> int:
         init.reap()
 
     loop.add_signal_handler(signal.SIGCHLD, reap)
-    # The end of PID 1 is the end of the machine: no connection is worth that.
+    # A failed connection must not end PID 1, because the machine would go down with it.
     async with tasks.Scope(lambda error: loop.call_exception_handler({"exception": error})) as scope:
         await control.serve(init, scope)
         ready()
-        reap()  # whoever died before the handler was there
+        reap()  # Children may have exited before the handler was installed.
         scope.start(init.boot())
         await init.asked_down.wait()
         await init.wait_down()
@@ -99,7 +99,7 @@ def base_environment() -> dict[str, str]:
 
 
 def _report(loop: asyncio.AbstractEventLoop, context: dict[str, object]) -> None:
-    """Log an exception from a callback. PID 1 must go on, because its end is the machine's."""
+    """Log an exception from a callback. PID 1 must keep running, or the machine would go down."""
     error = context.get("exception")
     log.error("Callback failed", err=error if isinstance(error, BaseException) else str(context.get("message", "")))
     if isinstance(error, BaseException):

@@ -13,7 +13,7 @@ ANCESTORS_MAX = 64  # This is deeper than any real tree of processes.
 
 
 class ProcessOwner(Protocol):
-    """Receives the news about the processes that it has adopted."""
+    """Is notified about the processes that it has adopted."""
 
     def exited(self, pid: int, code: str, status: int) -> None: ...
 

@@ -1,4 +1,4 @@
-"""The control socket: `/run/systemd/private`, one JSON object a line.
+"""The control socket: `/run/systemd/private`, with one JSON object per line.
 
     request   {"id": 1, "method": "GetUnit", "params": {"name": "kubelet.service"}}
     response  {"id": 1, "result": …}
@@ -12,8 +12,8 @@ until `ResetFailedUnit` removes it. With `X-WaitForAttachSec`, the unit's first 
 `KillUnit` is called, or until that time has passed.
 
 `METHODS` is the whole interface. Calls of one connection run side by side (a `StartUnit` that waits does not hold up a
-`ListUnits`); events are queued a connection, and one that does not read its events is cut off at QUEUE_BYTES_MAX. Other
-accounts than root may only read, as on systemd's bus.
+`ListUnits`). Each connection has a queue of events, and a client that does not read its events is cut off at
+QUEUE_BYTES_MAX. Accounts other than root may only read, as on systemd's bus.
 """
 
 import asyncio
@@ -150,7 +150,7 @@ class Connection:
                     self._calls += 1
                     scope.start(self._call(line))
         except (OSError, ValueError):
-            pass  # a line too long, or a client gone: both end the connection
+            pass  # A line was too long, or the client has left. Both end the connection.
         finally:
             for close in self._closers:
                 close()
@@ -170,7 +170,7 @@ class Connection:
             answer["result"] = await method(self, params)
         except MethodError as error:
             answer["error"] = {"name": error.name, "message": error.message}
-        except Exception as error:  # the top of a task of PID 1
+        except Exception as error:  # No exception may escape from a task of PID 1.
             log.error("Method failed", err=error, line=line[:200].decode(errors="replace"))
             answer["error"] = {
                 "name": "org.freedesktop.DBus.Error.Failed",
@@ -244,7 +244,7 @@ class Connection:
             try:
                 async with asyncio.timeout(ATTACHED_WAIT_S):
                     await self._writer.drain()
-            except OSError:  # A timeout is one too.
+            except OSError:  # This includes TimeoutError.
                 self._writer.transport.abort()
                 return
             finally:
@@ -402,7 +402,7 @@ async def _rotate_journal(connection: Connection, params: Params) -> object:
 
 async def _reset_failed(connection: Connection, params: Params) -> object:
     manager = connection.manager
-    # without a name also what was only started often
+    # Without a name, reset every unit. Those that have not failed may still have a start counter.
     for name in [_name(params)] if "name" in params else list(manager.table.units):
         manager.reset_failed(name)
     return {}

@@ -1,6 +1,6 @@
 """Pure: the names that systemd gives exit codes and signals."""
 
-# systemd.exec(5), "Process Exit Codes", as far as they have names of their own: C's, sysexits.h's.
+# The named exit codes of C and sysexits.h (systemd.exec(5), "Process Exit Codes").
 EXIT_STATUSES = {
     "SUCCESS": 0, "FAILURE": 1, "INVALIDARGUMENT": 2, "NOTIMPLEMENTED": 3, "NOPERMISSION": 4, "NOTINSTALLED": 5,
     "NOTCONFIGURED": 6, "NOTRUNNING": 7, "USAGE": 64, "DATAERR": 65, "NOINPUT": 66, "NOUSER": 67, "NOHOST": 68,

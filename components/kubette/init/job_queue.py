@@ -54,7 +54,7 @@ class JobQueue:
                 continue
             job.waits.update(made[other] for other in transaction.waits.get(name, ()) if not made[other].outcome)
             for other in self._table.graph().before_it(name):
-                # Order holds against jobs of earlier requests as well.
+                # Ordering also applies to the jobs of earlier requests.
                 earlier = self._jobs.get(other)
                 if (
                     earlier is not None
@@ -192,7 +192,7 @@ class JobQueue:
                 job.stopping = False
                 self._start(unit, job)
                 if self.is_in_step(unit):
-                    return  # the start is about to happen, in the turn that told us of the stop
+                    return  # The start follows in the same turn of the loop that reported the stop.
             else:
                 return
         outcome = unit.job_outcome(START if job.type == RESTART else job.type)

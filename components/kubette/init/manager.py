@@ -113,7 +113,7 @@ class Manager:
         return job.outcome
 
     def enqueue(self, name: str, job_type: str, automatic: bool = False) -> Job:
-        """Make the transaction's jobs; returns the one for `name`. Raises MethodError."""
+        """Create the transaction's jobs, and return the one for `name`. Raises MethodError."""
         if self.going_down and job_type != STOP:
             raise MethodError("ShuttingDown", f"Failed to {job_type} {name}: the machine is going down.")
         unit = self.table.unit(name)
@@ -195,7 +195,7 @@ class Manager:
         return self._queue.unfinished()
 
     def restart_due(self, name: str) -> None:
-        """Start a service again whose RestartSec= has passed."""
+        """Restart a service whose RestartSec= has passed."""
         unit = self.table.units.get(name)
         if unit is None or unit.runner is None or self.going_down:
             return
@@ -212,7 +212,7 @@ class Manager:
         self.journal.manager(priorities.INFO, f"Stopped {unit.loaded.unit.title}.", name)
 
     def reap(self) -> None:
-        """SIGCHLD: collect every dead child, orphans of the machine included, and tell those concerned."""
+        """Handle SIGCHLD. Reap every dead child, including the machine's orphans, and notify the affected units."""
         if self._children.maybe_reap():
             for unit in list(self.table.units.values()):
                 if unit.runner is not None:

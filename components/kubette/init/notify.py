@@ -1,4 +1,4 @@
-"""The notification socket: what services tell about themselves (sd_notify(3))."""
+"""The notification socket, through which services report their state (sd_notify(3))."""
 
 import array
 import asyncio
@@ -21,7 +21,7 @@ _CREDENTIALS = struct.Struct("3i")  # pid, uid, gid
 
 
 class NotifySocket:
-    """Reads datagrams and tells the runners."""
+    """Reads notifications and passes them to the services' runners."""
 
     def __init__(self, manager: Manager, path: str = NOTIFY_SOCKET) -> None:
         self._manager = manager
@@ -53,7 +53,7 @@ class NotifySocket:
             if level == socket.SOL_SOCKET and kind == socket.SCM_CREDENTIALS:
                 sender = _CREDENTIALS.unpack(content[: _CREDENTIALS.size])[0]
             elif level == socket.SOL_SOCKET and kind == socket.SCM_RIGHTS:
-                # Descriptors somebody sends (FDSTORE) are not kept.
+                # Descriptors that a service sends (FDSTORE) are not kept.
                 for fd in array.array("i", content[: len(content) - len(content) % 4]):
                     os.close(fd)
         runner = self._manager.unit_of_pid(sender) if sender else None

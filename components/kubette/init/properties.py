@@ -11,7 +11,7 @@ from kubette.init.unit_files.service_spec import DEPENDENCY_KEYS
 from kubette.init.units.service_runner import ExecInfo, ServiceRunner
 from kubette.init.units.unit import Unit
 
-# A status line shows the processes of a unit; a unit with more is cut there.
+# The status shows at most this many processes of a unit.
 PROCESSES_MAX = 500
 
 
@@ -124,7 +124,7 @@ def details(manager: Manager, unit: Unit) -> dict[str, object]:
 
 
 def _commands(runner: ServiceRunner, key: str) -> list[dict[str, object]]:
-    """Return the commands of a setting, each with its end in the latest run."""
+    """Return the commands of a setting, each with its result in the latest run."""
     found: list[dict[str, object]] = []
     for index, command in enumerate(runner.spec.commands[key]):
         run = runner.command_runs.get((key, index), ExecInfo())
@@ -165,7 +165,7 @@ def _tasks(pid: int) -> int:
 
 
 def _memory(pid: int) -> int:
-    """Proportional set size: warm-started programs share most of their pages with init."""
+    """Return a process's proportional set size, because warm-started programs share most pages with init."""
     try:
         with open(f"/proc/{pid}/smaps_rollup") as file:
             return next((int(line.split()[1]) * 1024 for line in file if line.startswith("Pss:")), 0)

@@ -1,6 +1,6 @@
-"""Calls from commands to init: one request, one answer, over the control socket.
+"""Lets commands call init over the control socket, with one response for each request.
 
-Blocking, since a command has nothing else to do (and starts faster without asyncio).
+The calls block, because a command has nothing else to do and starts faster without asyncio.
 """
 
 import json
@@ -11,7 +11,7 @@ SOCKET_PATH = "/run/systemd/private"
 
 
 class BusError(Exception):
-    """init refused: D-Bus error name and text."""
+    """init refused a call. This holds the D-Bus error's name and text."""
 
     def __init__(self, name: str, message: str) -> None:
         super().__init__(message)
@@ -20,7 +20,7 @@ class BusError(Exception):
 
 
 class NotBooted(Exception):
-    """There is no init of ours here."""
+    """kubette's init is not running here."""
 
 
 class Bus:
@@ -36,7 +36,7 @@ class Bus:
         self._id = 0
 
     def call(self, method: str, **params: Any) -> Any:
-        """Return the result. Raises BusError when refused, NotBooted when init went away."""
+        """Call a method and return its result. Raises BusError if init refuses, and NotBooted if it has gone away."""
         self._id += 1
         try:
             self._socket.sendall(json.dumps({"id": self._id, "method": method, "params": params}).encode() + b"\n")

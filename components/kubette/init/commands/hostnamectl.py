@@ -1,4 +1,4 @@
-"""`hostnamectl`: the machine's names and what it is (hostnamectl(1)).
+"""`hostnamectl`: shows and sets the machine's hostnames and description (hostnamectl(1)).
 
 The real one asks a service of its own; here the command reads and writes the files itself: /etc/hostname,
 /etc/machine-info.
@@ -21,7 +21,7 @@ from kubette.stdx import boot_id, files, input_files, saved_text
 _STATIC = Path("/etc/hostname")
 _INFO = Path("/etc/machine-info")
 _CHASSIS = ("desktop", "laptop", "convertible", "server", "tablet", "handset", "watch", "embedded", "vm", "container")
-# Command → (variable of /etc/machine-info, what it is when nobody has said, its name in messages).
+# Command → (variable of /etc/machine-info, its default, its name in messages).
 _SETTINGS = {
     "icon-name": ("ICON_NAME", "computer-container", "icon name"),
     "chassis": ("CHASSIS", "container", "chassis"),
@@ -86,7 +86,7 @@ def _run(words: list[str]) -> int:
         elif not word.startswith("-"):
             names.append(word)
     command, *given = names or ["status"]
-    command = command.removeprefix("set-")  # as they were called until systemd 249
+    command = command.removeprefix("set-")  # The commands had this prefix until systemd 249.
     if len(given) > 1:
         raise UsageError("Too many arguments.")
     if command == "status":
@@ -121,7 +121,7 @@ def _info() -> dict[str, str]:
 
 
 def _write_info(variable: str, value: str) -> None:
-    """An empty value takes the variable away."""
+    """Set a variable in /etc/machine-info. An empty value removes it."""
     kept = {name: each for name, each in (_info() | {variable: value}).items() if each}
     files.write_atomic(_INFO, "".join(f"{name}={shlex.quote(each)}\n" for name, each in kept.items()))
 

@@ -80,7 +80,7 @@ _OPTIONS = {
     "--cursor-file": ("value", "cursor_file"),
     "--show-cursor": ("", "show_cursor"),
     "--rotate": ("", "rotate"),
-    # One journal, in which every line is at once.
+    # These options have nothing to do, because there is only one journal and each line is written at once.
     "-m": ("", "merge"),
     "--merge": ("", "merge"),
     "--system": ("", "system"),
@@ -132,7 +132,7 @@ def parse_options(argv: Sequence[str]) -> tuple[dict[str, list[str]], list[str]]
 
 
 def main(argv: Sequence[str] | None = None) -> int:
-    """Show what is asked for; returns the exit code."""
+    """Print the requested records, and return the exit code."""
     words = sys.argv[1:] if argv is None else list(argv)
     if "--version" in words:
         print("systemd 252 (kubette-init)")
@@ -272,7 +272,7 @@ def _rotate() -> None:
 
 
 def _vacuum(wishes: dict[str, str], directory: str) -> int:
-    """Delete archived files, the oldest first, until what is left is as small, as young or as few as asked for."""
+    """Delete archived files, oldest first, until the rest are within the limits on size, age and number."""
     from kubette.init.commands import status_text
 
     archived = [path for path in journal.files(directory) if "@" in path.name]
@@ -378,7 +378,7 @@ class Look:
 
 
 def _lines(records: Iterable[Record], look: Look) -> Iterable[str]:
-    """Rendered records; a new boot is marked as journalctl does."""
+    """Yield the formatted records, and mark each new boot as journalctl does."""
     previous = ""
     for record in records:
         if previous and record.boot_id != previous and look.mode.startswith("short"):
@@ -398,7 +398,7 @@ def _page(lines: Iterable[str], to_end: bool) -> int:
             pager.stdin.write(line + "\n")
         pager.stdin.close()
     except BrokenPipeError:
-        pass  # the reader has seen enough
+        pass  # The reader has closed the pipe.
     return pager.wait()
 
 
@@ -446,7 +446,7 @@ class Follower:
 
 
 class _Tail:
-    """Reads on in the active file, across its rotation."""
+    """Reads new records from the active file, even after it is rotated."""
 
     def __init__(self, directory: str) -> None:
         self._path = Path(directory, "system.jsonl")

@@ -1,8 +1,7 @@
 """Implements `reboot`, `poweroff`, `halt` and `shutdown`, as in systemd's halt(8) and shutdown(8).
 
-A shutdown that is put off is a transient unit that sleeps, so that it outlives the shell it was typed in; `shutdown -c`
-stops it. Machines have no logins to write to or to record: the options about walls and wtmp records are those that ask
-for none.
+A scheduled shutdown is a transient unit that sleeps, so that it outlives the shell it was typed in; `shutdown -c` stops
+it. Machines have no logins, so the only options about wall messages and wtmp records are those that disable them.
 """
 
 import getopt
@@ -100,7 +99,7 @@ def _shutdown(argv: Sequence[str]) -> int:
         _cancel(bus)
         return 0
     if len(words) > 1:
-        raise UsageError("Too many arguments.")  # upstream's further words are a message for those logged in
+        raise UsageError("Too many arguments.")  # Upstream takes the remaining words as a message for logged-in users.
     verb = "reboot" if given & {"r", "reboot"} else "halt" if given & {"H", "halt"} else "poweroff"
     now = datetime.fromtimestamp(SYSTEM_CLOCK.wall(), UTC).astimezone()
     delay = delay_of(words[0] if words else "+1", now)

@@ -1,4 +1,4 @@
-"""Pure: units as `systemctl` shows them: status, list-units, show. Properties in (`properties.details`), text out."""
+"""Pure: formats the properties of units (`properties.details`) for `systemctl status`, `list-units` and `show`."""
 
 import datetime
 from collections.abc import Mapping, Sequence
@@ -170,7 +170,7 @@ def _loaded(unit: Unit) -> str:
 
 
 def _drop_ins(paths: Sequence[str]) -> list[str]:
-    """Directories with their files as a small tree."""
+    """Format the drop-in directories and their files as a small tree."""
     folders: dict[str, list[str]] = {}
     for path in paths:
         folder, _, name = path.rpartition("/")
@@ -254,7 +254,7 @@ def _ending(code: str, status: int) -> str:
 
 
 def table(rows: Sequence[Sequence[str]], headings: Sequence[str]) -> list[str]:
-    """Columns, left-aligned, the last not padded."""
+    """Format rows as left-aligned columns. The last column is not padded."""
     widths = tables.column_widths([headings, *rows])
     return [" ".join(tables.padded(row, widths)).rstrip() for row in [headings, *rows]]
 

@@ -84,7 +84,7 @@ def _warn_changed(name: str) -> None:
 
 
 def _expand(bus: Bus, names: Sequence[str]) -> list[str]:
-    """Patterns stand for the loaded units they match."""
+    """Replace each pattern with the names of the loaded units that it matches."""
     found: list[str] = []
     for name in names:
         found.extend(
@@ -96,7 +96,7 @@ def _expand(bus: Bus, names: Sequence[str]) -> list[str]:
 
 
 def _job(method: str, verb: str, **more: str) -> Callable[[Bus, list[str], Options], int]:
-    """start, stop, restart, …: one job a unit, in the order given."""
+    """Return a command such as start, stop or restart. It runs one job for each unit, in the order given."""
 
     def run(bus: Bus, names: list[str], options: Options) -> int:
         code = 0
@@ -198,7 +198,7 @@ def _unmask(bus: Bus, names: list[str], options: Options) -> int:
 
 
 def _is_state(accepted: tuple[str, ...]) -> Callable[[Bus, list[str], Options], int]:
-    """is-active, is-failed: the states, and 0 if one of them is wanted."""
+    """Return the command is-active or is-failed. It prints the states, and exits with 0 if any is in `accepted`."""
 
     def run(bus: Bus, names: list[str], options: Options) -> int:
         found = False
@@ -374,7 +374,7 @@ def _list_unit_files(bus: Bus, names: list[str], options: Options) -> int:
 
 
 def _list_none(kind: str) -> Callable[[Bus, list[str], Options], int]:
-    """Units of a kind that machines have none of."""
+    """Return a command that prints an empty list, for a type of unit that machines do not have."""
 
     def run(bus: Bus, names: list[str], options: Options) -> int:
         if not options.has("no_legend"):

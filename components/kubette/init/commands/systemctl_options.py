@@ -33,7 +33,7 @@ _OPTIONS = {
     "-l": (False, "full"),
     "--value": (False, "value"),
     "--system": (False, "system"),
-    "--no-ask-password": (False, "no_ask_password"),  # nobody is asked
+    "--no-ask-password": (False, "no_ask_password"),  # We never ask for a password.
     "--no-wall": (False, "no_wall"),  # nobody is logged in
     "--reverse": (False, "reverse"),
     "--legend": (True, "legend"),
@@ -60,7 +60,7 @@ _OPTIONS = {
 
 
 class UsageError(Exception):
-    """The text is what the command says."""
+    """The command line is invalid. The command prints this error's text."""
 
 
 class Options:

@@ -1,7 +1,7 @@
-"""`systemctl edit` and `systemctl revert`: what an administrator changes in units that others brought (systemctl(1)).
+"""Implements `systemctl edit` and `systemctl revert`, which manage local changes to units (systemctl(1)).
 
-An editor gets a file of its own with the present text to look at; what it leaves between the marks is installed,
-nothing when it is empty.
+The editor opens a separate file that shows the unit's current text. Whatever is left between the markers is installed,
+unless it is empty.
 """
 
 import os
@@ -85,7 +85,7 @@ def change(name: str, paths: Sequence[str], full: bool, runtime: bool = False, d
         raise EditError(f'Editing "{target}" canceled: temporary file is empty.')
     target.parent.mkdir(parents=True, exist_ok=True)
     if target.is_symlink():
-        target.unlink()  # an alias or a link to the vendor's file is not to be written through
+        target.unlink()  # Writing through an alias or a link would change the vendor's file.
     files.write_atomic(target, made.encode(errors="surrogateescape"))
     return target
 
@@ -111,8 +111,8 @@ def set_properties(name: str, assignments: Sequence[str], runtime: bool) -> list
     folder = Path(CONTROL_DIRECTORIES[runtime], f"{name}.d")
     folder.mkdir(parents=True, exist_ok=True)
     for key, value in values.items():
-        # A file of /etc hides one of the same name in /run, but what was set last has to hold: until the next boot it
-        # stands behind it.
+        # A file in /etc hides one of the same name in /run, but the latest setting must win. So the runtime file gets a
+        # name that sorts after the one in /etc.
         lasting = Path(CONTROL_DIRECTORIES[0], folder.name, f"50-{key}.conf")
         overriding = Path(CONTROL_DIRECTORIES[1], folder.name, f"51-{key}.conf")
         overriding.unlink(missing_ok=True)
@@ -126,7 +126,7 @@ def revert(
     directories: Sequence[str] = (CONFIG_DIRECTORY, RUNTIME_DIRECTORY, *CONTROL_DIRECTORIES),
     vendor: str = VENDOR_DIRECTORY,
 ) -> list[str]:
-    """Take away the drop-ins of a unit, its mask, and a file that stands before the vendor's; returns what is gone."""
+    """Remove a unit's drop-ins, its mask and any file that overrides the vendor's. Return the removed paths."""
     gone = []
     for directory in directories:
         folder = Path(directory, f"{name}.d")

@@ -1,7 +1,7 @@
 """systemctl's commands that change unit files by hand: edit, set-property, revert, link, add-wants, add-requires.
 
-Every call of systemctl imports this: paths are texts here, because pathlib would be a good part of the time that it
-takes to start.
+Every call of systemctl imports this module. Paths are strings here, because importing pathlib would take much of the
+startup time.
 """
 
 import os
@@ -20,7 +20,8 @@ def print_changes(changes: Sequence[Sequence[str]], quiet: bool) -> None:
 
 def edit(bus: Bus, names: list[str], options: Options) -> int:
     """Opens a drop-in (or, with --full, the unit) in an editor, then reloads."""
-    from kubette.init.commands import unit_editing  # with it comes what reads units: most calls of systemctl do without
+    # This imports the unit parser, which most calls of systemctl do not need.
+    from kubette.init.commands import unit_editing
 
     for name in need(names):
         unit = bus.call("GetUnit", name=name)
@@ -72,7 +73,7 @@ def set_property(bus: Bus, names: list[str], options: Options) -> int:
 
 
 def revert(bus: Bus, names: list[str], options: Options) -> int:
-    """Units as their vendor made them."""
+    """Restore the vendor's version of each unit."""
     from kubette.init.commands import unit_editing
 
     for name in need(names):
@@ -85,7 +86,7 @@ _DIRECTORY = "/etc/systemd/system"
 
 
 def link(bus: Bus, names: list[str], options: Options) -> int:
-    """Unit files that stand elsewhere."""
+    """Link unit files from other directories into the search path."""
     if not names:
         raise UsageError("Too few arguments.")
     for name in names:
@@ -120,7 +121,7 @@ def add(kind: str) -> Callable[[Bus, list[str], Options], int]:
 
 
 def _linked(path: str, target: str, options: Options) -> bool:
-    """Make a link, if it is not there; says why it cannot be made."""
+    """Create a link unless it exists. If another file is in the way, print an error and return False."""
     if os.path.islink(path) and os.readlink(path) == target:
         return True
     if os.path.lexists(path):

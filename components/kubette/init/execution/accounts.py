@@ -1,4 +1,4 @@
-"""User= and Group= as numbers, on a machine that may have fewer of them than its /etc/passwd says."""
+"""Resolves User= and Group= to IDs. A machine may have fewer usable IDs than its /etc/passwd lists."""
 
 import grp
 import pwd

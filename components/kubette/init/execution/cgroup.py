@@ -1,7 +1,7 @@
-"""A unit's cgroup: the one mark of its processes that they cannot shed.
+"""Manages a unit's cgroup, which is the only reliable way to track its processes.
 
-Used where the machine's /sys/fs/cgroup is cgroup v2 and ours to write; elsewhere `processes` finds a unit's processes
-by their other marks. Beside hierarchies of version 1 it is /sys/fs/cgroup/unified, as with systemd.
+It is used if the machine's /sys/fs/cgroup is cgroup v2 and writable. Otherwise `processes` finds a unit's processes by
+other means. If there are v1 hierarchies too, the root is /sys/fs/cgroup/unified, as with systemd.
 """
 
 import contextlib
@@ -15,7 +15,7 @@ from kubette.init.unit_files.resource_settings import SETTINGS, Amount
 from kubette.stdx import control_groups
 
 MOUNT_POINT = "/sys/fs/cgroup"
-QUOTA_US_MIN = 1000  # the kernel's
+QUOTA_US_MIN = 1000  # the kernel's minimum
 
 
 def find_root(mount_point: str = MOUNT_POINT) -> Path | None:
@@ -25,7 +25,7 @@ def find_root(mount_point: str = MOUNT_POINT) -> Path | None:
     try:
         with open("/proc/self/mountinfo") as file:
             mounts = [line.split() for line in file]
-        # The last mount on a place is the one that is seen.
+        # Only the last mount on a path is visible.
         here = [fields for fields in mounts if fields[4] == mount_point]
         if not here or here[-1][here[-1].index("-") + 1] != "cgroup2":
             return None
@@ -71,7 +71,7 @@ class Limiter:
             return [f"Failed to apply limits: {error.strerror}"]
         self._group = self._group or group
         for file, pid in itertools.product(self.procs_files, pids()):
-            with contextlib.suppress(OSError):  # it has ended
+            with contextlib.suppress(OSError):  # The process has ended.
                 Path(file).write_text(str(pid))
         return without_controller(resources, self._tree)
 
@@ -91,7 +91,7 @@ def without_controller(keys: Iterable[str], tree: control_groups.Tree) -> list[s
 
 @dataclass(frozen=True, slots=True)
 class Group:
-    """The group of one unit."""
+    """The cgroup of one unit."""
 
     path: Path
 
@@ -122,4 +122,4 @@ class Group:
             try:
                 os.rmdir(folder)
             except OSError:
-                return  # somebody is still in it
+                return  # The cgroup still has processes.

@@ -3,7 +3,7 @@
 A process belongs to a unit when it is one the unit started, a descendant of one, in a session one of them led (a child
 left behind by its parent stays in its session), in the private mount namespace of the main process (everything inside a
 container), or carries the unit's INVOCATION_ID in its environment (a daemon that forked twice and made its own session
-keeps it). One pass over /proc answers for a unit; it is done when a unit stops, not while it runs.
+keeps it). One pass over /proc finds them all. It is done when a unit stops, not while it runs.
 """
 
 import os
@@ -92,7 +92,7 @@ def members(marks: Marks, foreign: Collection[int]) -> list[int]:
         known = inherited.get(pid)
         if known is not None:
             return known
-        inherited[pid] = False  # a parent loop cannot be, a changing /proc can
+        inherited[pid] = False  # /proc changes while it is read, so the parents may seem to form a cycle.
         process = everything.get(pid)
         if process is None or pid in foreign:
             return False

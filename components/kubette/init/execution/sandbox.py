@@ -1,7 +1,6 @@
 """Builds a service's sandbox in a new mount namespace. The forked process does it, so init's mounts stay as they are.
 
-What is mounted read-only stays so for whatever is mounted below it; paths that may be written are mounted once more on
-themselves.
+A read-only path includes all mounts below it. Writable paths are bind-mounted onto themselves.
 """
 
 import os

@@ -45,7 +45,7 @@ def prepare(spec: ServiceSpec, bases: Mapping[str, str] = _BASES) -> None:
 
 
 def _give(path: Path, uid: int, gid: int) -> None:
-    """Looks below the directory only when it was another's: that is what costs."""
+    """Change the owner of a directory tree. The walk is slow, so skip it if the top directory has that owner."""
     status = path.stat()
     if (status.st_uid, status.st_gid) == (uid, gid):
         return
@@ -64,9 +64,9 @@ def remove(spec: ServiceSpec, will_run_again: bool) -> None:
 
 
 def clean(spec: ServiceSpec, what: Sequence[str]) -> bool:
-    """Remove those of some kinds (`cache`, `state`, …, `all`); returns whether the service has any of them.
+    """Remove the directories of some kinds, such as `cache`, `state` or `all`.
 
-    Raises ValueError, OSError.
+    Return whether the service has any of them. Raises ValueError and OSError.
     """
     kinds = [kind for word in what for kind in (_BASES if word == "all" else [f"{word.capitalize()}Directory"])]
     if not _BASES.keys() >= set(kinds):

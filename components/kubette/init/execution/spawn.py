@@ -103,8 +103,8 @@ def spawn(request: Request) -> tuple[int, int]:
 def _child(request: Request, report: int) -> NoReturn:
     status = 1
     try:
-        # Nothing of the parent's may ever be finalised here: a socket object that dies would close a descriptor that is
-        # ours by then.
+        # The parent's objects must never be finalised here. A socket object would close a descriptor whose number the
+        # child has reused.
         gc.freeze()
         if request.sockets:
             report = _copy_above_sockets(report, request)
@@ -251,8 +251,8 @@ def _become_user(request: Request) -> None:
         os.setgroups(sorted({*os.getgrouplist(account.pw_name, gid), *extra}))
         os.setresgid(gid, gid, gid)
         os.setresuid(account.pw_uid, account.pw_uid, account.pw_uid)
-    # As an exec would. A program that is started warm would else be closed, in /proc and to debuggers, even to root of
-    # an ordinary user's machines.
+    # An exec would do this. Without it, a warm-started program would be closed to /proc and to debuggers, even for root
+    # on an ordinary user's machines.
     syscalls.prctl(syscalls.PR_SET_DUMPABLE, 1)
 
 
@@ -314,5 +314,5 @@ def _run_warm(request: Request, report: int) -> int:
             try:
                 stream.flush()
             except (OSError, ValueError):
-                status = status or 120  # what the interpreter answers when its output is gone
+                status = status or 120  # Python exits with 120 when it cannot flush its output.
     return status & 0xFF

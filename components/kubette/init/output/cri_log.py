@@ -11,7 +11,7 @@ PART_BYTES_MAX = 16 * 1024
 
 
 def timestamp(now_ns: int) -> str:
-    """RFC 3339 with nanoseconds, in UTC."""
+    """Format a time as RFC 3339 with nanoseconds, in UTC."""
     seconds, nanoseconds = divmod(now_ns, 1_000_000_000)
     return datetime.datetime.fromtimestamp(seconds, datetime.UTC).strftime("%Y-%m-%dT%H:%M:%S") + f".{nanoseconds:09d}Z"
 

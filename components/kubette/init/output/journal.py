@@ -1,8 +1,8 @@
 """Keeps the journal in /var/log/journal, as append-only files of JSON lines that only PID 1 writes.
 
 `system.jsonl` is the active file; at FILE_BYTES_MAX it becomes `system@<number>.jsonl` and the oldest beyond FILES_MAX
-are deleted. A record is one write(2) in append mode, so a reader sees whole lines or the beginning of the last one. Not
-synced: a power cut may lose the last seconds of log, as with journald.
+are deleted. A record is one write(2) in append mode, so a reader sees whole lines or the beginning of the last one. The
+files are not synced, so a power cut may lose the last seconds of log, as with journald.
 """
 
 import os
@@ -23,7 +23,7 @@ _ARCHIVED = re.compile(r"system@(\d{8})\.jsonl")
 
 
 class Journal:
-    """The writer. Never raises after construction: a full disk must not stop PID 1, it costs log lines."""
+    """Writes the journal. A failed write loses log lines and does not raise, because it must not stop PID 1."""
 
     def __init__(self, directory: str, clock: Clock, hostname: str) -> None:
         self.directory = Path(directory)
@@ -35,7 +35,7 @@ class Journal:
         self._size = 0
 
     def write(self, unit: str, identifier: str, pid: int, priority: int, message: str) -> None:
-        """Append one record, stamped now."""
+        """Append one record with the current time."""
         record = Record(
             int(self._clock.wall() * 1e6), self.boot_id, self.hostname, unit, identifier, pid, priority, message
         )
@@ -52,7 +52,7 @@ class Journal:
         self.write(unit, "systemd", 1, priority, message)
 
     def rotate(self) -> None:
-        """Archive what is written so far. The one method that raises OSError: somebody waits for its answer."""
+        """Archive the active file. Only this method raises OSError, because a client waits for its result."""
         self._open(full_bytes=1)
 
     def _open(self, full_bytes: int = 0) -> None:
@@ -71,7 +71,8 @@ class Journal:
         self._fd = os.open(path, os.O_RDWR | os.O_APPEND | os.O_CREAT | os.O_CLOEXEC, 0o640)
         self._size = os.fstat(self._fd).st_size
         if self._size and os.pread(self._fd, 1, self._size - 1) != b"\n":
-            self._size += os.write(self._fd, b"\n")  # a crash tore the last line: let it not swallow the next
+            # A crash cut the last line short. End it, or it would corrupt the next record.
+            self._size += os.write(self._fd, b"\n")
 
 
 def _archived(directory: Path) -> list[Path]:

@@ -54,7 +54,7 @@ class Record:
         return f"b={self.boot_id};t={self.time_us:x};x={zlib.crc32(self.encode()):x}"
 
     def fields(self) -> dict[str, str]:
-        """journald's field names, as `-o json` shows them."""
+        """Return the record with journald's field names, as `-o json` shows it."""
         from_manager = self.pid == 1 and self.identifier == "systemd"
         fields = {
             "__CURSOR": self.cursor,
@@ -95,7 +95,7 @@ _PREFIX = re.compile(r"<([0-7])>")
 
 
 def split_priority(line: str, default: int) -> tuple[int, str]:
-    """sd-daemon(3): a line may begin with its priority, `<3>`."""
+    """Split a priority prefix such as `<3>` from a line (sd-daemon(3))."""
     match = _PREFIX.match(line)
     return (int(match[1]), line[match.end() :]) if match else (default, line)
 
@@ -126,7 +126,7 @@ class Filter:
         )
 
     def _has_fields(self, found: Mapping[str, str]) -> bool:
-        """Values of one field are alternatives, fields are not."""
+        """Return whether every field of the filter matches. Several values for one field are alternatives."""
         wanted: dict[str, set[str]] = {}
         for name, value in self.fields:
             wanted.setdefault(name, set()).add(value)

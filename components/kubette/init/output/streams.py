@@ -1,10 +1,10 @@
-"""The output of units: pipes (or a terminal) that init holds, and where what comes out of them goes.
+"""Reads the output of units from the pipes or terminals that init holds, and delivers it.
 
     process ──pipe──► Reader ──► Sink: journal lines, or a CRI log file
                             └──► whoever is attached
 
-A reader takes at most one chunk a turn of the loop, so that one chatty unit does not starve the others; the pipe pushes
-back on its writer.
+A reader takes at most one chunk per turn of the loop, so that one chatty unit does not starve the others; the pipe
+pushes back on its writer.
 """
 
 import asyncio
@@ -17,7 +17,7 @@ from kubette.init.output.journal import Journal
 from kubette.stdx.clock import Clock
 
 CHUNK_BYTES = 64 * 1024
-# After a unit is down somebody may still hold its pipe; what is in it is taken, but not for ever.
+# A process may still write to the pipe of a stopped unit, so draining it needs a limit.
 DRAIN_CHUNKS_MAX = 64
 
 
@@ -28,7 +28,7 @@ class Sink(Protocol):
 
 
 class JournalSink:
-    """Lines of one process to the journal."""
+    """Writes the output of one process to the journal, line by line."""
 
     def __init__(self, journal: Journal, unit: str, identifier: str, priority: int) -> None:
         self.pid = 0
@@ -70,7 +70,7 @@ class CriLogSink:
         self.reopen()
 
     def reopen(self) -> None:
-        """Open the path anew. Raises OSError (and goes on with the old file) when that is impossible."""
+        """Open the path again. If that fails, keep the old file and raise OSError."""
         fd = os.open(self._path, os.O_WRONLY | os.O_APPEND | os.O_CREAT | os.O_CLOEXEC, 0o640)
         self.close()
         self._fd = fd
@@ -94,7 +94,7 @@ class CriLogSink:
             if lines and self._fd >= 0:
                 os.write(self._fd, lines)
         except OSError:
-            return  # a full disk costs log lines, never the container
+            return  # On a full disk, log lines are lost but the container keeps running.
 
 
 class Reader:
@@ -112,7 +112,7 @@ class Reader:
         asyncio.get_running_loop().add_reader(fd, self._readable)
 
     def _readable(self) -> bool:
-        """Take one chunk; False when there is none."""
+        """Read one chunk. Return False if there is none."""
         try:
             data = os.read(self.fd, CHUNK_BYTES)
         except BlockingIOError:
@@ -134,7 +134,7 @@ class Reader:
         asyncio.get_running_loop().add_reader(self.fd, self._readable)
 
     def drain(self) -> None:
-        """Take what is in the pipe now, so that an exit is told after the output before it."""
+        """Read what is in the pipe now, so that an exit is reported after the output that preceded it."""
         for _ in range(DRAIN_CHUNKS_MAX):
             if self.fd < 0 or not self._readable():
                 return

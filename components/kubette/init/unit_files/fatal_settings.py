@@ -13,7 +13,7 @@ from kubette.init.unit_files.unit_file import Assignment, Remark, UnitFile, Unit
 
 
 def usable_part(parsed: UnitFile, specifiers: Mapping[str, str]) -> tuple[UnitFile, bool]:
-    """Return what counts of one file, and whether it has a fatal mistake."""
+    """Return the usable part of a file, and whether it has a fatal mistake."""
     usable = UnitFile([], list(parsed.warnings), parsed.sections)
     for entry in parsed.assignments:
         is_optional = entry.value.startswith("-")

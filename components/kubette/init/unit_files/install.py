@@ -128,7 +128,10 @@ def unmask(names: Sequence[str], directory: str = CONFIG_DIRECTORY) -> list[Chan
 
 
 def state(loader: Loader, name: str, directory: str = CONFIG_DIRECTORY) -> str:
-    """UnitFileState: enabled, disabled, static, masked, alias, indirect, generated or empty when there is no file."""
+    """Return the UnitFileState: enabled, disabled, static, masked, alias, indirect or generated.
+
+    It is empty if there is no file.
+    """
     fragment = loader.find_fragment(name)
     if fragment is None:
         return ""

@@ -1,6 +1,6 @@
 """Loads units from fragments, drop-ins, aliases, masks, templates and `.wants` directories (systemd.unit(5)).
 
-Searched are /etc, /run and /usr/local/lib, in systemd's order of precedence. /usr/lib/systemd/system counts only on a
+It searches /etc, /run and /usr/local/lib, in systemd's order of precedence. /usr/lib/systemd/system counts only on a
 machine, where it holds our units (machines/disk/system_directories.py). Anywhere else it has the host's services.
 """
 
@@ -16,7 +16,7 @@ from kubette.init.unit_files.timer_spec import TimerSpec
 from kubette.init.unit_files.unit_file import Remark
 from kubette.stdx import boot_id, input_files, saved_text
 
-# of `systemctl set-property`, and with --runtime
+# `systemctl set-property` writes to the first of these, or with --runtime to the second.
 CONTROL_DIRECTORIES = ("/etc/systemd/system.control", "/run/systemd/system.control")
 SEARCH_PATH = ("/etc/systemd/system", "/run/systemd/system", "/usr/local/lib/systemd/system")
 VENDOR_DIRECTORY = "/usr/lib/systemd/system"
@@ -45,7 +45,7 @@ class LoadedUnit:
     fragment_path: str = ""
     drop_in_paths: tuple[str, ...] = ()
     error: str = ""
-    # (path, mtime) of all files read: a later difference is "changed on disk".
+    # The path and mtime of each file that was read. If they differ later, the unit has "changed on disk".
     stamps: tuple[tuple[str, int], ...] = ()
     socket: socket_spec.SocketSpec | None = None
 
@@ -108,7 +108,7 @@ class Loader:
         stem, _, suffix = name.rpartition(".")
         template = unit_file.template_of(name)
         dashes = [index for index, letter in enumerate(stem) if letter == "-" and 0 < index < len(stem) - 1]
-        # foo-bar.service has those of foo-.service
+        # foo-bar.service also gets the drop-ins of foo-.service.
         prefixes = [f"{stem[: index + 1]}.{suffix}.d" for index in reversed(dashes)]
         folders = [f"{name}.d", *([f"{template}.d"] if template else []), *prefixes, f"{suffix}.d"]
         chosen: dict[str, Path] = {}
@@ -130,7 +130,7 @@ class Loader:
         return list(found)
 
     def load(self, name: str) -> LoadedUnit:
-        """Read a unit. Never raises: what is wrong is in `load_state` and `error`."""
+        """Read a unit. Problems are reported in `load_state` and `error`, and never raised."""
         nothing = UnitSpec(name, name)
         if not NAME_PATTERN.fullmatch(name) or name.rpartition(".")[2] not in UNIT_SUFFIXES:
             return LoadedUnit(name, "not-found", nothing)

@@ -9,7 +9,7 @@ _POWERS = "BKMGTPE"
 
 @dataclass(frozen=True, slots=True)
 class Amount:
-    """A number, or a part of what the machine has; neither is no limit."""
+    """A number, or a percentage of the machine's total. If neither is set, there is no limit."""
 
     number: int = 0
     percent: float = 0.0
@@ -45,7 +45,7 @@ def _limit(absolute: Callable[[str], Amount]) -> Callable[[str], Amount]:
 @dataclass(frozen=True, slots=True)
 class Setting:
     controller: str
-    meaning: str  # in systemd's complaints
+    meaning: str  # the setting's name in systemd's warnings
     parse: Callable[[str], Amount]  # raises ValueError
 
 

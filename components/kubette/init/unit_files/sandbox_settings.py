@@ -26,7 +26,7 @@ KEYS = frozenset(
 
 @dataclass(frozen=True, slots=True)
 class Bind:
-    """A path seen at another place."""
+    """A bind mount."""
 
     source: str
     target: str
@@ -36,7 +36,7 @@ class Bind:
 
 @dataclass(frozen=True, slots=True)
 class Sandbox:
-    """A path with a leading `-` may be missing."""
+    """The sandbox settings of a service. A path with a leading `-` may be missing."""
 
     private_tmp: bool = False
     no_new_privileges: bool = False

@@ -1,4 +1,4 @@
-"""Pure: what a unit's settings mean: `UnitFile` in, one frozen value out.
+"""Pure: interprets the settings of a `UnitFile`, and returns them as one frozen value.
 
 Covers [Unit] for every kind of unit and [Service] for services (and for transient scopes, which are run as services). A
 setting that systemd knows and init does not apply (`without_effect`) is named in `warnings`, so that nobody relies on a
@@ -97,7 +97,7 @@ _SERVICE_KEYS = {
     "Slice",
     "IgnoreSIGPIPE",
     "CPUAffinity",
-    # Delegation and accounting say nothing that init would do differently.
+    # Delegation and accounting would not change what init does.
     "Delegate",
     "CPUAccounting",
     "MemoryAccounting",
@@ -133,7 +133,7 @@ class Condition:
 
 @dataclass(frozen=True, slots=True)
 class UnitSpec:
-    """[Unit] and [Install]: the same for every kind of unit."""
+    """The settings of [Unit] and [Install], which every kind of unit has."""
 
     name: str
     description: str
@@ -165,7 +165,7 @@ class UnitSpec:
 
 @dataclass(frozen=True, slots=True)
 class ServiceSpec:
-    """[Service], checked."""
+    """The validated settings of [Service]."""
 
     type: str = "simple"
     commands: Mapping[str, tuple[ExecCommand, ...]] = field(default_factory=dict)
@@ -205,10 +205,10 @@ class ServiceSpec:
     syslog_level: int = 6
     directories: Mapping[str, tuple[str, ...]] = field(default_factory=dict)
     directory_modes: Mapping[str, int] = field(default_factory=dict)
-    preserve_runtime_directory: str = "no"  # yes, no, or restart: until it is stopped for good
+    preserve_runtime_directory: str = "no"  # yes, no, or restart (kept until the service stops for good)
     slice: str = "system.slice"
     ignore_sigpipe: bool = True
-    cpus: frozenset[int] = frozenset()  # none: all
+    cpus: frozenset[int] = frozenset()  # An empty set means all CPUs.
     sandbox: Sandbox = sandbox_settings.NONE
     resources: Mapping[str, Amount] = field(default_factory=dict)
     warnings: tuple[str, ...] = ()
@@ -487,7 +487,7 @@ def _resources(reader: Reader) -> dict[str, Amount]:
 
 
 _SYSLOG_LEVELS = ("emerg", "alert", "crit", "err", "warning", "notice", "info", "debug")
-# What a stream may be, and words whose place is another's here: there is one journal, and no console but it.
+# The values that a stream may have. All logs and consoles map to the journal, as a machine has no others.
 _INPUTS = {each: each for each in ("null", "pipe", "pty", "socket")}
 _OUTPUTS = {each: each for each in ("null", "journal", "inherit", "socket")} | dict.fromkeys(
     ("syslog", "kmsg", "journal+console", "syslog+console", "kmsg+console", "tty"), "journal"
@@ -555,7 +555,7 @@ def _environment_files(reader: Reader, specifiers: Mapping[str, str]) -> Iterato
 
 
 def _unlimited(seconds: float) -> float:
-    """Zero disables a timeout, as `infinity` does."""
+    """Turn zero into infinity, because both disable a timeout."""
     return seconds or unit_file.INFINITY
 
 

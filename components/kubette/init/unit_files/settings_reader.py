@@ -117,7 +117,7 @@ class Reader:
         return ExitStatusSet(frozenset(codes), frozenset(signals))
 
     def note_unknown(self, applied: Collection[str], without_effect: Collection[str] = ()) -> None:
-        """Settings that nobody reads: those that systemd knows would be a sandbox or a limit that is not there."""
+        """Warn about unknown settings, and about those that systemd knows and init does not apply, such as limits."""
         for entry in self.unit.assignments:
             if entry.section != self.section or entry.key in applied or entry.key.startswith("X-"):
                 continue

@@ -1,4 +1,4 @@
-"""Pure: [Timer] of a unit (systemd.timer(5)), and when it is due."""
+"""Pure: reads the [Timer] section of a unit (systemd.timer(5)), and computes when the timer is due."""
 
 import datetime
 from collections.abc import Iterator, Mapping
@@ -9,7 +9,7 @@ from kubette.init.unit_files.calendar_events import Calendar
 from kubette.init.unit_files.settings_reader import Reader
 from kubette.init.unit_files.unit_file import UnitFileError
 
-# From when a span counts: the timer's start, the machine's, the last start or end of the unit that it starts.
+# A span counts from the timer's start, from the boot, or from the last start or end of the triggered unit.
 SPANS = ("OnActiveSec", "OnBootSec", "OnStartupSec", "OnUnitActiveSec", "OnUnitInactiveSec")
 _ONCE = SPANS[:3]
 _WITHOUT_EFFECT = ("AccuracySec", "WakeSystem", "OnClockChange", "OnTimezoneChange", "FixedRandomDelay")
@@ -17,7 +17,7 @@ _WITHOUT_EFFECT = ("AccuracySec", "WakeSystem", "OnClockChange", "OnTimezoneChan
 
 @dataclass(frozen=True, slots=True)
 class TimerSpec:
-    """A timer is always on the second: systemd's AccuracySec= may put it off, to save power."""
+    """The settings of a timer. It fires on time, whereas systemd's AccuracySec= may delay it to save power."""
 
     unit: str
     calendars: tuple[Calendar, ...] = ()
@@ -75,7 +75,7 @@ def next_due(spec: TimerSpec, past: Past, now: float, zone: datetime.tzinfo | No
 
 def _dues(spec: TimerSpec, past: Past, now: float, zone: datetime.tzinfo | None) -> Iterator[float]:
     for calendar in spec.calendars:
-        # One that was missed while the machine was off is due at once if it is persistent.
+        # A persistent timer is due at once if it missed a time while the machine was off.
         since = past.last_trigger if spec.is_persistent and past.last_trigger else now
         moment = calendar.next_after(datetime.datetime.fromtimestamp(since, zone).astimezone(zone))
         if moment is not None:
@@ -83,7 +83,7 @@ def _dues(spec: TimerSpec, past: Past, now: float, zone: datetime.tzinfo | None)
     for key, span_s in spec.spans:
         base = past.from_when.get(key, 0.0)
         if key in _ONCE:
-            # Each is due once: what it has triggered it does not trigger again. OnActiveSec= cannot have been missed.
+            # Each of these spans fires only once. OnActiveSec= cannot have been missed.
             if base and base + span_s > past.last_trigger:
                 yield base + span_s
         elif base:

@@ -2,8 +2,8 @@
 
 A unit is read from one fragment and any number of drop-ins; assignments simply follow one another. `UnitFile` keeps
 them in order and answers two questions: the `value` of a setting that is given once (the last assignment wins) and the
-`values` of a list (assignments append, an empty one resets). What a key means is `service_spec`'s business, which file
-is read is `loader`'s.
+`values` of a list (assignments append, an empty one resets). `service_spec` interprets the keys, and `loader` chooses
+the files.
 """
 
 import re
@@ -14,7 +14,7 @@ from typing import NamedTuple
 from kubette.init.priorities import ERR, WARNING
 
 WHITESPACE = " \t\n\r"
-INVALID_BYTE = re.compile(r"[\udc80-\udcff]")  # This is what `surrogateescape` makes of one.
+INVALID_BYTE = re.compile(r"[\udc80-\udcff]")  # `surrogateescape` decodes invalid bytes to these characters.
 NAME_PATTERN = re.compile(
     r"[A-Za-z0-9:_.\\@-]{1,250}\.(service|target|scope|slice|socket|timer|mount|path|device|swap|automount)"
 )
@@ -288,7 +288,7 @@ def expand_environment(words: Iterable[str], environment: Mapping[str, str]) -> 
 
 
 def _split_relaxed(text: str) -> list[str]:
-    """Words of a variable's value: an open quote there is text, not an error."""
+    """Split a variable's value into words. An unclosed quote is treated as text."""
     try:
         return split_words(text)
     except UnitFileError:
@@ -324,7 +324,7 @@ def name_specifiers(unit: str) -> dict[str, str]:
 
 
 def unescape_name(text: str) -> str:
-    """systemd-escape --unescape: `-` is a slash, `\\xNN` a byte."""
+    r"""Unescape a name as `systemd-escape --unescape` does: `-` is a slash, and `\xNN` is a byte."""
     return re.sub(r"-|\\x([0-9a-fA-F]{2})", lambda match: chr(int(match[1], 16)) if match[1] else "/", text)
 
 
@@ -348,7 +348,7 @@ INFINITY = float("inf")
 
 
 def parse_time_span(text: str) -> float:
-    """systemd.time(7)'s spans, in seconds: `90`, `1min 30s`, `500ms`, `infinity`. Raises UnitFileError."""
+    """Parse a systemd.time(7) span, such as `1min 30s`, `500ms` or `infinity`, into seconds. Raises UnitFileError."""
     body = text.strip()
     if body == "infinity":
         return INFINITY
@@ -363,7 +363,7 @@ def parse_time_span(text: str) -> float:
 
 
 def parse_boolean(text: str) -> bool:
-    """yes/no in systemd's spellings. Raises UnitFileError."""
+    """Parse a boolean in any of systemd's spellings. Raises UnitFileError."""
     lowered = text.strip().lower()
     if lowered in ("1", "yes", "y", "true", "t", "on"):
         return True

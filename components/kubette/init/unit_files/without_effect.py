@@ -1,7 +1,7 @@
 """Pure: lists the settings that systemd 252 knows and this init does not apply.
 
 Most of them are sandboxes and limits of the kernel's cgroups, which are the host's business. A unit that has them runs
-without; the journal says so.
+without them, and the journal shows a warning.
 """
 
 UNIT = frozenset(

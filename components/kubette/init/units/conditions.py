@@ -1,4 +1,4 @@
-"""Condition…= and Assert…=: is the machine such that the unit makes sense? (systemd.unit(5))"""
+"""Checks a unit's Condition…= and Assert…= settings against the machine (systemd.unit(5))."""
 
 import fnmatch
 import glob
@@ -51,7 +51,7 @@ _TESTS: dict[str, Callable[[str], bool]] = {
         name in ({"x86_64": "x86-64", "aarch64": "arm64"}.get(os.uname().machine, os.uname().machine), "native")
     ),
     "KernelCommandLine": _kernel_command_line,
-    "Capability": lambda name: True,  # root of its machine has them all
+    "Capability": lambda name: True,  # The machine's root has all capabilities.
     "FirstBoot": lambda text: text in ("no", "false", "0"),
 }
 

@@ -90,7 +90,7 @@ def home_of(user: str) -> dict[str, str]:
 
 
 def _read_environment_file(setting: str, log: Callable[[int, str], None]) -> dict[str, str]:
-    """Return a file's assignments. Raises ValueError if a required file is missing or is no text."""
+    """Return a file's assignments. Raises ValueError if a required file is missing or is not text."""
     path = setting.removeprefix("-")
     try:
         text = saved_text.decode_leniently(input_files.read(path), "surrogateescape")

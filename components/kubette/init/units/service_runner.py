@@ -31,10 +31,10 @@ from kubette.init.units.unit_state import SubState
 from kubette.stdx import control_groups, tree_removal
 from kubette.stdx.clock import Clock
 
-# A launcher may be gone a moment before its PIDFile is complete.
+# A launcher may exit just before its PIDFile is complete.
 PID_FILE_TRIES = 20
 PID_FILE_RETRY_S = 0.05
-# A dying process that is not our child yet gives no signal when it goes; look again this often, while a unit stops.
+# We get no signal when a process exits that is not our child yet. So we poll at this interval while a unit stops.
 GONE_CHECK_S = 0.1
 
 
@@ -105,7 +105,7 @@ class ServiceRunner:
         return self.machine.spec
 
     def handle(self, event: unit_events.Event) -> None:
-        """Give the machine an event and do what it wants; events that arise meanwhile follow in order."""
+        """Pass an event to the state machine and run its actions. Events that arise meanwhile follow in order."""
         self._events.append(event)
         if self._busy:
             return
@@ -155,7 +155,7 @@ class ServiceRunner:
             self._timer.cancel()
             self._timer = None
         if self.machine.active_state == "deactivating":
-            # The machine is going down: every stop shares what is left of its time, and its kill needs some, too.
+            # During a shutdown, every stop must fit into the remaining time and leave some for the final kill.
             seconds = min(seconds or 0.0, self._context.shutdown.stop_time_left_s())
         if seconds is not None and seconds != unit_file.INFINITY:
             self._timer = asyncio.get_running_loop().call_later(seconds, self._timeout)
@@ -320,7 +320,7 @@ class ServiceRunner:
         for report in list(self._reports):
             if report in self._reports:
                 self._reported(report)
-        self.streams.drain()  # Its last words must be in the log before its exit is.
+        self.streams.drain()  # The process's last output must be logged before its exit.
         for run in self.command_runs.values():
             if run.pid == pid:
                 run.code = code
@@ -382,7 +382,7 @@ class ServiceRunner:
         self._namespace = processes.mount_namespace(pid)
         self.handle(unit_events.MainFound())
         if past is not None:
-            # It was over before init could look at it: the exit is told now.
+            # The process ended before init had found it, so its exit is reported now.
             self.exited(pid, *past)
 
     def set_main_pid(self, pid: int) -> None:
@@ -435,7 +435,7 @@ class ServiceRunner:
         for pid in targets:
             _send(pid, number)
             if number in (signal.SIGTERM, signal.SIGHUP):
-                _send(pid, signal.SIGCONT)  # a stopped process could not obey
+                _send(pid, signal.SIGCONT)  # A stopped process could not handle the signal.
             if self.spec.send_sighup and number == self.spec.kill_signal and number != signal.SIGHUP:
                 _send(pid, signal.SIGHUP)
         return len(targets)

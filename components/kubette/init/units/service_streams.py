@@ -43,7 +43,7 @@ class ServiceStreams:
 
     def drain(self) -> None:
         if self._unblockers:
-            return  # Nothing has been written yet, and the pipes hold only their filling.
+            return  # Nothing has been written yet, and the pipes hold only the padding that blocks them.
         for reader in list(self._readers):
             reader.drain()
 

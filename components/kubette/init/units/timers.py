@@ -1,6 +1,6 @@
-"""Timer units at work: each waits for its next time and has its unit started.
+"""Runs timer units. Each waits until it is due, and then starts its unit.
 
-The last time is kept as the date of a file, as systemd does it, so that a persistent timer knows what it has missed.
+As in systemd, a file's timestamp records the last trigger, so that a persistent timer knows what it has missed.
 """
 
 import os
@@ -49,7 +49,7 @@ class Timer:
     def start(self) -> None:
         self._started = self._clock.wall()
         if self.spec.is_persistent and not self.last:
-            self._write_stamp(self._started)  # what was due before the timer existed is not missed
+            self._write_stamp(self._started)  # Times before the timer existed do not count as missed.
         self.refresh()
 
     def stop(self) -> None:
@@ -58,11 +58,11 @@ class Timer:
         self._handle = self.next = None
 
     def refresh(self) -> None:
-        """Look when it is due next: after a start, and when its unit has ended."""
+        """Compute when the timer is due next. This is called after a start, and when its unit has ended."""
         self.stop()
         begun, ended, is_up = self._times_of_unit(self.spec.unit)
         if is_up:
-            return  # its end is the occasion to look again
+            return  # This is called again when the unit ends.
         bases = {
             "OnActiveSec": self._started,
             "OnBootSec": self._booted,
@@ -104,4 +104,4 @@ class Timer:
             self._stamp.touch()
             os.utime(self._stamp, (at, at))
         except OSError:
-            return  # a full disk costs the memory of it, not the timer
+            return  # On a full disk, the timestamp is lost but the timer keeps running.

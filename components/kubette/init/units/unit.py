@@ -1,4 +1,4 @@
-"""A unit that init has in memory: what was loaded, what runs, since when."""
+"""A unit in init's memory, with its loaded settings, its state and its timestamps."""
 
 from dataclasses import dataclass, field
 
@@ -11,7 +11,7 @@ from kubette.init.units.timers import Timer
 
 @dataclass(slots=True)
 class Timestamps:
-    """Unix seconds; 0 when it has not happened."""
+    """The times of a unit's state changes, in Unix seconds. 0 means never."""
 
     state_change: float = 0.0
     active_enter: float = 0.0
@@ -55,11 +55,11 @@ class Unit:
 
     @property
     def is_up(self) -> bool:
-        """Active or on its way there: what a start job need not do again."""
+        """Return whether the unit is active or starting, so that a start job has nothing to do."""
         return self.active_state in ("active", "reloading", "activating")
 
     def note_change(self, now: float) -> bool:
-        """Keep the timestamps of ActiveState; returns whether it changed."""
+        """Update the timestamps of ActiveState, and return whether that state has changed."""
         before = self.shown_active_state
         after = self.active_state
         if before == after:

@@ -1,11 +1,11 @@
-"""Pure: what the world tells the state machine of a service (`unit_state`), and what the machine wants done."""
+"""Pure: the events that a service's state machine (`unit_state`) receives, and the actions that it returns."""
 
 from dataclasses import dataclass
 
 
 @dataclass(frozen=True, slots=True)
 class StartRequested:
-    """A start job, or the end of auto-restart's pause (`automatic`)."""
+    """A start job has begun, or the delay before an automatic restart has ended (`automatic`)."""
 
     automatic: bool = False
 
@@ -39,7 +39,7 @@ class SpawnFailed:
 
 @dataclass(frozen=True, slots=True)
 class Ready:
-    """READY=1; for Type=exec, the program was executed."""
+    """The service has sent READY=1 or, for Type=exec, its program was executed."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -51,7 +51,7 @@ class MainFound:
 
 @dataclass(frozen=True, slots=True)
 class Stopping:
-    """STOPPING=1."""
+    """The service has sent STOPPING=1."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -117,7 +117,7 @@ class Release:
 
 @dataclass(frozen=True, slots=True)
 class RestartJob:
-    """auto-restart's pause is over: enqueue a start (so that dependencies and order apply)."""
+    """Enqueue a start job after the restart delay, so that dependencies and ordering apply."""
 
 
 Event = (

@@ -1,12 +1,12 @@
 """Pure: which jobs a request means, and in what order (systemd's transactions).
 
-`plan` turns "start kubelet.service" into a `Transaction`: one job a unit, pulled in along Requires/Wants/BindsTo
+`plan` turns "start kubelet.service" into a `Transaction`: one job per unit, pulled in along Requires/Wants/BindsTo
 (start) or against them (stop), with conflicting units stopped; and for each job the jobs it must wait for, from
 After/Before. Requirement and order are independent, as in systemd: `Requires` without `After` starts both at once.
 Order among jobs: a start waits for the starts and stops ordered before it; stops run in reverse order. A cycle is
 broken by dropping jobs that are only wanted; a cycle of required jobs is refused.
 
-Names are walked in sorted or declared order, never by a set's, so that one request always gives one plan.
+Names are walked in sorted or declared order, never in a set's order, so that one request always gives one plan.
 """
 
 from collections.abc import Callable, Iterable, Mapping
@@ -21,7 +21,7 @@ RELOAD = "reload"
 ISOLATE = "isolate"  # a request only: its jobs are starts and stops
 
 REQUIREMENTS = ("Requires", "Requisite", "BindsTo")
-# When one of these stops, who named it in the setting stops as well.
+# A unit stops when a unit that it names in one of these settings stops.
 STOP_FOLLOWS = (*REQUIREMENTS, "PartOf")
 
 
@@ -63,14 +63,14 @@ class Graph:
     refusal: Callable[[str], tuple[str, str]] = lambda name: ("NoSuchUnit", f"Unit {name} not found.")
 
     def before_it(self, name: str) -> set[str]:
-        """Units ordered before `name`: its After, and all that name it in Before."""
+        """Return the units ordered before `name`: those in its After=, and those that name it in Before=."""
         spec = self.load(name)
         found = set(spec.of("After")) if spec else set()
         found.update(other for other, other_spec in self.loaded().items() if name in other_spec.of("Before"))
         return found
 
     def that_name(self, name: str, keys: Iterable[str]) -> list[str]:
-        """Loaded units that name `name` in one of the settings, sorted."""
+        """Return the loaded units that refer to `name` in one of the settings, sorted."""
         naming = []
         for other, spec in self.loaded().items():
             if any(name in spec.of(key) for key in keys):
@@ -135,7 +135,7 @@ def _pull_isolate(graph: Graph, transaction: Transaction, anchor: str, active: C
 
 
 def _pull_start(graph: Graph, transaction: Transaction, anchor: str, job: str, active: Callable[[str], bool]) -> None:
-    """Breadth first, so that the plan reads as the request does: the anchor, what it names, what these name."""
+    """Add the start jobs breadth first, so that the plan lists the anchor, its dependencies, and then theirs."""
     pending = [(anchor, job, "")]
     while pending:
         name, wanted, required_by = pending.pop(0)
@@ -158,7 +158,7 @@ def _pull_start(graph: Graph, transaction: Transaction, anchor: str, job: str, a
             pending.extend((other, START, name) for other in spec.of(key))
         pending.extend((other, START, "") for key in ("Wants", "Upholds") for other in spec.of(key))
         for other in dict.fromkeys((*spec.of("Conflicts"), *graph.that_name(name, ("Conflicts",)))):
-            # Everything conflicts with shutdown.target; what is not up needs no stopping.
+            # Every unit conflicts with shutdown.target, but a unit that is not up needs no stop job.
             if active(other) and other not in transaction.jobs:
                 _pull_stop(graph, transaction, other, active)
 

@@ -2,12 +2,12 @@
 
 `ServiceMachine.step(event, now)` changes the state and returns the actions the manager must carry out, in order. The
 machine forks nothing and knows no process id: `MAIN` is the service's main process, `CONTROL` the one
-ExecStartPre/StartPost/Stop/StopPost/Reload command that runs, and a forking service's launcher. Who is alive is told to
-it: `Spawned` processes later bring an `Exited`, and a `Kill` is followed by `Gone` as soon as nothing is left of what
-it waits for (at once, if there was nothing).
+ExecStartPre/StartPost/Stop/StopPost/Reload command that runs, and a forking service's launcher. Events tell it which
+processes are alive. `Spawned` processes later bring an `Exited`, and a `Kill` is followed by `Gone` as soon as nothing
+is left of what it waits for (at once, if there was nothing).
 
-What may happen in a state is `HANDLERS`, one row a state; any other event there is ignored. `ACTIVE_STATE` maps the
-states to the six that `systemctl is-active` shows.
+`HANDLERS` lists the events that each state handles, and any other event is ignored. `ACTIVE_STATE` maps the states to
+the six that `systemctl is-active` shows.
 """
 
 from collections.abc import Callable
@@ -87,9 +87,9 @@ ACTIVE_STATE = {
 # Signals that end a daemon in the ordinary way: SIGHUP, SIGINT, SIGPIPE, SIGTERM.
 CLEAN_SIGNALS = frozenset({1, 2, 13, 15})
 
-# Which results bring a service back, by Restart= (the table of systemd.service(5)). `success` is a clean exit.
-# the result of a run that ExecCondition= did not want: no failure, and nothing to begin again
+# The result of a run that ExecCondition= has skipped. It is not a failure, and causes no restart.
 SKIPPED = "exec-condition"
+# The results that restart a service, by Restart= (the table of systemd.service(5)). `success` is a clean exit.
 RESTART_ON = {
     "no": frozenset[str](),
     "always": frozenset(
@@ -113,7 +113,7 @@ class StartLimit:
     count: int = 0
 
     def allow(self, now: float) -> bool:
-        """Count one start; False when it is one too many."""
+        """Count one start. Return False if it exceeds the limit."""
         if self.burst <= 0 or self.interval_s <= 0:
             return True
         if now - self.begin >= self.interval_s:
@@ -200,7 +200,7 @@ class ServiceMachine:
             return "success"
         if event.code == "exited":
             return "success" if event.status == 0 else "exit-code"
-        # A oneshot command or a control command that is killed has not done its work; a daemon that is told to go has.
+        # A signal is a normal end for a daemon, but a killed oneshot or control command has not done its work.
         daemon = event.which == MAIN and self.spec.type != "oneshot"
         if daemon and event.status in CLEAN_SIGNALS:
             return "success"
@@ -234,12 +234,12 @@ class ServiceMachine:
         )
 
     def _note(self, result: str) -> None:
-        """The first failure names the result of the whole run."""
+        """Record a result. The first failure is the result of the whole run."""
         if self.result == "success":
             self.result = result
 
     def _run_next(self, which: str, key: str, index: int) -> list[Action] | None:
-        """Spawn command `index` of `key`, or None when there is no such command."""
+        """Spawn command `index` of `key`. Return None if there is no such command."""
         if index >= len(self.spec.commands.get(key, ())):
             return None
         self._key = key
@@ -322,7 +322,7 @@ class ServiceMachine:
             self.state = SubState.RUNNING
             return [*log, SetTimer(self.spec.runtime_max_s)]
         if started and self.spec.type != "oneshot" and self._main_exit is not None:
-            # It ended while ExecStartPost ran: judge it now.
+            # The main process ended while ExecStartPost ran, so its exit is handled now.
             code, status = self._main_exit
             self._note(self.judge(Exited(MAIN, code, status)))
             if self.result != "success":
@@ -341,7 +341,7 @@ class ServiceMachine:
         return self._enter_kill(SubState.STOP_SIGTERM)
 
     def _enter_kill(self, state: SubState, result: str = "success") -> list[Action]:
-        """stop-sigterm, stop-sigkill, final-sigterm, final-sigkill: who is signalled follows from KillMode."""
+        """Enter stop-sigterm, stop-sigkill, final-sigterm or final-sigkill. KillMode decides who gets the signal."""
         self._note(result)
         self.state = state
         mode = self.spec.kill_mode
@@ -382,7 +382,10 @@ class ServiceMachine:
         return actions
 
     def will_restart(self) -> bool:
-        """Restart=, with the exit statuses that prevent or force it. A stop job forbids it."""
+        """Return whether the service restarts, by Restart= and the exit statuses that prevent or force it.
+
+        A stop job forbids a restart.
+        """
         if self._forbid_restart:
             return False
         if self._main_exit is not None:
@@ -441,7 +444,7 @@ class ServiceMachine:
                 return self._enter_kill(SubState.STOP_SIGTERM, result)
             return self._run_next(MAIN, "ExecStart", self._index + 1) or self._enter_start_post()
         if kind == "exec" and result == "success":
-            return self._enter_start_post()  # it was executed, and was quicker than the news of it
+            return self._enter_start_post()  # The program ran, and exited before its exec was reported.
         # notify: it ended without saying READY=1; exec: it could not be executed.
         return self._enter_kill(SubState.STOP_SIGTERM, "protocol" if result == "success" else result)
 
@@ -474,7 +477,7 @@ class ServiceMachine:
 
     def _start_post_exited(self, event: Exited, now: float) -> list[Action]:
         if event.which == MAIN:
-            return []  # judged when ExecStartPost is done
+            return []  # The exit is handled when ExecStartPost is done.
         result = self.judge(event, self._ignores_failure())
         if result != "success":
             return self._enter_kill(SubState.STOP_SIGTERM, result)
@@ -594,7 +597,7 @@ class ServiceMachine:
         return [*self._enter_dead(), *self._end_of_job()]
 
     def _end_of_job(self) -> list[Action]:
-        """Return the last words of the job that has waited for the service to end, if there is one."""
+        """Return the final log line of the job that has waited for the service to end, if there is one."""
         title = self.unit.title
         if self._forbid_restart:
             return [Log(INFO, f"Stopped {title}.")]
@@ -625,7 +628,7 @@ _ACTIVATING: dict[type, Handler] = {
     Timeout: _M._start_timeout,
 }
 
-# The table: what can happen in each state. What is not here is ignored there.
+# The events that each state handles. All other events are ignored.
 HANDLERS: dict[SubState, dict[type, Handler]] = {
     SubState.DEAD: {StartRequested: _M._start},
     SubState.FAILED: {StartRequested: _M._start},

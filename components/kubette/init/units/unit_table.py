@@ -83,7 +83,7 @@ class UnitTable:
         return install.state(self._loader, name) or ("static" if unit is not None else "")
 
     def refresh(self, name: str) -> None:
-        """Treat an unused unit as systemd does, which unloads it. It has no past, and needs no daemon-reload."""
+        """Forget an unused unit's last run and reread its changed files, because systemd unloads such a unit."""
         unit = self.units.get(name)
         if unit is None or unit.transient:
             return
