@@ -39,7 +39,7 @@ async def serve(options: Options) -> None:
         if name in controllers.ABSENT:
             log.warning("Skipped a controller that kubette does not have", controller=name)
     for entry in chosen:
-        _maker(entry)  # imported while it waits for the API server or the lease, not when the cluster waits for it
+        _maker(entry)  # Import the controllers now, so that this does not delay them once the lease is acquired.
 
     async def work(client: Client, registry: metrics.Registry, features: FeatureGates) -> None:
         startup.check_files(options, chosen)
@@ -78,7 +78,7 @@ async def _clients(stack: contextlib.AsyncExitStack, options: Options, client: C
     """Return a function that gives each controller its service account's client, or else the process's own."""
     if not options.use_service_account_credentials:
         return lambda account: client
-    # Without our client certificate: it would win over the token.
+    # Leave out our client certificate, because it would take precedence over the token.
     bare = dataclasses.replace(
         client.config, cert_file="", key_file="", cert_data="", key_data="", token="", token_file=""
     )

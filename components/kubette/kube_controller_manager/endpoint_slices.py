@@ -13,7 +13,7 @@ MANAGED_BY = "endpointslice.kubernetes.io/managed-by"
 
 @dataclass(slots=True)
 class Changes:
-    """Whole objects, each to be written once."""
+    """The slices to create, update and delete. Each is a complete object, and is written once."""
 
     create: list[k8s.EndpointSlice] = field(default_factory=list)
     update: list[k8s.EndpointSlice] = field(default_factory=list)
@@ -37,7 +37,7 @@ def new_slice(
     ports: list[k8s.EndpointPort],
     metadata: k8s.ObjectMeta,
 ) -> k8s.EndpointSlice:
-    """Return a slice for the service of the owner's name; `metadata` has its labels and annotations."""
+    """Return a new slice for the Service that is named like the owner. `metadata` has its labels and annotations."""
     metadata = {
         "generateName": meta.name(owner)[:57] + "-",
         "namespace": meta.namespace(owner),

@@ -19,7 +19,7 @@ class _Expected:
 
 
 class Expectations:
-    """Per controller key: creations by number, deletions by the child's key."""
+    """Holds, for each controller key, the number of expected creations and the keys of the expected deletions."""
 
     def __init__(self) -> None:
         self._expected = derived.Dict[str, _Expected]()

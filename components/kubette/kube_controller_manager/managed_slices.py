@@ -25,11 +25,11 @@ class ManagedSlices:
         self._manager = manager
         self._services = services
         self.cache = context.informer(resources.ENDPOINTSLICES, {manager: services})
-        # Slices we made that the cache does not show yet: counting without them would make them twice.
+        # The slices that we created and the cache does not show yet. A sync without them would create them again.
         self._unseen = derived.Dict[str, set[str]]()
 
     def on_change(self, enqueue_key: Callable[[str], None]) -> None:
-        """Have the service of each slice that changes looked at."""
+        """Queue a slice's Service whenever the slice changes."""
 
         def changed(one: k8s.EndpointSlice) -> None:
             for key in self._services(one):

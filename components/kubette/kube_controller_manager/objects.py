@@ -1,4 +1,4 @@
-"""Pure: changing objects whose original is shared: copies, and paths into them."""
+"""Pure: reads and changes API objects without modifying the shared originals."""
 
 from collections.abc import Mapping
 from typing import Generic, TypedDict, TypeVar, cast

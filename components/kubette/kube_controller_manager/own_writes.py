@@ -10,7 +10,7 @@ class OwnWrites:
         self._versions: dict[str, int] = {}
 
     def note(self, written: k8s.KubeObject) -> None:
-        """Take the API server's response to a write."""
+        """Record the resourceVersion in the API server's response to a write."""
         self._versions[meta.key(written)] = int(meta.resource_version(written))
 
     def is_stale(self, cached: k8s.KubeObject) -> bool:

@@ -16,7 +16,7 @@ from kubette.apimachinery.selectors import Selector
 
 @dataclass(slots=True)
 class Claims(Generic[Kind]):
-    """The outcome: `owned` already, `adopt` these, `release` those."""
+    """Lists the children that are already owned, those to adopt and those to release."""
 
     owned: list[Kind] = field(default_factory=list)
     adopt: list[Kind] = field(default_factory=list)

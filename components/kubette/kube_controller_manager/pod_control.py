@@ -15,8 +15,8 @@ from kubette.client.rest import FAILURES, Client, PatchType
 from kubette.kube_controller_manager import ownership
 from kubette.kube_controller_manager.absence import ignoring_not_found
 
-# Of one controller. Each holds a connection; a burst of 500 would only stand in the API server's way, and in that of
-# the other controllers.
+# This limit is per controller. Each request holds a connection, so a burst of 500 would only slow down the API server
+# and the other controllers.
 WRITES_MAX = 32
 T = TypeVar("T")
 
@@ -40,7 +40,7 @@ class PodControl:
             async with self._writing:
                 created = await self._client.create(resources.PODS, namespace, pod)
         except FAILURES as error:
-            # In a namespace that is going away, failing is what must happen.
+            # This failure is expected in a terminating namespace.
             if not is_namespace_terminating(error):
                 self._recorder.event(owner, events.WARNING, "FailedCreate", f"Error creating: {error}")
             raise
@@ -48,7 +48,7 @@ class PodControl:
         return created
 
     async def delete(self, owner: k8s.KubeObject, pod: k8s.Pod) -> bool:
-        """Return False if the pod was already gone."""
+        """Delete the pod. Return False if it was already gone."""
         try:
             async with self._writing:
                 await self._client.delete(resources.PODS, meta.namespace(pod), meta.name(pod), uid=meta.uid(pod))

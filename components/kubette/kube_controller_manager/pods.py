@@ -110,10 +110,9 @@ def progress_rank(pod: k8s.Pod) -> tuple[float, ...]:
 
 
 def _age_rank(moment: float | None, now: float) -> float:
-    """Times compare by order of magnitude of their age, so that deletions are not biased to one batch
-    (LogarithmicScaleDown).
+    """Rank a time by its age's order of magnitude, so that deletions do not favour one batch (LogarithmicScaleDown).
 
-    Older is smaller; unknown counts as just now.
+    An older time ranks lower, and an unknown time counts as now.
     """
     if moment is None:
         return float("inf")

@@ -29,7 +29,8 @@ async def current_revision(
     labels = meta.labels(owner["spec"]["template"])
     collision_count = get_in(owner, "status", "collisionCount")
     if resource is resources.STATEFULSETS:
-        # Its first status says 0. That must not change the name of a revision that the cache does not show yet.
+        # A StatefulSet's first status sets the count to 0. That must not change the name of a revision that the cache
+        # does not show yet.
         collision_count = collision_count or 0
     made = revisions.new_revision(owner, resource.api_version, resource.kind, data, number, labels, collision_count)
     try:

@@ -1,5 +1,4 @@
-"""Which kinds the server has, for the controllers that deal with any: asked once for all, and again when a definition
-or an APIService changes.
+"""Discovers the server's kinds once for all controllers, and again when a CRD or an APIService changes.
 
 Upstream's controllers each ask every 30 s, and do not know a new kind until then.
 """
@@ -18,9 +17,9 @@ from kubette.stdx.tasks import Scope
 
 log = logs.logger(__name__)
 
-PERIOD_S = 30.0  # an aggregated server may change its kinds without a word
-SETTLE_S = 0.1  # definitions come in dozens
-SECOND_LOOK_S = 1.0  # the server that told of a change, or another one, may not have been serving it yet
+PERIOD_S = 30.0  # An aggregated server may change its kinds without any event.
+SETTLE_S = 0.1  # CRDs are often installed by the dozen.
+SECOND_LOOK_S = 1.0  # An API server may not serve a change yet when its event arrives.
 
 
 class ServedKinds:
@@ -58,7 +57,7 @@ class ServedKinds:
         except FAILURES as error:
             log.v(2, "Discovery failed", err=error)
             return False
-        # That a group cannot be asked does not say that its kinds are gone.
+        # A group whose discovery fails may still have its kinds.
         found.resources += [one for one in self.current.resources if one.resource.api_version in found.failed]
         if found != self.current:
             self.current = found

@@ -1,7 +1,6 @@
-"""A controller's own identity: a token for its service account in kube-system, asked for by TokenRequest and renewed in
-time.
+"""Gets and renews the token of a controller's service account in kube-system, by TokenRequest.
 
-This is upstream's dynamic client builder, what --use-service-account-credentials switches on.
+This is upstream's dynamic client builder, which --use-service-account-credentials enables.
 """
 
 import asyncio
@@ -14,7 +13,7 @@ from kubette.stdx.mappings import get_in
 
 NAMESPACE = "kube-system"
 EXPIRATION_S = 3600
-RENEW_AFTER = 0.8  # of its life
+RENEW_AFTER = 0.8  # as a fraction of the token's lifetime
 
 
 class ServiceAccountTokens:

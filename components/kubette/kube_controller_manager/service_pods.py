@@ -1,4 +1,4 @@
-"""Pure: which pods stand behind a service, and on which ports: what Endpoints and EndpointSlices have in common."""
+"""Pure: finds the pods and ports behind a Service, for both Endpoints and EndpointSlices."""
 
 from collections.abc import Iterable
 

@@ -1,4 +1,4 @@
-"""What the controllers need of files and flags. As upstream, a mistake shows only when the process is the leader."""
+"""Checks the controllers' files and flags. As upstream, a mistake shows only when the process is the leader."""
 
 from collections.abc import Sequence
 
@@ -11,7 +11,7 @@ from kubette.program_options.kube_controller_manager.options import Options
 
 
 def _builds_first() -> bool:
-    """Later releases build all controllers before they start any, and their errors say so."""
+    """Return whether this release builds all controllers before it starts any, which changes its error messages."""
     return version.major_minor() > (1, 34)
 
 

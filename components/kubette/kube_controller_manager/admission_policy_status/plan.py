@@ -1,6 +1,6 @@
 """Pure: the warnings of `status.typeChecking`.
 
-When a policy is written `object` may be anything; here it is each kind that the rules name.
+When a policy is written, `object` may have any type. Here it is checked as each kind that the rules name.
 """
 
 from collections.abc import Mapping

@@ -38,7 +38,8 @@ class AttachDetachController:
         self._clock = ClusterClock(context.clock)
         self._forces_on_timeout = not context.options.disable_force_detach_on_timeout
         self._unwanted_since: dict[str, float] = {}
-        self._silent_since = derived.Dict[str, float]()  # Since when an attachment has waited, or since its last event.
+        # When each attachment began to wait, or when its last event was recorded.
+        self._silent_since = derived.Dict[str, float]()
         self._attachments.add_handler(Handler(on_update=self._attachment_updated, on_delete=self._attachment_deleted))
         self._nodes.on_change(self._node_changed)
         self._volumes.on_change(self._volume_changed)

@@ -32,7 +32,7 @@ class TokenCleaner(QueueController):
         if left_s > 0:
             return Result(left_s)
         with ignoring_not_found():
-            # The version too: a token that was prolonged meanwhile must live.
+            # The resourceVersion protects a token whose lifetime was extended meanwhile.
             await self._client.delete(
                 resources.SECRETS,
                 tokens.NAMESPACE,

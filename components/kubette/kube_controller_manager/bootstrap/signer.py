@@ -1,4 +1,4 @@
-"""Signs the ConfigMap cluster-info in kube-public with every bootstrap token that may (upstream's bootstrapsigner)."""
+"""Signs the ConfigMap cluster-info in kube-public with every signing token (upstream's bootstrapsigner)."""
 
 from kubette.client import resources
 from kubette.client.controller import DONE, Result
@@ -9,7 +9,7 @@ CLUSTER_INFO = "kube-public/cluster-info"
 
 
 class BootstrapSigner(QueueController):
-    """One key: the ConfigMap. Tokens that end take their signature with them."""
+    """Maintains the signatures in cluster-info, its only queue key. A token's signature is removed with the token."""
 
     def __init__(self, context: Context) -> None:
         self._client = context.client_of("bootstrap-signer")

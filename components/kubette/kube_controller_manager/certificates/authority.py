@@ -13,7 +13,7 @@ from kubette.kube_controller_manager.certificates.requests import RequestError
 from kubette.stdx import input_files
 
 BACKDATE_S = 300  # clocks of other machines may be behind
-SHORT_S = 8 * 3600  # backdating must not eat a short certificate's life
+SHORT_S = 8 * 3600  # Backdating must not use up the lifetime of a short-lived certificate.
 
 _KEY_USAGES = {
     "signing": "digital_signature",

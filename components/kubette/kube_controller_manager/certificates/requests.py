@@ -1,5 +1,4 @@
-"""A CertificateSigningRequest read: its conditions, and the X.509 request inside it judged by the rules of the built-in
-signers.
+"""Reads a CertificateSigningRequest's conditions, and checks its X.509 request against the built-in signers' rules.
 
 cryptography is imported only when there is a request to read.
 """

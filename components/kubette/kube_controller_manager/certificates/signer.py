@@ -47,7 +47,7 @@ class CSRSigner(QueueController):
         requests.validate_for_signer(spec["signerName"], requests.parse(csr), set(usages))
         duration_s = self._options.cluster_signing_duration
         if spec.get("expirationSeconds"):
-            # Shorter than ten minutes would be over before it is used; longer than ours is not given.
+            # Our own duration is the maximum. Ten minutes is the minimum, or the certificate could expire unused.
             duration_s = min(duration_s, max(600.0, float(spec["expirationSeconds"])))
         files = self._files[spec["signerName"]]
         authority = Authority(files.cert_file, files.key_file)
@@ -56,7 +56,7 @@ class CSRSigner(QueueController):
     async def _fail(self, csr: k8s.CertificateSigningRequest, message: str) -> None:
         if csr["spec"]["signerName"] == requests.LEGACY_UNKNOWN:
             log.info("Ignored a request that cannot be signed", csr=meta.name(csr), err=message)
-            return  # the legacy signer never says no
+            return  # The legacy signer never marks a request as failed.
         changed = requests.with_condition(
             csr, "Failed", "SignerValidationFailure", message, timestamps.format_time(self._clock.wall())
         )

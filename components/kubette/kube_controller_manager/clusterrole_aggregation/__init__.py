@@ -1,1 +1,1 @@
-"""ClusterRoles whose rules are the sum of others' (admin, edit, view)."""
+"""Aggregates the rules of other ClusterRoles into roles such as admin, edit and view."""

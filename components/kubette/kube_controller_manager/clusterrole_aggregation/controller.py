@@ -8,7 +8,7 @@ from kubette.stdx.mappings import get_in
 
 
 def aggregate(role: k8s.ClusterRole, all_roles: list[k8s.ClusterRole]) -> list[k8s.PolicyRule]:
-    """Pure: the rules of every role that one of its selectors matches, each once, by the roles' names."""
+    """Pure: return the rules of all roles that the selectors match, without duplicates and ordered by role name."""
     rules: list[k8s.PolicyRule] = []
     ordered = sorted(all_roles, key=meta.name)
     for selector in get_in(role, "aggregationRule", "clusterRoleSelectors") or []:

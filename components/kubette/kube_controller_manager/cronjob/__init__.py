@@ -1,1 +1,1 @@
-"""CronJobs: jobs by the clock."""
+"""The CronJob controller, which creates Jobs on a schedule."""

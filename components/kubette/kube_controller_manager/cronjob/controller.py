@@ -122,7 +122,7 @@ class CronJobController(QueueController):
             due = plan.due(cron_job, now)
         except plan.ScheduleError as error:
             self._recorder.event(cron_job, events.WARNING, error.reason, str(error))
-            return DONE  # until it is changed, it will not get better
+            return DONE  # A retry cannot help until the CronJob is changed.
         again = Result(due.next_at - now + LATE_S) if due.next_at is not None else DONE
         if due.at is None:
             return again
@@ -166,10 +166,10 @@ class CronJobController(QueueController):
             if not status.is_already_exists(error):
                 self._recorder.event(cron_job, events.WARNING, "FailedCreate", f"Error creating job: {error}")
                 raise
-            # Started before, and the status was not written any more.
+            # An earlier sync created the Job, but did not get to write the status.
             job = await self._client.get(resources.JOBS, meta.namespace(cron_job), meta.name(wanted))
             if not meta.is_controlled_by(job, cron_job):
-                return  # The name is another's. This run is skipped.
+                return  # An unrelated Job has this name, so this run is skipped.
         else:
             self._recorder.event(cron_job, events.NORMAL, "SuccessfulCreate", f"Created job {meta.name(job)}")
         new_status["active"].append(events.reference({**job, "apiVersion": "batch/v1", "kind": "Job"}))

@@ -16,7 +16,8 @@ from kubette.component_base.cli import flags
 from kubette.kube_controller_manager import objects
 from kubette.kube_controller_manager.objects import spec, status
 
-MISSED_STARTS_MAX = 100  # more than that is a wrong clock, or a controller that slept: said, and started once
+# More missed starts point to a wrong clock or a stopped controller. That is reported, and one Job is started.
+MISSED_STARTS_MAX = 100
 SCHEDULED_TIMESTAMP = "batch.kubernetes.io/cronjob-scheduled-timestamp"
 
 _SHORTHANDS = {
@@ -40,7 +41,7 @@ class ScheduleError(ValueError):
 
 @dataclass(frozen=True, slots=True)
 class Due:
-    """The latest time a job should have been started, if any; how many were missed; when the next is."""
+    """The latest start that is due (if any), the number of missed starts, and the time of the next one."""
 
     at: float | None
     missed: int
@@ -56,7 +57,7 @@ def zone_of(cron_job: k8s.CronJob) -> datetime.tzinfo:
 
 
 def _without_zone_prefix(cron_job: k8s.CronJob) -> k8s.CronJob:
-    """Older CronJobs begin their schedule with `TZ=` or `CRON_TZ=`. That zone wins over `timeZone`."""
+    """Move the `TZ=` or `CRON_TZ=` prefix of an older CronJob's schedule into `timeZone`, which it overrides."""
     prefixed = re.fullmatch(r"(?:CRON_)?TZ=(\S+)\s+(.*)", spec(cron_job)["schedule"])
     if prefixed is None:
         return cron_job

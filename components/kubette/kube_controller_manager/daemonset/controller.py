@@ -105,7 +105,7 @@ class DaemonSetController(QueueController):
         data = plan.template_data(daemon_set)
         current = await revision_control.current_revision(self._client, resources.DAEMONSETS, daemon_set, data, known)
         revision_hash = revisions.hash_of(current)
-        # Asked before the pods are read: an event in between would make an old list look complete.
+        # Check this before reading the pods. Otherwise an event in between would make a stale list look complete.
         is_trusted = self._expectations.satisfied(key, self._clock.monotonic())
         owned = await self._claim(daemon_set, selector, self._pods)
         equal = revisions.find_equal(known, data)
@@ -133,7 +133,7 @@ class DaemonSetController(QueueController):
     async def _merge_revisions(
         self, duplicates: list[k8s.ControllerRevision], revision_hash: str, owned: list[k8s.Pod]
     ) -> None:
-        """Several revisions hold the current template. Their pods are relabelled, so that none of them restarts."""
+        """Delete duplicate revisions of the current template. Relabel their pods, so that none of them restarts."""
         hashes = {revisions.hash_of(revision) for revision in duplicates}
         patch = {"metadata": {"labels": {revisions.HASH_LABEL: revision_hash}}}
         for pod in owned:

@@ -1,4 +1,4 @@
-"""Pure: which nodes get a pod, which pods go, and the status (daemon_controller.go, update.go)."""
+"""Pure: which nodes get a pod, which pods are deleted, and the status (daemon_controller.go, update.go)."""
 
 from collections.abc import Sequence
 from dataclasses import dataclass, field
@@ -16,7 +16,7 @@ BURST_REPLICAS = 250
 class Plan:
     create: list[str] = field(default_factory=list)  # node names
     delete: list[k8s.Pod] = field(default_factory=list)
-    # Those of `delete` that have ended by themselves.
+    # The pods in `delete` that have ended by themselves.
     failed: list[k8s.Pod] = field(default_factory=list)
     succeeded: list[k8s.Pod] = field(default_factory=list)
 

@@ -167,7 +167,7 @@ def _progress(
         if current is not None and current.get("status") == "True":
             del condition["lastTransitionTime"]
             condition.update(objects.only(current, "lastTransitionTime"))
-        # Removed first: its update time must move, the deadline counts from it.
+        # Remove the condition first, so that its update time changes. The deadline counts from that time.
         return [*objects.without_condition(conditions, PROGRESSING), condition]
     if is_timed_out(deployment, conditions, now):
         return objects.set_condition(

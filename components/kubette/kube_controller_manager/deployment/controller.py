@@ -96,7 +96,7 @@ class DeploymentController(QueueController):
             await delete_if_present(self._client, resources.REPLICASETS, rs)
         if decided.revision:
             body = objects.annotated(deployment, {replica_sets.REVISION: decided.revision})
-            # By way of the status, as upstream: an annotation that is written otherwise counts as a new generation.
+            # As upstream, write through the status subresource. Otherwise the annotation would raise the generation.
             deployment = {
                 "apiVersion": "apps/v1",
                 "kind": "Deployment",

@@ -14,7 +14,7 @@ MAX_REPLICAS = "deployment.kubernetes.io/max-replicas"
 POD_TEMPLATE_HASH = "pod-template-hash"
 ROLLBACK_TO = "deprecated.deployment.rollback.to"
 
-# Annotations of the Deployment that say something about itself and are not handed on.
+# These annotations describe the Deployment itself, and are not copied to its ReplicaSets.
 OWN_ANNOTATIONS = frozenset(
     {
         "kubectl.kubernetes.io/last-applied-configuration",
@@ -119,7 +119,7 @@ def annotations_of_new(
 ) -> dict[str, str]:
     """Return the new ReplicaSet's annotations: those of the Deployment, its revision and its earlier revisions."""
     found = dict(existing)
-    # On an existing ReplicaSet what the Deployment lost stays; it may be a user's.
+    # An existing ReplicaSet keeps the annotations that the Deployment lacks, because a user may have added them.
     found.update({k: v for k, v in meta.annotations(deployment).items() if k not in OWN_ANNOTATIONS})
     try:
         old_revision = int(found.get(REVISION, "0"))

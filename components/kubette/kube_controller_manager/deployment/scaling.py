@@ -1,7 +1,7 @@
 """Pure: how many replicas each ReplicaSet of a Deployment gets next (rolling.go, recreate.go, and `scale` of sync.go).
 
-Every function answers the sizes that should change, `{uid: replicas}`; an empty answer means that there is nothing to
-do.
+Every function returns the sizes that should change, as `{uid: replicas}`. An empty result means that there is nothing
+to do.
 """
 
 from collections.abc import Sequence

@@ -1,4 +1,4 @@
-"""Keeps the status of PodDisruptionBudgets: what the eviction API grants by."""
+"""Maintains the status of PodDisruptionBudgets, which the eviction API uses to allow or refuse evictions."""
 
 from typing import Any
 

@@ -1,1 +1,1 @@
-"""Endpoints (core/v1) of services: the older form, one object a service."""
+"""Maintains the older Endpoints objects (core/v1), one for each Service."""

@@ -16,7 +16,7 @@ _GROUPS: tuple[Literal["addresses", "notReadyAddresses"], ...] = ("addresses", "
 CAPACITY_MAX = 1000  # addresses in one Endpoints object, upstream's limit
 OVER_CAPACITY = "endpoints.kubernetes.io/over-capacity"
 MANAGED_BY = "endpoints.kubernetes.io/managed-by"
-# an Endpoints object that was a lock for those who elect a leader, before there were Leases
+# This marks an Endpoints object that is a leader election lock, as was usual before Leases.
 LEADER = "control-plane.alpha.kubernetes.io/leader"
 
 
@@ -43,7 +43,7 @@ def subsets(service: k8s.Service, members: Sequence[k8s.Pod]) -> list[k8s.Endpoi
 
 
 def _address(service: k8s.Service, pod: k8s.Pod) -> k8s.EndpointAddress | None:
-    """Return None if the pod has no address of the service's first family."""
+    """Return the pod's endpoint address, or None if it has no IP of the Service's first family."""
     families = spec(service).get("ipFamilies") or ["IPv4"]
     version = 6 if families[0] == "IPv6" else 4
     ip = next((ip for ip in service_pods.pod_ips(pod) if ipaddress.ip_address(ip).version == version), None)
@@ -81,7 +81,7 @@ def _ports(keys: Sequence[_PortKey]) -> list[k8s.EndpointPort]:
 
 
 def truncate(found: list[k8s.EndpointSubset]) -> bool:
-    """Cut to capacity, ready addresses first; returns whether something was cut."""
+    """Truncate the subsets to the limit, preferring ready addresses. Return whether any address was dropped."""
     total = sum(len(subset.get(field) or ()) for subset in found for field in _GROUPS)
     if total <= CAPACITY_MAX:
         return False

@@ -45,7 +45,7 @@ class EndpointSliceController(QueueController):
         if service is None:
             self._slices.forget(key)
             self._hinted.discard(key)
-            return DONE  # the garbage collector takes the slices: the service owns them
+            return DONE  # The Service owns the slices, so the garbage collector deletes them.
         if not service_pods.has_endpoints(service):
             return DONE
         if self._slices.are_behind(key):

@@ -1,4 +1,5 @@
-"""Pure: which EndpointSlices a service should have, with as few writes as can be (upstream's endpointslice reconciler).
+"""Pure: which EndpointSlices a service should have, with as few writes as possible (upstream's endpointslice
+reconciler).
 
 Slices of one address type whose endpoints share their ports form a group. Within a group endpoints stay where they are;
 removed ones leave, changed ones are replaced in place, new ones fill slices that are written anyway, then a new slice.
@@ -111,7 +112,7 @@ def plan_slices(
         metadata["annotations"] = {service_pods.TRIGGER_TIME: moment}
     types = address_types(service)
     existing = [one for one in existing if not meta.is_being_deleted(one)]
-    # Those of an earlier service of this name are replaced, because the garbage collector is about to delete them.
+    # The slices of an earlier service of this name are replaced, because the garbage collector is about to delete them.
     plan.delete += [one for one in existing if one["addressType"] not in types or not _is_owned(one, service)]
     for address_type in types:
         slices = [s for s in existing if s["addressType"] == address_type and _is_owned(s, service)]
@@ -129,7 +130,8 @@ def plan_slices(
         deleted = {id(each) for each in plan.delete}
         kept = [each for each in slices if id(each) not in deleted]
         if not kept and len(plan.create) == before:
-            # An empty slice says: this service has no endpoints. No slice at all says: nobody has looked yet.
+            # An empty slice shows that the Service has no endpoints. Without any slice, it would look as if it had not
+            # been synced.
             placeholder = next((s for s in slices if not s.get("ports")), None)
             if placeholder is not None:
                 plan.delete = [d for d in plan.delete if d is not placeholder]
@@ -216,7 +218,7 @@ def _fill(
         if not new_ones or room <= 0:
             continue
         if name not in changed and len(new_ones) > room:
-            continue  # a slice that would be touched must at least take all of them
+            continue  # An unchanged slice is only rewritten if all new endpoints fit into it.
         contents[name] += new_ones[:room]
         new_ones = new_ones[room:]
         changed.add(name)

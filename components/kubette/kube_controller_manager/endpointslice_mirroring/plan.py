@@ -32,7 +32,7 @@ class _Group:
 
 
 def is_mirrored(endpoints: k8s.Endpoints, service: k8s.Service | None) -> bool:
-    """Return whether the Service has no selector, and its Endpoints are no leader lock and have no skip label."""
+    """Return whether the Service has no selector, and its Endpoints are not a leader lock and have no skip label."""
     if service is None or get_in(service, "spec", "selector"):
         return False
     return meta.labels(endpoints).get(SKIP) != "true" and LEADER not in meta.annotations(endpoints)
@@ -58,7 +58,7 @@ def plan_mirror(endpoints: k8s.Endpoints, existing: Sequence[k8s.EndpointSlice],
         if not _says(held, group, metadata):
             mirror.changes.update.append(_rewritten(held, group, metadata))
     for group in missing:
-        # A slice that would be deleted is used again; what it is of cannot change, its ports can.
+        # Reuse a slice that would be deleted. Its ports can change, but its address type cannot.
         held = next((one for one in unused if one["addressType"] == group.address_type), None)
         if held is not None:
             unused.remove(held)

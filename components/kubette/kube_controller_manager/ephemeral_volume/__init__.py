@@ -1,1 +1,1 @@
-"""Claims for the volumes that pods bring with them (`ephemeral.volumeClaimTemplate`)."""
+"""Creates the claims of generic ephemeral volumes (`ephemeral.volumeClaimTemplate`)."""

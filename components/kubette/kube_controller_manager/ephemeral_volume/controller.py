@@ -1,4 +1,4 @@
-"""Makes the claims of ephemeral volumes, and makes them again when somebody deletes one under its pod."""
+"""Creates the claims of ephemeral volumes, and recreates one that is deleted while its pod exists."""
 
 from kubette.api import volumes
 from kubette.apimachinery import k8s, meta, status
@@ -11,7 +11,7 @@ from kubette.kube_controller_manager.persistent_volumes.controller import by_cla
 
 
 class NotOwned(Exception):
-    """A claim of that name is there, and is somebody else's."""
+    """A claim of that name exists, but the pod does not own it."""
 
 
 class EphemeralVolumeController(QueueController):
@@ -21,7 +21,7 @@ class EphemeralVolumeController(QueueController):
         self._pods = context.informer(resources.PODS, {"claim": by_claim})
         self._claims = context.informer(resources.PERSISTENTVOLUMECLAIMS)
         self._controller = context.controller("ephemeral_volume", self.reconcile, (self._pods, self._claims))
-        # What volumes a pod has does not change while it lives.
+        # A pod's volumes never change.
         self._pods.add_handler(Handler(self._pod_added))
         self._claims.add_handler(Handler(on_delete=self._claim_deleted))
 

@@ -1,4 +1,4 @@
-"""Pure: the claim that a pod's ephemeral volume is made of. The pod owns it, so it goes with the pod."""
+"""Pure: the claim for a pod's ephemeral volume. The pod owns it, so it is deleted with the pod."""
 
 from kubette.api import volumes
 from kubette.apimachinery import k8s, meta

@@ -1,1 +1,1 @@
-"""The garbage collector: objects whose owners are gone go too; foreground and orphaning deletion."""
+"""The garbage collector. It deletes objects whose owners are gone, and handles foreground and orphan deletion."""

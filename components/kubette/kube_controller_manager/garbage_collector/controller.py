@@ -1,8 +1,8 @@
 """Watches the metadata of every kind that can be deleted, and deletes what lost its owners (upstream's
 garbagecollector).
 
-Nothing is deleted on the graph's word alone: object and owners are read from the server first, and the deletion carries
-the uid and version that were judged.
+The graph alone never decides a deletion. The object and its owners are read from the server first, and the deletion
+carries the uid and version that were checked.
 """
 
 import asyncio
@@ -54,8 +54,8 @@ class GarbageCollector:
             await self._kinds.wait_known()
             self._sync_monitors(scope)
             self._kinds.on_change(lambda: self._sync_monitors(scope))
-            # Judging before everything has been seen once would only cause questions to the server. But one kind that
-            # cannot be listed, because an object of it cannot be decrypted, does not keep the others waiting for ever.
+            # Starting before all monitors have synced would cause needless requests. But the wait has a limit, because
+            # a kind cannot be listed if one of its objects cannot be decrypted.
             try:
                 async with asyncio.timeout(INITIAL_SYNC_TIMEOUT_S):
                     await wait_synced(self._monitors.values())
@@ -65,7 +65,7 @@ class GarbageCollector:
             await scope.wait()
 
     def _sync_monitors(self, scope: Scope) -> None:
-        """Follow the kinds the server has."""
+        """Start and stop monitors to match the kinds that the server has."""
         served = self._kinds.current.resources
         wanted = {
             d.resource
@@ -80,7 +80,7 @@ class GarbageCollector:
     def _start_monitor(self, resource: Resource, scope: Scope) -> None:
         shared = self._context.informers.find(resource)
         if shared is None:
-            # Read with the rights of the process: the shared informers' identity.
+            # Monitors use the process's own identity, as the shared informers do.
             informer = Informer(self._client, resource, transform=_metadata_only, metadata_only=True)
             self._monitor_tasks[resource] = scope.start(informer.run(), f"garbage collector {resource.group_resource}")
         else:
@@ -108,7 +108,7 @@ class GarbageCollector:
 
     def _deleted(self, resource: Resource, obj: k8s.KubeObject) -> None:
         if self._graph.dependents(meta.uid(obj)):
-            # Nobody could be asked later if its kind goes with it.
+            # If the owner's kind is removed too, the server can no longer confirm that the owner is gone.
             self._note_absent((resource.group, resource.kind, meta.name(obj), meta.uid(obj)))
         self._remove(obj)
 
@@ -127,7 +127,7 @@ class GarbageCollector:
             return DONE
         live = await get_if_present(self._client, node.resource, node.namespace, node.name)
         if live is None or meta.uid(live) != uid:
-            return DONE  # gone, or another object of that name: the monitor will say so
+            return DONE  # The object is gone or was replaced, and the monitor will report that.
         node = graph.node_of(node.resource, live)
         if node.orphaning:
             await self._orphan_dependents(node, live)
@@ -145,7 +145,7 @@ class GarbageCollector:
                 await self._drop_references(node, live, [o["uid"] for o in dangling + waiting])
         elif waiting and self._graph.dependents(uid):
             if any(d.foreground for d in self._graph.dependents(uid)):
-                await self._unblock(node, live)  # a circle: nobody would ever be first
+                await self._unblock(node, live)  # In a cycle, the objects would wait for each other for ever.
             await self._delete(node, live, "Foreground")
         else:
             await self._delete(node, live, _propagation_policy(live))
@@ -188,7 +188,8 @@ class GarbageCollector:
 
     async def _owner(self, node: graph.Node, owner: k8s.OwnerReference) -> k8s.KubeObject | None:
         """Return the owner as the server has it, or None when it surely does not exist."""
-        # The whole reference: one with a wrong name must not make the owner absent for those that name it well.
+        # The key is the whole reference, so that one with a wrong name cannot make the owner look absent to correct
+        # ones.
         meant = (node.namespace, owner["apiVersion"], owner["kind"], owner["name"], owner["uid"])
         if meant in self._absent:
             return None
@@ -244,7 +245,7 @@ class GarbageCollector:
     async def _unblock(self, node: graph.Node, live: k8s.KubeObject) -> None:
         unblocked = [{**o, "blockOwnerDeletion": False} for o in meta.owner_references(live)]
         await self._patch(node, live, {"ownerReferences": unblocked})
-        raise status.conflict(node.resource.group_resource, node.name)  # judged anew with its new version
+        raise status.conflict(node.resource.group_resource, node.name)  # The retry checks the new version.
 
     async def _continue_foreground(self, node: graph.Node, live: k8s.KubeObject) -> None:
         blocking = self._graph.blocking(node.uid)

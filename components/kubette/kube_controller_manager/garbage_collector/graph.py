@@ -1,7 +1,7 @@
 """Pure: who owns whom, by uid (upstream's graph_builder).
 
-Nodes are objects seen by the monitors. An owner that was never seen is simply absent; whether it exists is then asked
-of the server, for a reference may point to what the monitors have not told yet.
+Nodes are objects seen by the monitors. An owner that was never seen is simply absent. The server is then asked whether
+it exists, because the monitors may not have reported it yet.
 """
 
 from collections.abc import Iterable
@@ -22,7 +22,7 @@ class Node:
     owners: tuple[k8s.OwnerReference, ...]
     deleting: bool
     foreground: bool  # waits for its dependents
-    orphaning: bool  # will let its dependents go free
+    orphaning: bool  # will orphan its dependents
 
     @property
     def owner_uids(self) -> tuple[str, ...]:
@@ -59,7 +59,7 @@ def node_of(resource: Resource, obj: k8s.KubeObject) -> Node:
 
 
 class Graph:
-    """Nodes and the reverse edges. Every change answers the uids that must be looked at."""
+    """Holds the nodes and the reverse edges. Every change returns the uids that must be checked."""
 
     def __init__(self) -> None:
         self._nodes: dict[str, Node] = {}
@@ -89,7 +89,7 @@ class Graph:
         attention += [uid for uid in sorted(before | after) if uid in self._nodes and self._nodes[uid].foreground]
         if node.foreground and (old is None or not old.foreground):
             attention += [d.uid for d in self.dependents(node.uid)]
-        # Dependents need a look when an owner is not known here; what is being deleted needs one for its finalizers.
+        # Check the object if one of its owners is unknown, or if a deletion waits for a finalizer.
         if not self.knows_owners(node) or node.foreground or node.orphaning or self._has_foreground_owner(node):
             attention.append(node.uid)
         return list(dict.fromkeys(attention))

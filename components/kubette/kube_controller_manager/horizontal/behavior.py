@@ -75,7 +75,7 @@ def normalize(
         stable = min(max(current, least), most)
         direction = "ScaleUpStabilized" if desired >= current else "ScaleDownStabilized"
         stabilized = "" if stable == desired else direction
-        # A policy that is used up holds the count where it is. It never turns the change round.
+        # A policy that is used up holds the count where it is. It never reverses the change.
         floor = min(current, _floor(down, history.changes, current, now))
         ceiling = max(current, _ceiling(up, history.changes, current, now))
     if stable > min(ceiling, high):

@@ -36,7 +36,7 @@ _HELD = {
 
 
 class Failed(Exception):
-    """One metric could not be had: reason of the event, its message, and what the count's failure says."""
+    """A metric is unavailable. This holds the event's reason and message, and the text for the failed calculation."""
 
     def __init__(self, reason: str, cause: str, said: str) -> None:
         super().__init__(said)
@@ -94,7 +94,7 @@ class HorizontalController(QueueController):
 
     async def resource_of(self, api_version: str, kind: str) -> Resource:
         """Return the resource of an autoscaler's target. Raises NoMetrics for a kind that the server does not have."""
-        # A kind may be as new as its autoscaler.
+        # The kind may have been created together with its autoscaler.
         found = self._kinds.current.by_kind(api_version, kind) or (await discover(self.client)).by_kind(
             api_version, kind
         )
@@ -104,7 +104,7 @@ class HorizontalController(QueueController):
 
 
 class _Round:
-    """One look at one autoscaler."""
+    """One sync of one autoscaler."""
 
     def __init__(self, controller: HorizontalController, autoscaler: k8s.HorizontalPodAutoscaler) -> None:
         self._of = controller
@@ -140,8 +140,7 @@ class _Round:
             "AbleToScale", "True", "SucceededGetScale", "the HPA controller was able to get the target's current scale"
         )
         current = objects.spec(scale).get("replicas") or 0
-        # The count that is found counts as the first recommendation, so that nothing shrinks before one window has
-        # passed.
+        # The current replica count is the first recommendation, so that nothing shrinks before one window has passed.
         of.histories.setdefault(self._key, behavior.History(recommended=[(self._now, current)]))
         desired = current
         why = ""
@@ -473,11 +472,11 @@ def _failure(namespace: str, kind: str, source: Object, error: str) -> Failed:
 
 
 def _shown(found: Sequence[k8s.MetricStatus | None]) -> list[k8s.MetricStatus] | None:
-    """Upstream keeps a place for each metric, empty for those it could not get."""
+    """Return the metrics for the status. As upstream, an unavailable metric gets an empty entry."""
     return [one if one is not None else {"type": ""} for one in found] or None
 
 
 def _amount(milli: int, resource: str = "") -> str:
-    """Memory is shown with binary suffixes since 1.34."""
+    """Format milli-units as a quantity. Memory has binary suffixes since 1.34."""
     is_binary = resource == "memory" and version.major_minor() >= (1, 34)
     return str(quantity.of_milli(milli, quantity.BINARY_SI if is_binary else quantity.DECIMAL_SI))

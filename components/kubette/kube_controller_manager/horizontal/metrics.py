@@ -19,7 +19,7 @@ _EXTERNAL_VERSION = "v1beta1"
 
 
 class Metrics:
-    """Every question raises NoMetrics with upstream's text when there is no answer."""
+    """Queries the metrics APIs. Each method raises NoMetrics with upstream's text if it gets no value."""
 
     def __init__(self, client: Client) -> None:
         self._client = client
@@ -34,7 +34,7 @@ class Metrics:
             used = {one["name"]: one.get("usage") or {} for one in item.get("containers") or ()}
             chosen = [used[container]] if container in used else [] if container else list(used.values())
             if not chosen or any(resource not in usage for usage in chosen):
-                continue  # A pod of which a part is unknown is unknown.
+                continue  # A pod with incomplete metrics counts as having none.
             total = sum(quantity.parse(usage[resource]).milli_value for usage in chosen)
             found[item["metadata"]["name"]] = Value(
                 total, timestamps.parse_time(item["timestamp"]), _seconds(item.get("window"))

@@ -1,7 +1,7 @@
 """Pure: how many replicas one metric asks for (upstream: replica_calculator.go).
 
-Pods that are not ready yet, or whose value is missing, are counted against the direction of the change: nothing for a
-scale-up, all of it for a scale-down, so that no pod that is only starting moves the workload.
+Pods that are not ready yet, or whose value is missing, are counted against the direction of the change. They count as
+idle in a scale-up and as fully loaded in a scale-down, so that a starting pod causes no scaling.
 """
 
 import math
@@ -18,7 +18,7 @@ NO_PODS = "no pods returned by selector while calculating replica count"
 
 
 class NoMetrics(Exception):
-    """The metric cannot be told; the text is upstream's."""
+    """The metric is unavailable. The message is upstream's."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -60,7 +60,7 @@ class Settings:
 
 @dataclass(slots=True)
 class Groups:
-    """Pod names, by what their values are good for."""
+    """The names of the pods, grouped by how their metrics may be used."""
 
     ready: int = 0
     unready: set[str] = field(default_factory=set)
@@ -70,7 +70,7 @@ class Groups:
 
 @dataclass(frozen=True, slots=True)
 class Proposal:
-    """Replicas, and what the metric is now: percent of the requests, and milli-units a pod."""
+    """A proposed replica count, and the metric's current value as a percentage of the requests and per pod."""
 
     replicas: int
     utilization: int = 0
@@ -214,7 +214,7 @@ def _decide(
     if _is_close(adjusted, tolerance) or (ratio < 1) != (adjusted < 1):
         return current
     wanted = math.ceil(adjusted * count)
-    # What was assumed for the missing must not turn the change round.
+    # The values assumed for missing pods must not reverse the change.
     return current if (adjusted < 1) == (wanted > current) else wanted
 
 

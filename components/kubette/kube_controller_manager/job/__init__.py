@@ -1,1 +1,1 @@
-"""Jobs: pods until enough of them succeeded; and the end of finished jobs."""
+"""Runs a Job's pods until enough of them have succeeded, and cleans up finished Jobs."""

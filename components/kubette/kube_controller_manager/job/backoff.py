@@ -23,7 +23,7 @@ class Record:
     seen: frozenset[str] = frozenset()
 
     def after(self, finished: Sequence[k8s.Pod]) -> "Record":
-        """Return the record with these pods in it. One that has not succeeded has failed."""
+        """Return the record with these finished pods added. A pod that has not succeeded counts as failed."""
         failures = self.failures
         last_failure = self.last_failure
         new = [pod for pod in finished if meta.uid(pod) not in self.seen]

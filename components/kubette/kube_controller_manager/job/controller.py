@@ -70,7 +70,7 @@ class JobController:
             return DONE  # The old status lacks pods that are already released. The new one brings the next sync.
         job = {"apiVersion": "batch/v1", "kind": "Job", **job}
         began = self._clock.monotonic()
-        # Asked before the pods are read: an event in between would make an old list look complete.
+        # Check this before reading the pods. Otherwise an event in between would make a stale list look complete.
         is_trusted = self._expectations.satisfied(key, began)
         selector = selectors.from_label_selector(objects.spec(job).get("selector"))
         candidates = owners.candidates(self._pods, job)
@@ -115,7 +115,7 @@ class JobController:
 
 
 def new_pod(job: k8s.Job, index: int | None, failures: Mapping[int, tuple[int, int]]) -> k8s.Pod:
-    """Pure: the pod for one completion; `failures` has the counts of indexes that fail each for itself."""
+    """Pure: return the pod for one completion. `failures` has each index's counts for backoffLimitPerIndex."""
     reference = meta.controller_reference(job, "batch/v1", "Job")
     prefix = f"{meta.name(job)}-"
     if index is not None:

@@ -37,7 +37,7 @@ def of(pod: k8s.Pod) -> int | None:
 
 
 def missing(completions: int, succeeded: set[int], active: Iterable[int | None], count: int) -> list[int]:
-    """Return the first `count` indexes nobody works on."""
+    """Return the first `count` indexes that still need a pod."""
     busy = {i for i in active if i is not None} | succeeded
     found: list[int] = []
     for index in range(completions):

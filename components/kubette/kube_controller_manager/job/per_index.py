@@ -1,8 +1,7 @@
-"""Pure: an Indexed job whose indexes fail each for itself (backoffLimitPerIndex; upstream: backoff_utils.go,
-indexed_job_utils.go).
+"""Pure: counts the failures of each index for backoffLimitPerIndex (backoff_utils.go, indexed_job_utils.go).
 
-How often an index has failed stands in an annotation of its newest pod. So the last failed pod of an index keeps its
-finalizer until a replacement carries the number on: whatever crashes in between, no failure is forgotten.
+An annotation on an index's newest pod records how often the index has failed. So the last failed pod keeps its
+finalizer until a replacement has taken over the count, and no crash can lose a failure.
 """
 
 from collections.abc import Sequence

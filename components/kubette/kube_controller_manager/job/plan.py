@@ -106,7 +106,7 @@ def wanted_active(job: k8s.Job, counts: tracking.Counts) -> int:
 
 
 def _manage(plan: Plan, job: k8s.Job, counts: tracking.Counts, now: float) -> None:
-    """Discard the pods that are too many. Otherwise create those that are missing, once the back-off is over."""
+    """Discard the excess pods. Otherwise create those that are missing, once the back-off is over."""
     wanted = wanted_active(job, counts)
     plan.discard = _surplus(job, counts.active, wanted)[:PODS_PER_SYNC_MAX]
     occupying = list(counts.active)

@@ -58,7 +58,7 @@ def has_finalizer(pod: k8s.Pod) -> bool:
 
 
 def has_valid_index(job: k8s.Job, pod: k8s.Pod) -> bool:
-    """Every pod of a Job without indexes is valid."""
+    """Return whether the pod's completion index is in range. All pods of a non-indexed Job are valid."""
     if not is_indexed(job):
         return True
     index = indexes.of(pod)
@@ -112,7 +112,7 @@ def ledger(job: k8s.Job, owned: Sequence[k8s.Pod], counts: Counts, is_ending: bo
         uncounted_failed=[uid for uid in noted_failed if uid in held],
     )
     noted = {*noted_succeeded, *noted_failed}
-    # These know how often their index has failed. They are kept until a replacement carries the number on.
+    # These pods record how often their index has failed. They are kept until a replacement has taken over the count.
     kept = {meta.uid(pod) for pod in counts.last_failed.values()}
     for uid, pod in held.items():
         has_succeeded = pods.phase(pod) == "Succeeded"

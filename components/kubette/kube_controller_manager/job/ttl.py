@@ -44,7 +44,7 @@ class TTLAfterFinishedController(QueueController):
         left_s = at - self._clock.wall()
         if left_s > 0:
             return Result(left_s)
-        # The ttl may have been raised since: judge what the server has now.
+        # The TTL may have been raised meanwhile, so check the server's current version.
         fresh = await self._client.get(resources.JOBS, meta.namespace(job), meta.name(job))
         again = expires_at(fresh)
         if meta.uid(fresh) != meta.uid(job) or again is None:

@@ -59,7 +59,7 @@ def has_enough_successes(job: k8s.Job, counts: Counts) -> bool:
 
 
 def deadline_left_s(job: k8s.Job, now: float) -> float | None:
-    """Return None if no deadline is running."""
+    """Return the time until the Job's deadline, or None if no deadline is running."""
     deadline_s = spec(job).get("activeDeadlineSeconds")
     if deadline_s is None or spec(job).get("suspend"):
         return None

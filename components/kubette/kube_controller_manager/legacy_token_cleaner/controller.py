@@ -38,7 +38,7 @@ class LegacyTokenCleaner:
         now = self._clock.wall()
         tracking = await self._client.get(resources.CONFIGMAPS, "kube-system", TRACKING)
         since = plan.time_of(get_in(tracking, "data", "since", default=""))
-        # On its first day a use may have gone unnoticed.
+        # A token's use may have gone unnoticed on the first day of tracking.
         if since is None or now < since + plan.DAY_S + self._period_s:
             return
         mounted: dict[str, set[str]] = {}
@@ -72,6 +72,6 @@ class LegacyTokenCleaner:
                 await self._client.patch(
                     resources.SECRETS, namespace, name, {"metadata": {"labels": {plan.INVALID_SINCE: today}}}
                 )
-        except FAILURES as error:  # One token must not save the others until tomorrow.
+        except FAILURES as error:  # One failure must not delay the other tokens until tomorrow.
             if not status.is_conflict(error) and not status.is_not_found(error):
                 log.error("Failed to clean up a service account token", err=error, secret=meta.key(secret))

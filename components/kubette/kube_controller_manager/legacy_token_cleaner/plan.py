@@ -1,8 +1,7 @@
-"""Pure: what is to become of a service account token in a Secret that was made for its account automatically, as until
-v1.24 (KEP-2799).
+"""Pure: decides about the token Secrets that were generated for service accounts until v1.24 (KEP-2799).
 
-Unused for a whole period it is marked invalid; unused for another one it is deleted. Those that a person made are left
-alone.
+A token that is unused for a whole period is marked invalid. After another such period it is deleted. Manually created
+tokens are left alone.
 """
 
 from collections.abc import Collection

@@ -1,1 +1,1 @@
-"""Namespaces going away: all their content is deleted, then their finalizer."""
+"""Deletes the content of terminating namespaces, and then removes their finalizer."""

@@ -1,4 +1,4 @@
-"""Empties terminating namespaces, whatever kinds of objects the server has, and lets them go."""
+"""Empties terminating namespaces, whatever kinds of objects the server has, and finalizes them."""
 
 import asyncio
 from dataclasses import dataclass

@@ -34,7 +34,10 @@ class NodeIPAMController(QueueController):
         await super().run()
 
     def _note(self, node: k8s.Node) -> None:
-        """Occupy what a node has before anything is allocated: the queue is only worked on after the first list."""
+        """Mark a node's subnets as taken, or queue the node if it has none.
+
+        The queue starts only after the first list, so all existing subnets are marked before any is allocated.
+        """
         cidrs = plan.pod_cidrs(objects.spec(node))
         if cidrs:
             if self._given.get(meta.name(node)) != cidrs:

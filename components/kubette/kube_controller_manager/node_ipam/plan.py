@@ -1,4 +1,4 @@
-"""Pure: cutting the cluster's pod ranges into one subnet a node (cidrset, range_allocator)."""
+"""Pure: divides the cluster's pod ranges into one subnet per node (cidrset, range_allocator)."""
 
 import ipaddress
 from collections.abc import Sequence
@@ -9,7 +9,7 @@ from kubette.stdx import derived
 Network = ipaddress.IPv4Network | ipaddress.IPv6Network
 
 DEFAULT_MASK_SIZES = {4: 24, 6: 64}
-MASK_DIFFERENCE_MAX = 16  # at most 65,536 subnets a range, as upstream
+MASK_DIFFERENCE_MAX = 16  # at most 65,536 subnets per range, as upstream
 
 
 class CIDRError(ValueError):
@@ -62,7 +62,7 @@ class CIDRSet:
         return range(first, last + 1)
 
     def occupy(self, network: Network) -> None:
-        """Mark as taken: a node has it, or services do."""
+        """Mark a range as taken, either by a node or by Services."""
         self._used.update(self._indexes(network))
 
     def release(self, network: Network) -> None:

@@ -1,4 +1,4 @@
-"""Watches over nodes: one reconcile a node, on each change and each monitor period.
+"""Monitors the health of nodes. It reconciles each node when it changes, and once per monitor period.
 
 Time that the cluster's clock skips while a node is silent counts towards its grace period, and towards its pods'
 tolerations as well: its taint is dated back by as much. So one step of five minutes evicts from a node that was lost
@@ -42,7 +42,7 @@ class NodeLifecycleController:
         self._zone_states: dict[str, plan.ZoneState] = {}
         self._limiters: dict[str, plan.Limiter] = {}
         self._all_full = False
-        self._unseen: set[str] = set()  # of this period's round
+        self._unseen: set[str] = set()  # the nodes that this period's round has not checked yet
         self._round_began = self._round_lead_s = 0.0
         self._rounds = context.registry.histogram(
             "node_collector_update_all_nodes_health_duration_seconds",
@@ -107,7 +107,7 @@ class NodeLifecycleController:
             await scope.wait()
 
     async def _monitor(self) -> None:
-        """Every period: look at the zones as a whole, then at each node."""
+        """Check the zones as a whole, and then each node, once per period."""
         await self._nodes.wait_synced()
         while True:
             self._round_began = self._clock.monotonic()
@@ -123,8 +123,8 @@ class NodeLifecycleController:
         for node in self._nodes.list():
             if plan.EXCLUDE_DISRUPTION_LABEL in meta.labels(node):
                 continue
-            # A node that has just fallen silent counts already: else the one that makes it too many would be the last
-            # to be evicted.
+            # A node that has just gone silent already counts as not ready. Otherwise the node that pushes its zone over
+            # the threshold would still be evicted.
             zones.setdefault(plan.zone_of(node), []).append(
                 plan.ready_status(node) == "True" and not self._is_silent(node)
             )
@@ -148,7 +148,7 @@ class NodeLifecycleController:
             self._evictions.inc(zone, by=0)
 
     def _restart_grace_periods(self) -> None:
-        """After the whole cluster was cut off, each node gets a full grace period to report again."""
+        """Give each node a full grace period to report again, after the whole cluster was cut off."""
         for health in self._health.values():
             health.probed_at = self._clock.monotonic()
             health.lead_s = cluster_time.lead_s()
@@ -237,7 +237,7 @@ class NodeLifecycleController:
                 self._recorder.event(subject, events.WARNING, "NodeNotReady", "Node is not ready")
 
     def _note_stopped(self, node: k8s.Node, zone: str) -> None:
-        """Say once for each outage why the pods of a node stay where they are. (Upstream says it in its log alone.)"""
+        """Report once per outage why a node's pods are not evicted. Upstream only logs this."""
         name = meta.name(node)
         if name in self._stopped:
             return
@@ -253,7 +253,7 @@ class NodeLifecycleController:
         wanted = None if self._all_full else plan.no_execute_key(node)
         wait_s = 0.0
         if wanted is not None and not any(plan.has_no_execute(node, key) for key in (plan.NOT_READY, plan.UNREACHABLE)):
-            # Swapping one for the other evicts nobody anew; adding the first is what the zone's rate limits.
+            # The zone's rate limits only the first taint. Swapping one taint for the other evicts no further pods.
             zone = plan.zone_of(node)
             limiter = self._limiters.setdefault(zone, plan.Limiter(self._rates.normal))
             if limiter.rate <= 0:
@@ -264,7 +264,7 @@ class NodeLifecycleController:
         added_at = self._clock.wall() - self._skipped_s(self._observe(node))
         taints = plan.with_taints(node, plan.no_schedule_keys(node), wanted, added_at)
         if taints is not None:
-            # A merge patch guarded by the version we decided on: the list is replaced as a whole.
+            # A merge patch replaces the whole list, so it is guarded by the resourceVersion that we decided on.
             patch = {"metadata": {"resourceVersion": meta.resource_version(node)}, "spec": {"taints": taints}}
             await self._client.patch(resources.NODES, "", meta.name(node), patch, PatchType.MERGE)
         return Result(wait_s or None)

@@ -13,7 +13,7 @@ NOT_READY = PREFIX + "not-ready"
 UNREACHABLE = PREFIX + "unreachable"
 UNSCHEDULABLE = PREFIX + "unschedulable"
 
-# Which condition, with which status, means which NoSchedule taint.
+# Maps a condition and its status to a NoSchedule taint.
 CONDITION_TAINTS = {
     ("Ready", "False"): NOT_READY,
     ("Ready", "Unknown"): UNREACHABLE,
@@ -45,17 +45,17 @@ class Health:
 def observe(
     health: Health | None, node: k8s.Node, lease: k8s.Lease | None, now: float, wall: float, lead_s: float = 0.0
 ) -> Health:
-    """Any change of the lease, or of what the node says of its readiness, is a sign of life. `now` is monotonic."""
+    """Update a node's health. Any change of its lease or Ready heartbeat is a sign of life. `now` is monotonic."""
     ready = meta.condition(node, "Ready")
     heartbeat = (ready.get("lastHeartbeatTime") or "") + str(ready.get("status")) if ready else ""
     renewed = get_in(lease, "spec", "renewTime") or ""
     if health is None:
-        # A node that never posted anything has its grace from its creation, one we do not know yet from now.
+        # The grace period counts from the node's creation if it has never posted a status, and otherwise from now.
         created = meta.creation_timestamp(node)
         age_s = max(0.0, wall - timestamps.parse_time(created)) if ready is None and created else 0.0
         return Health(heartbeat, renewed, now - age_s, lead_s)
     if renewed == health.lease_renewed and ready_status(node) == "Unknown":
-        return health  # that is our own word, and none of the node's
+        return health  # This controller has set Unknown, so it is not a heartbeat from the node.
     if heartbeat != health.ready_heartbeat or renewed != health.lease_renewed:
         return Health(heartbeat, renewed, now, lead_s)
     return health
@@ -182,7 +182,7 @@ def zone_state(ready: Sequence[bool], unhealthy_threshold: float) -> ZoneState:
 
 @dataclass(frozen=True, slots=True)
 class Rates:
-    """Nodes per second, as flags give them."""
+    """The eviction rates from the flags, in nodes per second."""
 
     normal: float
     secondary: float
@@ -199,7 +199,7 @@ class Rates:
 
 @dataclass(slots=True)
 class Limiter:
-    """A token bucket of one: the first goes at once, the next after 1/rate seconds."""
+    """A token bucket of size one. The first token is available at once, and the next after 1/rate seconds."""
 
     rate: float = 0.1
     ready_at: float = field(default=float("-inf"))

@@ -1,1 +1,1 @@
-"""Claims find their volumes; volumes whose claim is gone are released and reclaimed; neither goes while it is used."""
+"""Binds claims to volumes, reclaims the volumes of deleted claims, and protects both while they are in use."""

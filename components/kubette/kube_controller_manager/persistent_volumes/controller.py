@@ -107,7 +107,7 @@ class PersistentVolumeBinder(QueueController):
             self._operations.begin(claim, "provision", step.provisioner)
             claim = await self._call(claim, step.provisioner)
         await self._set_claim_status(claim, plan.unbound_status(claim, step.phase))
-        # What is wanted in vain is said again from time to time, as a person who asks later sees no old events.
+        # A pending claim's event is repeated periodically, because old events expire.
         return DONE if step.phase == "Lost" else Result(self._sync_period_s)
 
     async def _bind(self, claim: k8s.PersistentVolumeClaim, volume: k8s.PersistentVolume) -> None:
@@ -155,7 +155,7 @@ class PersistentVolumeBinder(QueueController):
         return DONE
 
     async def _is_gone(self, reference: k8s.ObjectReference) -> bool:
-        """Ask the server whether the claim is gone, because a stale cache would cost the volume's data."""
+        """Ask the server whether the claim is gone, because a stale cache could get the volume's data deleted."""
         found = await get_if_present(
             self._client, resources.PERSISTENTVOLUMECLAIMS, reference["namespace"], reference["name"]
         )

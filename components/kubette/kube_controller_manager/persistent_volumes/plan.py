@@ -12,7 +12,7 @@ from kubette.kube_controller_manager.pods import is_terminal
 
 LOST_REFERENCE = "Bound claim has lost reference to PersistentVolume. Data on the volume is lost!"
 LOST_VOLUME = "Bound claim has lost its PersistentVolume. Data on the volume is lost!"
-# Provisioners that were part of Kubernetes once: who does their work since (csi-translation-lib).
+# Maps the former in-tree provisioners to the CSI drivers that have replaced them (csi-translation-lib).
 _MOVED_OUT = {
     "kubernetes.io/aws-ebs": "ebs.csi.aws.com",
     "kubernetes.io/azure-disk": "disk.csi.azure.com",
@@ -37,7 +37,7 @@ class Told:
 
 @dataclass(frozen=True, slots=True)
 class ClaimStep:
-    """The claim becomes Pending or Lost, or is bound to `volume`; otherwise `provisioner` is whose turn it is."""
+    """The next step for a claim. It becomes Pending or Lost, is bound to `volume`, or waits for `provisioner`."""
 
     phase: str = "Pending"
     volume: k8s.PersistentVolume | None = None
@@ -67,7 +67,7 @@ def for_claim(claim: k8s.PersistentVolumeClaim, world: World) -> ClaimStep:
     if found is not None:
         return ClaimStep("Bound", found)
     if _closest_match(claim, map(_soon_available, world.volumes), waits) is not None:
-        # Made together with the claim: its turn comes when the volume has its phase, and nothing is wrong until then.
+        # A matching volume was just created and has no phase yet. The claim waits for it without a warning.
         return ClaimStep()
     if (
         not class_of(claim)
@@ -175,7 +175,7 @@ class VolumeStep:
     phase: str
     reclaims: bool = False
     unreserved: k8s.PersistentVolume | None = None
-    asks: str = ""  # key of the claim whose turn it is
+    asks: str = ""  # the key of the claim to sync next
     has_wrong_mode: bool = False  # it is reserved for a claim of another volumeMode
 
 
@@ -227,7 +227,7 @@ def claim_status(claim: k8s.PersistentVolumeClaim, volume: k8s.PersistentVolume)
     """Return the status of a claim that is bound to this volume."""
     found = status(claim) | {"phase": "Bound", "accessModes": volume["spec"]["accessModes"]}
     previous_phase = status(claim).get("phase") or "Pending"
-    # Once the claim is bound, its capacity and its attributes class are the resizer's to change.
+    # Once the claim is bound, only the resizer changes its capacity and its attributes class.
     if previous_phase != "Bound":
         found["capacity"] = _usable_capacity(volume)
     if previous_phase == "Pending" and spec(volume).get("volumeAttributesClassName"):

@@ -19,7 +19,7 @@ VOLUME_FINALIZER = "kubernetes.io/pv-protection"
 
 
 def with_finalizer(obj: Kind, finalizer: str, wanted: bool) -> Kind:
-    """Pure: the object with the finalizer there, or not."""
+    """Pure: return the object with the finalizer added or removed."""
     left = [one for one in meta.finalizers(obj) if one != finalizer]
     return objects.with_metadata(obj, {"finalizers": [*left, finalizer] if wanted else left})
 
@@ -95,7 +95,8 @@ class ClaimProtection(QueueController):
                 )
         elif not protected:
             await self._client.update(resources.PERSISTENTVOLUMECLAIMS, with_finalizer(claim, CLAIM_FINALIZER, True))
-        elif self._reports_use and objects.status(claim).get("phase") == "Bound":  # Earlier, the binder is writing.
+        # The binder writes the status until the claim is bound.
+        elif self._reports_use and objects.status(claim).get("phase") == "Bound":
             await self._report_use(claim)
         return DONE
 

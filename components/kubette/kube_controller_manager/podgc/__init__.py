@@ -1,1 +1,1 @@
-"""Pods nobody else will delete: of nodes that are gone, unscheduled and deleted, or finished long ago."""
+"""Deletes the pods of deleted nodes, unscheduled terminating pods, and old finished pods."""

@@ -25,7 +25,7 @@ FAILURE_MESSAGES = {
 
 @dataclass(frozen=True, slots=True)
 class Removal:
-    """A pod to delete without grace. `fail` marks it Failed first, with this message."""
+    """A pod to delete without a grace period. `reason` and `message` are for its DisruptionTarget condition."""
 
     pod: k8s.Pod
     why: str

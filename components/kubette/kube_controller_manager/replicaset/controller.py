@@ -42,7 +42,7 @@ class ReplicaSetController(QueueController):
 
     def _set_updated(self, old: k8s.ReplicaSet, new: k8s.ReplicaSet) -> None:
         if meta.generation(old) == meta.generation(new):
-            self._pods_changed(key_of(new))  # mostly the echo of our own status
+            self._pods_changed(key_of(new))  # This is usually our own status update.
         else:
             self._controller.enqueue(new)
 
@@ -69,7 +69,7 @@ class ReplicaSetController(QueueController):
 
     def _pod_updated(self, old: k8s.Pod, new: k8s.Pod) -> None:
         if meta.is_being_deleted(new):
-            # Going is as good as gone: it counts no longer, and a grace period may be long.
+            # A terminating pod counts as deleted, because its grace period may be long.
             self._pod_deleted(new)
         old_key = self._owner_key(old)
         key = self._owner_key(new)
@@ -169,7 +169,7 @@ class ReplicaSetController(QueueController):
 
 
 class ReplicationControllerController(ReplicaSetController):
-    """The same for the older kind: its selector is a plain map of labels."""
+    """Reconciles the older ReplicationControllers, whose selector is a plain map of labels."""
 
     resource = resources.REPLICATIONCONTROLLERS.carrying(k8s.ReplicaSet)
     name = "replicationcontroller"

@@ -22,7 +22,7 @@ def claim_for(pod: k8s.Pod, entry: k8s.PodResourceClaim, template: k8s.ResourceC
 
 
 def _prefix(pod: str, entry: str) -> str:
-    """Long names are both shortened, in proportion, so that each can still be recognized."""
+    """Return the prefix of a claim's name. Long names are shortened in proportion, so that both stay recognizable."""
     prefix = f"{pod}-{entry}-"
     if len(prefix) <= _PREFIX_MAX:
         return prefix

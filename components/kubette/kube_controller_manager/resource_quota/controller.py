@@ -1,7 +1,7 @@
 """Recomputes what namespaces use of their quotas: when a quota changes, when something that it counts comes or goes,
 and every --resource-quota-sync-period.
 
-Admission has counted an object before it is stored; this controller repairs the sum and gives back what went away.
+Admission has counted an object before it is stored; this controller repairs the sum and subtracts deleted objects.
 """
 
 import asyncio
@@ -56,7 +56,7 @@ class ResourceQuotaController:
             self._controller.enqueue_after(meta.key(quota), SETTLE_S)
 
     def _updated(self, old: Object, new: Object) -> None:
-        # Metadata alone counts nothing: heartbeats of a thousand objects would be a thousand sums.
+        # Skip updates that do not affect usage. Otherwise every heartbeat would cause a recount.
         has_quota = self._quotas.store.by_index(NAMESPACE, meta.namespace(new))
         if has_quota and usage.counted_part(old) != usage.counted_part(new):
             self._changed(new)
@@ -131,7 +131,10 @@ class ResourceQuotaController:
         return cache
 
     async def _monitor(self, cache: Informer[Any], is_own: bool) -> None:
-        """No worker waits for a cache: that of a kind whose conversion webhook is down is never filled."""
+        """Queue all quotas once a cache has synced.
+
+        Workers must not wait for a cache, because it never syncs while its kind's conversion webhook is down.
+        """
         async with Scope() as scope:
             if is_own:
                 scope.start(cache.run())

@@ -11,7 +11,7 @@ from kubette.kube_controller_manager.objects import spec, status
 
 _BY_NAME = frozenset({"configmaps", "secrets", "replicationcontrollers", "resourcequotas"})
 DEVICE_CLASSES = "deviceclasses.resource.k8s.io"
-# Of these more than their number counts, so that their whole content is needed.
+# For these kinds a quota counts more than the number of objects, so their full content is needed.
 WHOLE = frozenset({"persistentvolumeclaims", "pods", counting.CLAIMS, DEVICE_CLASSES, "services"})
 _OF_PODS = frozenset(
     {"pods", "count/pods", "cpu", "memory", "ephemeral-storage"}

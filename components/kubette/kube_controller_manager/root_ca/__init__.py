@@ -1,1 +1,1 @@
-"""The cluster CA as the ConfigMap kube-root-ca.crt in every namespace: what pods trust the API server by."""
+"""Publishes the cluster's CA as kube-root-ca.crt in every namespace, so that pods can verify the API server."""

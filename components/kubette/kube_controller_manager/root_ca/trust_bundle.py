@@ -31,7 +31,7 @@ class TrustBundlePublisher(QueueController):
             await self._client.create(resources.CLUSTERTRUSTBUNDLES, "", {"metadata": {"name": name}, "spec": spec})
         elif existing["spec"] != spec:
             await self._client.update(resources.CLUSTERTRUSTBUNDLES, {**existing, "spec": spec})
-        # The bundle of a former CA goes last, so that the signer is never without one.
+        # The bundle of a former CA is deleted last, so that the signer is never without one.
         for other in self._bundles.list():
             if meta.name(other) != name:
                 await self._client.delete(resources.CLUSTERTRUSTBUNDLES, "", meta.name(other))

@@ -7,7 +7,7 @@ from kubette.kube_controller_manager.context import Context, QueueController
 from kubette.kube_controller_manager.persistent_volumes.protection import with_finalizer
 from kubette.kube_controller_manager.service_cidr import plan
 
-GRACE_S = 10.0  # until every API server knows that it takes no more addresses from it
+GRACE_S = 10.0  # By then, every API server has stopped allocating from a deleted range.
 
 
 class ServiceCIDRController(QueueController):

@@ -1,4 +1,4 @@
-"""Pure: whether a range may go: no address of a Service may be left without one."""
+"""Pure: decides whether a range may be deleted. Every Service address must remain in some range."""
 
 import ipaddress
 from collections.abc import Iterable, Sequence

@@ -40,7 +40,7 @@ class ServiceAccountController(QueueController):
                     resources.SERVICEACCOUNTS, name, {"metadata": {"name": NAME, "namespace": name}}
                 )
             except status.ApiError as error:
-                # It is there already (the cache lags), or the namespace began to go away just now.
+                # The account already exists and the cache lags, or the namespace has just begun to terminate.
                 if not status.is_already_exists(error) and not (
                     error.code == 403 and "being terminated" in error.message
                 ):

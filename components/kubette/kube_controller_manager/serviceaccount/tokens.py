@@ -41,7 +41,7 @@ def claims(account: k8s.ServiceAccount, secret: k8s.Secret) -> dict[str, str]:
 
 
 class Signer:
-    """Signs with the private key of a file: RSA or ECDSA, the key's id as the API server computes it."""
+    """Signs tokens with an RSA or ECDSA key from a file. The key's ID is computed as in the API server."""
 
     def __init__(self, key_file: str) -> None:
         from cryptography.hazmat.primitives import hashes, serialization
@@ -73,7 +73,7 @@ class Signer:
 class TokensController(QueueController):
     def __init__(self, context: Context) -> None:
         options = context.options
-        # Secrets of every namespace: this controller alone acts with the rights of the process itself, as upstream's.
+        # As upstream, this controller alone uses the process's own identity. It needs the Secrets of every namespace.
         self._client = context.root
         self._signer = Signer(options.service_account_private_key_file)
         self._ca = input_files.read(options.root_ca_file) if options.root_ca_file else b""

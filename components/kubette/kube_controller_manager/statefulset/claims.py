@@ -1,8 +1,7 @@
-"""Pure: whom the claims of a StatefulSet go with: `persistentVolumeClaimRetentionPolicy` as owner references
-(KEP-1847).
+"""Pure: turns a StatefulSet's `persistentVolumeClaimRetentionPolicy` into owner references (KEP-1847).
 
-A claim that is to go with the set is the set's; one of a pod that is scaled away is that pod's, and the garbage
-collector takes it once the pod is gone.
+The set owns the claims that are to be deleted with it. A pod that is removed by a scale-down owns its claims, so the
+garbage collector deletes them once the pod is gone.
 """
 
 from kubette.apimachinery import k8s, meta

@@ -95,7 +95,7 @@ class StatefulSetController(QueueController):
         current: k8s.ControllerRevision,
         update: k8s.ControllerRevision,
     ) -> BaseException | None:
-        """Return the error that ended the sync early. The status is written all the same."""
+        """Run the stages, and return the error that ended them early, if any. The status is still written."""
         for stage in decided.stages:
             for result in await pod_control.gather(
                 self._run_step(stateful_set, step, current, update) for step in stage

@@ -57,7 +57,7 @@ class Plan:
         status: k8s.StatefulSetStatus | None = None,
         check_after_s: float | None = None,
     ) -> None:
-        """The creations and deletions that are given make up the first stage."""
+        """Create a plan whose first stage has the given creations and deletions."""
         first: list[Step] = [Create(*one) for one in create]
         first += map(Delete, delete)
         self.stages = [first] if first else []
@@ -171,7 +171,10 @@ def _step_for(members: _Members, number: int, has_one_revision: bool) -> Step | 
 
 
 def _gets_update_revision(stateful_set: k8s.StatefulSet, number: int) -> bool:
-    """Only the partition holds a new pod back. A set without `rollingUpdate` counts its current replicas instead."""
+    """Return whether a new pod gets the update revision.
+
+    The partition decides that. A set without `rollingUpdate` uses the number of its current replicas instead.
+    """
     position = number - pods_of.start_ordinal(stateful_set)
     if _rolling_update(stateful_set) is not None:
         return position >= partition(stateful_set)
@@ -193,11 +196,11 @@ def _scale_in_order(plan: Plan, members: _Members, has_one_revision: bool) -> bo
     condemned = members.condemned()
     if not condemned:
         return True
-    # The claims come first, because they may have to go with their pods.
+    # The claims come first, because they may have to be deleted with their pods.
     plan.stages += [[Repair(pod)] for pod in condemned]
     highest = condemned[0]
     unavailable = [pod for pod in condemned if not members.is_available(pod)]
-    # An unavailable pod may only go when no pod below it is unavailable.
+    # An unavailable pod may only be deleted when no pod below it is unavailable.
     may_go = members.is_available(highest) or unavailable[-1] is highest
     if may_go and not meta.is_being_deleted(highest):
         plan.stages.append([Delete(highest)])
@@ -243,7 +246,10 @@ def _outdated_within(members: _Members, update: str, room: int) -> list[k8s.Pod]
 
 
 def _outdated_in_parallel(members: _Members, update: str, room: int) -> list[k8s.Pod]:
-    """To replace a pod that is unavailable anyway takes no room. So a broken revision cannot block its own repair."""
+    """Return the outdated pods to replace now.
+
+    Replacing an unavailable pod does not count against `room`, so a broken revision cannot block its own repair.
+    """
     outdated = _all_outdated(members, update)
     broken = [pod for pod in outdated if not members.is_available(pod)]
     if _rolling_update(members.stateful_set) is None:

@@ -23,7 +23,7 @@ class PodWriter:
         """Create the pod of an ordinal from a revision, after its claims."""
         pod = pods_of.new_pod(stateful_set, revision["data"]["spec"]["template"], meta.name(revision), number)
         if any(claims.is_stale(claim, stateful_set, meta.name(pod)) for claim in self._held(stateful_set, pod)):
-            return  # The claim goes with the pod before this one. Its deletion brings the next sync.
+            return  # The claim is being deleted with the previous pod. Its deletion triggers the next sync.
         try:
             await self._create_claims(stateful_set, pod)
             created = await self._client.create(resources.PODS, meta.namespace(pod), pod)

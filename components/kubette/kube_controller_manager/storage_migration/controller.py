@@ -11,7 +11,7 @@ from kubette.kube_controller_manager.context import Context, QueueController
 from kubette.kube_controller_manager.storage_migration import plan
 from kubette.kube_controller_manager.storage_migration.plan import Migration
 
-DISCOVERY_PATIENCE_S = 60.0  # A CRD may be as new as its migration.
+DISCOVERY_PATIENCE_S = 60.0  # A CRD may have been created together with its migration.
 _NAME = "storage-version-migrator-controller"
 _VERBS = ("update", "patch", "list")
 

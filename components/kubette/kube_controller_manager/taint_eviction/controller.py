@@ -18,7 +18,7 @@ log = logs.logger(__name__)
 
 
 class TaintEvictionController(QueueController):
-    """One key a pod. When it was first seen to be unwelcome is remembered; the taint's removal cancels."""
+    """Reconciles pods, and remembers when each first met a NoExecute taint. Removing the taint cancels the eviction."""
 
     def __init__(self, context: Context) -> None:
         self._client = context.client_of("node-controller")

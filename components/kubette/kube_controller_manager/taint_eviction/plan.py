@@ -6,7 +6,7 @@ from typing import cast
 from kubette.api.taints import toleration_matches
 from kubette.apimachinery import k8s, meta, timestamps
 
-# What the API server adds to pods that say nothing of it (DefaultTolerationSeconds).
+# The API server gives this default to pods without their own toleration (DefaultTolerationSeconds).
 DEFAULT_TOLERATION_S = 300.0
 OF_LOST_NODES = ("node.kubernetes.io/not-ready", "node.kubernetes.io/unreachable")
 
@@ -16,7 +16,11 @@ def no_execute(taints: Sequence[k8s.Taint]) -> list[k8s.Taint]:
 
 
 def tolerates(toleration: k8s.Toleration, taint: k8s.Taint) -> bool:
-    """ToleratesTaint: effect, key and (unless Exists) value agree; an empty key with Exists tolerates all."""
+    """Return whether a toleration matches a taint (upstream's ToleratesTaint).
+
+    The effect and the key must match, and so must the value unless the operator is Exists. An empty key with Exists
+    tolerates all taints.
+    """
     return toleration_matches(toleration, taint)
 
 
@@ -34,7 +38,7 @@ def stay_s(taints: Sequence[k8s.Taint], tolerations: Sequence[k8s.Toleration]) -
 
 
 def unwelcome_since(pod: k8s.Pod, taints: Sequence[k8s.Taint], wall: float) -> float:
-    """Return when the pod met the first of the taints, by the objects' own stamps; `wall` where they do not tell."""
+    """Return when the pod first met one of the taints, by the objects' timestamps. Without those, return `wall`."""
     added = min((timestamps.parse_time(t["timeAdded"]) for t in taints if t.get("timeAdded")), default=wall)
     placed = (meta.condition(pod, "PodScheduled") or {}).get("lastTransitionTime") or meta.creation_timestamp(pod)
     return min(wall, max(added, timestamps.parse_time(placed))) if placed else wall

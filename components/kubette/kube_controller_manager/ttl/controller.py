@@ -14,7 +14,7 @@ class TTLController(QueueController):
         self._nodes = context.informer(resources.NODES)
         self._controller = context.controller("ttlcontroller", self.reconcile, (self._nodes,))
         self._step = 0
-        # Nodes report all the time: those that do not change now learn of a new step with their next report.
+        # Nodes report their status regularly, so the other nodes get a new TTL with their next report.
         self._nodes.add_handler(Handler(self._controller.enqueue, lambda _, new: self._controller.enqueue(new)))
 
     async def reconcile(self, name: str) -> Result:

@@ -33,7 +33,7 @@ class VolumeAttributesClassProtection(QueueController):
             return DONE
         protected = plan.FINALIZER in meta.finalizers(found)
         wanted = not meta.is_being_deleted(found) or any(users.store.by_index(INDEX, name) for users in self._users)
-        # Nothing may be added to what is being deleted.
+        # No finalizer may be added to an object that is being deleted.
         if protected != wanted and (protected or not meta.is_being_deleted(found)):
             await self._client.update(resources.VOLUMEATTRIBUTESCLASSES, with_finalizer(found, plan.FINALIZER, wanted))
         return DONE

@@ -1,1 +1,1 @@
-"""Claims that ask for more than they have."""
+"""Handles the claims that request more storage than they have."""

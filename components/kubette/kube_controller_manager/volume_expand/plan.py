@@ -1,4 +1,4 @@
-"""Pure: whether a bound claim has become too small for its own wish."""
+"""Pure: decides whether a bound claim requests more than its capacity."""
 
 from kubette.apimachinery import k8s, quantity
 from kubette.kube_controller_manager.objects import spec, status
