@@ -31,7 +31,7 @@ class Cache:
         return self._nodes.get(name)
 
     def observe(self, observer: Observer) -> None:
-        """Tell it of all that is here, and of each change from now on."""
+        """Report the current contents to an observer, and then every change."""
         self._observer = observer
         for info in self._nodes.values():
             info.observer = observer

@@ -40,7 +40,7 @@ class Config:
 
 
 def load(options: Options) -> Config:
-    """Reads --config, and puts into `options` what it says of the connection and the election. Raises StartupError."""
+    """Read --config, and copy its connection and leader election settings into `options`. Raises StartupError."""
     of_flags: Object = {"clientConnection": {"qps": options.kube_api_qps, "burst": options.kube_api_burst}}
     try:
         document = decode(_read(options.config), config_fields.CONFIGURATION) if options.config else of_flags

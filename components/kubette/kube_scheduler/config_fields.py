@@ -71,7 +71,7 @@ CONFIGURATION = {
     ],
     "extenders": [_EXTENDER],
 }
-# A valid file is taken; the log says which of its fields have nothing to act on here.
+# A valid file is accepted, and the log names its fields that have no effect here.
 WITHOUT_EFFECT = {
     "parallelism": "all nodes are decided at once",
     "delayCacheUntilActive": "only the leader has a cache",

@@ -119,7 +119,7 @@ class Decider:
         )
 
     def _default_selector(self, pod: k8s.Pod) -> selectors.Selector:
-        """Matches the pods that belong together with this one: by its services and its controller."""
+        """Return a selector for the pods that share this pod's Services and controller."""
         namespace = meta.namespace(pod)
         labels = meta.labels(pod).items()
         served = (
@@ -142,7 +142,7 @@ class Decider:
         if self._on_arrays is None:
             if len(self.cache.nodes()) < ARRAYS_FROM_NODES:
                 return policy.profile
-            # no matrix is multiplied here; it would start a thread for each core
+            # We multiply no matrices, and OpenBLAS would start a thread for each core.
             os.environ.setdefault("OPENBLAS_NUM_THREADS", "1")
             from kubette.kube_scheduler.arrays.profile import ArrayProfile
             from kubette.kube_scheduler.arrays.table import Table
@@ -160,8 +160,8 @@ class Decider:
         with self.nominations.seen_by(pod, self.cache.node) as has_guests:
             refused = profile.rejections(pod, snapshot, snapshot.nodes)
         if has_guests:
-            # Who was promised a place may not come after all: what fits beside them must fit without them too (an
-            # affinity may have counted on them).
+            # Nominated pods may never arrive. So a pod must also fit without them, because its affinity may depend on
+            # them.
             refused = profile.rejections(pod, snapshot, snapshot.nodes) | refused
         return refused
 

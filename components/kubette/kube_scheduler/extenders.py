@@ -28,7 +28,7 @@ _TLS_FIELDS = {
 
 
 class Extender:
-    """Each verb raises SchedulingError."""
+    """A client of one extender. Each verb raises SchedulingError if it fails."""
 
     def __init__(self, config: Object, client: Client) -> None:
         self._config = config

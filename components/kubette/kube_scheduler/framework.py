@@ -1,4 +1,4 @@
-"""Pure: the scheduling framework: plugins filter nodes, score the rest, and their words explain a refusal.
+"""Pure: the scheduling framework: plugins filter nodes, score the rest, and explain a refusal.
 
 Counterpart upstream: pkg/scheduler/framework. A plugin's `pre_filter` and `pre_score` compute once per pod what every
 node needs. `Profile` asks them node by node, as upstream defines it; `arrays/` gives the same answers for all nodes at
@@ -53,7 +53,7 @@ def unresolvable(*reasons: str) -> Rejection:
 
 @dataclass(frozen=True, slots=True)
 class Storage:
-    """Claims and capacities by namespace/name, everything else by name."""
+    """The storage objects. Claims and capacities are keyed by namespace/name, and all others by name."""
 
     claims: dict[str, k8s.PersistentVolumeClaim] = field(default_factory=dict)
     volumes: dict[str, k8s.PersistentVolume] = field(default_factory=dict)
@@ -114,7 +114,7 @@ class SchedulingError(Exception):
 
 @dataclass(slots=True)
 class FitError(Exception):
-    """No node fits. `rejections` has one entry a node."""
+    """No node fits. `rejections` has one entry per node."""
 
     node_count: int
     rejections: dict[str, Rejection]
@@ -207,7 +207,10 @@ class Profile:
         return [sum(of_node) for of_node in zip(*scores, strict=True)]
 
     def winner(self, pod: k8s.Pod, snapshot: Snapshot, refused: dict[str, Rejection], lot: float) -> NodeInfo:
-        """Return the best node that was not refused, without scoring a single one. Raises FitError if there is none."""
+        """Return the best node that was not refused.
+
+        A sole candidate is not scored. Raises FitError if there is none.
+        """
         nodes = remaining(snapshot, refused)
         return nodes[0] if len(nodes) == 1 else drawn(nodes, self.totals(pod, snapshot, nodes), lot)
 

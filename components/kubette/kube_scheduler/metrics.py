@@ -31,7 +31,7 @@ class Metrics:
         self.preemption_victims = registry.histogram(
             "scheduler_preemption_victims", "Pods that one preemption chose to evict.", (), (1, 2, 4, 8, 16, 32, 64)
         )
-        # Each scheduler's own; their sum is shown.
+        # Each scheduler adds its queues here, and the metric shows their sum.
         self.queues: list[Callable[[], Mapping[str, int]]] = []
         registry.add(
             Table(

@@ -15,7 +15,7 @@ from kubette.stdx.mappings import get_in
 Amounts = dict[str, int]
 Key = TypeVar("Key")
 
-# What a container that asks for nothing is counted as when nodes are ranked (never when they are filtered).
+# The default requests of a container that has none. They count for scoring, but never for filtering.
 _RANKED_AT_LEAST = {"cpu": "100m", "memory": "200Mi"}
 AMOUNT_MAX = 2**55  # 32 PiB. More counts as this, so that a hundred times a sum of two is an int64.
 

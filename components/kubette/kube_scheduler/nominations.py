@@ -1,7 +1,7 @@
 """Pure: room that was made for a pod is kept for it until it is bound (upstream: backend/queue/nominator.go).
 
-A preemptor has no node while its victims end. To everyone who is not more important than it, it counts as being there
-already: else the victim's replacement would take the place, again and again.
+A preemptor has no node while its victims end. Pods of the same or a lower priority treat it as already there. Otherwise
+the victim's replacement would take the place, again and again.
 """
 
 import contextlib

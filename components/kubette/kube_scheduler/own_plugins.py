@@ -1,7 +1,7 @@
 """Plugins of other Python packages: subclasses of `framework.Plugin`, named in the entry-point group
 `kubette.scheduler_plugins`.
 
-What such a plugin raises, or answers against the rules, is an error of that one pod's attempt; the scheduler goes on.
+If such a plugin raises or returns an invalid result, only that pod's attempt fails. The scheduler keeps running.
 """
 
 import operator

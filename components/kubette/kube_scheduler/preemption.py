@@ -27,7 +27,7 @@ class Candidate:
 
 @dataclass(frozen=True, slots=True)
 class Verdict:
-    """Candidates, the cheapest first, or none and why."""
+    """The candidates for preemption, cheapest first, or the reason why there are none."""
 
     candidates: Sequence[Candidate]
     message: str

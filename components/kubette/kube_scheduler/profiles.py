@@ -61,7 +61,7 @@ _MADE_OF_ARGUMENTS: tuple[type[Plugin], ...] = (
 
 
 class ProfileError(Exception):
-    """The entry asks for what cannot be."""
+    """The profile's configuration is invalid."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -125,7 +125,7 @@ def build(
             {name: weight for name, weight in everywhere.items() if point in points_of[name]}, changes.get(point, {})
         )
         named = _named(changes.get(point, {}), "enabled")
-        # Those that are named again come first, new ones last.
+        # Inherited plugins that are listed again come first, and new plugins come last.
         enabled[point] = {name: weight for name, weight in named.items() if name in inherited} | inherited | named
     name = entry.get("schedulerName") or DEFAULT_SCHEDULER
     if not enabled["queueSort"]:

@@ -31,7 +31,7 @@ class Waiting:
 
 @dataclass(slots=True)
 class SchedulingQueue:
-    """Three places a pod can be in, and the count of those that a gate keeps out; `pop` takes from the active one."""
+    """Holds the active, backing-off and unschedulable pods, and counts the gated ones. `pop` takes an active pod."""
 
     initial_backoff_s: float = INITIAL_BACKOFF_S
     max_backoff_s: float = MAX_BACKOFF_S
@@ -40,9 +40,10 @@ class SchedulingQueue:
     _active_keys: set[str] = field(default_factory=set)
     _backoff: dict[str, float] = field(default_factory=dict)  # key -> when it may be tried
     _unschedulable: dict[str, float] = field(default_factory=dict)  # key -> since when
-    _in_flight: set[str] = field(default_factory=set)  # those of them during whose attempt nothing has changed
+    # pods being tried, if nothing has changed since their attempt began
+    _in_flight: set[str] = field(default_factory=set)
     _watching_pods: set[str] = field(default_factory=set)  # tried, and another pod's arrival may let them fit
-    _due: float = math.inf  # nothing is due before
+    _due: float = math.inf  # Nothing is due before this time.
     _gated: set[str] = field(default_factory=set)
     _sequence: int = 0
 
@@ -155,7 +156,7 @@ class SchedulingQueue:
             self._due = min(self._due, due)
 
     def advance(self, now: float) -> None:
-        """Activate what has backed off, and what has been unschedulable for too long."""
+        """Activate the pods whose back-off is over, and those that have been unschedulable for too long."""
         if now < self._due:
             return
         self._due = math.inf

@@ -41,8 +41,8 @@ if TYPE_CHECKING:
 
 log = logs.logger(__name__)
 
-WRITES_MAX = 32  # bindings and conditions in the air at once
-_TURN_S = 0.01  # pods that wait are decided one after another for this long, then watches and bindings have their turn
+WRITES_MAX = 32  # bindings and conditions in flight at once
+_TURN_S = 0.01  # The loop schedules pods for this long, and then lets watches and bindings run.
 
 
 class Scheduler:
@@ -185,7 +185,7 @@ class Scheduler:
                     scope.start(self._unschedulable(waiting, str(failure), candidate), "unschedulable pod")
                 return
             if not self._queue.holds(waiting):
-                return  # It went while an extender was asked.
+                return  # The pod was deleted during a call to an extender.
             devices = self._devices.reserve(policy, pod, node)
         except SchedulingError as error:
             scope.start(self._failed(waiting, str(error)), "failed pod")
@@ -242,7 +242,7 @@ class Scheduler:
         except (*FAILURES, SchedulingError) as error:
             if devices is not None:
                 await self._devices.unreserve(devices)
-            # Else it is gone, and its name may be another pod's by now.
+            # Otherwise the pod is gone, and another pod may have its name by now.
             if self._queue.holds(waiting):
                 self._cache.forget_pod(key)
                 # The assumed room is free again, and another pod may have been refused for the lack of it.

@@ -14,7 +14,7 @@ BIND_TIMEOUT_S = 600.0  # upstream's bindTimeoutSeconds
 
 
 class BindError(SchedulingError):
-    """The claims were not bound; the pod is to be decided anew."""
+    """The claims were not bound, so the pod must be scheduled again."""
 
     def __str__(self) -> str:
         return f'running PreBind plugin "VolumeBinding": binding volumes: {super().__str__()}'
@@ -51,7 +51,7 @@ class VolumeBinder:
         try:
             async with asyncio.timeout(timeout_s):
                 while self._is_wanted(pod):
-                    # Both kinds are asked each time: one that failed must not wait for the other.
+                    # Check every claim each time, so that a pending one does not hide another's failure.
                     if all([*map(self._is_bound, reserved), *(self._is_provided(claim, node) for claim in told)]):
                         return
                     await self._change.wait()
@@ -77,7 +77,7 @@ class VolumeBinder:
         is_bound = self._is_bound(told)
         now = self._claims.get(meta.key(told)) or told
         if int(meta.resource_version(now)) < int(meta.resource_version(told)):
-            return False  # The cache has not seen our own word yet.
+            return False  # The cache has not seen our own write yet.
         if meta.annotations(now).get(volumes.SELECTED_NODE) != node:
             raise BindError(f'provisioning failed for PVC "{meta.name(told)}"')
         return is_bound

@@ -1,5 +1,4 @@
-"""The machine's half of `kubette why`: decides one pod as a kube-scheduler that runs here would, and tells every step
-as JSON.
+"""The machine's half of `kubette why`. It prints, as JSON, how the local kube-scheduler would place one pod.
 
 It is a process of its own with that scheduler's flags, files and credentials, so the scheduler needs no further
 endpoint and is not held up.

@@ -1,4 +1,5 @@
-"""Pure: the plugins' answers for all nodes at once, by numpy. Only a scheduler that has many nodes imports this.
+"""Pure: runs the plugins on all nodes at once, with numpy. Only a scheduler that has many nodes imports this.
 
-`plugins/` is the definition, one node at a time; a test holds the two to the same words and scores on random clusters.
+`plugins/` is the definition, one node at a time; a test checks that both give the same messages and scores on random
+clusters.
 """

@@ -1,7 +1,7 @@
-"""Pure: what a plugin's array form is given, and what it answers.
+"""Pure: the inputs and results of a plugin's array form.
 
 A filter yields masks over all rows, each with its reason; a node's first one counts. A scorer is given the rows that
-fit and answers their normalized scores, or None where the plugin would skip the pod.
+fit and returns their normalized scores, or None where the plugin would skip the pod.
 """
 
 from collections.abc import Iterator

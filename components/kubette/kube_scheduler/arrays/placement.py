@@ -1,4 +1,4 @@
-"""Pure: the plugins that look at a node's own marks: cordon, taints, labels, ports, images."""
+"""Pure: the plugins that look at a node's own properties: cordon, taints, labels, ports, images."""
 
 from collections.abc import Callable, Hashable
 
@@ -79,7 +79,7 @@ def _matching(term: k8s.NodeSelectorTerm, table: Table) -> Array:
             )
             > 0
         )
-    # Each pod of a DaemonSet names another node: that is not worth a column.
+    # Each pod of a DaemonSet names a different node, so a cached column would not be reused.
     for field in fields:
         named = table.everywhere(False)
         named[[table.rows[name] for name in field.get("values") or () if name in table.rows]] = True

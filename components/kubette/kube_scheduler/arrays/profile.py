@@ -1,4 +1,4 @@
-"""Pure: a profile that answers from the table.
+"""Pure: a profile that computes its results from the table.
 
 A plugin without an array form (volumes, a user's own) is asked about the nodes that are left.
 """

@@ -23,7 +23,7 @@ def filter_fit(plugin: NodeResourcesFit, cycle: Cycle) -> Refusals:
         lacks += [wanted > have - table.requested(name), wanted > have]
     lacking = np.array(lacks)
     unexplained = np.asarray(lacking.any(axis=0))
-    # Nodes that lack the same get the words of the first of them.
+    # Nodes that lack the same resources share the rejection of the first such node.
     while unexplained.any():
         first = int(unexplained.argmax())
         alike = (lacking == lacking[:, first : first + 1]).all(axis=0)

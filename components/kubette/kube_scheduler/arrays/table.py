@@ -19,7 +19,7 @@ from kubette.kube_scheduler.plugins.inter_pod_affinity import Wishes
 
 Array = NDArray[Any]
 
-COLUMNS_MAX = 1024  # 40 MB at 5,000 nodes; the one that was not asked for the longest goes
+COLUMNS_MAX = 1024  # This takes 40 MB at 5,000 nodes. The least recently used column is evicted.
 
 
 @dataclass(slots=True)
@@ -44,12 +44,12 @@ class _Changes:
 
 
 class Table:
-    """An observer of the cache. The arrays that it hands out are its own: to be read, and not kept."""
+    """Observes the cache. It returns its own arrays, so callers must neither change nor keep them."""
 
     def __init__(self) -> None:
         self.nodes: list[NodeInfo] = []
         self.rows: dict[str, int] = {}
-        self.wishing: dict[Wishes, dict[NodeInfo, int]] = {}  # how many pods of each node have these wishes
+        self.wishing: dict[Wishes, dict[NodeInfo, int]] = {}  # how many pods of each node have these affinity terms
         self._labelled: dict[tuple[str, str], dict[NodeInfo, int]] = {}  # and how many have this label
         self._of_nodes = _Changes()
         self._of_anything = _Changes()
@@ -94,7 +94,7 @@ class Table:
     ) -> tuple[Array, dict[Key, int]]:
         """Do the same for answers that are not numbers. Return each node's code, and the code of each answer."""
         column = self._column(question)
-        if len(column.codes) > 2 * len(self.nodes):  # most are of nodes that are gone
+        if len(column.codes) > 2 * len(self.nodes):  # Most codes belong to deleted nodes.
             column.codes = {}
             column.computed_at = 0
         codes = column.codes
@@ -139,7 +139,7 @@ class Table:
         return np.asarray((domains == codes.get(value, -1)) & self.has_label(key))
 
     def domains(self, key: str) -> Array:
-        """Nodes with the same value of this label have the same number."""
+        """Return each node's domain as a number. Nodes with the same value of this label get the same number."""
         return self._label(key)[0]
 
     def _label(self, key: str) -> tuple[Array, dict[str, int]]:

@@ -27,7 +27,7 @@ _CLAIMS = resources.RESOURCECLAIMS
 
 
 class _TimedOut(SchedulingError):
-    """The cache did not show in time what was awaited."""
+    """The cache did not show the expected change in time."""
 
 
 @dataclass(slots=True)

@@ -25,7 +25,7 @@ class Offer:
     extended: extended_resources.Plan | None = None
 
     def score(self) -> int:
-        """Earlier entries of `firstAvailable` are better."""
+        """Return the offer's score. Earlier entries of `firstAvailable` score higher."""
         options = {pick.option for pick in self.picks if pick.option.name != pick.option.request}
         return sum(_OPTIONS_MAX - option.rank for option in options)
 
@@ -52,7 +52,10 @@ class Demand:
     """Describes the devices that a pod needs. It is valid as long as the inventory does not change."""
 
     def __init__(self, pod: k8s.Pod, inventory: Inventory, binding_deadline: float = 0.0) -> None:
-        """A claim that was allocated before `binding_deadline` must be ready for binding. Raises ClaimError."""
+        """Collect the pod's claims and their requests. Raises ClaimError.
+
+        A claim that was allocated before `binding_deadline` must be ready for binding.
+        """
         self._pod = pod
         self._inventory = inventory
         self._binding_deadline = binding_deadline

@@ -12,7 +12,7 @@ ANNOTATION = device_claims.EXTENDED_RESOURCE_CLAIM
 
 @dataclass(frozen=True, slots=True)
 class Plan:
-    """The claim has no name yet. `mappings` say which container gets the devices of which request."""
+    """A planned claim, still without a name. `mappings` say which container gets the devices of which request."""
 
     claim: k8s.ResourceClaim
     mappings: list[k8s.ContainerExtendedResourceRequest]

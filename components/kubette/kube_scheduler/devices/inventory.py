@@ -17,7 +17,10 @@ PoolId = tuple[str, str]
 
 
 class Inventory:
-    """A claim holds its devices from the moment that the scheduler decides, before the API server knows of it."""
+    """Tracks the devices and the claims that hold them.
+
+    A claim holds its devices from the moment that the scheduler decides, before the API server knows of it.
+    """
 
     def __init__(self, serves_extended_resources: bool = False) -> None:
         self.classes: dict[str, k8s.DeviceClass] = {}

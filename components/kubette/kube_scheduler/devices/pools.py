@@ -24,7 +24,7 @@ class Device:
     taints: list[k8s.DeviceTaint]
     counters: Counters
     is_shareable: bool
-    verdicts: dict[str, bool] = field(default_factory=dict)  # What selectors have said of it, by expression.
+    verdicts: dict[str, bool] = field(default_factory=dict)  # Cached selector results, by expression.
 
     def attribute(self, qualified: str) -> k8s.DeviceAttribute | None:
         attributes: dict[str, k8s.DeviceAttribute] = self.spec.get("attributes") or {}

@@ -25,7 +25,7 @@ from kubette.kube_scheduler.node_info import NodeInfo
 if TYPE_CHECKING:
     from kubette.kube_scheduler.devices.demand import Demand
 
-# What the plugin says when preemption is looked at: it had nothing to give back.
+# The plugin reports this during preemption if it has no claim to free.
 NOTHING_TO_DEALLOCATE = "no new claims to deallocate"
 BINDING_TIMEOUT_S = 600.0
 

@@ -83,7 +83,7 @@ class Wishes:
 
     near: tuple[Term, ...]
     far: tuple[Term, ...]
-    preferred: tuple[tuple[Term, int], ...]  # a negative weight keeps away
+    preferred: tuple[tuple[Term, int], ...]  # A negative weight means anti-affinity.
 
     @classmethod
     def of(cls, pod: k8s.Pod) -> "Wishes":
@@ -103,7 +103,7 @@ class Wishes:
 @dataclass(slots=True)
 class _Required:
     wishes: Wishes
-    near: set[Domain] = field(default_factory=set)  # domains with a pod that is all that ours wants to be near
+    near: set[Domain] = field(default_factory=set)  # domains with a pod that matches all our affinity terms
     far: set[Domain] = field(default_factory=set)  # domains with a pod that ours keeps away from
     refused: set[Domain] = field(default_factory=set)  # domains whose pods keep away from ours
     first_of_group: bool = False

@@ -114,14 +114,17 @@ class NodeResourcesFit(Plugin):
 
 class NodeResourcesBalancedAllocation(Plugin):
     def __init__(self, args: Object | None = None, scores_the_change: bool = False) -> None:
-        """Since 1.36 the score is how much the pod improves a node's balance. Before, it was the resulting balance."""
+        """Set the plugin up.
+
+        Since 1.36 the score is how much the pod improves a node's balance. Before, it was the resulting balance.
+        """
         super().__init__(args)
         self.scores_the_change = scores_the_change
 
     def pre_score(self, pod: k8s.Pod, snapshot: Snapshot, nodes: Sequence[NodeInfo]) -> Amounts | Skip:
         asked = requests(pod)
         wanted = {name: asked.get(name, 0) for name in _weights(self.args.get("resources"), asked)}
-        # A pod that asks for nothing balances nothing.
+        # A pod without requests does not change the balance.
         return wanted if any(wanted.values()) else SKIP
 
     def score(self, state: Amounts, pod: k8s.Pod, node: NodeInfo) -> int:

@@ -10,7 +10,7 @@ from kubette.kube_scheduler.node_info import NodeInfo
 class TaintToleration(Plugin):
     def __init__(self, release: Release) -> None:
         super().__init__()
-        # Later releases keep a node's taints from those who may read only the pod.
+        # Later releases hide a node's taints from users who may read only the pod.
         self._names_the_taint = release < Release(1, 34, 2)
 
     def filter(self, state: None, pod: k8s.Pod, node: NodeInfo) -> Rejection | None:

@@ -25,7 +25,7 @@ LOST = "node(s) unavailable due to one or more pvc(s) bound to non-existent pv(s
 
 @dataclass(frozen=True, slots=True)
 class Wanted:
-    """A pod's claims, apart by what is still to be done for them."""
+    """A pod's claims, grouped by what still has to be done for them."""
 
     bound: tuple[k8s.PersistentVolumeClaim, ...] = ()
     waiting: tuple[k8s.PersistentVolumeClaim, ...] = ()
@@ -106,7 +106,7 @@ class VolumeBinding(Plugin):
         return state if isinstance(state, Wanted) and state.waiting else SKIP
 
     def score(self, state: Wanted, pod: k8s.Pod, node: NodeInfo) -> int:
-        """Volumes that have to be provisioned count only if the pod gets no existing volume on the node."""
+        """Score the node's storage. Volumes to provision count only if the pod gets no existing volume there."""
         found = choice(state, node) or Choice()
         shape = self.args.get("shape") or storage_scores.DEFAULT_SHAPE
         if found.reserve:
@@ -148,7 +148,7 @@ def choice(state: Wanted, node: NodeInfo) -> Choice | None:
     reserve: list[tuple[k8s.PersistentVolumeClaim, k8s.PersistentVolume]] = []
     provision = []
     for claim in sorted(state.waiting, key=volumes.requested):
-        # A provisioner that was told a node makes the volume there, if it has not given up.
+        # Once a node is selected, the provisioner creates the volume there, unless it gives up.
         chosen_before = meta.annotations(claim).get(volumes.SELECTED_NODE)
         if chosen_before and chosen_before != node.name:
             return None

@@ -1,7 +1,7 @@
 """Pure: VolumeRestrictions: a claim that is `ReadWriteOncePod` is for one pod of the whole cluster (upstream:
 plugins/volumerestrictions).
 
-Its other half, about disks of clouds that one node may attach, has no meaning here: no machine can attach one.
+The plugin's checks of cloud disks that only one node may attach are left out, because no machine can attach one.
 """
 
 from kubette.api import volumes

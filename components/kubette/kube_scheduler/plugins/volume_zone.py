@@ -5,7 +5,7 @@ from kubette.apimachinery import k8s, meta
 from kubette.kube_scheduler.framework import SKIP, Plugin, Rejection, Skip, Snapshot, unresolvable
 from kubette.kube_scheduler.node_info import NodeInfo
 
-# Each label, and the one that stands for it today.
+# Maps each label to its current equivalent.
 _LABELS = {
     f"{prefix}.kubernetes.io/{kind}": f"topology.kubernetes.io/{kind}"
     for prefix in ("topology", "failure-domain.beta")
