@@ -1,4 +1,4 @@
-"""coredns's place: the names of the cluster, and everybody else's by asking upstream.
+"""The counterpart of CoreDNS. It resolves the cluster's names, and forwards other queries to upstream servers.
 
 Cluster DNS has a chain of plugins for each server block, in CoreDNS's order (`blocks.py`). A reload builds the new
 configuration beside the old one, and keeps the sockets. dnslib reads and writes all DNS messages. dnspython only parses

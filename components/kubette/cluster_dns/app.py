@@ -1,4 +1,4 @@
-"""The life of the process: it serves the Corefile, and with the plugin reload it follows changes of that file."""
+"""Runs the process. It serves the Corefile, and follows changes of that file if the reload plugin is enabled."""
 
 import asyncio
 import contextlib
@@ -57,7 +57,7 @@ class _Server:
             "coredns_reload_failed_total", "How often a changed Corefile could not be loaded."
         )
         self._tasks: list[asyncio.Task[None]] = []
-        self._last_read = ""  # A bad edit is reported once, and not at every look.
+        self._last_read = ""  # A bad edit is reported once, and not at every check.
 
     async def start(self) -> None:
         unmatched: list[str] = []
@@ -129,5 +129,5 @@ def _cancel(tasks: Sequence[asyncio.Task[None]]) -> None:
 
 
 def _digest(blocks: Sequence[Block]) -> str:
-    """Comments and white space do not count. The imported files do."""
+    """Return a hash of the configuration. It covers imported files, but not comments or white space."""
     return hashlib.sha512(repr(blocks).encode()).hexdigest()

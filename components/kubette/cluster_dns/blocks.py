@@ -102,7 +102,7 @@ def _prepare_kubernetes(made: Chain, directive: Directive, block: Block) -> None
 
 
 def _root(block: Block) -> Path:
-    """Return the directory in which relative paths begin."""
+    """Return the base directory for relative paths."""
     directive = block.last("root")
     if directive is None:
         return Path()

@@ -21,7 +21,7 @@ class Outcome:
     response: Response
     plugin: str
     has_failed: bool = False
-    error: str = ""  # The plugin errors logs this.
+    error: str = ""  # The `errors` plugin logs this.
 
 
 def failure(rcode: int, plugin: str = "", error: str = "") -> Outcome:

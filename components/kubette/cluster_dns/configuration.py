@@ -35,7 +35,7 @@ class Address:
 class Configuration:
     """The servers and tasks of one Corefile.
 
-    `jobs` keep data current. `checks` run when the sockets are open. `http` has the names of plugins.
+    `jobs` keep data current. `checks` run when the sockets are open. `http` names the plugins at each address.
     """
 
     dns: dict[Address, Dispatcher] = field(default_factory=dict)

@@ -33,7 +33,7 @@ def lacking(what: str) -> str:
 
 @dataclass(slots=True)
 class Directive:
-    """One plugin: its arguments and its block, a list of words a line."""
+    """One plugin's arguments and block. The block has a list of words for each line."""
 
     name: str
     arguments: list[str]
@@ -46,7 +46,7 @@ class Directive:
 
     @contextlib.contextmanager
     def reading(self, line: list[str] | None = None) -> Iterator[None]:
-        """Give a ValueError the plugin's name, and the place of the directive or of one line of its block."""
+        """Add the plugin's name to a ValueError, with the position of the directive or of one line of its block."""
         try:
             yield
         except ValueError as error:

@@ -42,7 +42,7 @@ def error_at(place: str, message: str) -> CorefileError:
 
 @contextlib.contextmanager
 def reading(place: str) -> Iterator[None]:
-    """Give a ValueError the file and line that were being read."""
+    """Add the current file and line to a ValueError."""
     try:
         yield
     except ValueError as error:

@@ -19,7 +19,7 @@ class Key:
 
 @dataclass(frozen=True, slots=True)
 class Port:
-    """The name and the protocol are in lower case. A port without a number gets no SRV record."""
+    """A port, with its name and protocol in lower case. A port without a number gets no SRV record."""
 
     name: str = ""
     protocol: str = ""
@@ -57,7 +57,7 @@ def _ports(listed: Sequence[k8s.ServicePort | k8s.EndpointPort] | None) -> tuple
     for port in listed or ():
         protocol = port.get("protocol") or "TCP"
         ports.append(Port((port.get("name") or "").lower(), protocol.lower(), port.get("port")))
-    # Without any port the addresses must still be found.
+    # The addresses must resolve even if there are no ports.
     return tuple(ports) or (Port(),)
 
 
@@ -97,7 +97,7 @@ class _Index:
 
 
 class Directory:
-    """The informers write to it, and the zone reads from it."""
+    """Indexes the Services, endpoints and pods. The informers write to it, and the zone reads from it."""
 
     def __init__(self) -> None:
         self.services: dict[Key, Service] = {}

@@ -93,7 +93,7 @@ def parse_record(buffer: dnslib.DNSBuffer) -> dnslib.RR:
     name = buffer.decode_name()
     kind, record_class, ttl_s, length = buffer.unpack("!HHIH")
     if kind == QTYPE.OPT:
-        # Its options concern one hop only (RFC 6891 §6.2.6), so they are passed over.
+        # Its options concern one hop only (RFC 6891 §6.2.6), so they are skipped.
         buffer.get(length)
         return dnslib.RR(name, kind, record_class, ttl_s, [])
     type_name = QTYPE.get(kind)
@@ -124,7 +124,7 @@ class _Compressed(dnslib.DNSBuffer):  # type: ignore[misc]
 
 
 def pack(query: dnslib.DNSRecord, response: Response, is_tcp: bool) -> bytes:
-    """Names are compressed only if the response does not fit otherwise. Then as many records are kept as fit."""
+    """Encode a response. If it is too large, compress its names, and then keep as many records as fit."""
     option = edns(query)
     offered = option.rclass if option is not None else 0
     bytes_max = TCP_BYTES_MAX if is_tcp else max(offered, UDP_BYTES_MIN)

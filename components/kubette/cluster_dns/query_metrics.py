@@ -33,7 +33,7 @@ _SIZE_BUCKETS = (0, 100, 200, 300, 400, 511, 1023, 2047, 4095, 8291, 16000, 3200
 
 
 class QueryMetrics:
-    """Told of every query with its answer."""
+    """Records the metrics of each query and its response."""
 
     def __init__(self, registry: Registry) -> None:
         self._where = ("dns://:53", ".", "")
@@ -96,7 +96,7 @@ class QueryMetrics:
         self._response_size.observe(answered_bytes, *self._where, proto)
 
     def looked_up(self, is_cached: bool, is_denial: bool = False) -> None:
-        """Count a look into the cache."""
+        """Count a cache lookup."""
         server, zone, view = self._where
         self._cached.inc(server, zone, view)
         if is_cached:

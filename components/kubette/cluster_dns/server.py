@@ -10,7 +10,7 @@ from kubette.stdx import ip_family, own_addresses, system_errors
 from kubette.stdx.tasks import Scope
 
 _TCP_IDLE_S = 10.0
-_IN_FLIGHT_MAX = 4096  # queries beyond are dropped: the client asks again
+_IN_FLIGHT_MAX = 4096  # Further queries are dropped, and their clients retry.
 
 
 class Resolver(Protocol):
@@ -49,7 +49,8 @@ async def _serve_tcp(resolver: Resolver, reader: asyncio.StreamReader, writer: a
             async with asyncio.timeout(_TCP_IDLE_S):
                 length = int.from_bytes(await reader.readexactly(2), "big")
                 reply = await resolver.resolve(await reader.readexactly(length), tcp=True, client=client)
-            if reply is None or writer.is_closing():  # reset while we looked: uvloop raises when it is written to
+            # The client may reset the connection during the lookup, and uvloop then raises on a write.
+            if reply is None or writer.is_closing():
                 break
             writer.write(len(reply).to_bytes(2, "big") + reply)
             await writer.drain()

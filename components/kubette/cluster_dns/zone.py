@@ -21,12 +21,12 @@ Data = str | tuple[int, int, int, str]
 
 @dataclass(frozen=True, slots=True)
 class Record:
-    """The data is an address, a name or a text. For SRV it is priority, weight, port and target."""
+    """A DNS record. Its data is an address, a name or a text, or for SRV the priority, weight, port and target."""
 
     name: str
     type: str
     data: Data
-    ttl_s: int | None = None  # None is the plugin's TTL.
+    ttl_s: int | None = None  # None means the plugin's TTL.
 
 
 @dataclass(slots=True)
@@ -50,7 +50,7 @@ class Options:
     pods_verified: bool = False
     endpoint_pod_names: bool = False
     ignore_empty_service: bool = False
-    exposed_namespaces: frozenset[str] = frozenset()  # Empty exposes all.
+    exposed_namespaces: frozenset[str] = frozenset()  # An empty set exposes all namespaces.
 
 
 @dataclass(frozen=True, slots=True)

@@ -76,10 +76,9 @@ async def serve(options: config.Options) -> None:
 
 
 async def _serve(app: web.Application, host: str, port: int, failure: str, hard_fail: bool = False) -> None:
-    """Serve for ever.
+    """Serve HTTP until cancelled.
 
-    A port that somebody has is waited for, as upstream does: without rules services do not answer, without this port
-    nobody looks after them.
+    As upstream, a port that is in use is retried. Services need the rules, but only monitoring needs this port.
     """
     async for _ in polling.Attempts(pause=PORT_RETRY_S):
         try:
@@ -118,7 +117,7 @@ async def _backend(mode: str, family: Family, settings: Config, scope: Scope, re
     with_nftables = Nftables(pods, settings.masquerade_all, family)
     in_kernel: dict[str, Backend] = {"iptables": with_iptables, "nftables": with_nftables}
     chosen = in_kernel.get(mode) or Userspace(scope, family)
-    # What another mode has left would come first.
+    # Rules that another mode has left behind would take precedence.
     for other in (with_iptables, with_nftables):
         if settings.cleanup or other is not chosen:
             with contextlib.suppress(OSError, IptablesError):

@@ -21,7 +21,7 @@ Name = tuple[str, str]  # namespace and name
 
 
 class HealthChecks:
-    """A server a port, as Services come and go."""
+    """Runs one server per health check port, and starts and stops them as Services change."""
 
     def __init__(self, is_healthy: Callable[[], bool]) -> None:
         self._is_healthy = is_healthy

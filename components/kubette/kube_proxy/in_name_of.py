@@ -1,9 +1,11 @@
-"""Sockets that speak in the name of a client: what is relayed to a pod comes from the pod that asked, as iptables would
-have it, and network policies judge the true pair.
+"""Opens sockets that have a client's address as their source.
 
-A socket may have an address that is not this machine's (IP_TRANSPARENT). The answers to that address must come here and
-not to its owner: the kernel marks the connection when it begins and the packets that belong to it, and a rule routes
-marked ones to this machine. Needs nf_tables; without it relays speak in their own name.
+A relayed connection then comes from the client pod, as it would with iptables, so network policies see the real pair of
+pods.
+
+IP_TRANSPARENT lets a socket use an address that is not this machine's. Responses to that address must come here and not
+to its owner. So the kernel marks the connection and its packets, and a rule routes marked packets to this machine. This
+needs nf_tables. Without it, relays use their own address.
 """
 
 import socket
@@ -17,7 +19,7 @@ from kubette.stdx.netlink import Netlink
 TABLE = "kubette-relays"
 ANSWER_MARK = 0x10000
 ROUTES = 0x8000  # the number of the routing table
-_RULE_PRIORITY = 100  # before the main table, whose default route knows everybody
+_RULE_PRIORITY = 100  # before the main table, whose default route matches everything
 _TRANSPARENT = {IPV4: (socket.SOL_IP, 19), IPV6: (socket.IPPROTO_IPV6, 75)}
 _BEFORE_ROUTING = -150
 
@@ -38,7 +40,7 @@ def prepare(family: Family = IPV4) -> None:
 
 
 def undo(family: Family = IPV4) -> None:
-    """Take rules and routes away, as far as they are there."""
+    """Remove the rules and routes, if they exist."""
     batch = nftables.Batch(TABLE, family.number)
     batch.delete_table()
     try:

@@ -62,7 +62,7 @@ def _metrics(registry: Registry) -> tuple[Gauge, Counter]:
 
 
 class Iptables:
-    """Rules as last written, so that an unchanged world costs nothing."""
+    """The iptables backend. It remembers the rules that it last wrote, so that it can skip unchanged ones."""
 
     def __init__(
         self,

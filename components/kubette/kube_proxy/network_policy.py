@@ -1,8 +1,8 @@
-"""Pure: what NetworkPolicies let pass, for each pod of one node, as ranges of addresses and ports.
+"""Pure: compiles NetworkPolicies into the allowed ranges of addresses and ports for each pod of one node.
 
-The API's definition, turned round: it says for a policy which pods it isolates and what it allows; the packet filter
-asks for a pod who may reach it and whom it may reach. A pod that no policy selects in a direction is free in it; for
-one that is selected, what its policies allow adds up. Names of ports are those of the pod that is talked to.
+The API describes, per policy, which pods it isolates and what it allows. The packet filter needs the inverse: per pod,
+who may reach it and whom it may reach. A pod that no policy selects in a direction is unrestricted in it. Otherwise it
+gets the union of what its policies allow. Named ports are looked up in the destination pod.
 """
 
 import ipaddress
@@ -16,7 +16,7 @@ from kubette.stdx import ip_family
 from kubette.stdx.ip_family import IPV4, Family
 from kubette.stdx.mappings import get_in
 
-Range = tuple[int, int]  # of addresses as numbers, both ends included
+Range = tuple[int, int]  # the first and the last address, as numbers
 
 
 def anyone(family: Family) -> tuple[Range, ...]:
@@ -32,7 +32,7 @@ _UNREADABLE = (ValueError, LookupError, TypeError, AttributeError)  # what valid
 
 @dataclass(frozen=True, slots=True, order=True)
 class Allowance:
-    """Traffic that may pass: of a protocol (any, if it is empty), to these ports, between the pod and these peers."""
+    """Allows traffic between a pod and some peers, for a protocol and ports. An empty protocol means any."""
 
     protocol: str
     first_port: int
@@ -193,7 +193,7 @@ class _World:
         )
 
     def allowances(self, policies: tuple[int, ...], direction: str, pod: _Pod) -> Allowances:
-        """Return what these policies allow a pod, added up. Pods of one workload have the same."""
+        """Return the union of what these policies allow a pod. It is the same for all pods of a workload."""
         key = (policies, direction, pod.ports)
         if key not in self._known:
             ranges: dict[tuple[str, int, int], list[Range]] = {}
@@ -279,7 +279,7 @@ def _network(cidr: str) -> tuple[Range, ...]:
 
 
 def merge(ranges: Iterable[Range]) -> tuple[Range, ...]:
-    """Return the same addresses in as few ranges as there can be, in order."""
+    """Return the same addresses in as few ranges as possible, in order."""
     found: list[Range] = []
     for first, last in sorted(ranges):
         if found and first <= found[-1][1] + 1:

@@ -25,7 +25,7 @@ _MAPS = ("service-ips", "service-nodeports", "no-endpoint-services", "no-endpoin
 
 
 class Nftables:
-    """Knows which chains and sets it has made, so that it can go on from there."""
+    """The nftables backend. It remembers the chains and sets that it has created, so that it can update them."""
 
     def __init__(self, cluster_cidr: str, masquerade_all: bool, family: Family = IPV4) -> None:
         self._family = family
@@ -54,7 +54,7 @@ class Nftables:
     def _write(self, ports: Sequence[ServicePort], node_port_ips: tuple[str, ...]) -> None:
         rules = _Rules(self._cluster_cidr, self._masquerade_all, self._made, self._family)
         before = self._made
-        self._made = None  # if this fails the next attempt begins with nothing
+        self._made = None  # If this write fails, the next attempt starts from scratch.
         rules.write(ports, node_port_ips)
         if before is not None:
             for chain in before.chains - rules.chains:
@@ -71,7 +71,7 @@ class Nftables:
 
 
 class _Rules:
-    """One writing of all rules, over what an earlier one has made."""
+    """Builds one complete set of rules, which replaces the previous one."""
 
     def __init__(self, cluster_cidr: str, masquerade_all: bool, before: "_Rules | None", family: Family) -> None:
         self._family = family
@@ -106,7 +106,7 @@ class _Rules:
         self._hooks(node_port_ips)
 
     def _chain(self, name: str, *rules: bytes) -> str:
-        """Make a chain with these rules, unless it was made in this writing."""
+        """Create a chain with these rules, unless this pass has already created it."""
         if name not in self.chains:
             self.chains.add(name)
             self.batch.chain(name)
@@ -120,7 +120,7 @@ class _Rules:
             if self._masquerade_all:
                 masquerade = [nftables.add_mark(MASQUERADE_MARK)]
             elif self._pods:
-                # What does not come from a pod must come back through this machine.
+                # If the client is not a pod, the responses must come back through this machine.
                 masquerade = [self._source + nftables.outside(*self._pods) + nftables.add_mark(MASQUERADE_MARK)]
             endpoints = self._balance(port, "local" if port.internal_local else "endpoints", port.endpoints)
             self._lead(
@@ -150,7 +150,8 @@ class _Rules:
         everywhere = self._balance(port, "endpoints", port.cluster_endpoints) if port.cluster_endpoints else ""
         if not port.external_local:
             return self._chain(_name("external", port), nftables.add_mark(MASQUERADE_MARK), nftables.jump(everywhere))
-        # Pods and the machine itself may go anywhere; the others stay here, and keep their address.
+        # Pods and the machine itself may use any endpoint. Other clients get local endpoints, and keep their source
+        # address.
         rules = []
         if everywhere and self._pods:
             rules.append(self._source + nftables.between(*self._pods) + nftables.jump(everywhere))

@@ -23,12 +23,12 @@ from kubette.stdx.tasks import Scope
 log = logs.logger(__name__)
 
 NETWORK_POLICIES = resources.NETWORKPOLICIES
-_PAUSE_S = 0.05  # changes that come together are one pass
+_PAUSE_S = 0.05  # Changes within this time are handled in one pass.
 _RETRY_S = 30.0  # The kernel may have refused the rules, or a firewall manager may have deleted them.
 
 
 class PolicyAgent:
-    """The life of a node's rules."""
+    """Keeps a node's policy rules up to date."""
 
     def __init__(self, client: Client, node: str, filters: PolicyFilter | dict[Family, PolicyFilter]) -> None:
         self._client = client
@@ -38,8 +38,8 @@ class PolicyAgent:
         self._policies.on_change(self._changed)
         self._dirty = asyncio.Event()
         self._refused: dict[str, str] = {}  # by policy, why it has no effect
-        self._starting: dict[str, str] = {}  # addresses of pods whose status does not tell them yet
-        self._waiting: dict[str, asyncio.Event] = {}  # those of them that start when the rules know them
+        self._starting: dict[str, str] = {}  # addresses of pods whose status does not show them yet
+        self._waiting: dict[str, asyncio.Event] = {}  # the starting pods that wait until the rules include them
 
     async def run(self) -> None:
         async with Scope() as scope:
@@ -69,7 +69,7 @@ class PolicyAgent:
             scope = await stack.enter_async_context(Scope())
             for informer in (pods, namespaces):
                 scope.start(informer.run(), f"informer {informer.resource.resource}")
-            # Rules before all pods are known would forbid what is allowed.
+            # Rules that were written before all pods are known would block allowed traffic.
             await pods.wait_synced()
             await namespaces.wait_synced()
             await stack.enter_async_context(
@@ -125,7 +125,7 @@ class PolicyAgent:
         found = []
         for pod in pods:
             key = meta.key(pod)
-            # A pod that begins anew has another address than its status tells.
+            # A restarted pod has a new address, which its status does not show yet.
             announced: list[k8s.PodIP] = [{"ip": ip} for ip in ip_family.listed(self._starting.get(key, ""))]
             if announced and announced[0] not in pod["status"]["podIPs"]:
                 starting[key] = self._starting[key]
@@ -138,13 +138,13 @@ class PolicyAgent:
         self._dirty.set()
 
     def _pod_updated(self, old: k8s.Pod, new: k8s.Pod) -> None:
-        """Most updates of a pod change nothing that a policy asks for."""
+        """Request a new pass if the update matters to policies. Most updates of a pod do not."""
         if old["spec"] != new["spec"] or old["status"] != new["status"] or meta.labels(old) != meta.labels(new):
             self._dirty.set()
 
     async def _remove(self) -> None:
         for each in self._filters.values():
-            with contextlib.suppress(OSError):  # a kernel that takes no rules has none
+            with contextlib.suppress(OSError):  # A kernel that refuses rules has none to remove.
                 await asyncio.to_thread(each.remove)
 
     async def _report(self, refused: list[tuple[k8s.NetworkPolicy, str]]) -> None:

@@ -1,9 +1,9 @@
 """The rules of NetworkPolicies in the kernel of this machine: one table of nf_tables, replaced whole.
 
 Every packet between a pod and anybody else is forwarded by the pod's machine, after kube-proxy has put the true pod in
-place of a Service's address and before a source is masqueraded: there both addresses are the pods' own. What the
-machine itself says to its pods is not forwarded, so probes always pass. The relays of userspace mode speak in the name
-of a pod; their packets have a mark, and are judged as if they were forwarded.
+place of a Service's address and before a source is masqueraded: there both addresses are the pods' own. Traffic from
+the machine itself to its pods is not forwarded, so probes always pass. The relays of userspace mode use the client
+pod's address. Their packets have a mark, and are filtered as if they were forwarded.
 """
 
 from kubette.kube_proxy.network_policy import PORT_MAX, Allowance, Allowances, Range, Rules, anyone
@@ -15,7 +15,7 @@ RELAYED_MARK = 0x8000
 
 
 class PolicyFilter:
-    """Remembers what is written, so that an unchanged world costs nothing."""
+    """Writes the policy table. It remembers the current rules, so that it can skip unchanged ones."""
 
     def __init__(self, family: Family = IPV4) -> None:
         self._family = family
@@ -62,9 +62,9 @@ def _table(rules: Rules, family: Family) -> nftables.Batch:
 
 
 class _Table:
-    """Writes what pods may do.
+    """Builds the table of what pods may do.
 
-    Equal pods share a chain, equal peers a set: a workload of many pods makes no more rules than one.
+    Equal pods share a chain and equal peers share a set, so a workload of many pods needs no more rules than one pod.
     """
 
     def __init__(self, family: Family) -> None:

@@ -44,7 +44,7 @@ class Backend(Protocol):
 
 
 class Proxier:
-    """Level-triggered: many changes at once are one pass."""
+    """Runs the sync loop. It is level-triggered, so one pass handles many changes."""
 
     def __init__(
         self,
@@ -103,7 +103,7 @@ class Proxier:
         )
 
     def pod_network(self, family: Family = IPV4) -> str:
-        """Return the addresses of this node's pods, nothing while they are not known."""
+        """Return the addresses of this node's pods, or nothing while they are not known."""
         node = self._nodes.get(self._node) or {}
         return family.first(get_in(node, "spec", "podCIDRs") or [get_in(node, "spec", "podCIDR") or ""])
 
@@ -118,7 +118,7 @@ class Proxier:
         async with Scope() as scope:
             for informer in (self._services, self._slices, self._nodes):
                 scope.start(informer.run(), f"informer {informer.resource.resource}")
-            # Rules before both lists are known would take endpoints away that are there.
+            # Rules that were written before both lists have arrived would drop existing endpoints.
             await self._services.wait_synced()
             await self._slices.wait_synced()
             self._dirty.set()

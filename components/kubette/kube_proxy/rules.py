@@ -50,7 +50,7 @@ JUMPS = (
 )
 _KUBELETS = ("KUBE-FIREWALL", "KUBE-KUBELET-CANARY", "KUBE-IPTABLES-HINT")
 
-# What a kernel may lack, in a chain that nothing jumps to; then that chain is taken away.
+# These test rules use the features that a kernel may lack. Nothing jumps to their chain, and it is deleted afterwards.
 CANARY = (
     f"""*filter
 :KUBE-PROXY-CANARY - [0:0]
@@ -262,7 +262,7 @@ def _service(tables: _Tables, port: ServicePort, cluster_cidr: str, masquerade_a
     if masquerade_all:
         masquerade = f"-A {chain} {comment} {to} -j KUBE-MARK-MASQ"
     elif cluster_cidr:
-        # What does not come from a pod must come back through this machine.
+        # If the client is not a pod, the responses must come back through this machine.
         masquerade = f"-A {chain} {comment} {to} ! -s {cluster_cidr} -j KUBE-MARK-MASQ"
     _balance(tables, port, chain, port.endpoints, masquerade)
 

@@ -4,7 +4,7 @@ iptables-nft sends each table to the kernel as one message. Only the host's root
 an ordinary user's cluster the rules of a few dozen Services are already too long.
 
 Packets must find working rules between two transactions. So a chain is replaced within one transaction, and before the
-chains that jump to it. A chain that is too long for that gets its new rules behind the old ones, which then go.
+chains that jump to it. A chain that is too long for that gets its new rules after the old ones, which are then deleted.
 """
 
 import graphlib
@@ -45,7 +45,7 @@ def _chains(lines: list[str]) -> dict[str, list[str]]:
 
 
 def _steps(lines: list[str], present: list[str]) -> Iterator[list[str]]:
-    """Yield the groups of lines that must not be parted, in the order in which they are written."""
+    """Yield the groups of lines that must not be split, in the order in which they are written."""
     old = _chains(present)
     new = _chains(lines)
     stale = [line.split()[1] for line in lines if line.startswith("-X ")]

@@ -16,7 +16,7 @@ _PROGRAMMING_BUCKETS = (0.25, 0.5, *range(1, 60), *range(60, 120, 5), *range(120
 
 
 class SyncMetrics:
-    """Told of every change and of every time that rules were written."""
+    """Records every change and every sync of the rules."""
 
     def __init__(self, registry: Registry, clock: Clock, families: Sequence[Family] = (IPV4,)) -> None:
         self._families = families
@@ -55,7 +55,7 @@ class SyncMetrics:
             for what in ("service", "endpoint")
         }
         self._triggered: list[float] = []
-        self._seen: dict[str, str] = {}  # by slice, its last trigger: not every update of a slice is a change
+        self._seen: dict[str, str] = {}  # The last trigger time of each slice. Not every update of a slice is a change.
 
     def service_changed(self, _: k8s.Service) -> None:
         self._count("service")

@@ -1,4 +1,4 @@
-"""UDP flows have no end: the kernel would send them to a dead endpoint as long as their client keeps asking.
+"""Deletes stale UDP flows. The kernel would send a flow to a dead endpoint for as long as its client keeps sending.
 
 So a flow to a Service is deleted unless it reaches an endpoint that still serves (upstream's CleanStaleEntries). That
 includes a flow that began before the Service had rules, and so reaches the bare Service address.
@@ -14,11 +14,11 @@ from kubette.stdx.ip_family import IPV4, Family
 
 log = logs.logger(__name__)
 
-Where = tuple[str | None, int]  # the address and port that clients send to; a node port is any address's
+Where = tuple[str | None, int]  # the address and port that clients send to; a node port matches any address
 
 
 class UdpFlows:
-    """Remembers where flows could go."""
+    """Remembers the endpoints that UDP flows could reach."""
 
     def __init__(self, family: Family = IPV4) -> None:
         self._family = family

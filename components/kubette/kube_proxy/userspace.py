@@ -3,7 +3,7 @@ are relayed.
 
 A cluster address is put on the loopback interface, so that pods (which route through this machine) and the machine
 itself reach a listener there. TCP connections and UDP flows are relayed to one endpoint each, in turn, or by the
-client's address for ClientIP affinity, and in the name of the pod that asked.
+client's address for ClientIP affinity. They keep the client pod's source address.
 """
 
 import asyncio
@@ -40,7 +40,7 @@ class _Wanted:
 
     endpoints: tuple[Endpoint, ...] = ()
     affinity_s: int = 0
-    clients: tuple[str, ...] = ()  # networks that may connect; none is all
+    clients: tuple[str, ...] = ()  # networks that may connect; empty allows all
     keeps_source: bool = False  # for endpoints of this machine: pods see the client's own address
 
 
@@ -176,7 +176,7 @@ class _Flow:
 
 
 class _UdpListener(asyncio.DatagramProtocol):
-    """One socket per flow towards its endpoint, forgotten when idle."""
+    """Relays UDP. Each flow has its own socket to its endpoint, and is dropped when it is idle."""
 
     def __init__(self, target: _Target) -> None:
         self._target = target
@@ -188,7 +188,7 @@ class _UdpListener(asyncio.DatagramProtocol):
         await loop.create_datagram_endpoint(lambda: self, sock=own_addresses.datagram_socket(address, port))
 
     def connection_made(self, transport: asyncio.BaseTransport) -> None:
-        self.transport = cast(asyncio.DatagramTransport, transport)  # uvloop's is no subclass
+        self.transport = cast(asyncio.DatagramTransport, transport)  # uvloop's transport is not a subclass of it.
 
     def datagram_received(self, data: bytes, addr: tuple[str, int]) -> None:
         if addr in self._flows and self._flows[addr].endpoint not in self._target.wanted.endpoints:
@@ -244,7 +244,7 @@ class _UdpListener(asyncio.DatagramProtocol):
 
 
 class Userspace:
-    """Listeners per address and port, made and closed as Services come and go."""
+    """The userspace backend. It opens and closes a listener for each address and port as Services change."""
 
     def __init__(self, scope: Scope, family: Family = IPV4) -> None:
         self._family = family
@@ -318,7 +318,7 @@ class Userspace:
         self._listeners[where] = listener
 
     async def _own_addresses(self, wanted: set[str]) -> None:
-        """Put service addresses on lo, take away those no longer used."""
+        """Add the Service addresses to the loopback interface, and remove those that are no longer used."""
         if wanted == self._addresses:
             return
         await asyncio.to_thread(_change_addresses, self._addresses - wanted, wanted - self._addresses)

@@ -1,4 +1,4 @@
-"""The plugin loop. A probe that comes back through our own forwarding shows a circle without end."""
+"""The loop plugin. It detects a forwarding loop by sending a probe and checking whether it comes back."""
 
 import asyncio
 import random

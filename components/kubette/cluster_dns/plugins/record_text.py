@@ -16,19 +16,19 @@ _DEFAULT_TTL_S = 3600
 
 
 def of_file(text: str, origin: str, path: str) -> list[dnslib.RR]:
-    """Names without a final dot are within `origin`. Raises ValueError."""
+    """Read the records of a zone file. Names without a final dot are relative to `origin`. Raises ValueError."""
     return _parse(text, zone=origin or ".", origin=origin or ".", path=path)
 
 
 def of_line(text: str) -> list[dnslib.RR]:
     """Read one record, or none from an empty line. Raises ValueError."""
-    # The library allows an SOA record only at the top of the zone, so the record's own name is taken for that.
+    # The library allows an SOA record only at the zone's apex, so the record's own name is used as the zone.
     owner = next(iter(text.split()), ".")
     return _parse(text.strip(), zone=owner, origin=".", path="")
 
 
 def _parse(text: str, zone: str, origin: str, path: str) -> list[dnslib.RR]:
-    """Only a file may use `$` directives, because the text of a line can come from a client."""
+    """Parse records. Only a file may use `$` directives, because the text of a line can come from a client."""
     source = io.StringIO(text)
     try:
         manager = dns.zonefile.RRSetsReaderManager(dns.name.from_text(zone), relativize=False)

@@ -70,7 +70,7 @@ def _apply(rules: Sequence[Rule], query: Query) -> Rewritten:
 
 
 def _of_each_record(change: Callable[[dnslib.RR], None]) -> Change:
-    """Change copies, because a plugin may keep the records that it responds with."""
+    """Return a change that edits a copy of each record, because a plugin may keep the originals."""
 
     def changed(record: dnslib.RR) -> dnslib.RR:
         own = dnslib.RR(record.rname, record.rtype, record.rclass, record.ttl, copy.copy(record.rdata))

@@ -19,7 +19,7 @@ Apply = Callable[[Query], Rewritten | None]
 
 
 def of_directive(directive: Directive) -> rewrite.Rule:
-    """Read one rule. Raises CorefileError. The words of a rule may also stand in the directive's block."""
+    """Read one rule. Raises CorefileError. The words of a rule may also be in the directive's block."""
     words = [*directive.arguments, *itertools.chain.from_iterable(directive.block)]
     mode = words.pop(0).lower() if words and words[0].lower() in ("continue", "stop") else "stop"
     with directive.reading():
@@ -135,7 +135,7 @@ def _question_rule(kind: str, words: list[str]) -> Apply:
 
 
 def _matcher(rule: str, words: Sequence[str], value_count: int) -> Replacer:
-    """Read `[KIND] NAME`, which stands before the rule's values."""
+    """Read `[KIND] NAME`, which comes before the rule's values."""
     match words[:-value_count]:
         case [name]:
             return name_patterns.replacer("exact", absolute(name), "")
