@@ -1,4 +1,4 @@
-"""kubeadm's writes to the cluster: create an object, or make the one that is there equal to it."""
+"""Writes kubeadm's objects to the cluster, by creating them or updating the existing ones."""
 
 from collections.abc import Awaitable, Callable
 from functools import partial
@@ -61,17 +61,18 @@ def resource_of(body: k8s.KubeObject) -> Resource:
 
 
 async def ensure(client: Client, body: k8s.KubeObject) -> None:
-    """Create `body`; where its name is taken, replace what is there (an unset ClusterIP or token stays)."""
+    """Create `body`, or replace the object of that name. An unset ClusterIP or token keeps its value."""
     resource = resource_of(body)
     metadata = body["metadata"]
     namespace = metadata.get("namespace", "")
     try:
         await client.create(resource, namespace, body)
     except ApiError as error:
-        # A Service that is there is refused for its ClusterIP, which it holds itself, before its name is looked at.
+        # Creating an existing Service fails because its ClusterIP is taken, before its name is checked.
         if error.reason != "AlreadyExists" and not (error.reason == "Invalid" and body["kind"] == "Service"):
             raise
-        await client.update(resource, body)  # whatever it has become meanwhile: the signer writes into cluster-info too
+        # The update is unconditional, because the signer writes to cluster-info too.
+        await client.update(resource, body)
 
 
 async def ensure_all(client: Client, bodies: list[k8s.KubeObject]) -> None:

@@ -104,7 +104,7 @@ def new_directory(command: str) -> Path:
     return made
 
 
-# file -> where it would be
+# Maps each file to its directory in a real run.
 _SHOWN = {
     **{
         f"{name}.yaml": config.MANIFESTS_DIR

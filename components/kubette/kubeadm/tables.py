@@ -1,4 +1,4 @@
-"""Pure: columns as Go's tabwriter sets them with the numbers kubeadm gives it (least width 10, padding 3)."""
+"""Pure: aligns columns as Go's tabwriter does with kubeadm's settings (minimum width 10, padding 3)."""
 
 from collections.abc import Sequence
 

@@ -156,7 +156,7 @@ def _load(path: str) -> ClientConfig:
         except ValueError as error:
             raise _untrusted(f"the provided kubeconfig file is malformed: {error}") from error
         if not document.get("contexts"):
-            # cluster-info as it is published: a cluster, and nobody who uses it.
+            # The published cluster-info has a cluster, but no context or user.
             cluster = {"name": "discovery", "cluster": current}
             context = {"name": "discovery", "context": {"cluster": "discovery"}}
             document |= {"clusters": [cluster], "contexts": [context], "current-context": "discovery", "users": []}

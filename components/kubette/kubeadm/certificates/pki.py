@@ -87,7 +87,7 @@ def leaves(cluster: Cluster, local: Local) -> list[Leaf]:
         Leaf("etcd/healthcheck-client", "etcd/ca", "kube-etcd-healthcheck-client", client=True),
         Leaf("apiserver-etcd-client", "etcd/ca", "kube-apiserver-etcd-client", client=True),
     ]
-    # An etcd elsewhere has its own; the API server's for it is brought here by whoever runs that etcd.
+    # An external etcd has its own certificates, and its operator supplies the API server's client certificate.
     return [leaf for leaf in found if not (cluster.etcd_external and leaf.authority == "etcd/ca")]
 
 
@@ -165,7 +165,7 @@ def new_authority(
         .issuer_name(subject)
         .public_key(key.public_key())
         .serial_number(x509.random_serial_number())
-        # Five minutes back, so that a machine whose clock is a little behind accepts it; and the host, when the
+        # Backdate by five minutes for machines whose clock is a little behind. The host must accept it too, even if the
         # cluster's clock is ahead.
         .not_valid_before(now - datetime.timedelta(minutes=5, seconds=cluster_time.lead_s()))
         .not_valid_after(now + validity)
@@ -202,7 +202,7 @@ def renewed(
 
 
 def with_name(certificate: x509.Certificate, key: Key, authority: Authority, san: str) -> x509.Certificate:
-    """Return a certificate that is also valid for this name or address. It keeps its key and its end."""
+    """Return a certificate that is also valid for this name or address. It keeps its key and its expiry date."""
     names = [*(_extension(certificate, x509.SubjectAlternativeName) or ()), *_alternative_names([san])]
     uses = list(_extension(certificate, x509.ExtendedKeyUsage) or [])
     end = certificate.not_valid_after_utc

@@ -148,7 +148,7 @@ def main(argv: Sequence[str] | None = None) -> int:
 
 
 def _commands_first(words: list[str]) -> list[str]:
-    """Move the subcommands in front of the flags, which may stand anywhere: `kubeadm -v 5 token list`."""
+    """Move the subcommands in front of the flags, which may appear anywhere: `kubeadm -v 5 token list`."""
     command = _find(words)
     if command is not None and "phase" not in words and not command.endswith("renew"):
         return words
@@ -174,7 +174,7 @@ def _failed(error: Exception) -> int:
     failure = _innermost(error)
     code = 1
     if isinstance(failure, BrokenPipeError):
-        # `kubeadm upgrade diff | head`: nobody reads on, and the interpreter must not complain when it flushes.
+        # The reader has closed the pipe, as in `kubeadm upgrade diff | head`. Python must not complain when it flushes.
         os.dup2(os.open(os.devnull, os.O_WRONLY), 1)
         return code
     text = f"{_prefix()}{failure}"
@@ -295,7 +295,7 @@ def _flags(node: "command_tree.Node") -> tuple[FlagSet, FlagSet]:
 
 
 def _complete(words: list[str]) -> int:
-    """Respond to cobra's completion scripts with one candidate a line, followed by a directive."""
+    """Respond to cobra's completion scripts with one candidate per line, followed by a directive."""
     from kubette.kubeadm.cli import command_tree
 
     *before, begun = words[1:] or [""]

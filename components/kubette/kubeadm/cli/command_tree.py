@@ -59,7 +59,7 @@ class Node:
         """Return the command's help in cobra's default layout."""
         name = " ".join(self.path)
         lines = [(self.long or self.short).rstrip("\n"), "", "Usage:"]
-        # A group runs too: it shows this. Only the root does not.
+        # Every group except the root counts as runnable, because it prints this help.
         if self.runs or (self.children and len(self.path) > 1):
             lines.append(f"  {name}{f' {self.arguments}' if self.arguments else ''} [flags]")
         if self.children:
@@ -106,7 +106,7 @@ def tree(groups: dict[str, str], commands: dict[str, tuple[str, str, str]]) -> N
     return root
 
 
-# What stands after a command besides flags.
+# The positional arguments of the commands.
 _ARGUMENTS = {
     "completion": "SHELL",
     "join": "[api-server-endpoint]",
@@ -140,7 +140,7 @@ def _list(workflow: str, phases: Sequence[Phase[object]]) -> str:
     rows = []
     for phase in phases:
         rows.append(("", phase.name, phase.short))
-        # indented, text and all
+        # A subphase's whole row is indented, including its description.
         rows += [("  ", f"/{child}", phase_words.child(phase.name, child)) for child in phase.children]
     width = max(len(name) for _, name, _ in rows)
     return "\n".join(f"{indent}{name.ljust(width)}  {text}" for indent, name, text in rows)

@@ -1,4 +1,4 @@
-"""`kubeadm completion bash|zsh`: scripts that ask kubeadm itself what could stand next."""
+"""`kubeadm completion bash|zsh`: scripts that ask kubeadm itself for the possible next words."""
 
 from kubette.component_base.cli import shell_scripts
 from kubette.component_base.cli.flags import FlagError, FlagSet

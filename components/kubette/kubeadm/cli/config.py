@@ -154,7 +154,7 @@ def _complete(path: str, flag: str, allow_experimental: bool) -> list[dict[str, 
 
     if not path:
         raise ConfigError(f"the --{flag} flag is mandatory")
-    if flag == "old-config":  # whose version is no news
+    if flag == "old-config":  # An old version is expected here, so no warnings are logged.
         loaded = documents.load(command_line.read_text(path), _version(allow_experimental), path)
     else:
         loaded = load(path, allow_experimental)
@@ -169,7 +169,7 @@ def validate(flag_set: FlagSet, words: list[str]) -> int:
     command_line.admin_flags(flag_set)
     flag_set.bool(
         "allow-experimental-api", False, "Accept an apiVersion that this release still calls experimental."
-    )  # v1.30 has one: v1beta4
+    )  # v1beta4 is experimental in v1.30.
     flag_set.string("config", "", "The YAML file to check.")
     options = command_line.parse(flag_set, words)
     for part in _complete(options.config, "config", options.allow_experimental_api):
@@ -184,7 +184,7 @@ def migrate(flag_set: FlagSet, words: list[str]) -> int:
     command_line.admin_flags(flag_set)
     flag_set.bool(
         "allow-experimental-api", False, "Accept an apiVersion that this release still calls experimental."
-    )  # v1.30 has one: v1beta4
+    )  # v1beta4 is experimental in v1.30.
     flag_set.string("old-config", "", "The file to convert.")
     flag_set.string("new-config", "", "Write the result to this file, and do not print it.")
     options = command_line.parse(flag_set, words)

@@ -22,7 +22,7 @@ if TYPE_CHECKING:
 
 log = logs.logger(__name__)
 
-# What may stand beside --config; anything else would say the same thing twice.
+# The flags that may be combined with --config. Any other would duplicate a setting of the file.
 _BESIDE_CONFIG = {
     "config",
     "dry-run",
@@ -284,7 +284,7 @@ def join_phase(flag_set: FlagSet, words: list[str]) -> int:
     from kubette.kubeadm.phases import join as phases
     from kubette.kubeadm.phases import workflow
 
-    # The phase's own words stand before the endpoint and the flags.
+    # The phase's name comes before the endpoint and the flags.
     phase, rest = workflow.split(phases.PHASES, words)
     context, _ = _join_context(flag_set, rest, phase)
     command_line.run(workflow.run_one(phases.PHASES, phase, context))

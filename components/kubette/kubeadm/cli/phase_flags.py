@@ -1,6 +1,6 @@
 """Pure: the flags that each phase takes when it is run alone (kubeadm's reference; upstream: InheritFlags).
 
-A phase of phases has a row of its own for each of them, `all` included; a row that is missing is the one above it.
+Each subphase, including `all`, has its own row. One without a row uses its parent's.
 """
 
 from collections.abc import Sequence

@@ -75,7 +75,7 @@ def _work_flags(flag_set: FlagSet) -> None:
         flag_set.strings("skip-phases", (), "Leave out these steps, by their names in the list above.")
 
 
-# What may stand beside --config, and the fields of the configuration that say the same as a flag.
+# The flags that may be combined with --config, and the configuration fields that correspond to flags.
 _BESIDE_CONFIG = {"config", "kubeconfig", "ignore-preflight-errors", "dry-run", "skip-phases", "yes"}
 _FIELDS = {
     "allowExperimentalUpgrades": "allow_experimental_upgrades",
@@ -175,7 +175,7 @@ async def _plan(wanted: Release | None, options: Options) -> None:
             )
         target = wanted or target
         tell(f"[upgrade/versions] Target version: {target}")
-        # Whoever names a version is taken to know what there is, as a machine without a network has to.
+        # A version that the user names is trusted without a lookup, which a machine without a network depends on.
         in_series = wanted or releases.latest(state.cluster.line)
         if target >= state.cluster:
             tell(f"[upgrade/versions] Latest version in the {state.cluster.line} series: {in_series}")

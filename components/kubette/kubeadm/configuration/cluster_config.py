@@ -19,7 +19,7 @@ from kubette.kubeadm.configuration.config import Cluster, ConfigError
 from kubette.kubeadm.upgrade import upgrade_policy
 from kubette.stdx import go_yaml
 
-# What keeps the configuration from who asks for it: a cluster that is away, too old, or no longer kubeadm's.
+# These errors mean that the cluster is unreachable, too old, or no longer managed by kubeadm.
 UNREADABLE = (ApiError, TransportError, KubeconfigError, ConfigError, OSError, TimeoutError, ValueError, KeyError)
 
 

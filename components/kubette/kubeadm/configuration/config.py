@@ -76,10 +76,10 @@ class Cluster:
     certificate_validity: str = "8760h0m0s"
     encryption_algorithm: str = ENCRYPTION_ALGORITHMS[0]
     feature_gates: Mapping[str, bool] = field(default_factory=dict)
-    # etcd that is not kubeadm's: endpoints, caFile, certFile, keyFile (`etcd.external`).
+    # The settings of an external etcd (`etcd.external`): endpoints, caFile, certFile and keyFile.
     etcd_external: ExternalEtcd = field(default_factory=lambda: ExternalEtcd())
-    # What --config says of single components, in v1beta4's form: apiServer, controllerManager, scheduler, etcd (the
-    # local one), dns, proxy.
+    # The components' sections of --config, in v1beta4's form: apiServer, controllerManager, scheduler, etcd (the local
+    # one), dns, proxy.
     components: Mapping[str, Mapping[str, Any]] = field(default_factory=dict)
 
     def extra_args(self, component: str) -> Arguments:
@@ -143,7 +143,7 @@ class Cluster:
         found = replace(
             self,
             control_plane_endpoint=ip_family.with_port(endpoint, bind_port),
-            # balancers of clouds have capitals in their names
+            # The names of cloud load balancers contain capital letters.
             api_server_cert_sans=tuple(name.lower() for name in self.api_server_cert_sans),
         )
         refuse(found._problems())

@@ -1,7 +1,6 @@
-"""Pure: the file of `--config`: read, checked strictly, brought to v1beta4; and the defaults that `config print` shows.
+"""Pure: reads the file of `--config` strictly, converts it to v1beta4, and has the defaults for `config print`.
 
-Every field that is read means something; a value that this kubeadm cannot carry out is refused by name, never read and
-forgotten.
+No field is silently ignored. A value that this kubeadm cannot apply is refused with the field's name.
 """
 
 from collections.abc import Iterator
@@ -32,7 +31,7 @@ class Documents:
 
     by_kind: dict[str, dict[str, Any]]
     warnings: list[str] = field(default_factory=list)
-    unknown: list[str] = field(default_factory=list)  # documents that are for somebody else, as Go shows what they are
+    unknown: list[str] = field(default_factory=list)  # the kinds of the unknown documents, as Go prints them
 
     def cluster(self, own: Release | None = None) -> Cluster:
         """Return the validated cluster, as a kubeadm of release `own` reads it. Raises ConfigError."""
@@ -247,6 +246,7 @@ def dump(documents: list[dict[str, Any]], version: str = schemas.LATEST) -> str:
     waits = dict(timeouts.DEFAULTS)
     texts = []
     for document in documents:
-        waits |= document.get("timeouts") or {}  # InitConfiguration's are for the ClusterConfiguration that follows it
+        # InitConfiguration's timeouts apply to the ClusterConfiguration after it.
+        waits |= document.get("timeouts") or {}
         texts.append(go_yaml.dump(schemas.to_version(document, version, waits)))
     return "---\n".join(texts)

@@ -1,8 +1,8 @@
-"""Pure: kubeadm's feature gates, which there are in a release and what they may be set to (upstream: app/features).
+"""Pure: lists kubeadm's feature gates in each release, and the values that they may have (upstream: app/features).
 
-A gate that is set to what it is anyway changes nothing. PublicKeysECDSA is the older spelling of
-`encryptionAlgorithm: ECDSA-P256`; it, ControlPlaneKubeletLocalMode and RootlessControlPlane may be either. The other
-value of any other gate is refused: this kubeadm has one way to do it.
+Setting a gate to its default changes nothing. PublicKeysECDSA is the older spelling of `encryptionAlgorithm:
+ECDSA-P256`. That gate, ControlPlaneKubeletLocalMode and RootlessControlPlane accept both values. All other gates accept
+only their default, because this kubeadm implements only that.
 """
 
 from collections.abc import Iterator, Mapping

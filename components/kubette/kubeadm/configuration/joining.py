@@ -1,4 +1,4 @@
-"""Pure: how a JoinConfiguration says the cluster is to be found (upstream: apis/kubeadm/validation)."""
+"""Pure: reads the discovery settings of a JoinConfiguration (upstream: apis/kubeadm/validation)."""
 
 import re
 from collections.abc import Iterator

@@ -1,10 +1,10 @@
-"""Pure: what the kubelet of a kubeadm cluster is told (upstream: cmd/kubeadm/app/componentconfigs/kubelet.go)."""
+"""Pure: the kubelet's configuration in a kubeadm cluster (upstream: cmd/kubeadm/app/componentconfigs/kubelet.go)."""
 
 from kubette.kubeadm.configuration import config
 from kubette.kubeadm.configuration.config import Cluster, Local
 from kubette.kubeadm.control_plane import images
 
-# The two flags of every kubelet that went away: since v1.34 a file has the runtime's socket, v1.35's kubelet leaves the
+# Two kubelet flags were removed. Since v1.34 the runtime's socket is in a file, and since v1.35 the kubelet leaves the
 # pause image to the runtime.
 ENDPOINT = "container-runtime-endpoint"
 PAUSE_IMAGE = "pod-infra-container-image"

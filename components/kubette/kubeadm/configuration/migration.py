@@ -17,7 +17,7 @@ class Machine:
     """The defaults that depend on the machine on which a configuration is read."""
 
     name: str
-    address: Callable[[str], str]  # the one to advertise, by what the configuration says
+    address: Callable[[str], str]  # Returns the address to advertise, given the configured one.
     new_token: Callable[[], str]
 
 

@@ -31,7 +31,7 @@ _CONTENT_TYPES = {
     "merge": "application/merge-patch+json",
     "json": "application/json-patch+json",
 }
-# What a strategic patch needs to know of a target's lists. The kubelet's configuration is no object of the API: its
+# What a strategic patch needs to know of a target's lists. The kubelet's configuration is not an API object, so its
 # lists are replaced.
 _KINDS = {"corednsdeployment": ("apps", "v1", "Deployment"), "kubeletconfiguration": None}
 

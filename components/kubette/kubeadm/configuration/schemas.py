@@ -10,11 +10,11 @@ from kubette.stdx.mappings import get_in
 
 GROUP: Final = "kubeadm.k8s.io"
 LATEST: Final = "v1beta4"
-# Upstream's v1.37 reads v1beta3 no more. Ours does in every release, with the warning that upstream's has had since
-# v1.31: what is written about kubeadm is mostly written in it.
+# Upstream's v1.37 no longer reads v1beta3. Ours reads it in every release, because most guides to kubeadm use it. It
+# prints the warning that upstream has had since v1.31.
 VERSIONS: Final = ("v1beta3", "v1beta4")
 _IN_BOTH = ("ClusterConfiguration", "InitConfiguration", "JoinConfiguration")
-# Older ones, and the last kubeadm that brings them to a newer one.
+# The older API versions, each with the last kubeadm that can migrate it.
 LAST_READ_BY: Final = {
     "v1alpha1": "v1.11",
     "v1alpha2": "v1.12",

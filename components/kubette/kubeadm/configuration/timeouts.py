@@ -1,4 +1,4 @@
-"""Pure: how long kubeadm waits for what (upstream: the Timeouts of kubeadm.k8s.io/v1beta4)."""
+"""Pure: kubeadm's timeouts (upstream: the Timeouts of kubeadm.k8s.io/v1beta4)."""
 
 from collections.abc import Mapping
 

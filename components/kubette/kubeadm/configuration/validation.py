@@ -1,6 +1,6 @@
-"""Pure: values that a configuration cannot have, in upstream's words (upstream: app/apis/kubeadm/validation).
+"""Pure: validates a configuration's values with upstream's messages (upstream: app/apis/kubeadm/validation).
 
-Each check answers what is wrong, or nothing.
+Each check returns what is wrong, or nothing.
 """
 
 import ipaddress

@@ -121,13 +121,13 @@ async def _add_learner(
             try:
                 added = await etcd.member_add([peer_url], is_learner=True)
             except EtcdError as error:
-                # One learner at a time, and only when the voters have been together for five seconds: another machine
-                # may have joined just now.
+                # etcd accepts one learner at a time, and only once the voters have been connected for five seconds.
+                # Another machine may have just joined.
                 failure = error
                 continue
             own = added.member
             members = list(added.members)
-        # A member that has not said its name yet counts all the same; peer URLs are what etcd compares.
+        # A member without a name counts too, because etcd compares peer URLs.
         initial = {(name if m.ID == own.ID else m.name or f"{m.ID:x}"): m.peerURLs[0] for m in members}
         return own.ID, initial
     raise PhaseError("etcd-join", f"error adding a learner member: {failure}") from failure
@@ -169,7 +169,7 @@ async def _remove(etcd: EtcdClient, member_id: int, deadline: patience.Deadline)
             await etcd.member_remove(member_id)
             return
         except EtcdError as error:
-            # Members that have only just found each other again do not let one go yet.
+            # etcd refuses to remove a member just after the members have reconnected.
             if error.message != UNHEALTHY[1]:
                 raise
             failure = error

@@ -12,7 +12,7 @@ from kubette.stdx import files
 _PASSWD = Path("/etc/passwd")
 _GROUP = Path("/etc/group")
 _LOGIN_DEFS = Path("/etc/login.defs")
-# component -> its user, and the secrets that are its alone: of the certificates directory, and of /etc/kubernetes.
+# Maps a component to its user and to its private files in the certificates directory and in /etc/kubernetes.
 _OWN: dict[str, tuple[str, tuple[str, ...], tuple[str, ...]]] = {
     "etcd": (system_users.ETCD, ("etcd/server.key", "etcd/peer.key"), ()),
     "kube-apiserver": (
@@ -63,10 +63,10 @@ def restrict(component: str, pod: k8s.Pod) -> None:
     groups = system_users.ids(_GROUP.read_text())
     name = _OWN[component][0]
     if name not in users:
-        return  # a look at what would be: nobody has been made yet
+        return  # This is only a preview, and the users have not been created yet.
     capabilities: k8s.SecurityContext = {"capabilities": {"drop": ["ALL"]}}
     if component == "kube-apiserver":
-        # Its program has this one as a file capability: without it the kernel would not start it.
+        # The binary has this file capability, so the kernel would not start it without it.
         capabilities["capabilities"] = {"add": ["NET_BIND_SERVICE"], "drop": ["ALL"]}
     else:
         capabilities["allowPrivilegeEscalation"] = False

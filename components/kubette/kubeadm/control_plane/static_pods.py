@@ -1,4 +1,4 @@
-"""The static Pods of this machine replaced one by one, each with its way back (upstream: phases/upgrade/staticpods.go).
+"""Replaces this machine's static Pods one by one, with rollback (upstream: phases/upgrade/staticpods.go).
 
 Order matters: the old manifest is copied to the backup before the new one takes its place by one rename, so that at
 every moment, killed or not, the kubelet sees a whole manifest, and running the upgrade again goes on where it stopped.

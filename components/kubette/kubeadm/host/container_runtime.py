@@ -45,7 +45,7 @@ async def _is_there(socket: str, image: str) -> bool:
                 cri.ImageStatusRequest(image=cri.ImageSpec(image=image)), timeout=_STATUS_TIMEOUT_S
             )
         except grpc.aio.AioRpcError:
-            return False  # the pull says why
+            return False  # The pull will report the error.
         return bool(found.HasField("image"))
 
 

@@ -25,7 +25,7 @@ _LATER = (
 
 def enter(path: str) -> None:
     """Make `path` the root of this process. Raises ConfigError."""
-    # What is imported or read from then on would be looked for in there.
+    # Load everything now, because later imports and reads would look inside the new root.
     parts = (
         module.name
         for package in (kubeadm, client, etcd_client, cri, crypto, kernel)

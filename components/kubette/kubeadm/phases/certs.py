@@ -1,4 +1,4 @@
-"""Phase certs: the CAs, the leaf certificates and the service-account key pair. What is there already is used."""
+"""Phase certs: the CAs, the leaf certificates and the service-account key pair. Existing files are reused."""
 
 import datetime
 from collections.abc import Callable, Sequence

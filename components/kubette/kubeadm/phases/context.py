@@ -46,17 +46,17 @@ class Context:
     skip_token_print: bool = False
     skip_certificate_key_print: bool = False
     control_plane: bool = True
-    kubeconfig: Path | None = None  # of who writes into the cluster, when not admin.conf
-    kubeconfig_dir: Path | None = None  # where new kubeconfig files go, when not to the others
+    kubeconfig: Path | None = None  # Replaces admin.conf for writes to the cluster.
+    kubeconfig_dir: Path | None = None  # where new kubeconfig files go, if not to the default directory
     ca_certificate: Path = Path(config.PKI_DIR) / "ca.crt"  # where a joining worker keeps it
     dry_run: bool = False  # show what would be written
     dry_run_directory: Path | None = None  # where a dry run of init or join puts its files
     timeouts: dict[str, float] = field(default_factory=timeouts.seconds)
     patches: Patches = field(default_factory=Patches)
-    # of --config; the first is the one that init prints
+    # The tokens from --config. init prints the first.
     bootstrap_tokens: list[BootstrapToken] = field(default_factory=list)
     discovery: Discovery | None = None  # for a machine that joins
-    # For a machine that joins: the cluster's own. For init: what --config wants to be different from the defaults.
+    # For join, this is the cluster's configuration. For init, it has the overrides from --config.
     kubelet_configuration: dict[str, object] = field(default_factory=dict)
     proxy_configuration: dict[str, object] = field(default_factory=dict)
     # What discovery found: a kubeconfig with the rights of the bootstrap token (or of the discovery file).

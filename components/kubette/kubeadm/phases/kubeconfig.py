@@ -52,7 +52,7 @@ def run(context: Context, now: datetime.datetime, chosen: Sequence[str] = tuple(
         )
     names = [PHASES[name] for name in chosen]
     missing = [name for name in names if not (directory / name).exists()]
-    # With an external CA whoever has its key has made the files: then its key is not asked for.
+    # With an external CA, its owner has already made the files, so the CA's key is not needed.
     authority = pki.load_authority(context.pki, "ca") if missing else None
     keys = dict(zip(missing, pki.new_keys(len(missing), context.cluster.key_algorithm), strict=True))
     for name in names:

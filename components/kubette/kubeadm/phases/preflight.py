@@ -85,7 +85,7 @@ def _connection_failure(path: Path) -> str:
 
 
 def _size_warnings() -> Iterator[tuple[str, str]]:
-    """Upstream fails these checks. Our control plane needs less, so a small machine only gets the warning."""
+    """Yield warnings about too few CPUs or too little memory. Upstream fails here, but our control plane needs less."""
     size = machine_size.read() or machine_size.Size()
     if 0 < size.cpus < _CPUS_MIN:
         yield "NumCPU", f"the number of available CPUs {size.cpus} is less than the required {_CPUS_MIN}"
@@ -105,7 +105,7 @@ def _machine_checks(context: Context) -> Iterator[tuple[str, str]]:
             f'validate CRI v1 runtime API for endpoint "{context.local.cri_socket}": dial unix {socket_path}: connect: '
             f"{cause}",
         )
-    # kubeadm deploys no kubelet: it has to be there.
+    # kubeadm does not install the kubelet, so it must already exist.
     if shutil.which("kubelet") is None:
         yield (
             "KubeletVersion",
@@ -166,7 +166,7 @@ def _component_checks(context: Context) -> Iterator[tuple[str, str]]:
 
 def _etcd_checks(context: Context) -> Iterator[tuple[str, str]]:
     if context.cluster.etcd_external:
-        # Those who bring a certificate key get these files with it.
+        # With a certificate key, these files are downloaded later.
         for path in [] if context.certificate_key else context.cluster.external_etcd_files():
             if not Path(path).exists():
                 yield "ExternalEtcdClientCertificates", f"{path} doesn't exist"

@@ -61,7 +61,7 @@ async def _remove_etcd_member(reset: Reset, _: Sequence[str]) -> None:
     manifest = Path(config.MANIFESTS_DIR) / "etcd.yaml"
     data = _etcd_data_dir(reset, manifest)
     if data is None:
-        # Whose data would it be? Nothing is deleted on a guess.
+        # The data directory is unknown, and nothing is deleted on a guess.
         say("[reset] No etcd config found. Assuming external etcd")
         say("[reset] Please, manually reset etcd to prevent further issues")
         return
@@ -217,7 +217,7 @@ def _remove(path: Path) -> bool:
     """Return whether the path is gone. As upstream, a failure is a warning, and the reset goes on."""
     try:
         if path.is_dir() and not path.is_symlink():
-            shutil.rmtree(path, ignore_errors=True)  # One busy file must not save the others.
+            shutil.rmtree(path, ignore_errors=True)  # One busy file must not keep the others from being deleted.
             path.rmdir()
         else:
             path.unlink()

@@ -52,7 +52,7 @@ class Upgrade:
     options: Options
     words: release_words.Words
     confirm: Callable[[], None] = lambda: None
-    instance: bool = False  # `upgrade node`: the cluster has its version, this machine follows
+    instance: bool = False  # In `upgrade node`, this machine follows the cluster's version.
 
     @property
     def say(self) -> Callable[[str], None]:

@@ -10,7 +10,7 @@ from kubette.kubeadm.configuration import timeouts
 from kubette.kubeadm.phases.context import Context, PhaseError
 from kubette.stdx import go_yaml, input_files, ip_family, patience
 
-_PAUSE_S = 0.1  # there is no event to wait for: a server that is not there yet cannot be subscribed to
+_PAUSE_S = 0.1  # We poll, because a server that has not started yet sends no events.
 _REQUEST_TIMEOUT_S = 5.0
 
 KUBELET_HELP = """
@@ -31,7 +31,7 @@ Here is one example how you may list all running Kubernetes containers by using 
 	- 'crictl --runtime-endpoint {socket} logs CONTAINERID'
 """
 
-# component -> the flag with its address, its port, the path that answers whether it lives
+# component -> the flag with its address, its port, its health path
 _COMPONENTS = {
     "kube-apiserver": ("advertise-address", 6443, "livez"),
     "kube-controller-manager": ("bind-address", 10257, "healthz"),
@@ -53,7 +53,7 @@ async def _until_healthy(
     started = time.monotonic()
     deadline = patience.Deadline(limit_s)
     server, _, path = url.rpartition("/")
-    # The certificate is not verified, as upstream does not: this asks for health, it sends no secret.
+    # As upstream, the certificate is not verified. A health check sends no secret.
     transport = Transport(ClientConfig(server, insecure_skip_tls_verify=True))
     try:
         async for _ in deadline.attempts(_PAUSE_S):

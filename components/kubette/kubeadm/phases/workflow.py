@@ -99,7 +99,7 @@ async def _guarded(phase: Phase[C], children: Sequence[str], context: C) -> None
         await phase.run(context, children)
     except Exception as error:
         failure = _first(error)
-        if isinstance(failure, (PhaseError, BrokenPipeError)):  # the latter: nobody reads what it says
+        if isinstance(failure, (PhaseError, BrokenPipeError)):  # A broken pipe means that nobody reads the output.
             raise failure from None
         raise PhaseError(phase.name, str(failure) or type(failure).__name__) from failure
 

@@ -8,7 +8,7 @@ Rank = tuple[list[int], bool, list[tuple[bool, int, str]]]
 
 
 def _as_version(tag: str) -> str:
-    """A tag cannot contain the `+` of build metadata, and has `_` instead."""
+    """Convert a tag to a version. A tag cannot contain the `+` of build metadata, and has `_` instead."""
     return tag.replace("_", "+", 1)
 
 

@@ -31,10 +31,10 @@ class Objections:
 def objections(
     wanted: Release, cluster: Release, kubeadm: Release, kubelets: Iterable[str], allowed: Allowed
 ) -> Objections:
-    """Return what speaks against running the cluster as `wanted`."""
+    """Return the reasons against upgrading the cluster to `wanted`."""
     mandatory: list[str] = []
     skippable: list[str] = []
-    # A prerelease may break the rules on minors, by force.
+    # With --force, a prerelease may break the rules on minor versions.
     by_stage = mandatory if wanted.stage == releases.STABLE else skippable
     if wanted.minor < releases.OLDEST_MINOR:
         mandatory.append(
@@ -142,7 +142,7 @@ class State:
 
 @dataclass(frozen=True, slots=True)
 class Upgrade:
-    """One possibility: `description` completes "Upgrade to the latest …"."""
+    """A possible upgrade. `description` completes "Upgrade to the latest …"."""
 
     description: str
     target: Release

@@ -8,12 +8,12 @@ from kubette.kubeadm.upgrade.upgrade_policy import State, Upgrade
 
 _RULE = "_" * 69
 _HEAD = ("COMPONENT", "NODE", "CURRENT", "TARGET")
-# The order of the table; the names that pods and images have, and what goes with a release.
+# The components of a release, in the order of the table.
 COMPONENTS = ("kube-apiserver", "kube-controller-manager", "kube-scheduler", "kube-proxy", "CoreDNS", "etcd")
 
 
 def target_version(component: str, upgrade: Upgrade) -> str:
-    # Of a release it does not know kubeadm thinks that it is like the newest it knows.
+    # kubeadm treats an unknown release like the newest one that it knows.
     companions = releases.companions(min(upgrade.target.minor, releases.NEWEST_MINOR))
     return {"CoreDNS": companions.coredns, "etcd": companions.etcd}.get(component, str(upgrade.target))
 
