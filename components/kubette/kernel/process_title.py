@@ -40,7 +40,7 @@ def command_line() -> list[str]:
 
 
 def set_command_line(argv: Sequence[str], environment: Mapping[str, str], comm: str) -> None:
-    """Show `argv` and `environment` as this process's own. Never raises: a title is not worth a process."""
+    """Show `argv` and `environment` as this process's own. It never raises, because the title is only cosmetic."""
     arguments = b"".join(word.encode(errors="surrogateescape") + b"\0" for word in argv)
     variables = b"".join(
         f"{name}={value}".encode(errors="surrogateescape") + b"\0" for name, value in environment.items()
@@ -58,7 +58,7 @@ def set_command_line(argv: Sequence[str], environment: Mapping[str, str], comm: 
 
 def _move_areas(arguments: bytes, variables: bytes) -> None:
     length = len(arguments) + len(variables)
-    # Never unmapped: the kernel reads it for as long as the process lives.
+    # This memory is never unmapped, because the kernel reads it for as long as the process lives.
     area = libc.call("mmap", None, length, _PROT_READ_WRITE, _MAP_PRIVATE_ANONYMOUS, -1, 0)
     ctypes.memmove(area, arguments + variables, length)
     with open("/proc/self/stat", "rb") as file:

@@ -63,7 +63,7 @@ class _Registers(NamedTuple):
     """Says where the registers are in an architecture's user_regs_struct."""
 
     size: int
-    number: int | None  # of the call that is being made; arm64 has it in a set of its own
+    number: int | None  # the current call's number; arm64 keeps it in a separate register set
     argument: int
     result: int
     counter: int
@@ -75,7 +75,10 @@ _REGISTERS = {"x86_64": _Registers(27, 15, 14, 10, 16, 2), "aarch64": _Registers
 
 @functools.cache
 def _function() -> Callable[..., int]:
-    """A disk fault calls ptrace four times for each call of a machine, and `libc.call` would double that cost."""
+    """Return the C function `ptrace`, to be called directly.
+
+    A disk fault calls it four times for each system call of a machine, and `libc.call` would double that cost.
+    """
     signature = ctypes.CFUNCTYPE(
         ctypes.c_long, ctypes.c_long, ctypes.c_long, ctypes.c_long, ctypes.c_void_p, use_errno=True
     )
@@ -112,7 +115,7 @@ def watch_programs(task: int) -> None:
 
 
 def interrupt(task: int) -> None:
-    """Make a tracee stop soon. A call in which it waits begins again afterwards."""
+    """Make a tracee stop soon. An interrupted system call restarts afterwards."""
     _request(_INTERRUPT, task)
 
 
@@ -248,7 +251,7 @@ def set_result(task: int, result: int) -> None:
 
 
 def replace_call(task: int, number: int, argument: int) -> SavedCall:
-    """Put a call in the place of the one that a stopped task is about to make."""
+    """Replace the system call that a stopped task is about to make."""
     at = _REGISTERS[os.uname().machine]
     own = _registers(task)
     ours = own[:]

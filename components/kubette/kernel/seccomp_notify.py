@@ -30,7 +30,7 @@ def install(architecture: int, verdicts: Mapping[int, int]) -> int:
 
 
 class Notification:
-    """A thread that waits in a system call. Raises OSError when it waits no more."""
+    """A thread that waits in a system call. Raises OSError if the thread is no longer waiting."""
 
     def __init__(self, listener: int) -> None:
         received = bytearray(80)

@@ -58,7 +58,7 @@ SECCOMP_NEW_LISTENER = 8
 _SECCOMP_SPEC_ALLOW = 4  # Without it, older kernels switch on a mitigation that slows the process down.
 _SECCOMP_SET_MODE_FILTER = 1
 
-# statvfs bit -> mount flag: what a bind mount inherits and a user namespace may not drop when it remounts.
+# Maps statvfs bits to the mount flags that a bind mount inherits. A user namespace may not drop them in a remount.
 _STATVFS_FLAGS = {2: MS_NOSUID, 4: MS_NODEV, 8: MS_NOEXEC, 1024: 1 << 10, 2048: 1 << 11, 4096: 1 << 21}
 
 
@@ -154,7 +154,7 @@ def enter_namespace(path: str, kind: int = 0) -> None:
 
 
 def pivot_root(new_root: AnyPath) -> None:
-    """Make `new_root` (a mount point) the root of this mount namespace and let the old one go."""
+    """Make `new_root` (a mount point) the root of this mount namespace and detach the old root."""
     os.chdir(new_root)
     # This stacks the old root on the new one, so the old root needs no directory of its own.
     libc.syscall("pivot_root", b".", b".", doing=f"pivot_root {new_root}")

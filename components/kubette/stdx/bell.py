@@ -44,7 +44,7 @@ def heard(loop: asyncio.AbstractEventLoop, path: str, on_ring: Callable[[], None
         with contextlib.suppress(OSError):
             reader = os.open(path, os.O_RDONLY | os.O_NONBLOCK)
             loop.add_reader(reader, listen)
-            os.read(reader, 1 << 16)  # What somebody wrote into it would ring for ever.
+            os.read(reader, 1 << 16)  # Unread data would keep the bell ringing for ever.
         close(earlier)
         on_ring()
 

@@ -1,8 +1,7 @@
-"""Paths below a directory that somebody else writes to, opened so that no link leads out of it, whenever it is put
-there (openat2's RESOLVE_NO_SYMLINKS).
+"""Opens paths below a directory that others can write to, without following links (openat2's RESOLVE_NO_SYMLINKS).
 
-As text such a path is `FOLDER/./REST`: to everybody else the same path, to us the place from which on there must be no
-link.
+No link can lead out of the directory, whenever it is created. Such a path is written as `FOLDER/./REST`. Other programs
+see an ordinary path, but for us `/./` marks the point after which there must be no link.
 """
 
 import contextlib

@@ -20,7 +20,7 @@ FORGET_BELL = "forget"  # A rollback rings it. It is here because all of our pro
 
 
 class Clock(Protocol):
-    """Seconds. `monotonic` never goes back; `wall` is the Unix time."""
+    """A source of time in seconds. `monotonic` never goes back, and `wall` is the Unix time."""
 
     def monotonic(self) -> float: ...
 
@@ -50,11 +50,11 @@ class SystemClock:
 
     @cached_property
     def setting(self) -> Setting:
-        """Read when it is first asked for, and after `forget_setting`."""
+        """The clock's setting. It is read on first use, and again after `forget_setting`."""
         try:
             with open(f"{self.folder}/{SETTING}") as file:
                 return clock_setting.parse(file.read())
-        except (OSError, ValueError):  # `kubette clock` names a file that is damaged
+        except (OSError, ValueError):  # `kubette clock` reports a damaged file.
             return UNSET
 
     def forget_setting(self) -> None:

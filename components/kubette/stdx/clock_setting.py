@@ -1,4 +1,4 @@
-"""Pure: how a cluster's clock, and one machine's, stand against the host's.
+"""Pure: how a cluster's clock, and one machine's, differ from the host's.
 
 A setting is a function of the host's time, so that nobody has to tick: whoever has read it knows the time until it is
 set anew.

@@ -1,11 +1,11 @@
-"""Waiting on the cluster's clock: for what Kubernetes itself lets take time (a back-off, a toleration, a schedule),
-never for an answer.
+"""Waits in cluster time. That is for Kubernetes' back-offs, tolerations and schedules, and never for a response.
 
 Cluster time is real time plus a lead that only grows. An `Alarm` is a timer of the event loop that is set anew when the
 clock is. A process hears of that by the clock's bell (`bell.py`).
 
 Heartbeats stay in real time, since their senders may know nothing of this clock. So whoever judges silence by cluster
-time also waits for SILENCE_S_MIN of real silence: no step, however long, kills the living.
+time also waits for SILENCE_S_MIN of real silence. Then no step of the clock, however long, makes a live sender look
+dead.
 """
 
 import asyncio
@@ -16,7 +16,7 @@ from kubette.stdx import bell
 from kubette.stdx.clock import BELL, SYSTEM_CLOCK, Clock
 from kubette.stdx.clock_setting import UNSET
 
-SILENCE_S_MIN = 15.0  # a kubelet and an API server give a sign every 10 s
+SILENCE_S_MIN = 15.0  # a kubelet and an API server send a heartbeat every 10 s
 HURRIED_S_MIN = 0.5  # no speed makes a wait shorter than this: loops must not spin
 
 _alarms: set["Alarm"] = set()
@@ -102,7 +102,7 @@ def followed(loop: asyncio.AbstractEventLoop) -> Iterator[None]:
 
     Outside a cluster there is no bell, and nothing to hear.
     """
-    _alarms.clear()  # those of the parent, in a program that was started warm
+    _alarms.clear()  # A warm-started program has inherited its parent's alarms.
     with bell.heard(loop, f"{SYSTEM_CLOCK.folder}/{BELL}", _follow_setting):
         yield
 

@@ -17,7 +17,7 @@ from kubette.stdx import system_errors
 
 MOUNT_POINT = Path("/sys/fs/cgroup")
 CONTROLLERS = {"cpu": "cpu", "memory": "memory", "pids": "pids", "io": "blkio"}  # with their names in version 1
-# A stand-in is a Python, however little the program needs that it plays.
+# A stand-in is a Python process, however little memory the real program needs.
 STAND_IN_BYTES_MIN = 48 << 20
 CPU_PERIOD_US = 100_000
 _MEMORY_AND_SWAP = "memory.memsw.limit_in_bytes"
@@ -26,7 +26,7 @@ _HOSTS_NAMESPACE = 0xEFFFFFFB  # PROC_CGROUP_INIT_INO
 
 @dataclass(frozen=True, slots=True)
 class Limits:
-    """0 is no limit, and the usual weight."""
+    """The limits of a cgroup. 0 means no limit, or the default weight."""
 
     cpu_weight: int = 0  # 1 to 10000; usually 100
     cpu_quota_us: int = 0
@@ -89,7 +89,7 @@ def path_of(parent: str) -> str:
 
 
 def inherit_cpuset(directory: Path) -> None:
-    """cgroup v1: a new cpuset is empty and takes no process until it is given its parent's values."""
+    """Copy the parent's cpuset values. On cgroup v1, a new cpuset is empty and accepts no process."""
     for file in (directory / "cpuset.cpus", directory / "cpuset.mems"):
         if file.exists() and not file.read_text().strip():
             file.write_text((directory.parent / file.name).read_text())
@@ -107,7 +107,7 @@ def _text(path: Path) -> str:
 
 
 class Tree:
-    """The groups below a mount point; without one, none."""
+    """The cgroups below a mount point. Without a mount point, the tree is empty."""
 
     def __init__(self, mount_point: Path | None) -> None:
         self.version = 2 if mount_point and (mount_point / "cgroup.controllers").exists() else 1
@@ -200,7 +200,7 @@ class Tree:
                 (root / parent / "cgroup.subtree_control").write_text(change)
 
     def _write(self, group: str, name: str, value: int | str) -> None:
-        """Skip a file that this machine's controllers do not have."""
+        """Write a cgroup's file, unless this machine's controllers do not have it."""
         if self._mount_point is None or not self._roots or "/" in name:
             return
         hierarchy = "" if self.version == 2 else name.partition(".")[0]

@@ -21,7 +21,7 @@ _HEADER_BYTES = 8
 
 @contextlib.contextmanager
 def in_use(file: Path) -> Iterator[None]:
-    """Classes that are defined in this block use the cache. A file that cannot be read or written is ignored.
+    """Use the cache for the classes defined in this block. A file that cannot be read or written is ignored.
 
     The file holds code that is executed, so no other user may be able to write to it. No directory is created for it.
     """

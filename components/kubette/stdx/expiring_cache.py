@@ -9,7 +9,7 @@ V = TypeVar("V")
 
 
 class ExpiringCache(Generic[V]):
-    """When it is full, the entry that was added first makes room."""
+    """A cache whose entries expire. When it is full, the oldest entry is evicted."""
 
     def __init__(self, size_max: int) -> None:
         self._size_max = size_max

@@ -1,9 +1,10 @@
-"""Pure: YAML as Go's programs read and write it (sigs.k8s.io/yaml over go-yaml v2, a port of libyaml): the same
-documents are refused in the same words, and a scalar means what it means there: `y` and `on` are true, `0o17` and `017`
-are 15, `=`, dates and `12:30` are text, and all is what JSON can say.
+"""Pure: reads and writes YAML as Go programs do (sigs.k8s.io/yaml over go-yaml v2, a port of libyaml).
 
-A program's configuration is the first document of its file; what stands behind it is for others. Documents without
-content do not count.
+It refuses the same documents with the same messages, and scalars have the same meaning. `y` and `on` are true, and
+`0o17` and `017` are 15. `=`, dates and `12:30` are strings. Every value can be expressed in JSON.
+
+A program's configuration is the first document of its file, and later documents are for other readers. Empty documents
+do not count.
 """
 
 import functools
@@ -18,7 +19,7 @@ from typing import Any
 from kubette.stdx import saved_text
 
 _TAG = "tag:yaml.org,2002:"
-_PLAIN = "plain"  # of scalars without quotes and tag: what they are is decided below
+_PLAIN = "plain"  # This marks scalars without quotes or a tag. Their type is resolved below.
 _WORDS: dict[str, Any] = {
     **dict.fromkeys(("y", "Y", "yes", "Yes", "YES", "true", "True", "TRUE", "on", "On", "ON"), True),
     **dict.fromkeys(("n", "N", "no", "No", "NO", "false", "False", "FALSE", "off", "Off", "OFF"), False),
@@ -37,7 +38,7 @@ _JSON_VALUE = re.compile(r""""(?:[^"\\]++|\\.)*+"?|[\[{]|[^\s"\[\]{},:]++""")
 
 
 class YamlError(ValueError):
-    """A text is no valid YAML. The message reads like `yaml: line 6: could not find expected ':'`."""
+    """The text is not valid YAML. The message reads like `yaml: line 6: could not find expected ':'`."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -194,7 +195,7 @@ class _Budget:
 
 
 class _Construction:
-    """A document's value from its nodes."""
+    """Builds a document's value from its nodes."""
 
     def __init__(self, budget: _Budget) -> None:
         self._budget = budget
@@ -220,7 +221,10 @@ class _Construction:
         return made
 
     def _merge(self, made: dict[str, Any], node: Any) -> None:
-        """go-yaml v2 writes over what stands above `<<`; of several mappings the first one wins."""
+        """Apply a merge key.
+
+        As in go-yaml v2, it overwrites the keys above `<<`, and the first of its mappings wins.
+        """
         merged = self.value(node)
         for one in reversed(merged) if isinstance(merged, list) else [merged]:
             if not isinstance(one, dict):
@@ -260,7 +264,7 @@ def _scalar(text: str) -> object:
 
 
 def _number(value: int | float) -> int | float:
-    """JSON has one kind of number, and Go's readers make integers of what is whole and has room in 64 bits."""
+    """Return an int if the number is whole and fits into 64 bits, as Go's readers do. JSON has one kind of number."""
     return int(value) if -(2**63) <= value < 2**63 and value == int(value) else float(value)
 
 

@@ -1,4 +1,4 @@
-"""Which user and group numbers there are: an ordinary user's namespaces may have but one."""
+"""Finds out which user and group IDs exist. An ordinary user's namespaces may have only one."""
 
 import zlib
 from typing import NamedTuple
@@ -32,7 +32,7 @@ def narrowed(lowest: int, highest: int, extents: list[Extent]) -> tuple[int, int
     """Return the part of a range of ids that the kernel accepts: its ends are mapped, and in order outside too."""
     inside = [each for each in sorted(extents) if each.first <= highest and lowest < each.first + each.length]
     if not inside:
-        # Processes that ask for these ids run as root's here.
+        # Processes that ask for these IDs run as root here.
         return 0, 0
     start = inside[0]
     end = [each for each in inside if each.first_outside >= start.first_outside][-1]

@@ -1,7 +1,7 @@
 """Lets a task wait until the kernel reports a changed file (inotify).
 
-One `Watcher` watches any number of paths; `wait` returns when something happened since the last `wait`. What happened
-is not told: whoever waits reads the files again (level-triggered), so that a lost or doubled event does no harm.
+One `Watcher` watches any number of paths; `wait` returns when something happened since the last `wait`. It does not say
+what happened. The caller reads the files again (level-triggered), so that a lost or doubled event does no harm.
 """
 
 import asyncio
@@ -52,7 +52,10 @@ def refusal() -> str | None:
 
 
 class Watcher:
-    """Use as a context manager inside a running loop. Raises OSError where inotify is exhausted or forbidden."""
+    """Watches paths for changes. Use it as a context manager inside a running loop.
+
+    Raises OSError if inotify is exhausted or forbidden.
+    """
 
     def __init__(self) -> None:
         self._fd = -1
@@ -83,7 +86,7 @@ class Watcher:
             self._changed.set()
 
     async def wait(self, timeout_s: float | None = None) -> bool:
-        """Block until something changed; False when the time was over first."""
+        """Wait until something has changed. Return False on a timeout."""
         try:
             async with asyncio.timeout(timeout_s):
                 await self._changed.wait()

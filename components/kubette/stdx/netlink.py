@@ -253,7 +253,7 @@ class Netlink:
         self._call(_RTM_NEWLINK, 0, _link(index, _IFF_NOARP, _IFF_NOARP), "disable ARP")
 
     def set_hairpin(self, index: int) -> None:
-        """Let a port of a bridge get back what it sent."""
+        """Enable hairpin mode, in which a bridge may send a frame back through the port that it came from."""
         mode = nested(_IFLA_PROTINFO, attribute(_IFLA_BRPORT_MODE, b"\1"))
         self._call(_RTM_SETLINK, 0, _link(index, family=_AF_BRIDGE) + mode, "set hairpin mode")
 
@@ -269,7 +269,7 @@ class Netlink:
     def add_address(
         self, index: int, address: str, prefix_length: int, broadcast: str = "", *, is_source: bool = True
     ) -> None:
-        """Give a link an address, which can be used at once. Having it already is no error."""
+        """Add an address to a link, for immediate use. An existing address is not an error."""
         body = _address(index, address, prefix_length)
         if ip_family.of(address) == IPV6 and not is_source:
             # The kernel avoids a source address whose preferred lifetime is over.
@@ -283,7 +283,7 @@ class Netlink:
                 raise
 
     def delete_address(self, index: int, address: str, prefix_length: int) -> None:
-        """Take an address from a link. Not having it is no error."""
+        """Remove an address from a link. A missing address is not an error."""
         try:
             self._call(_RTM_DELADDR, 0, _address(index, address, prefix_length), f"delete address {address}")
         except OSError as error:

@@ -179,7 +179,7 @@ def service_key(address: str, name: str, port: int) -> bytes:
 
 
 def chance(one_in: int) -> Expression:
-    """Go on for one packet in so many."""
+    """Match one packet in `one_in`, at random."""
     return _expression("numgen", _number(1, _REGISTER), _number(2, one_in), _number(3, 1)) + equals(bytes(4))
 
 
@@ -197,7 +197,7 @@ def led_elsewhere() -> Expression:
 
 
 def is_masqueraded() -> Expression:
-    """Passes the packets of a connection whose source this machine has changed."""
+    """Match the packets of a connection whose source this machine has changed."""
     return _expression("ct", _number(2, 2), _number(1, _REGISTER)) + masked(1 << 4) + differs(bytes(4))
 
 
@@ -242,7 +242,7 @@ def add_mark(bits: int) -> Expression:
 
 
 def remember_in(name: str) -> Expression:
-    """Put the register's value into a set with a timeout, or begin its time anew."""
+    """Put the register's value into a set with a timeout, or restart its timeout."""
     return _expression("dynset", text_attribute(1, name), _number(3, 1), _number(4, _REGISTER))
 
 
@@ -256,7 +256,7 @@ def _compare(operator: int, value: bytes) -> Expression:
 
 
 def equals(value: bytes) -> Expression:
-    """Go on with the rule only if the register begins with this value: the first bytes of an address are a network."""
+    """Match if the register begins with this value. The first bytes of an address thus match a network."""
     return _compare(0, value)
 
 
@@ -265,23 +265,23 @@ def differs(value: bytes) -> Expression:
 
 
 def between(first: bytes, last: bytes) -> Expression:
-    """Go on only from `first` to `last`, in the order of the network's bytes."""
+    """Match values from `first` to `last`, in network byte order."""
     return equals(first) if first == last else _compare(5, first) + _compare(3, last)
 
 
 def outside(first: bytes, last: bytes) -> Expression:
-    """Go on only before `first` or after `last`."""
+    """Match values below `first` or above `last`."""
     ends = (nested(kind, attribute(1, value)) for kind, value in ((3, first), (4, last)))
     return _expression("range", _number(1, _REGISTER), _number(2, 1), *ends)
 
 
 def is_in(name: str) -> Expression:
-    """Go on only if the set has the register's value."""
+    """Match if the set contains the register's value."""
     return _expression("lookup", text_attribute(1, name), _number(2, _REGISTER))
 
 
 def look_up_verdict(name: str) -> Expression:
-    """Do what the map says for the register's value; go on if it says nothing."""
+    """Apply the map's verdict for the register's value. Continue if the map has none."""
     return _expression("lookup", text_attribute(1, name), _number(2, _REGISTER), _number(3, _VERDICT))
 
 
@@ -348,23 +348,23 @@ def leaves_by(device: str) -> Expression:
 
 
 def tcp_flags(among: int, wanted: int) -> Expression:
-    """Passes TCP segments in which, among some flags, just these are set."""
+    """Match TCP segments in which, among some flags, just these are set."""
     (first_byte,) = struct.unpack("=I", bytes([among, 0, 0, 0]))
     return protocol() + equals(PROTOCOLS["TCP"]) + _payload(2, 13, 1) + masked(first_byte) + equals(bytes([wanted]))
 
 
 def discovers_neighbours() -> Expression:
-    """Passes the solicitations and advertisements that IPv6 has in the place of ARP (RFC 4861)."""
+    """Match the solicitations and advertisements that IPv6 has in the place of ARP (RFC 4861)."""
     return protocol() + equals(bytes([socket.IPPROTO_ICMPV6])) + _payload(2, 0, 1) + between(bytes([135]), bytes([136]))
 
 
 def is_of_family(family: Family) -> Expression:
-    """Passes the packets of one address family, in an inet table."""
+    """Match the packets of one address family, in an inet table."""
     return _expression("meta", _number(2, _FAMILY_OF_PACKET), _number(1, _REGISTER)) + equals(bytes([family.number]))
 
 
 def is_reply(wanted: bool) -> Expression:
-    """Passes the packets that go to the end that has opened their connection, or else those that come from it."""
+    """Match the packets that go to the end that has opened their connection, or else those that come from it."""
     return _expression("ct", _number(2, 1), _number(1, _REGISTER)) + equals(bytes([wanted]))
 
 
@@ -373,14 +373,14 @@ def counter() -> Expression:
 
 
 def is_new() -> Expression:
-    """Passes the first packet of a connection only."""
+    """Match the first packet of a connection only."""
     return connection_state() + masked(ESTABLISHED_OR_RELATED) + equals(bytes(4))
 
 
 def intrudes_on_loopback() -> Expression:
-    """Passes what others send to this machine's loopback themselves, which `route_localnet` lets in.
+    """Match the packets that other hosts send directly to this machine's loopback, which `route_localnet` lets in.
 
-    A packet that DNAT has sent there does not pass.
+    A packet that DNAT has sent there does not match.
     """
     from_elsewhere = source() + differs(LOOPBACK) + destination() + equals(LOOPBACK)
     return from_elsewhere + is_new() + led_elsewhere() + equals(bytes(4))

@@ -16,7 +16,7 @@ from kubette.stdx.clock import SYSTEM_CLOCK
 SAMPLE_PERIOD_S = 1.0
 # A wait ends at the latest after this many times its limit, because a process may be busy in vain.
 STRETCH_MAX = 20
-# The pause between two questions is at least this share of the time that has been waited, up to a maximum.
+# The pause between two polls is at least this share of the time that has been waited, up to a maximum.
 PAUSE_SHARE = 1 / 20
 PAUSE_S_MAX = 5.0
 _WORKING_STATES = (b"R", b"D")
@@ -39,7 +39,7 @@ def is_working(pid: int) -> bool:
 
 
 def pause_s(waited_s: float, shortest_s: float) -> float:
-    """Return the pause before the next question. Frequent ones would starve a slow computer's other processes."""
+    """Return the pause before the next poll. Frequent ones would starve a slow computer's other processes."""
     return max(shortest_s, min(waited_s * PAUSE_SHARE, PAUSE_S_MAX))
 
 
@@ -51,7 +51,7 @@ def _clock() -> Callable[[], float]:
 
 
 class Deadline:
-    """A limit for a loop that asks again and again. Inside an event loop, it uses that loop's clock."""
+    """A limit for a polling loop. Inside an event loop, it uses that loop's clock."""
 
     def __init__(self, limit_s: float, processes: Processes = visible_processes) -> None:
         self._limit_s = limit_s
@@ -66,7 +66,7 @@ class Deadline:
         return _Attempts(self, shortest_s)
 
     async def pause(self, shortest_s: float) -> None:
-        """Sleep before the next question."""
+        """Sleep before the next poll."""
         await asyncio.sleep(pause_s(self._now() - self._started_at, shortest_s))
 
     def renew(self) -> None:

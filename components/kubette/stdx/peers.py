@@ -8,7 +8,7 @@ _UCRED = struct.Struct("iII")
 
 
 class Credentials(NamedTuple):
-    """The numbers are those of the asking process's namespaces. `pid` is 0 for a process that it cannot see."""
+    """A peer's IDs, as seen in the caller's namespaces. `pid` is 0 for a process that the caller cannot see."""
 
     pid: int
     uid: int

@@ -12,7 +12,7 @@ _MARK = "\ufeff"
 
 
 class TextError(ValueError):
-    """Some bytes are no text. The message reads like `line 3: invalid UTF-8: byte 0xe9`."""
+    """The content is not valid text. The message reads like `line 3: invalid UTF-8: byte 0xe9`."""
 
 
 def too_large(bytes_max: int) -> str:
@@ -40,7 +40,7 @@ def decode(content: bytes) -> str:
 def _normalized(text: str) -> str:
     if "\r" in text:
         text = text.replace("\r\n", "\n").replace("\r", "\n")
-    if _MARK in text:  # files that were put together have one in the middle, too
+    if _MARK in text:  # Concatenated files also have a byte order mark in the middle.
         text = text.removeprefix(_MARK).replace("\n" + _MARK, "\n")
     return text
 

@@ -17,14 +17,14 @@ class Scope:
 
     A task that fails ends the scope, so that a process never runs on half of its parts: its exception comes out of
     `wait`, and where nobody waits, the block is interrupted and it comes out of that. Tasks that have nothing to do
-    with each other, as connections have, get a scope with a `report`: that is told of each failure, and the others go
-    on.
+    with each other, as connections have, get a scope with a `report`. It is called for each failure, and the other
+    tasks keep running.
     """
 
     def __init__(self, report: Callable[[BaseException], None] | None = None) -> None:
         self._report = report
         self._tasks: set[asyncio.Task[object]] = set()
-        self._owner: asyncio.Task[object] | None = None  # who is inside the block
+        self._owner: asyncio.Task[object] | None = None  # the task that is inside the block
         self._failure: BaseException | None = None
         self._failed = asyncio.Event()
         self._waiters = 0
@@ -37,7 +37,7 @@ class Scope:
     async def __aexit__(self, kind: type[BaseException] | None, *_: object) -> None:
         owner = self._owner
         self._owner = None
-        # Somebody else may have cancelled the owner too: then that counts.
+        # If somebody else has also cancelled the owner, that cancellation wins.
         is_ours = owner is not None and self._has_interrupted and owner.uncancel() == 0
         await self.cancel()
         if self._failure is not None and is_ours and kind in (None, asyncio.CancelledError):
