@@ -74,7 +74,10 @@ def _name(pid: int) -> str:
 
 
 def _follows_clock(process: Process, init_pid: int) -> bool:
-    """Our own programs are warm-started from init, so they have its executable. They read the clock's directory."""
+    """Return whether a process follows the cluster's clock.
+
+    Our own programs read the clock's directory. They are warm-started from init, so they have its executable.
+    """
     try:
         has_clock = os.path.isdir(f"/proc/{process.pid}/root{clock.FOLDER}")
         is_ours = has_clock and os.path.samefile(f"/proc/{process.pid}/exe", f"/proc/{init_pid}/exe")

@@ -15,7 +15,7 @@ from kubette.stdx.tables import table
 from kubette.tools import host_view
 
 TIMEOUT_S = 60.0
-# in all, and for each reason
+# The first limit applies to all scored nodes, and the second to each reason for refusal.
 _SCORED_ROWS = 10
 _REFUSED_ROWS = 3
 _PROGRAMS = {"why": "kubette.kube_scheduler.why:main"}

@@ -46,7 +46,7 @@ RELEASE = Release(
 
 
 class UnavailableError(Exception):
-    """The CRDs cannot be had now. The text says why."""
+    """The CRDs are not available at the moment. The message gives the reason."""
 
 
 async def ensure(where: site.Site, file: Path | None, timeout_s: float) -> None:

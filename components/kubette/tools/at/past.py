@@ -4,7 +4,8 @@
         past = await Past.at(api, 1234)
         pods = await past.list(resources.PODS, "default")
 
-The API server can show one thing as it was, a list (`resourceVersionMatch=Exact`); one object is a list of one name.
+The API server can serve only lists at an earlier revision (`resourceVersionMatch=Exact`). So a single object is read as
+a list that is filtered by name.
 """
 
 from collections.abc import Mapping
@@ -46,7 +47,7 @@ def _exactly(revision: int) -> dict[str, str]:
 
 
 class Past:
-    """Reads raise what `rest.Client` raises."""
+    """Reads the API at one revision. The methods raise the same errors as `rest.Client`."""
 
     def __init__(self, api: rest.Client, revision: int) -> None:
         self.api = api
@@ -79,7 +80,7 @@ class Past:
         answer = await self.api.request(
             "GET", path, params if params.get("continue") else {**params, **_exactly(self.revision)}, accept=accept
         )
-        # What is not stored (metrics, component statuses) is shown as it is now, whatever was asked for.
+        # Resources that are not stored, such as metrics and component statuses, ignore the requested revision.
         if get_in(answer, "metadata", "resourceVersion") != str(self.revision):
             raise status.bad_request(
                 f"{path.rpartition('/')[2]} of {path.rpartition('/')[0]} are not stored in etcd, and have no history"

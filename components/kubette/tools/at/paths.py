@@ -1,4 +1,4 @@
-"""Pure: what a path of the API is about, as far as showing the past needs to know."""
+"""Pure: parses API paths, as far as is needed to serve an earlier revision."""
 
 from dataclasses import dataclass
 from urllib.parse import unquote

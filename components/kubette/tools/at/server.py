@@ -1,6 +1,6 @@
-"""An API server of the past, for the life of one kubectl.
+"""An API server that serves an earlier revision for the duration of one kubectl command.
 
-It acts with the administrator's rights, so it wants a token, and kubectl sends one only over TLS.
+It acts with the administrator's rights, so it requires a token. It uses TLS because kubectl sends tokens only over TLS.
 """
 
 import contextlib
@@ -27,7 +27,7 @@ HOST = "127.0.0.1"
 
 @contextlib.asynccontextmanager
 async def serving(past: Past, folder: Path) -> AsyncIterator[kubeconfigs.Kubeconfig]:
-    """Returns the kubeconfig that leads there. `folder` is private, and takes the key."""
+    """Run the server and yield a kubeconfig for it. The key is written to `folder`, which must be private."""
     now = datetime.datetime.fromtimestamp(SYSTEM_CLOCK.host_wall(), datetime.UTC)
     token = secrets.token_urlsafe()
     authority_key, key = pki.new_keys(2, "ECDSA-P256")
@@ -109,7 +109,7 @@ async def _pass_on(
             async for chunk in theirs.content.iter_any():
                 await ours.write(chunk)
         except (aiohttp.ClientError, ConnectionError):
-            # Without its last chunk, a response that broke off does not look whole.
+            # Omit the final chunk, so that the client can tell that the response is incomplete.
             if request.transport is not None:
                 request.transport.close()
         return ours

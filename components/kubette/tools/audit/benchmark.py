@@ -1,7 +1,6 @@
-"""Pure: the checks, by the numbers of the CIS Kubernetes Benchmark v1.12, from its first section to 5.1; the words are
-ours.
+"""Pure: the checks of the CIS Kubernetes Benchmark v1.12, sections 1 to 5.1, with its numbers and our own wording.
 
-The later sections are about the workloads that somebody runs, not about the cluster.
+The later sections are about workloads, not about the cluster.
 """
 
 from kubette.tools.audit import file_checks, flag_checks, role_checks

@@ -8,7 +8,7 @@ from kubette.tools.audit.facts import Facts
 
 
 class Status(enum.StrEnum):
-    """kube-bench's words. INFO: there was nothing to judge."""
+    """The statuses that kube-bench uses. INFO means that there was nothing to check."""
 
     PASS = "PASS"
     FAIL = "FAIL"
@@ -18,9 +18,9 @@ class Status(enum.StrEnum):
 
 @dataclass(frozen=True, slots=True)
 class Shortfall:
-    """One place that is not as the benchmark wants it.
+    """One place that does not meet the benchmark.
 
-    With an `excuse`, the reason why that may be right here, it is a warning.
+    An `excuse` says why that may be acceptable here, and turns the failure into a warning.
     """
 
     where: str
@@ -29,7 +29,7 @@ class Shortfall:
     excuse: str = ""
 
 
-# For each thing that was looked at its shortfall, or None. So nothing passes for having been absent.
+# Each examined item gives its shortfall or None. So a check that found nothing to examine does not pass.
 Look = Callable[[Facts], Iterable[Shortfall | None]]
 
 

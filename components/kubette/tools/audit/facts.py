@@ -1,4 +1,4 @@
-"""Pure: what an audit knows of a cluster; `gather` collects it, tests write it down."""
+"""Pure: the facts that an audit knows about a cluster. `gather` collects them, and tests build them directly."""
 
 from collections.abc import Iterator, Mapping
 from dataclasses import dataclass, field
@@ -30,11 +30,11 @@ class File:
 
 @dataclass(frozen=True, slots=True)
 class Process:
-    """A component as it runs."""
+    """A running component."""
 
     component: str
-    settings: Mapping[str, str] = field(default_factory=dict)  # by the name of the flag, wherever each was said
-    flags: frozenset[str] = frozenset()  # those of them that stand on its command line
+    settings: Mapping[str, str] = field(default_factory=dict)  # keyed by flag name, wherever the value was set
+    flags: frozenset[str] = frozenset()  # the settings that are on its command line
     user: str = "root"
     started_by: tuple[str, ...] = ()  # its manifest, or its unit and the drop-ins; nothing for the pod of a DaemonSet
     config_file: str = ""
@@ -53,11 +53,11 @@ class Machine:
     name: str
     processes: Mapping[str, Process] = field(default_factory=dict)
     files: Mapping[str, tuple[File, ...]] = field(default_factory=dict)
-    # component → fingerprints of those whose clients it trusts
+    # component → fingerprints of its client CAs
     authorities: Mapping[str, frozenset[str]] = field(default_factory=dict)
     # path of an administrator's kubeconfig → its groups
     admin_groups: Mapping[str, tuple[str, ...]] = field(default_factory=dict)
-    secrets_provider: str = ""  # the one that Secrets are written with
+    secrets_provider: str = ""  # the provider that encrypts new Secrets
 
 
 @dataclass(frozen=True, slots=True)
@@ -70,7 +70,7 @@ class Facts:
     machines: tuple[Machine, ...] = ()
     objects: tuple[Object, ...] | None = ()
     defaults: tuple[Object, ...] = ()
-    unexamined: tuple[str, ...] = ()  # what should be there and could not be looked at, with the reason
+    unexamined: tuple[str, ...] = ()  # expected items that could not be examined, with the reason
 
     def running(self, component: str) -> Iterator[tuple[Machine, Process]]:
         return ((machine, machine.processes[component]) for machine in self.machines if component in machine.processes)

@@ -1,4 +1,4 @@
-"""Pure: looks at what components were told. A remedy names the file in which this process has that setting."""
+"""Pure: checks the components' settings. A remedy names the file from which the process gets the setting."""
 
 import re
 from collections.abc import Callable, Iterator

@@ -1,6 +1,6 @@
 """Collects the facts of an audit: a survey on each machine, all at once, and the roles from the API.
 
-What cannot be had is named, never passed over.
+Anything that cannot be collected is reported, and never skipped silently.
 """
 
 import asyncio

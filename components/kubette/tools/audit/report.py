@@ -33,7 +33,7 @@ def _lines(result: Result) -> Iterator[str]:
     yield f"[{result.status}] {result.number} {result.title}" + (
         " (nothing here to judge)" if result.status is Status.INFO else ""
     )
-    alike: dict[Shortfall, list[str]] = {}  # what is the same in many places is said once
+    alike: dict[Shortfall, list[str]] = {}  # A shortfall that occurs in many places is printed once.
     for one in result.shortfalls:
         alike.setdefault(Shortfall("", one.seen, one.remedy, one.excuse), []).append(one.where)
     for one, places in alike.items():

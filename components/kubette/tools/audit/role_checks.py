@@ -1,7 +1,7 @@
 """Pure: looks at who holds dangerous rights, beyond the policy that Kubernetes itself makes.
 
-Whether somebody needs a right is a person's judgement, so a warning. It is a failure when everybody has it, or when it
-came by a change to a default role.
+Only a person can judge whether a subject needs a right, so that gives a warning. It is a failure when everybody has it,
+or when it came by a change to a default role.
 """
 
 from collections.abc import Callable, Iterable, Iterator
@@ -107,7 +107,7 @@ def right(verbs: str, group: str, resources: str, what: str) -> Look:
         yield from _widened(facts, has, f"may {what}")
         roles = _roles(facts.objects or ())
         for grant in _added_grants(facts):
-            # Administrators may everything, and have a check of their own.
+            # Administrators have every permission, and a separate check covers them.
             if grant.role.name != _ADMIN and has(roles.get(grant.role, {})):
                 yield _granted(grant, f"may {what}, by {grant.role}")
 

@@ -8,7 +8,7 @@ from kubette.tools.audit.facts import ETCD, KUBELET, PROXY, SCHEDULER
 
 CONFIG_FLAGS = {ETCD: "config-file", KUBELET: "config", PROXY: "config", SCHEDULER: "config"}
 _ETCD_TLS = ("cert-file", "key-file", "client-cert-auth", "trusted-ca-file", "auto-tls")
-# Component → flag → the field of its configuration file that says the same.
+# Component → flag → the equivalent field of its configuration file.
 FIELDS: dict[str, dict[str, str]] = {
     ETCD: {
         "data-dir": "data-dir",
@@ -37,7 +37,7 @@ FIELDS: dict[str, dict[str, str]] = {
 }
 # A kubelet without a configuration file has the defaults of its oldest releases.
 _KUBELET_WITHOUT_FILE = {"anonymous-auth": "true", "authorization-mode": "AlwaysAllow", "read-only-port": "10255"}
-# Flags whose repetitions add up; of all others the last one counts.
+# These flags accumulate when they are repeated. For all others, the last value wins.
 _LISTS = (
     "authorization-mode",
     "disable-admission-plugins",
@@ -67,7 +67,7 @@ def effective(
     fields = FIELDS.get(component, {})
     said = {flag: text for flag, path in fields.items() if (text := _text(get_dotted(document, path)))}
     if component == KUBELET:
-        if said.get("streaming-connection-idle-timeout") == "0s":  # in a file that stands for the default
+        if said.get("streaming-connection-idle-timeout") == "0s":  # In a file, this value means the default.
             del said["streaming-connection-idle-timeout"]
         return {**(_KUBELET_WITHOUT_FILE if document is None else said), **flags}
     if document is not None:

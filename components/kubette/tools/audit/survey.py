@@ -73,7 +73,7 @@ def _machine(name: str) -> Machine:
             _outside(process, value) for flag, value in process.settings.items() if _KEY_FLAGS.fullmatch(flag)
         ]
         paths[f"{component} start"] = list(process.started_by)
-        if process.started_by:  # what the pod of a DaemonSet reads is no file of the machine
+        if process.started_by:  # A DaemonSet's pod does not read its files from the machine.
             paths[f"{component} config"] = [_outside(process, process.config_file)]
             paths[f"{component} kubeconfig"] = [_path(process, "kubeconfig")]
     if ETCD in processes:
@@ -103,7 +103,7 @@ def _processes() -> Iterator[Process]:
     for folder in sorted(Path("/proc").glob("[0-9]*"), key=lambda path: -int(path.name)):
         with contextlib.suppress(OSError):  # it has ended meanwhile
             words = _words(folder / "cmdline")
-            # a title that was written over the arguments is one word
+            # A process title that has overwritten the arguments is a single string.
             command = words[0].split() if len(words) == 1 else words
             if command and os.path.basename(command[0]) in COMPONENTS and os.readlink(folder / "ns/net") == network:
                 yield _process(folder, command)
@@ -149,7 +149,7 @@ def _path(process: Process, flag: str) -> str:
 def _outside(process: Process, path: str) -> str:
     """Translate a path of a static pod into a path of its machine."""
     pod = (_document(process.started_by[0]).get("spec") or {}) if process.is_static_pod else {}
-    with contextlib.suppress(LookupError, TypeError):  # a manifest that was spoilt while its pod runs on
+    with contextlib.suppress(LookupError, TypeError):  # The manifest may be broken while its pod still runs.
         on_host = {volume["name"]: volume["hostPath"]["path"] for volume in pod["volumes"] if "hostPath" in volume}
         for mount in sorted(pod["containers"][0]["volumeMounts"], key=lambda one: -len(one["mountPath"])):
             if mount["name"] in on_host and Path(path).is_relative_to(mount["mountPath"]):

@@ -373,7 +373,7 @@ class Chaos:
             ids = [record["id"] for record in fault_journal.in_force(self.cluster_dir)]
         wanted = list(ids)
         self._call("Heal", ids=wanted)
-        # From the journal, for some may have ended by themselves.
+        # Read the journal, because some faults may have ended by themselves.
         return [
             record
             for record in fault_journal.read(self.cluster_dir)
@@ -406,7 +406,7 @@ class Chaos:
         if not fault_journal.in_force(self.cluster_dir):
             return []
         lapses = daemon_client.lapses(self.cluster_dir)
-        # A daemon that has only now taken the place of a killed one has added to the journal.
+        # A daemon that has just replaced a killed one has added records to the journal.
         records = fault_journal.in_force(self.cluster_dir)
         for record in records:
             if reason := lapses.get(str(record["id"])):

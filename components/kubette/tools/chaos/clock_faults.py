@@ -1,6 +1,6 @@
-"""A machine whose time of day is wrong: stepped, or drifting.
+"""Faults that step a machine's wall clock or make it drift.
 
-What measures durations does not notice, as with a real clock that is set.
+Monotonic clocks are not affected, just as when a real clock is set.
 """
 
 import secrets
@@ -72,7 +72,7 @@ class WrongClock(Fault):
         return ", ".join(f"the clock of {machine} {_error_in_words(error)}" for machine, error in errors.items())
 
     def _undo_for_earlier_release(self) -> None:
-        """Its daemon has changed the skew itself, and has noted only when."""
+        """Undo a fault of an earlier release, whose daemon changed the skew directly and recorded only the time."""
         cluster_clock = api.Clock(self.site.cluster_dir)
         for machine, since in self.memo["since"].items():
             now = cluster_clock.setting(machine)

@@ -78,11 +78,11 @@ KINDS: dict[str, type[Fault]] = {
 class InForce:
     fault: Fault
     record: Record
-    healing: threading.Lock  # its time may be up just when somebody heals it
+    healing: threading.Lock  # The fault may expire just when a user heals it.
 
 
 class Daemon:
-    """Each client has a thread, and so has each fault."""
+    """Injects and heals faults, with one thread for each client and one for each fault."""
 
     def __init__(self, cluster_dir: layout.Layout, supervisor_pid: int) -> None:
         self._site = Site(cluster_dir)
@@ -91,7 +91,7 @@ class Daemon:
         self._in_force: dict[int, InForce] = {}
         self._last_id = max((record["id"] for record in fault_journal.read(cluster_dir)), default=0)
         self._before: set[recovery.Post] = set()  # what ran before the faults that are in force
-        self._unwritten: list[Record] = []  # for which the disk had no room
+        self._unwritten: list[Record] = []  # records for which the disk had no room
         self._service: Service | None = None
         self._service_lock = threading.Lock()
         self._methods: dict[str, Callable[..., Any]] = {
@@ -141,7 +141,7 @@ class Daemon:
                 answer = {"error": f"the chaos daemon failed: {error!r}; see {log_of(self._site.cluster_dir)}"}
             try:
                 connection.sendall(json.dumps(answer).encode() + b"\n", socket.MSG_NOSIGNAL)
-            except OSError:  # Ctrl-C: nobody knows of the fault, so nobody would heal it
+            except OSError:  # After Ctrl-C the client does not know of the fault, so nobody would heal it.
                 if "result" in answer and asked["method"] == "Inject":
                     with contextlib.suppress(*_TOLD):
                         self._heal([record["id"] for record in answer["result"]])
@@ -153,7 +153,7 @@ class Daemon:
         return (process_faults.Power if is_power else KINDS.get(asked.mode) or KINDS[asked.verb])(self._site, asked)
 
     def _inject(self, words: Sequence[str]) -> list[Record]:
-        """Return the lines that it adds to the journal."""
+        """Inject a fault, and return the records that this adds to the journal."""
         asked = request.parse(words)
         if asked.verb == "resume":
             return self._heal(self._paused(asked))
@@ -294,7 +294,7 @@ class Daemon:
             raise
         records += [self._undo(held) for held in kills]
         if not self._in_force:
-            # what does not come back is not waited for twice
+            # Do not wait twice for a process that does not come back.
             before = self._before
             self._before = set()
             recovery.bring_back(self._site, before, until_serving=True, is_in_vain=lambda: bool(self._in_force))
@@ -351,9 +351,9 @@ class Daemon:
         self.write_healings()
 
     def close(self) -> None:
-        """Wrong clocks and damaged files would outlast the power.
+        """Undo clock faults and file damage, which would survive a power-off.
 
-        The other faults are gone with it, and there is nobody to ask.
+        The other faults end when the machines stop.
         """
         for held in reversed(list(self._in_force.values())):
             with contextlib.suppress(*_TOLD):
@@ -400,7 +400,7 @@ class _Post:
 
 
 def _take_post(cluster_dir: layout.Layout) -> _Post | None:
-    """Return None if another daemon runs."""
+    """Take the daemon's lock and socket. Return None if another daemon runs."""
     lock = os.open(fault_journal.daemon_lock(cluster_dir), os.O_RDWR | os.O_CREAT | os.O_CLOEXEC, 0o600)
     try:
         fcntl.flock(lock, fcntl.LOCK_EX | fcntl.LOCK_NB)
@@ -424,7 +424,7 @@ def _serve(cluster_dir: layout.Layout, supervisor_pid: int, supervisor: int, lis
         if ready:
             threading.Thread(target=daemon.answer, args=(listener.accept()[0],), daemon=True).start()
     daemon.close()
-    os._exit(0)  # without waiting for threads that wait for the cluster
+    os._exit(0)  # Do not join the threads, which may be waiting for the cluster.
 
 
 def _guard(cluster_dir: layout.Layout, supervisor_pid: int, supervisor: int, post: _Post | None) -> NoReturn:

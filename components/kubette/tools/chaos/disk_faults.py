@@ -1,4 +1,4 @@
-"""Disks that are full, slow, read-only or failing to sync, and files with a flipped bit or without their end.
+"""Disks that are full, slow, read-only or failing to sync, and files that are truncated or have a flipped bit.
 
 A machine's tracer carries out the first four (`machines/tracing/`).
 """
@@ -36,7 +36,7 @@ from kubette.tools.snapshots import reading
 SLOW_S = 0.5
 PROBE_TIMEOUT_S = 60.0
 CHUNK_BYTES = 1 << 20
-CUT_BYTES_MAX = 256 << 20  # they are kept, to be put back
+CUT_BYTES_MAX = 256 << 20  # The removed bytes are kept so that they can be restored.
 
 
 class DiskFault(Fault):
@@ -55,7 +55,7 @@ class DiskFault(Fault):
 
 
 class BadDisk(DiskFault):
-    """Lasts as long as its connection to the machine's tracer, so it ends with the daemon and with the machine."""
+    """A disk fault. It lasts as long as its connection to the tracer, so it ends with the daemon or the machine."""
 
     def __init__(self, site: Site, request: Request) -> None:
         super().__init__(site, request)

@@ -93,7 +93,7 @@ def _look_up(pod: probes.End, timeout_s: float) -> int | None:
     lines = [line.split() for line in read_text(f"/proc/{pod.pid}/root/etc/resolv.conf").splitlines()]
     settings = {words[0]: words[1:] for words in reversed(lines) if len(words) > 1}
     server = settings.get("nameserver", ["127.0.0.1"])[0]
-    # The pod of a cluster that is offline must not be proved with a name that only the outside knows.
+    # The cluster may be offline, so the proof must not depend on an external name.
     domain = next((each for each in settings.get("search", ()) if each.startswith("svc.")), "")
     query = DNSRecord.question(f"kubernetes.default.{domain}" if domain else "localhost").pack()
     family = ip_family.of(server).number

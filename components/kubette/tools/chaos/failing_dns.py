@@ -74,7 +74,7 @@ class FailingServer:
                 readable, on_readable = key.data
                 try:
                     on_readable(readable)
-                except (OSError, DNSError):  # It is no query, or its sender is gone.
+                except (OSError, DNSError):  # The packet is not a query, or its sender is gone.
                     self._hang_up(readable)
         for key in list(self._selector.get_map().values()):
             key.data[0].close()
@@ -92,7 +92,7 @@ class FailingServer:
         self._watch(connection, self._respond_on_connection)
 
     def _respond_on_connection(self, connection: socket.socket) -> None:
-        """Each message has its length in two bytes before it (RFC 1035 §4.2.2)."""
+        """Respond over TCP, where each message is prefixed with its length in two bytes (RFC 1035 §4.2.2)."""
         more = connection.recv(_MESSAGE_BYTES_MAX)
         if not more:
             self._hang_up(connection)

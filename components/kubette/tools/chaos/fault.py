@@ -20,11 +20,11 @@ class Fault(abc.ABC):
         self.component = ""
         self.memo: dict[str, Any] = {}
         self.time = 0.0
-        self.over = threading.Event()  # set before `undo`: the fault's threads end
+        self.over = threading.Event()  # It is set before `undo`, to stop the fault's threads.
 
     @abc.abstractmethod
     def aim(self) -> None:
-        """Find what is meant, and change nothing. Raises ChaosError."""
+        """Resolve the target without changing anything. Raises ChaosError."""
 
     @abc.abstractmethod
     def hit(self) -> str:

@@ -1,7 +1,7 @@
 """Pure: IP packets as a packet socket with PACKET_VNET_HDR hands them over, and what a bad link does to them.
 
-Before the Ethernet header stands virtio's, which says what the sender has left to a network card: the checksum, and
-cutting a large packet into segments. Between veth devices nobody ever does either, and the receiver checks nothing.
+A virtio header precedes the Ethernet header. It says which work the sender has offloaded to the network card: the
+checksum and segmentation. Between veth devices neither is ever done, and the receiver checks nothing.
 """
 
 import random
@@ -23,7 +23,7 @@ OVERTAKEN_S = 0.02  # how long a packet that is to be overtaken is held back
 
 
 def _checksum(data: bytes) -> bytes:
-    """RFC 1071: a sum of 16-bit words with the carry brought round is the remainder by 0xFFFF."""
+    """Compute the checksum of RFC 1071. A ones' complement sum of 16-bit words equals the remainder modulo 0xFFFF."""
     return (-int.from_bytes(data + bytes(len(data) % 2)) % 0xFFFF).to_bytes(2)
 
 
@@ -37,7 +37,10 @@ class Frame:
 
     @property
     def _protocol(self) -> int:
-        """For IPv6, a fragment or another extension header counts as a protocol of its own."""
+        """Return the protocol number.
+
+        In IPv6, a fragment or another extension header counts as a protocol of its own.
+        """
         at = _IP + (6 if self._is_ipv6 else 9)
         return int.from_bytes(self.data[at : at + 1])
 
@@ -57,7 +60,7 @@ class Frame:
 
     @property
     def payload(self) -> range:
-        """Return where the application's bytes are; nowhere in a fragment, or in what is neither TCP nor UDP."""
+        """Return the range of the payload. It is empty for a fragment, and for protocols other than TCP and UDP."""
         is_whole = self._is_ipv6 or not int.from_bytes(self.data[_IP + 6 : _IP + 8]) & 0x3FFF
         if is_whole and self.is_tcp and len(self.data) >= self._transport + 20:
             return range(self._transport + max(20, 4 * (self.data[self._transport + 12] >> 4)), len(self.data))
@@ -72,7 +75,7 @@ class Frame:
 
     @property
     def destination_port(self) -> int:
-        """Return 0 for a fragment, and for what is neither TCP nor UDP."""
+        """Return the destination port, or 0 for a fragment and for protocols other than TCP and UDP."""
         return int.from_bytes(self.data[self._transport + 2 : self._transport + 4]) if self.payload.start else 0
 
     def sent_by(self, mac_address: bytes) -> bytes:

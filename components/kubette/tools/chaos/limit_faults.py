@@ -1,4 +1,4 @@
-"""Limits of CPU, memory and descriptors, kept from outside: an ordinary user has no cgroups on most hosts.
+"""Enforces limits on CPU, memory and file descriptors without cgroups, which an ordinary user lacks on most hosts.
 
 The CPU is rationed by stopping and continuing the processes, as cpulimit does. Memory is measured, and the largest
 process is killed, as the kernel's OOM killer would. A limit covers the target's descendants, and its successors too.
@@ -24,7 +24,7 @@ from kubette.tools.chaos.fault import Fault
 from kubette.tools.chaos.request import Request
 from kubette.tools.chaos.targets import Pod, Process, Site
 
-PERIOD_S = 0.1  # the kernel's own for a quota
+PERIOD_S = 0.1  # the kernel's default period for a CPU quota
 PERIODS_PER_SEARCH = 5
 ASK_AGAIN_S = 5.0
 PROOF_TIMEOUT_S = 10.0
@@ -48,7 +48,7 @@ def _open_descriptors(process: Process) -> int:
 
 
 class Limit(Fault):
-    """A thread, the warden, keeps the limits. It looks for the target's processes again twice a second."""
+    """Enforces limits in a thread, the warden, which searches for the target's processes twice a second."""
 
     def __init__(self, site: Site, request: Request) -> None:
         super().__init__(site, request)
@@ -74,7 +74,7 @@ class Limit(Fault):
                 dict.fromkeys(each.machine for each in aiming.processes(self.site, self.request) if each.machine)
             )
             self.component = self.request.target
-        self.memo["descriptors"] = {}  # the limits that there were, by pid
+        self.memo["descriptors"] = {}  # the original limits, by pid
 
     def _search(self) -> list[Process]:
         """Return the processes to limit, parents first. Raises ChaosError."""
@@ -88,7 +88,10 @@ class Limit(Fault):
         return self._search_pods()
 
     def _search_pods(self) -> list[Process]:
-        """Reading every machine's processes and asking the API are costly. Both are left out while nothing changes."""
+        """Search for the pods' processes.
+
+        The costly full scan and the API request are skipped while nothing changes.
+        """
         is_due = SYSTEM_CLOCK.monotonic() > self._asked_at + ASK_AGAIN_S
         living = [each for each in self._limited if each.state]
         is_complete = {each.pod for each in living} >= self._running_pods
@@ -101,7 +104,7 @@ class Limit(Fault):
         pods = {each.pod for each in everything}
         if is_due or not pods <= self._seen_pods:
             self._named = aiming.matching_among(self.site, self.request, everything)
-            # Without the API, the answer is empty. So a pod that was chosen once stays chosen.
+            # Without the API, the result is empty. So a pod that was chosen once stays chosen.
             self._chosen_pods |= {each.pod for each in self._named if each.pod}
             self._running_pods = self._chosen_pods & pods
             self._seen_pods |= pods
@@ -111,7 +114,10 @@ class Limit(Fault):
         return [*on_host, *itertools.chain(*targets.generations(roots, everything))]
 
     def _search_again(self) -> None:
-        """A process stays limited while it lives, even if the API cannot say at the moment whose it is."""
+        """Refresh the targets.
+
+        A process stays limited while it lives, even if the API cannot currently name its owner.
+        """
         try:
             found = self._search()
         except names.ChaosError:
@@ -234,7 +240,7 @@ class Limit(Fault):
         return list(groups.values())
 
     def _kill(self, largest: Process, group: Sequence[Process]) -> None:
-        """The kubelet sets `memory.oom.group`, so the kernel ends a container together with its largest process."""
+        """Kill a process and the rest of its container, as the kernel does with the kubelet's `memory.oom.group`."""
         doomed = [each for each in group if each.place == largest.place] if largest.pod else [largest]
         reached = [each for each in doomed if each.maybe_signal(signal.SIGKILL)]
         if reached:

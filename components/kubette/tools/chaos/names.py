@@ -6,14 +6,14 @@ from collections.abc import Iterable
 from kubette.cluster.errors import CommandError
 from kubette.machines import spec
 
-# targets that are no process of a machine
+# targets that are not processes on a machine
 MACHINE = "machine"
 GATEWAY = "gateway"
 ETCD = "etcd"
 API_SERVER = "kube-apiserver"
-ELECTED = ("kube-controller-manager", "kube-scheduler")  # by a Lease of the same name
+ELECTED = ("kube-controller-manager", "kube-scheduler")  # Each holds a Lease of the same name.
 COMPONENTS = ("containerd", "kubelet", ETCD, API_SERVER, *ELECTED, "kube-proxy", "coredns")
-# the beginnings of targets that are clients of the API
+# the prefixes of targets that are API clients
 PROGRAM = "program/"
 POD = "pod/"
 SERVICE_ACCOUNT = "serviceaccount/"
@@ -55,7 +55,7 @@ def client(word: str, namespace: str = "default") -> str:
 
 
 def can_be_stopped(client: str) -> bool:
-    """Return whether a client can be killed, paused or restarted. One that belongs to the test would take it along."""
+    """Return whether a client can be killed, paused or restarted. Stopping a part of the test would stop the test."""
     return client != EMBEDDED
 
 

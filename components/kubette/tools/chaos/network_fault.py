@@ -56,7 +56,10 @@ class Place(NamedTuple):
 
 
 class NetworkFault(Fault):
-    """A subclass says in `plan` which packets each place takes, and in `apply` what becomes of them there."""
+    """The base of network faults.
+
+    `plan` selects the packets for each place, and `apply` decides what happens to them.
+    """
 
     def __init__(self, site: Site, request: Request) -> None:
         super().__init__(site, request)
@@ -76,7 +79,7 @@ class NetworkFault(Fault):
 
     @abc.abstractmethod
     def apply(self, place: Place, directions: Sequence[sides.Direction], devices: Sequence[str]) -> None:
-        """This is called in the place's network namespace."""
+        """Write the fault's rules in one place. This is called in the place's network namespace."""
 
     def details(self, place: Place) -> object:
         """Return what else `apply` depends on, so that it is called again after a change."""
@@ -188,7 +191,7 @@ class NetworkFault(Fault):
         return ends
 
     def probed_ways(self) -> list[tuple[probes.End, probes.End]]:
-        """Return pairs of a sender and a receiver whose packets the fault must take."""
+        """Return pairs of a sender and a receiver whose packets the fault must affect."""
         ways = list(itertools.product(self.ends(self.left), self.ends(self.right)))
         if not self.request.one_way:
             ways += [(receiver, sender) for sender, receiver in ways]
@@ -248,7 +251,7 @@ class NetworkFault(Fault):
         wanted = (directions, socket.if_nameindex(), packet_filter.own_addresses(), self.details(place))
         # Rules that someone has flushed on the machine are written again.
         if self.written.get(place) != (wanted, self.tables.count_rules()):
-            self.written[place] = None  # Even half of it has to be undone.
+            self.written[place] = None  # Rules that are only partly written must be undone too.
             self.apply(place, directions, devices)
             self.written[place] = (wanted, self.tables.count_rules())
 

@@ -21,7 +21,7 @@ _Way = tuple[probes.End, probes.End]
 
 
 class _Probed(NetworkFault):
-    """A fault that proves itself by what becomes of test packets."""
+    """A fault that is verified with test packets."""
 
     def aim(self) -> None:
         super().aim()
@@ -48,7 +48,7 @@ class _Probed(NetworkFault):
 
 
 class Partition(_Probed):
-    """Packets vanish without a word, as when a cable is cut."""
+    """Drops packets silently, as when a cable is cut."""
 
     def plan(self) -> Plan:
         right = self.addresses(self.right, self.left)

@@ -116,7 +116,7 @@ class Tables:
         table = nft.Batch(self._name, family)
         table.replace_table()
         table.chain(_RULES)
-        table.rule(_RULES, nft.discovers_neighbours(), _ACCEPT)  # Like ARP, it is no part of a fault.
+        table.rule(_RULES, nft.discovers_neighbours(), _ACCEPT)  # Like ARP, neighbour discovery is exempt from faults.
         yield table
         try:
             table.commit()

@@ -88,7 +88,7 @@ def _is_address(text: str) -> bool:
 
 
 def wires_between_machines(directions: Sequence[Direction], nodes: Mapping[str, Node], gateway: Ranges) -> Plan:
-    """A wire takes frames as they come in. The gateway's frames never come into the switch, but into a machine."""
+    """Plan where wires capture incoming frames. The gateway's frames never enter the switch, only a machine."""
     plan = {SWITCH: tuple(directions)}
     for name, node in nodes.items():
         everything = sides.union(node.own, node.pods)

@@ -1,4 +1,4 @@
-"""Pure: a plan: faults with their times, as a YAML file says them.
+"""Pure: a plan is a list of faults with their times, read from a YAML file.
 
 seed: 7
 repeat: 2
@@ -45,7 +45,7 @@ class Step:
 
 @dataclass(frozen=True, slots=True)
 class Plan:
-    """Every choice is made."""
+    """A plan in which all random choices have been made."""
 
     seed: int
     steps: tuple[Step, ...]
@@ -137,7 +137,7 @@ def timeline(plan: Plan) -> list[tuple[float, bool, list[int]]]:
     moments: dict[tuple[float, int, int], list[int]] = {}
     for index, step in enumerate(plan.steps):
         moments[step.at_s, 1, 2 * index] = [index]
-        # One that lasts no time is healed before the next hits.
+        # A fault of zero duration is healed before the next one hits.
         moments.setdefault((step.end_s, 0, 0) if step.end_s > step.at_s else (step.at_s, 1, 2 * index + 1), []).append(
             index
         )

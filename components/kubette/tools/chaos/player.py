@@ -1,6 +1,6 @@
-"""Carries a plan out.
+"""Runs a plan.
 
-A busy host makes it late, never different: the order stays, and each fault lasts at least its time.
+A busy host can delay the faults, but their order stays the same, and each lasts at least its planned time.
 """
 
 import random
@@ -79,7 +79,7 @@ def play(chaos: Chaos, made: plan.Plan, tell: Callable[[list[Record]], None] = l
                 heal([index for index in indexes if index in held])
                 continue
             if not held:
-                chaos.heal([])  # a manager that lost its lease in the last fault may have ended only now
+                chaos.heal([])  # A manager that lost its lease during the last fault may have only just exited.
             step = made.steps[indexes[0]]
             try:
                 records = chaos.records_of(step.words)

@@ -18,7 +18,7 @@ LOOK_S = 0.02  # Changes that come closer together make one snapshot.
 class PodWatch:
     """A watch of the pods and Services.
 
-    `snapshot` is the latest state, and stays as it is while the API is away. The watch ends when `over` is set.
+    `snapshot` is the latest state, and stays as it is while the API is unavailable. The watch ends when `over` is set.
     The constructor waits for the first state, and raises ChaosError if it does not come.
     """
 

@@ -1,4 +1,4 @@
-"""The proof of a fault of the network: packets of our own from one end to the other, and what becomes of them."""
+"""Verifies a network fault by sending test packets from one end to the other."""
 
 import contextlib
 import errno
@@ -16,7 +16,7 @@ from kubette.stdx.clock import SYSTEM_CLOCK
 from kubette.tools.chaos import targets, wire
 
 BURST = 20
-SILENCE_S = 0.1  # a cable of the switch delivers within the call that sends
+SILENCE_S = 0.1  # The switch's links deliver a packet before the send call returns.
 _PORTS = range(20000, wire.FIRST_SPARED_PORT)
 _BINDS_MAX = 20
 _ADMITTED_S = 30
@@ -65,7 +65,7 @@ def _admit(sender: End, receiver: End, client: socket.socket, server: socket.soc
 
 
 class Datagrams:
-    """Numbered datagrams, one way. Each says its number and time twice, so that a flipped bit shows."""
+    """Sends numbered datagrams one way. Each contains its number and time twice, so that a flipped bit is detected."""
 
     def __init__(self, sender: End, receiver: End, stack: contextlib.ExitStack) -> None:
         self.way = f"{sender.name} to {receiver.name}"
@@ -145,7 +145,7 @@ def connection(sender: End, receiver: End, timeout_s: float) -> Iterator[Callabl
         def is_reset() -> bool:
             try:
                 for _ in range(BURST):
-                    client.send(b"?", socket.MSG_EOR | socket.MSG_NOSIGNAL)  # a packet each
+                    client.send(b"?", socket.MSG_EOR | socket.MSG_NOSIGNAL)  # one packet for each send
             except BlockingIOError:
                 return False
             except ConnectionError:

@@ -12,7 +12,7 @@ from kubette.tools.chaos.targets import Process
 
 SIGNAL_TIMEOUT_S = 10.0
 SWEEPS_MAX = 20
-GRACE_S = 30.0  # a pod's usual time to end
+GRACE_S = 30.0  # a pod's default grace period
 
 
 class ProcessFault(Fault):
@@ -60,7 +60,7 @@ class ProcessFault(Fault):
 
 
 class Kill(ProcessFault):
-    """Whoever started the process starts it again, in his own time; the fault lasts until then."""
+    """Kills a process. The fault lasts until the program that started the process restarts it."""
 
     def aim(self) -> None:
         super().aim()
@@ -153,7 +153,7 @@ class Pause(ProcessFault):
         return f"{self.told_with_children(len(stopped))} {'is' if len(self._named()) == 1 else 'are'} stopped"
 
     def _stop(self, generation: Sequence[Process]) -> None:
-        """Parents stop before their children, so that they never see a stopped child."""
+        """Stop the processes, parents first, so that a parent never sees a stopped child."""
         self.memo["stopped"] += [each.to_memo() for each in generation]
         self.site.keep_stopped(generation)
         for each in generation:
@@ -185,9 +185,12 @@ def _running(processes: Sequence[Process]) -> list[Process]:
 
 
 class Power(Fault):
-    """The supervisor's switch, without the care for etcd's quorum that `kubette machine` takes."""
+    """Controls a machine's power through the supervisor.
 
-    # Verb to the supervisor's method, the state that it leads to, and the method that leads back.
+    Unlike `kubette machine`, it does not protect etcd's quorum.
+    """
+
+    # Maps each verb to the supervisor's method, the resulting state, and the method that undoes it.
     SWITCHES = {
         "kill": ("KillMachine", "off", "StartMachine"),
         "pause": ("PauseMachine", "paused", "ResumeMachine"),

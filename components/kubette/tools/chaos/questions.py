@@ -22,7 +22,7 @@ from kubette.tools.chaos.targets import Process, Site
 from kubette.tools.snapshots import reading
 
 ANSWER_TIMEOUT_S = 3.0
-ELECTION_TIMEOUT_S = 45.0  # a lease of upstream's 15 s runs out, is taken, and is renewed
+ELECTION_TIMEOUT_S = 45.0  # enough for a lease of upstream's 15 s to expire, be acquired and be renewed
 _HEALTH = {  # The flag that sets the port, its default, and the path.
     names.API_SERVER: ("secure-port", spec.API_PORT, "/readyz"),
     "kube-controller-manager": ("secure-port", 10257, "/healthz"),
@@ -122,7 +122,7 @@ def _etcd_leader(site: Site) -> str:
                 members,
             )
         )
-    # A leader that is cut off believes in itself a little longer, in a term that the others have left behind.
+    # A partitioned leader still claims to lead for a while, but in an older term than the others.
     term = max((int(status.get("raftTerm", 0)) for status in statuses), default=0)
     for member, status in zip(members, statuses, strict=True):
         if status and int(status.get("raftTerm", 0)) == term and status.get("leader") == status["header"]["member_id"]:
@@ -150,5 +150,5 @@ def serves(process: Process) -> bool:
         return True
     flag, default, path = _HEALTH[process.name]
     port = reading.flags_of(process.command_line()).get(flag) or default
-    # 401 and 403: it answers, but not to strangers.
+    # 401 and 403 mean that the server responds, but refuses anonymous clients.
     return 0 < http_status(process, f"https://127.0.0.1:{port}{path}") < 500

@@ -1,8 +1,8 @@
-"""After a fault: the processes that it cost are brought back, and waited for until they serve.
+"""Restarts the processes that a fault has ended, and waits until they serve.
 
-They would come back by themselves, but the kubelet waits up to five minutes before it starts a container that has ended
-again and again, and init waits RestartSec. So what an administrator would type is done: `crictl rm` of the ended
-container, from whose end the back-off counts, or `systemctl start`.
+They would come back by themselves, but the kubelet backs off for up to five minutes, and init waits for RestartSec. So
+this module does what an administrator would do. It runs `systemctl start`, or `crictl rm` on the exited container, from
+whose exit the back-off counts.
 """
 
 import asyncio
@@ -23,16 +23,16 @@ from kubette.tools.chaos.targets import Process, Site
 
 RETURN_TIMEOUT_S = 120.0
 BY_ITSELF_S = 0.5  # a container's first restart is immediate, and keeps the log of its predecessor
-# at least; half as long as has been waited, for it costs a host that may be slow because it is busy
+# The minimum interval. It grows to half the time waited so far, because each attempt loads a host that may be busy.
 HASTEN_AGAIN_S = 2.0
 COMMAND_TIMEOUT_S = 30.0
 
 
 @dataclass(frozen=True, slots=True)
 class Post:
-    """A place that the kubelet, init or the supervisor keeps filled with a process.
+    """A slot in which the kubelet, init or the supervisor keeps a process running.
 
-    `is_victim`: a fault ended it, whatever its exit status says.
+    `is_victim` means that a fault ended the process, whatever its exit status says.
     """
 
     machine: str
@@ -82,7 +82,7 @@ def post_of(site: Site, victim: Process) -> Post | None:
 
 
 def _is_always_restarted(pod: Mapping[str, Any], container: str) -> bool:
-    """A container's own policy goes before the pod's. That is what makes an init container a sidecar."""
+    """Return whether the restart policy is Always. A container's own policy, as on a sidecar, overrides the pod's."""
     policies = {each["name"]: each.get("restartPolicy") for each in pod.get("initContainers") or ()}
     for each in pod.get("containers") or ():
         policies[each["name"]] = each.get("restartPolicy") or pod.get("restartPolicy")
@@ -131,8 +131,8 @@ def bring_back(
         stopped = {post.name for post in waiting if post.name.startswith(names.PROGRAM)} - set(site.program_entries())
         waiting[:] = [post for post in waiting if post.name not in stopped]
         held.update(holders(site, waiting))
-        # In order: an API server is neither asked nor hastened before etcd serves. On a machine that boots, most are
-        # there by their turn.
+        # The order matters: an API server is not probed or restarted before etcd serves. On a booting machine, most
+        # components are up by the time their turn comes.
         while waiting and (process := held[waiting[0]]) and (not until_serving or questions.serves(process)):
             waiting.pop(0)
         for post in [post for post in waiting if post.machine and not held[post] and post.name == waiting[0].name]:
@@ -171,7 +171,7 @@ def _hasten(post: Post, init_pid: int) -> None:
             _ask_init(init_pid, "ResetFailedUnit", name=post.unit)
             _ask_init(init_pid, "StartUnit", name=post.unit)
         else:
-            # A process of its own: whoever enters a machine must have no threads.
+            # Use a separate process, because only a single-threaded process can enter a machine.
             command = [sys.executable, "-P", "-m", __name__, str(init_pid), post.pod_uid, post.container]
             subprocess.run(
                 command, stdin=subprocess.DEVNULL, stdout=subprocess.DEVNULL, timeout=COMMAND_TIMEOUT_S, check=False

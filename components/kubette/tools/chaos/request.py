@@ -1,6 +1,6 @@
-"""Pure: a fault as a command line asks for it.
+"""Pure: parses the command line that describes a fault.
 
-The Python API and plans say the same words, so all three are checked here, once.
+The Python API and plans use the same words, so all three are validated here.
 """
 
 import dataclasses
@@ -32,13 +32,13 @@ DISK_MODES = {
 DNS_MODES = ("fail", "hang")
 FAILURES = ("409", "429", "500", "timeout", "lost-response")
 SIGNALS = ("KILL", "TERM", "INT", "HUP", "QUIT", "ABRT", "SEGV")
-DELAY_S_MAX = 10.0  # of a packet or a sync: the proof waits that long
+DELAY_S_MAX = 10.0  # for a packet or a sync, because the proof must wait that long
 SHARE_MIN = 0.001  # a rarer effect could not be shown to hit
 
 _CHOICE = ("machine", "leader", "all", "namespace")
 _FILTERS = ("verb", "resource", "object")
 _MOMENTS = ("before-write", "after-write")
-# Verb to its arguments, and the flags that mean something to it.
+# Maps each verb to its arguments and the flags that it accepts.
 ON_CLIENTS = {
     "fail": (f"CLIENT {'|'.join(FAILURES)}", ("namespace", *_FILTERS, "nth", "delay")),
     "delay": ("CLIENT", ("namespace", "resource", "object", "delay", "for")),
@@ -83,7 +83,7 @@ class Request:
     mode: str = ""
     step_s: float = 0.0
     for_s: float = 0.0
-    # As the flags of the same names:
+    # These hold the flags of the same names.
     leader: bool = False
     all: bool = False
     namespace: str = "default"
@@ -107,7 +107,7 @@ class Request:
     resource: str = ""
     object: str = ""
     nth: int = 1
-    # Of a fault on a client's requests:
+    # These apply to faults on a client's requests.
     verbs: tuple[str, ...] = ()
     revision: int = 0
 

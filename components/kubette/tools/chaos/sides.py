@@ -1,6 +1,6 @@
-"""Pure: the two sides of a partition or a link as addresses.
+"""Pure: converts the two sides of a partition or a link to addresses.
 
-A machine is its own address and the network of its pods.
+A machine stands for its own address and its pod network.
 """
 
 import ipaddress

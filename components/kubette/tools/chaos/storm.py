@@ -1,8 +1,8 @@
-"""Pure: a storm: a plan that a seed makes for a cluster of a given shape.
+"""Pure: generates a storm, which is a random plan for a given seed and cluster shape.
 
-It goes in rounds of one or two faults, on different machines, that are healed together; a round begins when the cluster
-has recovered from the last. So each fault finds what it aims at, and it is known beforehand how many of etcd's members
-can be away at once.
+A storm has rounds of one or two faults, which hit different machines and are healed together. A round begins when the
+cluster has recovered from the previous one. So every fault finds its target, and the number of etcd members that can be
+down at once is known in advance.
 """
 
 import random
@@ -38,7 +38,7 @@ LIMITS = ("--cpu=5%", "--cpu=25%", "--descriptors=16", "--memory=1Mi")
 class Blow:
     """One fault that a storm may choose.
 
-    `machines` are those that it may be on; `members` is how many of etcd's it may take away.
+    `machines` are the machines that it may hit, and `members` is the number of etcd members that it may take down.
     """
 
     line: str
@@ -47,7 +47,7 @@ class Blow:
 
 
 class Dice:
-    """One fault of each kind, by chance; None where the cluster has no room for it."""
+    """Generates a random fault of each kind. A method returns None if the cluster has no room for that fault."""
 
     def __init__(self, cluster: spec.Cluster, dice: random.Random) -> None:
         self._dice = dice
@@ -70,7 +70,8 @@ class Dice:
         }
 
     def _process(self, verb: str, flags: str = "") -> Blow | None:
-        component = self._dice.choice([names.ETCD, *self._places])  # etcd twice: most depends on it
+        # etcd is listed twice, because the most depends on it.
+        component = self._dice.choice([names.ETCD, *self._places])
         places = self._places[component]
         members = int(component == names.ETCD)
         if len(places) > 1 and component in (names.ETCD, *names.ELECTED) and self._dice.random() < 0.5:

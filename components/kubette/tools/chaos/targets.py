@@ -24,7 +24,7 @@ from kubette.tools.chaos import names, programs, sides
 from kubette.tools.host_view import read_text
 
 T = TypeVar("T")
-# The kubelet gives every container a file for its last words, under either runtime.
+# The kubelet gives every container a termination log, under either runtime.
 _TERMINATION_LOG = re.compile(r"^\S+ \S+ \S+ \S*/pods/([\w-]+)/containers/([^/\s]+)/", re.MULTILINE)
 
 
@@ -94,7 +94,7 @@ class Process:
 
     @classmethod
     def from_memo(cls, memo: Sequence[Any]) -> "Process":
-        """Earlier releases have journaled only the first two values."""
+        """Rebuild a process from a memo. Earlier releases journaled only the first two values."""
         pid, started, *rest = memo
         machine, name, inner_pid = rest or ("", "process", pid)
         return cls(machine, name, pid, started, inner_pid)
@@ -104,7 +104,7 @@ class Process:
 
 
 def _stat(pid: int) -> list[str]:
-    """Return the fields behind the name: the third of proc(5) is the first."""
+    """Return the fields of /proc/PID/stat after the name, beginning with field 3 of proc(5)."""
     return read_text(f"/proc/{pid}/stat").rpartition(")")[2].split()
 
 
@@ -198,17 +198,21 @@ def in_network(path: str, work: Callable[[], T]) -> T:
 
 
 class Site:
-    """A running cluster. Every answer is of the present moment."""
+    """A running cluster. Each method returns the current state."""
 
     def __init__(self, cluster_dir: layout.Layout) -> None:
         self.cluster_dir = cluster_dir
-        self.paused: set[int] = set()  # by faults: a limit of CPU must not continue them
-        self.links: dict[int, tuple[sides.Direction, ...]] = {}  # that are bad: two wires would each pass a packet on
+        self.paused: set[int] = set()  # Faults have paused these, so a CPU limit must not continue them.
+        # The degraded links. They must not overlap, because two wires would each forward the same packet.
+        self.links: dict[int, tuple[sides.Direction, ...]] = {}
         self.wiring = threading.Lock()  # Links share a device's queueing discipline, and the last one removes it.
         self._pausing = threading.Lock()
 
     def is_paused(self, process: Process) -> bool:
-        """Unlike `Process.is_stopped`, this is false for a process that a tracer only holds at a system call."""
+        """Return whether a process is paused.
+
+        Unlike `Process.is_stopped`, this ignores a tracer's system call stops.
+        """
         return process.pid in self.paused or process.state == "T"
 
     def keep_stopped(self, stopped: Iterable[Process]) -> None:
@@ -331,7 +335,7 @@ def _with_inherited_pods(found: Sequence[Process]) -> list[Process]:
     placed = []
     for each in found:
         ancestor = each
-        for _ in found:  # The bound is for a circle of reused process IDs.
+        for _ in found:  # The bound guards against a cycle of reused process IDs.
             if ancestor.pod or ancestor.parent not in by_pid:
                 break
             ancestor = by_pid[ancestor.parent]

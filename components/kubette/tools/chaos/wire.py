@@ -30,12 +30,12 @@ from kubette.stdx.netlink import LOOPBACK, Netlink
 from kubette.tools.chaos import frames, names, sides, wire_filter
 from kubette.tools.chaos.request import Request
 
-MAC_PREFIX = bytes.fromhex("026b0f")  # of every wire; machines have 02:6b:00
+MAC_PREFIX = bytes.fromhex("026b0f")  # Every wire has this prefix. Machines have 02:6b:00.
 _PLUG_PREFIX = bytes.fromhex("026b0e")
-_PLUG_ADDRESS = "169.254.107.14"  # Linux's check of source addresses refuses all on a device that has none.
+_PLUG_ADDRESS = "169.254.107.14"  # Linux's source address check drops all packets on a device without an address.
 HELD_BYTES_MAX = 64 << 20  # further packets are lost, as at a router whose queue is full
 FRAME_BYTES_MAX = 1 << 17
-SOCKET_BYTES = 8 << 20  # asked for
+SOCKET_BYTES = 8 << 20  # the requested buffer size
 IDLE_S = 0.1
 # From here on, a machine's ports are node ports, or those of the connections that it has opened itself.
 FIRST_SPARED_PORT = 30000
@@ -101,7 +101,7 @@ def _is_cable(device: str) -> bool:
 
 
 def redirect_marked(number: int) -> None:
-    """Lead the marked frames that leave this machine into the wire's cable. Raises ChaosError and OSError."""
+    """Redirect the marked frames that leave this machine into the wire's cable. Raises ChaosError and OSError."""
     with Netlink() as netlink:
         plug = netlink.existing_index(f"plug{number}")
         for index, device in socket.if_nameindex():
@@ -150,7 +150,7 @@ class Wire:
         self._router = _PLUG_PREFIX + number.to_bytes(3) if is_routed else b""
         self._is_for_pods = is_for_pods
         self._ports: Collection[str] | None = None
-        self._exits: dict[bytes, str] = {}  # The device behind which each hardware address is.
+        self._exits: dict[bytes, str] = {}  # maps each hardware address to its device
         self._over = threading.Event()
         self._carrier = threading.Thread(target=self.carry, args=[self._over], daemon=True)
         self.counts: collections.Counter[str] = collections.Counter()
@@ -204,7 +204,7 @@ class Wire:
         """Read a frame, and return those that arrive instead. Each has a delay, and a device unless it is the cable."""
         try:
             data, (entrance, *_) = source.recvfrom(FRAME_BYTES_MAX)
-        except OSError:  # a kind of offload that virtio's header cannot tell: the packet is lost
+        except OSError:  # The virtio header cannot describe this kind of offload, so the packet is lost.
             return []
         frame = frames.Frame(data)
         device = ""

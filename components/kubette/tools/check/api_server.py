@@ -1,4 +1,4 @@
-"""An API server, as the recording clients speak to it. Their registers are ConfigMaps in a namespace of their own."""
+"""The recording clients' interface to an API server. Their registers are ConfigMaps in a separate namespace."""
 
 import json
 from collections.abc import AsyncGenerator
@@ -21,7 +21,7 @@ _OURS = f"{LABEL}={AGENT}"
 
 
 class ApiServer:
-    """See `servers.Server`. Requests go past `rest.Client`, which sends again what a server asks it to."""
+    """Implements `servers.Server`. Requests bypass `rest.Client`, which would retry when a server asks it to."""
 
     def __init__(self, name: str, config: ClientConfig, run: str) -> None:
         self.name = name
@@ -123,9 +123,9 @@ class ApiServer:
         raise NoAnswer(rest.api_error(code, raw).message, definite=400 <= code < 500)
 
     async def _once(self, request: aiohttp.ClientRequest, send: aiohttp.ClientHandlerType) -> aiohttp.ClientResponse:
-        """aiohttp sends a PUT or DELETE again when its connection breaks, and tells only of the second try.
+        """Send a request once, by turning a connection error into one that aiohttp does not retry.
 
-        It does not know this error.
+        aiohttp would resend a PUT or DELETE when its connection breaks, and report only the second attempt.
         """
         try:
             return await send(request)

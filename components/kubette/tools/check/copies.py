@@ -1,7 +1,4 @@
-"""Copies that must be alike: the members of etcd among each other, and the cache of each API server with etcd.
-
-Always compared at one revision.
-"""
+"""Compares etcd's members with each other, and each API server's cache with etcd, always at a single revision."""
 
 import asyncio
 import zlib
@@ -20,13 +17,13 @@ DIFFERENCES_SHOWN = 3
 PAGE = 5000
 
 T = TypeVar("T")
-Keys = dict[str, int]  # to the revisions that last wrote them
+Keys = dict[str, int]  # maps each key to the revision that last wrote it
 
 
 async def hashes(members: Mapping[str, Client]) -> Sight:
     """Compare the HashKV results of all members."""
     sight = Sight()
-    # A linearizable read brings a member up to date: the oldest of the answers is a revision that all have.
+    # A linearizable read brings a member up to date, so all members have the oldest revision among the responses.
     reached = await asyncio.gather(
         *(member.range(b"\0", limit=1, keys_only=True) for member in members.values()), return_exceptions=True
     )
@@ -110,7 +107,7 @@ async def caches(servers: Mapping[str, rest.Client], etcd: Client, etcd_prefix: 
 async def _cache(name: str, server: rest.Client, etcd: Client, etcd_prefix: str, sight: Sight) -> int | None:
     objects = 0
     try:
-        # "Not older than" is answered by the cache; one that is stuck in the past cannot answer it.
+        # The cache serves NotOlderThan reads, so a cache that is stuck cannot serve this one.
         now = (await etcd.range(b"\0", limit=1, keys_only=True)).header.revision
         for prefix, resource in (await _stored(server)).items():
             query = {"resourceVersion": str(now), "resourceVersionMatch": "NotOlderThan"}

@@ -1,4 +1,4 @@
-"""A member of etcd, as the recording clients speak to it. Their keys lie under one prefix, beside the cluster's."""
+"""The recording clients' interface to an etcd member. Their keys share one prefix, apart from the cluster's keys."""
 
 from collections.abc import AsyncGenerator, Awaitable
 from typing import NamedTuple, TypeVar
@@ -10,7 +10,7 @@ from kubette.etcd_client.channels import Channels
 from kubette.tools.check.history import keys_of
 from kubette.tools.check.servers import CALL_TIMEOUT_S, Answer, Changes, Expired, NoAnswer, Version
 
-BOOKMARK_EVERY = 8  # messages: etcd sends one unasked only every ten minutes
+BOOKMARK_EVERY = 8  # Counted in messages. By itself, etcd sends a bookmark only every ten minutes.
 
 T = TypeVar("T")
 
@@ -138,8 +138,8 @@ async def _asked(call: Awaitable[T]) -> T:
     try:
         return await call
     except EtcdError as error:
-        # Not every refusal is of no effect: upstream's member applies the write that fills its quota, and answers "no
-        # space".
+        # A refused write can still take effect. Upstream's etcd applies the write that fills its quota, and then
+        # responds with "no space".
         raise NoAnswer(error.message, definite=error.never_sent) from error
 
 

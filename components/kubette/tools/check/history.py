@@ -1,8 +1,7 @@
-"""Pure: a history: what clients asked and were answered, what watches showed, what was seen of the cluster. As a file
-it is one JSON object a line.
+"""Pure: a history records the clients' calls and results, the watch events, and observations of the cluster.
 
-Times are seconds since the recording began. Judging needs nothing but this, so that a history can be kept and judged
-again anywhere.
+Its file has one JSON object on each line. Times are seconds since the recording began. The verdict depends only on the
+history, so it can be saved and judged again anywhere.
 """
 
 import json
@@ -18,7 +17,7 @@ LISTS = ("list", "peek")
 
 
 class HistoryError(ValueError):
-    """The text is no history; the words say where."""
+    """The text is not a valid history. The message says where the problem is."""
 
 
 class Begin(NamedTuple):
@@ -30,10 +29,10 @@ class Begin(NamedTuple):
 
 
 class Call(NamedTuple):
-    """A register's operation (see `linearizability.Operation`), or a read of all keys: `list`, or `peek`, which may be
-    old.
+    """An operation on a register (see `linearizability.Operation`), or a read of all keys.
 
-    `revision` is where the store was when the call took effect, 0 if it did not say.
+    Such a read is a `list`, or a `peek`, which may be stale. `revision` is the store's revision when the call took
+    effect, or 0 if the store did not report it.
     """
 
     store: str
@@ -58,7 +57,7 @@ class Call(NamedTuple):
 
 
 class Opened(NamedTuple):
-    """A watch begins, or goes on, at a server: it asks for the changes from revision `start` on."""
+    """A watch starts or resumes on a server, and asks for the changes from revision `start` on."""
 
     store: str
     watch: str
@@ -68,7 +67,7 @@ class Opened(NamedTuple):
 
 
 class Shown(NamedTuple):
-    """One message of a watch; without events a bookmark.
+    """One message of a watch. A message without events is a bookmark.
 
     An event is (revision, key, value, revision of creation, previous value).
     """
@@ -81,7 +80,7 @@ class Shown(NamedTuple):
 
 
 class Overdue(NamedTuple):
-    """A watch was silent about a write, long after its server had shown that to a reader."""
+    """A watch had not delivered a write long after its server had returned that write to a reader."""
 
     store: str
     watch: str
@@ -90,9 +89,10 @@ class Overdue(NamedTuple):
 
 
 class Look(NamedTuple):
-    """One look at the cluster for a promise.
+    """One inspection of the cluster for one promise.
 
-    Each of `wrong` is lines, the first of which says what; `unseen` is what could not be looked at, and why.
+    Each item of `wrong` is a list of lines, of which the first is a summary. `unseen` says what could not be inspected,
+    and why.
     """
 
     promise: str
@@ -110,7 +110,10 @@ class Fault(NamedTuple):
 
 
 class End(NamedTuple):
-    """The last line: without it calls that were under way are missing, and their effects would look invented."""
+    """The last line.
+
+    A history without it lacks the calls that were in flight, so their effects would be unexplained.
+    """
 
     time: float
 
@@ -262,7 +265,7 @@ def _row_of(*tests: _Test) -> _Test:
     )
 
 
-# Of each kind of call: its argument, its result.
+# The argument and the result of each kind of call.
 _KINDS: dict[str, tuple[_Test, _Test]] = {
     "get": (_is_nothing, _is_value),
     "put": (_is_text, _is_nothing),
@@ -270,7 +273,7 @@ _KINDS: dict[str, tuple[_Test, _Test]] = {
     "delete": (_is_nothing, _is_time),
     **dict.fromkeys(LISTS, (_is_nothing, _is_state)),
 }
-# All others are texts.
+# All other fields are strings.
 _FIELDS: dict[str, _Test] = {
     **dict.fromkeys(("format", "revision", "start"), _is_revision),
     **dict.fromkeys(("started", "time", "call"), _is_time),

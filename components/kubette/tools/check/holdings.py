@@ -52,7 +52,8 @@ def has_own_node_programs(cluster: spec.Cluster) -> bool:
 def of_machine(disk: Path, init_pid: int, is_ours: bool = True) -> Holdings:
     """Return a machine's holdings. Unreadable ones are left out, because the machine may lose power meanwhile.
 
-    `is_ours` says that the node's programs are kubette's. Others collect their files and rules in their own time.
+    `is_ours` says that the node's programs are kubette's. Other programs clean up their files and rules on their own
+    schedule.
     """
     root = f"/proc/{init_pid}/root"
     chains = _chains(init_pid)

@@ -60,6 +60,6 @@ def find(holdings: Holdings, pod_uids: Collection[str], services: Collection[str
         yield from (f"firewall rules of Service {name}" for name in holdings.services if name not in services)
     if not holdings.has_volume_users:
         yield from holdings.staged_volumes
-    # A CNI plugin gives its interfaces random names, so only their number tells.
+    # A CNI plugin gives its interfaces random names, so they can only be counted.
     if sum(bool(_POD_INTERFACE.fullmatch(name)) for name in holdings.interfaces) > len(holdings.sandboxes):
         yield "more pod interfaces than sandboxes"

@@ -1,12 +1,12 @@
-"""Pure: is there one order of the operations that explains every answer? (Herlihy and Wing; searched as Wing, Gong and
-Lowe do.)
+"""Pure: checks linearizability (Herlihy and Wing), with the search of Wing, Gong and Lowe.
 
-A history is what clients recorded: when each call began, when it returned, what it answered. An operation that was not
-answered (a timeout, a dead server) may have happened, once, at any time after its call, or never. One whose error says
-that it did *not* happen (a definite one) does not belong into the history.
+A history is linearizable if one order of its operations explains every result. Clients record when each call began,
+when it returned, and its result. An operation without a response (a timeout, a dead server) may have happened once at
+any time after its call, or never. An operation with a definite error did *not* happen, and does not belong in the
+history.
 
-Each `key` is checked alone, which is sound: a history is linearizable if that of every object is. What several keys
-must agree on (a bank of accounts) is one key with a model of its own.
+Each `key` is checked separately. That is sound, because a history is linearizable if the history of every object is.
+State that spans several keys, such as a bank's accounts, is modelled as one key with its own model.
 """
 
 from collections.abc import Callable, Iterable, Sequence
@@ -14,10 +14,11 @@ from typing import Any, NamedTuple
 
 
 class Operation(NamedTuple):
-    """One call of one client. Times are of one clock; `ret` is None when nobody knows whether it happened.
+    """One call by one client. All times come from one clock, and `ret` is None if the outcome is unknown.
 
-    Kinds of the register: `get` (answers the value, None for none), `put` (of `argument`), `delete` (answers how many
-    keys went; None: not told), `cas` (of an (expected, new) pair, None for no value; answers whether it did).
+    A register has four kinds of operation, in which None stands for no value. `get` returns the value. `put` writes
+    `argument`. `delete` returns the number of deleted keys, or None if the server did not say. `cas` takes an
+    (expected, new) pair, and returns whether it swapped.
     """
 
     client: object
@@ -29,14 +30,14 @@ class Operation(NamedTuple):
     ret: float | None
 
 
-REFUSED = object()  # what a model says to an answer that cannot be
+REFUSED = object()  # A model returns this for an impossible result.
 Model = Callable[[Any, Operation], Any]  # (state before, operation) → state after, or REFUSED; states are hashable
 READS = frozenset({"get", "read"})  # kinds that change nothing, in any model
-MAX_STATES = 50_000  # kept at once; a history beyond that needs fewer clients on one key
+MAX_STATES = 50_000  # The most states kept at once. A history that exceeds it needs fewer clients on each key.
 
 
 class UndecidedError(Exception):
-    """Too many possibilities to tell."""
+    """The search has too many states to reach a verdict."""
 
 
 def register(state: object, operation: Operation) -> object:
@@ -71,22 +72,22 @@ def check(history: Sequence[Operation], model: Model = register, initial: object
 
 
 class Refusal(NamedTuple):
-    """The first answer that no order explains."""
+    """The first result that no order explains."""
 
     operation: Operation
     words: str
 
 
-# A possibility: the state, and which of the operations under way have happened already (a set of bits). A return is
-# explained by letting it, and before it any of the others under way, happen now, at the latest; one that has no return
-# is kept for when it is needed.
+# A possibility is a state and a bit set of the pending operations that have taken effect. When an operation returns, it
+# must take effect now at the latest, possibly after other pending ones. An operation that never returns is kept until
+# it is needed.
 _Possibility = tuple[object, int]
 
 
 def refusal(operations: Sequence[Operation], model: Model = register, initial: object = None) -> Refusal | None:
     """Return the operation on one key that no order explains, if there is one. Raises UndecidedError."""
     ordered = sorted(operations, key=lambda each: each.call)
-    # At one instant calls come before returns: what touches is concurrent.
+    # At the same instant, calls come before returns, so operations that touch count as concurrent.
     events = [(each.call, 0, position) for position, each in enumerate(ordered)]
     events += [(each.ret, 1, position) for position, each in enumerate(ordered) if each.ret is not None]
     under_way: dict[int, Operation] = {}
@@ -115,8 +116,8 @@ def _explained(
     writes = [(1 << other, each) for other, each in under_way.items() if each.kind not in READS]
     found: set[_Possibility] = set()
     seen: dict[_Possibility, list[int]] = {}
-    # By the number of operations that happened: what uses up fewer unknown ones comes first, and what is otherwise the
-    # same is left out.
+    # Search breadth first, by the number of applied operations. A possibility that uses fewer unknown operations comes
+    # first, and later ones that are otherwise equal are skipped.
     level = {_with_reads(state, done, reads, model) for state, done in before}
     while level:
         following: set[_Possibility] = set()

@@ -19,7 +19,7 @@ _PROTOCOLS = {number[0]: name.lower() for name, number in nftables.PROTOCOLS.ite
 
 
 def tell() -> int:
-    """Prints the routes of each mode that has any."""
+    """Print the routes of each mode that has any."""
     print(json.dumps(read()))
     return 0
 

@@ -47,14 +47,14 @@ def _of_machine(
 ) -> Iterator[Running]:
     trees: set[str] = set()
     waiting = list(children.get(init, ()))
-    # Oldest first: what `kubectl exec` has started in a container is not a second one.
+    # Go oldest first, so that a process from `kubectl exec` does not count as a second container.
     while waiting:
         pid, started = oldest = min(waiting, key=lambda each: each[::-1])
         waiting.remove(oldest)
         mounts = host_view.read_text(f"/proc/{pid}/mountinfo")
         words = host_view.read_text(f"/proc/{pid}/cmdline").rstrip("\0").split("\0")
         if container := _CONTAINER.search(mounts):
-            if (tree := mounts.partition(" ")[0]) not in trees:  # the number of a mount is of one namespace only
+            if (tree := mounts.partition(" ")[0]) not in trees:  # A mount ID belongs to only one namespace.
                 trees.add(tree)
                 yield Running(machine, pid, started, container[2], pods.get(container[1], container[1]), container[1])
         elif os.path.basename(words[0]) in COMPONENTS:

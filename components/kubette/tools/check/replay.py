@@ -1,9 +1,8 @@
-"""Pure: what happened in one store, revision by revision, as far as its clients can know.
+"""Pure: reconstructs what happened in one store, revision by revision, as far as its clients can know.
 
-An acknowledged write names its revision. The others (without an answer, or the API's deletions, whose answer names
-none) get theirs from the first watch that shows them, once; from then on all watches and reads must agree. Where no
-watch was open such a write may have gone unseen: from there on its register is in doubt, and only the register's own
-order is checked.
+The response to a write has its revision. A write without a response, or a deletion through the API, gets its revision
+from the first watch that shows it. From then on, all watches and reads must agree. If no watch was open, such a write
+may have gone unseen. Its register is then in doubt, and only the register's own order is checked.
 """
 
 import bisect
@@ -16,7 +15,7 @@ _NEVER = 1 << 63
 
 
 class Answered:
-    """The answers that name a revision, by time."""
+    """The responses that include a revision, ordered by time."""
 
     def __init__(self, calls: Iterable[Call]) -> None:
         told = sorted(
@@ -81,7 +80,7 @@ class Replay:
             value = None if event.value is None else event.value.decode()
             fitting = [call for call in waiting if call.value == value and self.answered.floor(call) < event.revision]
             if fitting and event.revision not in self.writes:
-                # Deletions look alike. One that was acknowledged has happened, the others only may have.
+                # Deletions cannot be told apart. An acknowledged one has happened, while the others only may have.
                 self.writes[event.revision] = chosen = min(fitting, key=lambda call: call.ret is None)
                 waiting.remove(chosen)
 

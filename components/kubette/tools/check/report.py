@@ -1,4 +1,4 @@
-"""Pure: verdicts as people and programs read them."""
+"""Pure: formats verdicts for people and for programs."""
 
 from collections.abc import Sequence
 

@@ -1,4 +1,4 @@
-"""Pure: what runs on the machines, held against itself (twins) and against the API's objects (orphans)."""
+"""Pure: compares the machines' processes with each other to find twins, and with the API to find orphans."""
 
 from collections.abc import Iterable, Mapping, Sequence
 from typing import NamedTuple
@@ -12,8 +12,8 @@ class Running(NamedTuple):
     """A container's first process, or a component outside any pod, whose `name` is then its command line."""
 
     machine: str
-    pid: int  # as the host numbers it
-    started: int  # in ticks since the host's boot: with the pid, which process it is
+    pid: int  # in the host's PID namespace
+    started: int  # Ticks since the host's boot. Together with the pid, this identifies the process.
     name: str
     pod: str = ""  # namespace/name
     uid: str = ""
@@ -40,8 +40,8 @@ def orphans(objects: Mapping[tuple[str, str], Sequence[Object]], running: Iterab
     for (_, kind), listed in objects.items():
         for obj in listed:
             owners = meta.owner_references(obj)
-            # The collector leaves alone what has an owner of a kind that it does not know, and has done its part with
-            # what is being deleted.
+            # The garbage collector ignores objects with an owner of an unknown kind, and is finished with objects that
+            # are already being deleted.
             if (
                 owners
                 and not meta.is_being_deleted(obj)

@@ -44,7 +44,7 @@ class Expired(Exception):
 
 
 class Server(Protocol):
-    """One server, and the recording's own keys there. No call is ever made twice; all raise NoAnswer."""
+    """One server, with the recording's own keys. No call is ever retried, and every call may raise NoAnswer."""
 
     name: str
 

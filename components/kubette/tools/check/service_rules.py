@@ -1,6 +1,6 @@
-"""Pure: where a node's rules lead a Service's addresses, against where its EndpointSlices say that they should.
+"""Pure: compares a node's rules for Services with what the EndpointSlices require.
 
-What should be is worked out here anew, not by kube-proxy's code: a mistake there would be on both sides.
+The expected routes are computed without kube-proxy's code, or a bug there would appear on both sides.
 """
 
 import itertools
@@ -17,7 +17,10 @@ Routes = dict[str, list[str]]  # from "tcp 10.96.0.1:443", or a node port's "tcp
 
 
 class Wanted(NamedTuple):
-    """Hints and local traffic allow several answers: the endpoints must include `must` and lie within `may`."""
+    """The acceptable endpoints, which include `must` and lie within `may`.
+
+    Hints and local traffic allow several sets.
+    """
 
     service: str
     must: set[str]
@@ -85,7 +88,7 @@ def _wanted(
                 f"{protocol} {_as_in_rules(cluster_ip, port['port'])}",
                 Wanted(name, here, here, False) if is_local else spread,
             )
-            # Where strangers are kept on the node, its own pods may still be led anywhere.
+            # With externalTrafficPolicy Local, the node's own pods may still be routed to any endpoint.
             external = (
                 Wanted(name, here, here | everywhere, False) if spec.get("externalTrafficPolicy") == "Local" else spread
             )
@@ -97,7 +100,7 @@ def _wanted(
 
 
 def _as_in_rules(address: str, port: int) -> str:
-    """The API keeps the user's spelling of an IPv6 address, and the kernel does not."""
+    """Format an address as the rules do. The API keeps the user's spelling of IPv6, and the kernel does not."""
     return ip_family.host_port(ip_family.canonical(address), port)
 
 

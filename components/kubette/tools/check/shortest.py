@@ -1,8 +1,8 @@
-"""Pure: of a register's history that no order explains, a part from which nothing more can be left out.
+"""Pure: shrinks a register's non-linearizable history until nothing more can be removed.
 
-Leaving out at will proves nothing: without its write every read is wrong. So only what cannot make a good history bad
-is left out: what was called after the answer that is refused, reads, and writes that no remaining operation may have
-seen. If the rest has no order, the whole has none.
+Removing arbitrary operations proves nothing, because every read is wrong without its write. So we remove only
+operations whose absence cannot make a valid history invalid: calls made after the refused result, reads, and writes
+that no remaining operation may have seen. If the rest is not linearizable, neither is the whole.
 """
 
 from collections.abc import Sequence
@@ -19,7 +19,7 @@ def of(operations: Sequence[Operation], refused: Operation) -> list[Operation]:
     size = max(len(kept) // 2, 1)
     while True:
         before = kept
-        # From the end, since what comes later holds what it has seen.
+        # Work from the end, because a later operation prevents the removal of the writes that it has seen.
         for end in range(len(before), 0, -size):
             rest = without(kept, set(before[max(end - size, 0) : end]), sources)
             if len(rest) < len(kept) and _has_no_order([known[position] for position in rest]):
@@ -39,7 +39,7 @@ def without(kept: Sequence[int], unwanted: set[int], sources: Sequence[set[int]]
 
 
 def may_have_seen(operation: Operation, known: Sequence[Operation]) -> set[int]:
-    """Return the places of the writes that its answer, or its effect, may rest on."""
+    """Return the positions of the writes on which the operation's result or effect may depend."""
     writes = {position: each for position, each in enumerate(known) if _may_change(each) and each is not operation}
     if operation.kind == "put" or (operation.kind == "delete" and operation.ret is None):
         return set()
@@ -47,7 +47,8 @@ def may_have_seen(operation: Operation, known: Sequence[Operation]) -> set[int]:
     seen = operation.result if operation.kind == "get" else operation.argument[0] if operation.kind == "cas" else None
     if is_exact and seen is not None:
         return {position for position, each in writes.items() if _leaves(each) == seen}
-    # It only tells that there was nothing, or something else: any write that can have been the last before it will do.
+    # The result shows only that the value was absent or different. So any write that may have been the last one before
+    # it counts.
     overwritten = max(
         (each.call for each in writes.values() if each.ret is not None and each.ret < operation.call),
         default=float("-inf"),

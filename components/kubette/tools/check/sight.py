@@ -1,11 +1,11 @@
-"""Pure: what one look at a cluster has found."""
+"""Pure: the findings of one inspection of a cluster."""
 
 from dataclasses import dataclass, field
 
 
 @dataclass(slots=True)
 class Sight:
-    """The findings of one look. `wrong` has the lines that show each matter, under a sentence that stays the same."""
+    """The findings of one inspection. `wrong` has the evidence for each problem, keyed by a stable sentence."""
 
     seen: str = ""
     wrong: dict[str, list[str]] = field(default_factory=dict)

@@ -1,7 +1,6 @@
-"""A running cluster as its checker reaches it: each member of etcd and each API server by its own address, from the
-switch.
+"""Connects the checker to each etcd member and each API server at its own address.
 
-The switch is where the load balancer stands: no machine's death or partition takes the observer along.
+The checker runs on the switch, like the load balancer, so it survives the crash or partition of any machine.
 """
 
 import asyncio
@@ -71,7 +70,7 @@ def of(cluster_dir: layout.Layout) -> Site:
     flags = {
         machine: dict(re.findall(r"--([\w-]+)[= ](\S+)", " ".join(found["kube-apiserver"])))
         for machine, found in commands.items()
-        # By hand, a control plane may not have joined yet.
+        # In a cluster that is set up by hand, a control plane may not have joined yet.
         if "kube-apiserver" in found
     }
     if not flags:
@@ -121,7 +120,7 @@ class Errand:
         return self._said.decode(errors="replace").lstrip("\0")
 
 
-# gets the event that asks it to end, and what it calls when it has begun
+# The work gets an event that asks it to stop, and a function to call once it has started.
 Work = Callable[[asyncio.Event, Callable[[], None]], Awaitable[None]]
 
 
@@ -165,7 +164,7 @@ def _child(gateway: int, work: Work, line: socket.socket) -> int:
         await work(stop, lambda: _say(line, "\0"))
 
     try:
-        os.setsid()  # a Ctrl-C is for the parent to act on
+        os.setsid()  # Only the parent should receive Ctrl-C.
         signal.signal(signal.SIGTERM, signal.SIG_DFL)
         join_switch(gateway)
         asyncio.run(main())

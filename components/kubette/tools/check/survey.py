@@ -1,7 +1,7 @@
-"""Looks at a cluster, one for each promise about its state.
+"""Inspects a cluster, once for each promise about its state.
 
-Copies and twins are wrong at once. Orphans, leftovers and rules are put right in time: they count only when
-every look for `settle_s` has seen them.
+Differing copies and twins are violations at once. Orphans, leftovers and wrong rules get corrected over time, so they
+count only if every inspection during `settle_s` has seen them.
 """
 
 import asyncio
@@ -55,7 +55,7 @@ def noted(promise: str, time: float, sight: Sight) -> Look:
 
 
 class Survey:
-    """Every look makes its own connections: none that a fault has left hanging is waited for."""
+    """Inspects a cluster. Each inspection opens new connections, because a fault may have left the old ones hanging."""
 
     def __init__(self, site: Site) -> None:
         self._site = site
@@ -83,13 +83,13 @@ class Survey:
         return running.twins(self._running())
 
     async def orphans(self) -> Sight:
-        # Processes first: the pod of one that runs now is in any later list, unless it is gone.
+        # List the processes first. The pod of a running process is in every later list, unless it is gone.
         found = self._running()
         objects = {}
         try:
             async with self._api() as api:
                 for each in (await discovery.discover(api)).resources:
-                    # Like the collector's own: what cannot be watched is made up when it is asked for.
+                    # Like the garbage collector, skip resources that cannot be watched. They are computed on request.
                     if {"list", "watch"} <= each.verbs and each.resource.kind != "Event":
                         listed, _ = await api.list_all(each.resource, metadata_only=each.resource != resources.PODS)
                         objects[each.resource.group, each.resource.kind] = listed
@@ -181,7 +181,7 @@ async def _on_all(inits: Mapping[str, int]) -> AsyncIterator[tuple[str, on_machi
         }
         give_up = loop.time() + LOOK_TIMEOUT_S
         for name, one in started.items():
-            # Not in a thread: who forks has none.
+            # This does not use a thread, because a process that forks must have none.
             has_ended = asyncio.Event()
             loop.add_reader(one.pidfd, has_ended.set)
             with contextlib.suppress(TimeoutError):

@@ -223,7 +223,7 @@ def _is_excused(breach: Breach, record: Record, replay: Replay) -> bool:
         return False
     if replay.is_in_doubt(breach.key.decode(), breach.revision):
         return True
-    # What a key was before the revision that a watch begins at may have been compacted.
+    # A key's value from before the watch's start revision may have been compacted.
     return breach.lacks_previous and any(segment.start == breach.revision for segment in record.segments)
 
 

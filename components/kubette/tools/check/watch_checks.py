@@ -1,9 +1,7 @@
-"""Pure: what a watch showed, against what happened: order, uniqueness, completeness, atomicity, resumption, bookmarks
-and previous values.
+"""Pure: checks a watch for order, uniqueness, completeness, atomicity, resumption, bookmarks and previous values.
 
-A record is what one client saw of one range of keys: segments, one for each time it (re)connected, with the revision
-that it asked to begin at. What happened is known from elsewhere: from reads of every revision, or from the answers that
-a lone writer got.
+A record is what one client saw of one key range. It has a segment for each connection, with the requested start
+revision. The true history comes from elsewhere: from reads at every revision, or from the responses to a single writer.
 """
 
 import itertools
@@ -15,7 +13,7 @@ from typing import NamedTuple
 class Event(NamedTuple):
     """A key was written, or is gone (`value` is None).
 
-    `previous` is what it was before: None if it was not there, or if nobody told.
+    `previous` is its earlier value, or None if it had none or the server did not report it.
     """
 
     revision: int
@@ -29,7 +27,7 @@ class Response(NamedTuple):
     """One message of the server; without events it is a bookmark."""
 
     events: tuple[Event, ...]
-    revision: int  # of its header
+    revision: int  # from the response header
 
 
 @dataclass(slots=True)
@@ -183,7 +181,7 @@ def _resumed(history: History, record: Record) -> Iterator[Breach]:
 def _told_right(history: History, record: Record, event: Event) -> Iterator[Breach]:
     happened = next((each for each in history.get(event.revision, ()) if each.key == event.key), None)
     if happened is None:
-        return  # the check of completeness has said so
+        return  # The completeness check has already reported this.
     at = (event.key, event.revision)
     is_shown_as_new = event.create_revision == event.revision
     was_new = happened.create_revision == happened.revision

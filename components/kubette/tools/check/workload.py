@@ -1,8 +1,8 @@
-"""Clients and watches of one store, spread over its servers, which write down all that they ask and see.
+"""Runs clients and watches across the servers of one store, and records all their requests and results.
 
-Clients read, write, compare and swap, delete and list a few registers; every value is written once. After some calls
-they go on to new registers and delete the old, so that what is unknown about one does not burden the search for an
-order for ever, and the store does not grow.
+Clients read, write, compare and swap, delete and list a few registers. Every value is written only once. After some
+calls the clients move on to new registers and delete the old ones. That way, unknown outcomes do not slow the
+linearizability search forever, and the store does not grow.
 """
 
 import asyncio
@@ -22,8 +22,9 @@ REGISTERS = 3
 CALLS_PER_REGISTER = 40
 MIX = {"get": 6, "put": 4, "cas": 4, "delete": 1, "list": 1, "peek": 1}
 RETRY_S = 0.2
-HOP_S = (0.2, 2.0)  # how long the watch that wanders stays at a server
-# how long the others stay at a strange server, and at their own: longer than the API's minute between bookmarks
+HOP_S = (0.2, 2.0)  # how long the hopping watch stays on one server
+# How long the other watches stay on another server, and on their own. The latter exceeds the API's minute between
+# bookmarks.
 AWAY_S = 3.0
 STAY_S = 90.0
 
@@ -65,7 +66,7 @@ class Workload:
         self._old: list[str] = []
         self._generation = 0
         self._newest = 0  # revision
-        self._failures: dict[str, float] = {}  # by server: when a call last had no answer
+        self._failures: dict[str, float] = {}  # when a call to each server last got no response
         self._news = asyncio.Event()
         self.has_begun = asyncio.Event()
 
@@ -177,7 +178,7 @@ class Workload:
             except Expired:
                 is_refused = True
             except NoAnswer:
-                pass  # the clients have met it too
+                pass  # The clients have seen this failure too.
             finally:
                 watch.server = watch.stay = None
                 is_refused, fruitless = (is_refused, fruitless + 1) if watch.start == start else (False, 0)

@@ -62,7 +62,7 @@ def write(path: Path, baseline: Baseline) -> None:
 
 
 def read(path: Path) -> Baseline | None:
-    """Return None if there is none that this release can use. The rollback then boots, which needs none."""
+    """Return the baseline, or None if this release cannot use it or it is missing. The rollback then boots instead."""
     try:
         document = json.loads(path.read_bytes())
         document["entries"] = {

@@ -39,7 +39,7 @@ _TERMINATION_LOG = re.compile(rf"{FILE}{PODS}/[^/]+/containers/")
 
 
 class Difference(NamedTuple):
-    """A difference that `may_pass` could be the trace of a pod or a Service that is being removed."""
+    """One changed fact. With `may_pass`, it could be the trace of a pod or a Service that is being removed."""
 
     text: str
     may_pass: bool
@@ -67,7 +67,7 @@ def _was_collected(thing: str, after: Facts) -> bool:
 
 
 def _may_be_removed(thing: str, before: Facts) -> bool:
-    """Nobody will remove a new file, unless it belongs to a pod, container or volume that is new as a whole."""
+    """Return whether a new thing may yet be removed. A file must belong to a new pod, container or volume for that."""
     if not thing.startswith(FILE):
         return True
     if not _OF_PODS.match(thing):

@@ -1,6 +1,6 @@
 """Rolls a cluster back to a baseline while its processes keep running.
 
-Controllers and kubelets react to every write, and some answer with writes of their own. So the rollback is a loop. It
+Controllers and kubelets react to every write, and some respond with writes of their own. So the rollback is a loop. It
 undoes whatever differs in etcd, and ends only when the cluster is quiet and nothing differs there or on a machine.
 """
 
@@ -245,7 +245,7 @@ class _Rollback:
                     ) from None
 
     async def _leftovers(self) -> list[str]:
-        """Return the differences that may still pass."""
+        """Return the differences that may still go away."""
         leftovers = []
         for machine, present in (await self._live.facts(self._etcd)).items():
             for difference in facts.differences(self._wanted.facts[machine], present):

@@ -29,7 +29,7 @@ class Entry(NamedTuple):
 
 
 class Write(NamedTuple):
-    """A `value` of None deletes the key."""
+    """One write to etcd. A `value` of None deletes the key."""
 
     key: bytes
     value: bytes | None = None
@@ -72,7 +72,10 @@ class KeySpace:
         return not before or not after or _essence(before, before) != _essence(after, before)
 
     def plan(self, wanted: Mapping[bytes, Entry], present: Mapping[bytes, Entry], now: float) -> Plan:
-        """Owners are older than their dependents. They are written first, so that no controller replaces a pod."""
+        """Plan the writes that turn `present` into `wanted`.
+
+        The oldest keys are written first. Owners are older than their dependents, so no controller replaces a pod.
+        """
         plan = Plan()
         last: list[Write] = []
         for key in _oldest_first(present, present.keys() - wanted.keys()):
@@ -118,7 +121,7 @@ def _oldest_first(entries: Mapping[bytes, Entry], keys: Iterable[bytes]) -> list
 
 
 def _decoded(value: bytes) -> Object:
-    """Return an empty object for a value that is encrypted, or that no API server wrote."""
+    """Decode a stored value. Return an empty object if it is encrypted, or if no API server wrote it."""
     try:
         found = protobuf.Decoder.load().decode(value) if value.startswith(protobuf.MAGIC) else codec.decode_json(value)
     except (protobuf.ProtobufError, codec.CodecError):
@@ -164,7 +167,10 @@ def _pod_obstacle(before: Object, after: Object) -> str:
 
 
 def _needs_recreation(before: Object, after: Object) -> bool:
-    """Watchers never see an update that changes a UID, revives an object or unbinds a pod. They see a deletion."""
+    """Return whether an object must be deleted and recreated.
+
+    Watchers must never see an update that changes a UID, revives an object or unbinds a pod.
+    """
     paths = [("metadata", "uid"), ("metadata", "deletionTimestamp")]
     if before.get("kind") == "Pod":
         paths.append(("spec", "nodeName"))

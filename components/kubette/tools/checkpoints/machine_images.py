@@ -1,6 +1,6 @@
-"""Which images the machines have, and how they get back those of a checkpoint.
+"""Records which images the machines have, and restores those of a checkpoint.
 
-A runtime reads the two files that say so again whenever they have changed.
+Two files list the images, and a runtime rereads them whenever they change.
 """
 
 from collections.abc import Iterable, Mapping

@@ -20,7 +20,7 @@ from kubette.stdx.ip_family import IPV4, IPV6, Family
 from kubette.tools.checkpoints.processes import read_proc
 
 Fact = tuple[str, str]
-Names = Mapping[int, str]  # of interfaces, by their index
+Names = Mapping[int, str]  # interface names by index
 
 _GET_LINKS = 18
 _GET_ADDRESSES = 22
@@ -123,7 +123,7 @@ def _neighbours(kernel: netlink.Netlink, names: Names) -> Iterator[Fact]:
 def _qdiscs(kernel: netlink.Netlink, names: Names) -> Iterator[Fact]:
     for (_, index, handle, parent, _), attributes in kernel.dump(_GET_QDISCS, _QDISC):
         kind = _text(attributes[_QDISC_KIND])
-        if kind != "noqueue":  # A virtual interface has this one when it has none.
+        if kind != "noqueue":  # A virtual interface without a qdisc reports noqueue.
             options = attributes.get(_QDISC_OPTIONS, b"")
             yield f"qdisc {kind} dev {names.get(index)}", f"{handle} {parent} {options.hex()}"
 
@@ -140,7 +140,10 @@ def _firewall() -> Iterator[Fact]:
 
 
 def _is_foreign(table: str) -> bool:
-    """kube-proxy and the runtime derive their own tables from the API, and write them in no fixed order."""
+    """Return whether a table belongs to neither kube-proxy nor the runtime.
+
+    Those two derive their tables from the API, and write them in no fixed order.
+    """
     return not table.startswith(("kube-proxy", "kubette-"))
 
 

@@ -52,7 +52,7 @@ class Rollback(Operation):
         if self.is_committed():  # Some of the disks may be gone already.
             self._replace()
         elif self.reason and self.cluster_dir.is_running() and not shutdown.is_up(self.cluster_dir):
-            shutdown.power_off(self.cluster_dir)  # The supervisor is on its way out, and would be in a start's way.
+            shutdown.power_off(self.cluster_dir)  # The supervisor is shutting down, and would block a new start.
         ownership.remove(self._draft.root)
 
     @property
@@ -90,7 +90,8 @@ class Rollback(Operation):
             if (self._draft.root / name).exists():
                 ownership.remove(self.cluster_dir.root / name)
                 ownership.publish(self._draft.root / name, self.cluster_dir.root / name)
-        if not self._stored.disks.shared_volumes.exists():  # The checkpoint is of a release without them.
+        # The checkpoint comes from a release without shared volumes.
+        if not self._stored.disks.shared_volumes.exists():
             ownership.remove(self.cluster_dir.shared_volumes)
         for name in damage.read_all(self.cluster_dir):  # These notes describe the disks that have been replaced.
             damage.discard(self.cluster_dir, name)

@@ -53,7 +53,7 @@ class Stored:
 
     @property
     def automatic_mark(self) -> Path:
-        """This file exists if the user has not asked for the checkpoint."""
+        """Return the path of the file that marks a checkpoint that the user has not asked for."""
         return self.directory / "automatic"
 
     def tmp_archive(self, machine: str) -> Path:

@@ -31,7 +31,7 @@ _VOLATILE = re.compile(
     rf"|{store_protocol.RUNTIME_ROOT}/({store_protocol.IN_USE}|{re.escape(store_protocol.CATALOGUE_IMAGES)})"
     r"|/var/lib/cni/networks/[^/]+/(last_reserved_ip\.\d+|lock)"
     r"|/run/xtables\.lock"
-    # Merely looking around leaves these. A rollback deletes kubectl's cache, and the histories go on.
+    # Read-only commands create these too. A rollback deletes kubectl's cache, and keeps the history files.
     rf"|{facts.HOME}/\.(kube/cache|(bash|ash|python)_history|lesshst|viminfo)",
     re.DOTALL,
 )
@@ -170,7 +170,10 @@ def _stamp(path: str, status: os.stat_result) -> str:
 
 
 def _namespaces(init_pid: int, networks: Iterable[str]) -> Iterator[Fact]:
-    """This runs in a thread of its own, which is in the machine's network namespace. `networks` are those of pods."""
+    """Yield the facts about a machine's namespaces. `networks` are the network namespaces of its pods.
+
+    This runs in a thread of its own, which is in the machine's network namespace.
+    """
     _enter(f"/proc/{init_pid}/ns/uts", namespaces.CLONE_NEWUTS)
     _enter(f"/proc/{init_pid}/ns/ipc", namespaces.CLONE_NEWIPC)
     yield "the host name", os.uname().nodename
@@ -222,7 +225,7 @@ def _sysctls(directory: str) -> Iterator[Fact]:
 
 
 def _sysctl(directory_fd: int, name: str) -> str:
-    """Return an empty text for a sysctl that can only be written, or has no value yet."""
+    """Return a sysctl's value, or an empty string if it is write-only or has no value yet."""
     try:
         fd = os.open(name, os.O_RDONLY | os.O_CLOEXEC, dir_fd=directory_fd)
         try:

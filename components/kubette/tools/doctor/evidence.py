@@ -1,4 +1,4 @@
-"""Pure: what the running cluster shows of a suspicion that comes from its files.
+"""Pure: checks a suspicion that comes from files against the behaviour of the running cluster.
 
 Files alone often mislead. A guide may be half done, or a user may have set things up in a way that no rule knows. So
 a remedy that overwrites or deletes something is given only when something is seen to fail.

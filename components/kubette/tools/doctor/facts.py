@@ -1,7 +1,7 @@
-"""Pure: what the doctor knows of a cluster when it begins to think; `gather` collects it, tests write it down.
+"""Pure: the facts from which the doctor diagnoses a cluster. `gather` collects them, and tests build them directly.
 
-Whatever could not be read is absent, and a condition that needs it finds nothing: a cluster whose API server is away
-has no `objects`, a machine without power has files but no units.
+Anything that could not be read is absent, and a condition that needs it finds nothing. A cluster whose API server is
+down has no `objects`, and a machine that is off has files but no units.
 """
 
 import math
@@ -25,7 +25,7 @@ NO_RESPONSE = "the request got no response in time"
 
 @dataclass(frozen=True, slots=True)
 class File:
-    """A file of a machine. `owner` is a user id; `text` is empty for what is no text."""
+    """A file on a machine. `owner` is a user ID, and `text` is empty unless it is a text file."""
 
     text: str = ""
     mode: int = 0o644
@@ -63,7 +63,7 @@ class Manifest:
 
     path: str
     document: k8s.Pod | None = None
-    error: str = ""  # of the parser
+    error: str = ""  # the parser's error
     unknown: tuple[str, ...] = ()  # paths of fields that Pod does not have
 
     @property
@@ -99,7 +99,7 @@ class Etcd:
     """
 
     members: tuple[Object, ...] = ()
-    statuses: tuple[Object, ...] = ()  # of the endpoints that answered
+    statuses: tuple[Object, ...] = ()  # from the endpoints that responded
     alarms: tuple[str, ...] = ()  # `memberID:1 alarm:NOSPACE`
     error: str = ""
     lacks: str = ""
@@ -107,7 +107,7 @@ class Etcd:
     member_id: int = 0
     cluster_id: int = 0
     data_dir: str = ""  # as the running process sees it
-    read_error: str = ""  # of a read that needs the quorum
+    read_error: str = ""  # the error of a quorum read
     unreached: Mapping[str, str] = field(default_factory=dict)  # client URL → why it gave no status
 
 
@@ -159,7 +159,7 @@ class Machine:
     journals: Mapping[str, tuple[str, ...]] = field(default_factory=dict)
     containers: tuple[Container, ...] = ()
     commands: Mapping[str, tuple[str, ...]] = field(default_factory=dict)  # component → its command line, as configured
-    # component → the flags it knows, asked when one is unknown
+    # component → the flags that it accepts; collected only when it reports an unknown flag
     programs: Mapping[str, tuple[str, ...]] = field(default_factory=dict)
     etcd: Etcd | None = None
     node: str = ""  # the name of its Node, if that is known
@@ -197,7 +197,7 @@ class Machine:
         return next((m for m in self.manifests if m.path == f"{MANIFESTS}/{component}.yaml"), None)
 
     def file_to_edit(self, component: str, text: str) -> str:
-        """Return where a component's flags stand: its manifest, or that file of its unit that has `text`."""
+        """Return the file with a component's flags: its manifest, or the file of its unit that contains `text`."""
         if self.manifest(component):
             return f"{MANIFESTS}/{component}.yaml"
         unit = f"/etc/systemd/system/{component}.service"
@@ -253,7 +253,7 @@ class Facts:
     probes: tuple[Probe, ...] = ()
     # resource, such as `widgets.example.com` → its objects that have a deletionTimestamp
     being_deleted: Mapping[str, list[Object]] = field(default_factory=dict)
-    threads_per_cpu: float = 0.0  # that ran on the host, or waited to, while the doctor looked
+    threads_per_cpu: float = 0.0  # the host's runnable threads per CPU while the facts were gathered
     moved_installation: str = ""  # a directory of the running cluster's kubette that is no longer there
 
     def tried(self, need: Need, outcome: Outcome, machine: str | None = None) -> list[Probe]:

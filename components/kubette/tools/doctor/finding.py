@@ -1,4 +1,4 @@
-"""Pure: what the doctor says: a condition is a kind of trouble, a finding is one case of it."""
+"""Pure: the doctor's results. A condition is a kind of problem, and a finding is one case of it."""
 
 import re
 from collections.abc import Callable, Iterable
@@ -27,7 +27,7 @@ class Match:
 
 @dataclass(frozen=True, slots=True)
 class Seen:
-    """One case: where, what was seen (upstream's words where there are any), why that is so, and what to type.
+    """One case of a condition: its place, its symptom (in upstream's words, if any), its cause and its remedy.
 
     A case is left out if one of its `causes` is found as a fault, or if it is among the `effects` of another case.
     """

@@ -1,8 +1,8 @@
 """Collects the facts: from the machines' files as the host sees them, from one script on each machine that has power,
-from the API server if it answers, and from the probes.
+from the API server if it responds, and from the probes.
 
-Everything that cannot be had is left out; nothing here judges. There are two rounds, because the lists say what
-there is to try. In each round the machines and the API server work at the same time.
+Anything unavailable is left out, and nothing is judged here. There are two rounds, because the lists say what there is
+to try. In each round the machines and the API server work at the same time.
 """
 
 import asyncio

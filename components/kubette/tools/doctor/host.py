@@ -32,7 +32,7 @@ class Verdict:
 
 
 def _try_machines() -> str:
-    """Machines need file descriptors and a directory for their disks as well as namespaces."""
+    """Try what machines need: namespaces, file descriptors and a directory for their disks."""
     try:
         causes.check_open_files(host_checks.OPEN_FILES_MIN)
     except CommandError as error:

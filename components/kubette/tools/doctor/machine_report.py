@@ -74,7 +74,7 @@ def tell(wanted: Wanted, programs: Programs) -> int:
         _section(f"log {folder}")
         for log in sorted(folder.glob("*.log"), key=lambda path: (len(path.name), path.name))[-2:]:
             print(*log.read_text(errors="replace").splitlines()[-LOG_LINES:], sep="\n")
-    _section("warnings")  # Those of etcd's client must not be taken for the last container's log.
+    _section("warnings")  # Warnings from etcd's client must not be taken for the last container's log.
     if answer := etcd.ask(wanted.style, wanted.has_etcd):
         _section("etcd")
         print(json.dumps(asdict(answer)))
@@ -91,7 +91,7 @@ def _running_kubelet() -> list[str]:
 
 
 def _section(name: str) -> None:
-    print(f"{_MARK}{name}", flush=True)  # programs may write past the text's buffer
+    print(f"{_MARK}{name}", flush=True)  # Programs may bypass the buffer of sys.stdout.
 
 
 def _asked(wanted: Wanted) -> tuple[str, ...]:

@@ -1,4 +1,4 @@
-"""Manifests and unit files as their readers read them: what a file means, or what is wrong with its text."""
+"""Parses manifests and unit files as the kubelet and init do, and reports their errors."""
 
 import dataclasses
 from collections.abc import Mapping

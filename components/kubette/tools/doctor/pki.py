@@ -1,4 +1,4 @@
-"""Certificates and keys out of PEM texts and kubeconfigs: who signed what, which key belongs to which certificate."""
+"""Reads certificates and keys from PEM files and kubeconfigs, and finds each certificate's signer and key."""
 
 import base64
 import binascii

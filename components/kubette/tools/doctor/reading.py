@@ -1,4 +1,4 @@
-"""Pure: small questions to objects and texts that several conditions ask."""
+"""Pure: helpers that several conditions use to read objects and logs."""
 
 import base64
 import difflib
@@ -50,7 +50,7 @@ def age_s(obj: k8s.KubeObject, now: float) -> float:
 @dataclass(frozen=True, slots=True)
 class BootstrapToken:
     id: str
-    expires: float  # infinite when never
+    expires: float  # infinite if it never expires
 
 
 def bootstrap_tokens(secrets: Iterable[k8s.Secret]) -> list[BootstrapToken]:
@@ -111,7 +111,7 @@ def last_run(journal: Sequence[str]) -> Sequence[str]:
 
 
 def last_error(lines: Iterable[str]) -> str:
-    """Return the last line that tells of a failure: of a klog line its `err`, unquoted, where it has one."""
+    """Return the last line that reports a failure. For a klog line with an `err`, return that value unquoted."""
     told = ""
     for line in re.split(r"\n(?!\t| >)", "\n".join(lines)):  # klog indents the lines of a long value.
         if (

@@ -56,7 +56,7 @@ class Export(Operation):
     def _publish(self) -> None:
         target = Path(self.target)
         if Path(self.draft).parent == target:
-            # A shell may stand in the empty directory, so it is filled and not replaced.
+            # The empty directory may be a shell's working directory, so it is filled and not replaced.
             target.chmod(0o700)
             for entry in sorted(self._content.glob("*"), key=lambda path: path.name != instructions.SNAPSHOT):
                 ownership.publish(entry, target / entry.name)
@@ -91,7 +91,7 @@ def _check_target(cluster_dir: layout.Layout, target: Path) -> None:
 
 
 def _check_undamaged(cluster_dir: layout.Layout) -> None:
-    """The export copies keys and configuration from the disks, and nothing could heal them there."""
+    """Refuse to export while a fault has damaged a file, because nothing could repair the exported copy."""
     if damages := list(damage.read_all(cluster_dir).values()):
         damaged = damages[0]
         raise CommandError(

@@ -79,7 +79,10 @@ def _deletions(facts: Facts) -> Iterator[str]:
 
 
 def _release(service: k8s.Service) -> Iterator[str]:
-    """Nobody on the new servers would remove our load balancer's finalizer, so the Service could never be deleted."""
+    """Yield the commands that remove our load balancer's address and finalizer from a Service.
+
+    Nothing on the new servers would remove the finalizer, so the Service could never be deleted.
+    """
     patch = f"kubectl patch --namespace {meta.namespace(service)} service {meta.name(service)}"
     if address_of(service):
         without_address = {"status": {"loadBalancer": {"ingress": None}}}

@@ -110,7 +110,10 @@ def _images(facts: Facts) -> list[str]:
 
 
 def _without_registry(facts: Facts) -> Iterator[str]:
-    """kubette keeps no list of what it loads into containerd. But only a pulled image has a repository's digest."""
+    """Yield the nodes' images that did not come from a registry.
+
+    kubette keeps no list of what it loads into containerd, but only a pulled image has a repository digest.
+    """
     for node in facts.all(resources.NODES):
         for image in get_in(node, "status", "images") or ():
             names = image.get("names") or ()

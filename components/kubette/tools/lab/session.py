@@ -59,7 +59,7 @@ class Session:
             return on_machines.finish(on_machines.start(pid, _SHELL, stdin=script.fileno()), timeout_s)
 
     def _adapted(self, shell: str) -> str:
-        """Exercises are written for IPv4. If IPv6 comes first, kubeadm's etcd listens on the other loopback address."""
+        """Adapt the etcd URL in an exercise, which assumes IPv4. If IPv6 is primary, etcd listens on that loopback."""
         return shell if self.cluster.families[0] == IPV4 else _LOCAL_ETCD.sub(self.cluster.local_etcd_url, shell)
 
     def machine(self, at: str) -> str:

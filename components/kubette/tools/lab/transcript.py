@@ -1,6 +1,6 @@
-"""Pure: lines typed into a shell of a machine: what each of them printed, and which of them failed.
+"""Pure: finds what each line of a shell script printed, and which lines failed.
 
-bash itself tells: before a command it names the line it stands in, after one that failed its exit code.
+bash itself reports the line number before each command, and the exit code after each failed command.
 """
 
 import re
@@ -8,7 +8,7 @@ from dataclasses import dataclass
 
 _MARK = "=====kubette-lab"
 _SAID = re.compile(rf"{_MARK} (line|code) (\d+)\n")
-# One line, the one before the first that is typed. By a descriptor of its own: a command's output may go elsewhere.
+# This single line precedes the script. It writes to its own descriptor, because a command may redirect its output.
 _TELL = (
     f"exec 9>&1; begins=$LINENO; trap 'echo \"{_MARK} code $?\" >&9' ERR; trap 'echo \"{_MARK} line $((LINENO - "
     "begins))\" >&9' DEBUG\n"
@@ -35,9 +35,9 @@ def script(lines: str, helpers: str = "", is_strict: bool = True) -> str:
 
 
 def read(lines: str, output: str, code: int) -> list[Typed]:
-    """Return what was typed, command by command as far as it came; `code` is that of the whole."""
+    """Return each command that ran, with its output. `code` is the exit code of the whole script."""
     texts = lines.splitlines()
-    # What was printed before all, then by threes: line or code, its number, what was printed after it.
+    # The output before the first mark is followed by triples: "line" or "code", the number, and the output after it.
     before, *said = _SAID.split(output)
     reports = list(zip(said[::3], map(int, said[1::3]), said[2::3], strict=True))
     begun = sorted({number for kind, number, _ in reports if kind == "line" and 1 <= number <= len(texts)}) or [1]

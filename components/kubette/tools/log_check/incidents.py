@@ -1,4 +1,4 @@
-"""Pure: the lines of a log that tell of trouble.
+"""Pure: finds the log lines that indicate trouble.
 
 A *fault* is kubette's own: no input and no outage excuses it. An error line or a restart may follow from either.
 Only the start of a line and its structure count, because a line may quote the output of a user's Python program.
@@ -150,7 +150,7 @@ def _of_signal(line: Line, number: int) -> Incident | None:
 
 
 def _of_json(line: Line) -> Incident | None:
-    """etcd names the level of each line. The JSON of the other programs shows an error by the lack of `v`."""
+    """Find an incident in a JSON log line. etcd logs a level, and the other programs omit `v` for an error."""
     try:
         entry = json.loads(line.text)
     except ValueError:

@@ -1,4 +1,4 @@
-"""How far the test's pods have come, and how long each took. A reflector's sink that keeps no objects."""
+"""Tracks the progress and startup time of the test's pods. It is a reflector's sink that keeps no objects."""
 
 from collections import Counter
 
@@ -28,7 +28,7 @@ class Census:
             self._forget(uid)
             return
         if uid not in self._reached:
-            # The stamp has whole seconds, and the watch may be late: it was created before both.
+            # The timestamp has whole seconds, and the watch may be late. Use the earlier of these two upper bounds.
             self._starting_since[uid] = min(now, timestamps.parse_time(meta.creation_timestamp(obj)) + 1)
         if status.get("phase") in ("Running", "Succeeded") and uid in self._starting_since:
             self.startups.append(now - self._starting_since.pop(uid))

@@ -113,7 +113,7 @@ class _Run:
     async def _probe(self) -> None:
         """Time requests like `kubectl get pods -n kube-system`, each with a new connection and a consistent list."""
         while True:
-            # a refusal counts as no answer
+            # A refusal counts as no response.
             at = self._now()
             seconds = REQUEST_TIMEOUT_S
             with contextlib.suppress(*FAILURES):
@@ -155,7 +155,7 @@ class _Run:
         }
 
     async def _write(self, step: steps.Step) -> None:
-        """Creates the copies that are lacking, deletes those too many, and patches all that stay."""
+        """Create the missing copies, delete the surplus ones, and patch the rest."""
         name = step["object"]
         began = self._now()
         resource = self._kinds[name]

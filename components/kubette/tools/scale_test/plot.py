@@ -1,4 +1,4 @@
-"""Pure: a scale test over time, as SVG: its pods above, the answers to a new client below."""
+"""Pure: plots a scale test over time as SVG, with its pods above and a new client's response times below."""
 
 import html
 import math

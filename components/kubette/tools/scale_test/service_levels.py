@@ -8,7 +8,7 @@ from typing import TypedDict
 
 Histograms = dict[tuple[str, str, str], Counter[float]]  # (verb, resource, scope) -> upper bound -> calls up to it
 
-# What is measured, and its limit in seconds. The last is ours: what a person at the keyboard feels.
+# What is measured, and its limit in seconds. The last is our own, and measures the latency that a user notices.
 LEVELS = {
     "mutatingCalls": ("mutating API calls, p99", 1.0),
     "readCalls": ("reads of one object, p99", 1.0),

@@ -1,4 +1,4 @@
-"""Pure: the file of a scale test: objects by name, and steps that say how many copies of one there shall be."""
+"""Pure: reads a scale test's file, which has named objects and steps that set the number of copies of each."""
 
 import json
 from typing import TypedDict

@@ -1,4 +1,4 @@
-"""Pure: what a plan has a machine do, line by line."""
+"""Pure: the kinds of line in the script that a plan gives to a machine."""
 
 from collections.abc import Sequence
 from dataclasses import dataclass
@@ -21,10 +21,10 @@ class Until:
 
 @dataclass(frozen=True, slots=True)
 class Beside:
-    """A program that runs as long as the lines after it need; its output goes to `log`."""
+    """A program that runs in the background while the following lines run. Its output goes to `log`."""
 
     words: Sequence[str]
     log: str
 
 
-Line = str | Call | Until | Beside  # a text is for the shell
+Line = str | Call | Until | Beside  # A string is a shell command.

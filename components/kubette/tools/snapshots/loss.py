@@ -10,7 +10,7 @@ from kubette.api.kinds import KINDS
 
 Revisions = dict[str, tuple[int, int]]  # key → create_revision and mod_revision
 
-# Written all the time by the cluster itself; counted, not listed.
+# The cluster itself writes these all the time, so they are counted but not listed.
 RESTLESS = ("events", "leases.coordination.k8s.io", "masterleases", "ranges")
 _PREFIXES = sorted(
     {
@@ -51,7 +51,7 @@ def object_of(key: str) -> tuple[str, str]:
         if path.startswith(prefix + "/"):
             return resource, path[len(prefix) + 1 :]
     parts = path.split("/")
-    if parts[0] == "registry" and len(parts) > 3 and "." in parts[1]:  # of a custom kind: its group comes first
+    if parts[0] == "registry" and len(parts) > 3 and "." in parts[1]:  # A custom resource has its group first.
         return f"{parts[2]}.{parts[1]}", "/".join(parts[3:])
     if parts[0] == "registry" and len(parts) > 2:
         return parts[1], "/".join(parts[2:])

@@ -1,14 +1,14 @@
-"""Pure: a member of etcd: its directory, its addresses, its certificates, and the calls that ask it."""
+"""Pure: describes an etcd member, with its directory, addresses and certificates, and the commands that query it."""
 
 from dataclasses import dataclass
 
 from kubette.tools.snapshots.lines import Call
 
-# ours: a user's own may be older, and stand before
+# Full paths select our programs. The user's own may be older, and come earlier on the PATH.
 ETCDCTL = "/usr/bin/etcdctl"
 ETCDUTL = "/usr/bin/etcdutl"
 ETCD = "/usr/bin/etcd"
-ANSWERS = ("get", "health")  # a read that needs a majority; `endpoint health` is red also while there is an alarm
+ANSWERS = ("get", "health")  # This is a quorum read. `endpoint health` would also fail during an alarm.
 
 
 @dataclass(frozen=True, slots=True)

@@ -1,9 +1,8 @@
-"""Pure: the lines that are carried out on machines to save, to verify and to restore a snapshot of etcd, and what their
-answers mean.
+"""Pure: builds the scripts that save, verify and restore an etcd snapshot, and interprets their output.
 
-A restore is a row of steps, each on all its machines at once, and every script can be repeated. No member may start
+A restore is a series of steps, each on all its machines at once, and every script can be repeated. No member may start
 with the new data while one still runs with the old, so all are stopped before the directories are changed. The API
-servers are stopped all that time, because they remember what they have seen.
+servers are stopped all that time, because they cache what they have seen.
 """
 
 import json
@@ -58,7 +57,7 @@ class Sum:
 
 
 def folder(identity: str) -> str:
-    """Return where a machine keeps what is needed while a backup or a restore lasts."""
+    """Return a machine's working directory for a backup or a restore."""
     return f"/var/lib/kubette-snapshots/{identity}"
 
 
@@ -129,7 +128,7 @@ def sum_of(hash_text: str, count_text: str) -> Sum:
 
 
 def difference(status: Status, live: Sum, scratch: Sum) -> str:
-    """Return why a snapshot is not what its member has; empty when it is."""
+    """Return how a snapshot differs from its member's data, or an empty string."""
     if scratch.revision != status.revision:
         return f"restored it is at revision {scratch.revision}, and the file says {status.revision}"
     if scratch.keys != live.keys:
@@ -144,7 +143,7 @@ def difference(status: Status, live: Sum, scratch: Sum) -> str:
 
 
 def refusal(members: Sequence[Member], states: Mapping[str, str]) -> str:
-    """Return why a restore must not begin; empty when it may."""
+    """Return why a restore must not begin, or an empty string."""
     away = [member.machine for member in members if states.get(member.machine) != "running"]
     if away:
         return (
@@ -188,7 +187,7 @@ def restore(members: Sequence[Member], servers: Sequence[str], are_units: bool, 
 
 
 def until_ready(port: int) -> str:
-    """Return a command that waits for the machine's own API server. One that refuses strangers counts as ready."""
+    """Return a command that waits for the machine's own API server. Refusing anonymous clients counts as ready."""
     ask = f"curl -sk -m 5 -o /dev/null -w '%{{http_code}}' https://127.0.0.1:{port}/readyz"
     return f"until {ask} | grep -qE '^(200|401|403)'; do sleep 0.3; done"
 
@@ -285,7 +284,7 @@ until [ -z "$(crictl ps -q --name '^{component}$')" ]; do sleep 0.2; done"""
 
 
 def chosen(members: Sequence[Member], healthy: Mapping[str, bool]) -> Member:
-    """Return the member to take a snapshot of: the first that answers. Raises CommandError."""
+    """Return the first member that responds, to take the snapshot from. Raises CommandError."""
     for member in members:
         if healthy.get(member.machine):
             return member

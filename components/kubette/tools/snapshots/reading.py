@@ -69,7 +69,7 @@ def all_flags_of(command: Sequence[str], bare: str = "true") -> dict[str, list[s
 
 
 def _on_machine(pod: k8s.Pod | None, inside: str) -> str:
-    """Return a directory of a pod's first container as a directory of its machine."""
+    """Translate a directory of a pod's first container into a path on its machine."""
     spec = (pod or {}).get("spec") or {}
     paths = {volume.get("name"): get_in(volume, "hostPath", "path", default="") for volume in spec.get("volumes") or []}
     for mount in (spec.get("containers") or [{}])[0].get("volumeMounts") or []:

@@ -35,15 +35,15 @@ class Request:
 
 
 class _NotWanted(Exception):
-    """The user has seen what would be lost, and that was all."""
+    """The user has seen what would be lost, and has not confirmed the restore."""
 
 
 @dataclass
 class Restore(Operation):
     """The restoration of a snapshot.
 
-    `keys` is the number of keys in the snapshot, and `was_serving` says whether etcd responded beforehand.
-    A snapshot does not repair a broken manifest. If etcd or an API server stays away, the restore is complete all the
+    `keys` is the number of keys in the snapshot, and `was_serving` says whether etcd responded beforehand. A snapshot
+    does not repair a broken manifest. If etcd or an API server does not come back, the restore is complete all the
     same, and `failure` says so.
     """
 
@@ -100,7 +100,7 @@ class Restore(Operation):
             return True
         if "stop" not in self.done or not self.is_resumed:
             return False
-        if not self.cluster_dir.is_running():  # Only the machines can tell, so the user is asked to be safe.
+        if not self.cluster_dir.is_running():  # Only running machines can tell, so err on the side of asking the user.
             return True
         # The step may have ended without being recorded, and a reboot may have put the new data into use.
         scripts = {m.machine: plan.is_switched_script(m, self.identity) for m in self._members}
@@ -117,7 +117,7 @@ class Restore(Operation):
 
     @property
     def _servers(self) -> list[spec.Machine]:
-        """An API server whose machine is off has no cache that the restore would outdate."""
+        """Return the API servers' machines that are on. The others have no cache that a restore could make stale."""
         return [machine for machine in self._machines.cluster.servers if self._machines.states[machine.name] != "off"]
 
     def _step(self, name: str) -> plan.Step:

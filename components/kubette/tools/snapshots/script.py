@@ -20,7 +20,7 @@ TAIL_LINES = 20
 
 def carry_out(lines: Sequence[Line], programs: Programs) -> int:
     """Return the exit code of the first line that fails, or 0."""
-    for which in (signal.SIGTERM, signal.SIGHUP):  # who asked is gone, or waits no longer
+    for which in (signal.SIGTERM, signal.SIGHUP):  # The caller is gone, or has stopped waiting.
         signal.signal(which, _stop)
     os.umask(0o077)
     with contextlib.ExitStack() as stack:

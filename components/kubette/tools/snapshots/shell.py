@@ -1,4 +1,4 @@
-"""Has the scripts of a plan carried out on the machines, and carries files between them and the host."""
+"""Runs a plan's scripts on the machines, and copies files between them and the host."""
 
 import functools
 import math
@@ -52,7 +52,7 @@ class Machines:
         return found
 
     def healthy(self, members: Sequence[Member]) -> dict[str, bool]:
-        """Return which members answer, by machine."""
+        """Return which members respond, by machine."""
         asked = {m.machine: [m.etcdctl(*ANSWERS)] for m in members if self.states.get(m.machine) == "running"}
         return {name: done.code == 0 for name, done in self._all(asked, HEALTH_TIMEOUT_S).items()}
 

@@ -50,7 +50,7 @@ class Swap(Operation):
     program: dict[str, Any] | None
     timeout_s: float
     machines: list[str]
-    outcome: str = dataclasses.field(default="", metadata=TRANSIENT)  # of the rollback
+    outcome: str = dataclasses.field(default="", metadata=TRANSIENT)  # the outcome of the rollback
 
     def command(self) -> str:
         return f"swap {self.component} {self.program['source'] if self.program else '--back'}"
@@ -213,7 +213,7 @@ class _Rollout:
         silent: list[str] = []
 
         def is_safe() -> bool:
-            """If no member serves, there is no quorum to lose, and the swap may be the repair."""
+            """Return whether all members serve, or none. With none there is no quorum to lose, and a swap may help."""
             silent[:] = [i.machine for i in instances if not health.serves(self._site, i.machine, names.ETCD)]
             return len(silent) in (0, len(instances))
 

@@ -107,7 +107,7 @@ class Unit:
 
 
 class Container:
-    """The kubelet starts the new container. The pod stays, with its sandbox."""
+    """Restarts a component's container. The kubelet starts the new container in the same pod and sandbox."""
 
     def __init__(self, machine: str, init_pid: int, component: str) -> None:
         self._machine = machine
@@ -161,7 +161,7 @@ class Container:
 
 
 def _run(machine: str, init_pid: int, *words: str) -> str:
-    importlib.import_module(programs.PROGRAMS[words[0]].partition(":")[0])  # Once here, and not in every child.
+    importlib.import_module(programs.PROGRAMS[words[0]].partition(":")[0])  # Import it once here, not in every child.
     done = on_machines.run(init_pid, calls.Programs().command(words), COMMAND_TIMEOUT_S)
     if done.code:
         cause = done.output.strip().rpartition("\n")[2] or f"exit code {done.code}"

@@ -54,7 +54,7 @@ def writes(directory: Path, keys: Collection[str]) -> list[Write]:
     for index, (term, data) in sorted(found.items()):
         try:
             request = raft_internal_pb2.InternalRaftRequest.FromString(data)
-        except DecodeError:  # a change of members, say, with the key's bytes in it
+        except DecodeError:  # Another kind of entry, such as a membership change, may contain the key's bytes.
             continue
         if index <= commit and (write := _read(index, term, request, keys)) is not None:
             made.append(write)
@@ -87,5 +87,5 @@ def _read(index: int, term: int, request: "InternalRaftRequest", keys: Collectio
 
 
 def _decoded(value: bytes) -> Object:
-    """Our API server stores JSON, and upstream's stores Protobuf."""
+    """Decode a stored object. Our API server stores JSON, and upstream's stores Protobuf."""
     return protobuf.Decoder.load().decode(value) if value.startswith(protobuf.MAGIC) else dict(orjson.loads(value))

@@ -91,7 +91,7 @@ async def _ask(
             try:
                 owners.append(await _get(api, reference["kind"], namespace, reference["name"]))
             except status.ApiError:
-                break  # it is gone; the pod is not yet
+                break  # The owner is gone, but the pod still exists.
         events, _ = await api.list_all(
             resources.EVENTS, namespace, field_selector=f"involvedObject.uid={meta.uid(pod)}"
         )
@@ -104,7 +104,7 @@ async def _get(api: rest.Client, kind: str, namespace: str, name: str) -> k8s.Ku
 
 
 async def _newest_pod(api: rest.Client, owner: k8s.KubeObject) -> k8s.Pod:
-    """Return the newest pod that `owner` has, itself or through what it owns."""
+    """Return the newest pod that `owner` owns, directly or indirectly."""
     namespace = meta.namespace(owner)
     mine = {meta.uid(owner)}
     mine.update(map(meta.uid, await _owned(api, resources.REPLICASETS, namespace, mine)))
@@ -125,7 +125,7 @@ async def _owned(api: rest.Client, resource: Resource[Kind], namespace: str, own
 
 
 def _file(cluster_dir: layout.Layout, machine: spec.Machine, style: str, component: str) -> Path:
-    """Return where the flags of a component stand."""
+    """Return the file that holds a component's flags."""
     return cluster_dir.machine_root(machine.name) / _FILES[style].format(component)
 
 
@@ -136,7 +136,7 @@ def _flag(file: Path, flag: str) -> str:
 
 
 def audit_log(cluster_dir: layout.Layout, cluster: spec.Cluster, machine: spec.Machine) -> tuple[str, str]:
-    """Return the file of a control plane that its API server writes the audit to, and why it does not."""
+    """Return the path of an API server's audit log, or else the reason why it writes none, as a pair."""
     path, policy = (
         _flag(_file(cluster_dir, machine, cluster.style, "kube-apiserver"), flag)
         for flag in ("audit-log-path", "audit-policy-file")
@@ -200,12 +200,12 @@ def _lines(path: Path) -> Iterator[bytes]:
 def _parsed(line: bytes) -> list[audit_records.Record]:
     try:
         return [orjson.loads(line)]
-    except orjson.JSONDecodeError:  # being written
+    except orjson.JSONDecodeError:  # The line is still being written.
         return []
 
 
 def _wal(cluster_dir: layout.Layout, cluster: spec.Cluster, machine: spec.Machine) -> Path:
-    """Return the member's log: where its manifest mounts its data from, or its unit says."""
+    """Return the location of the member's WAL, from the volume in its manifest or from its unit."""
     file = _file(cluster_dir, machine, "systemd" if cluster.external_etcd else cluster.style, "etcd")
     directory = _flag(file, "data-dir") or "/var/lib/etcd"
     if file.suffix == ".yaml":

@@ -1,12 +1,11 @@
-"""Pure: the way of one pod through the cluster, put together from what was written down of it: audit records, events,
-and etcd's log.
+"""Pure: reconstructs one pod's path through the cluster from audit records, events and etcd's log.
 
 asked for → authenticated → authorized → admitted → written → noticed by the scheduler → bound → noticed by the kubelet
 → pulled → started → reported
 
-A time is what its record says: the API server's for requests (its annotations say how long each part took), that of the
-component for an event (upstream's event names end with their nanosecond). What nobody writes down, that a watcher has
-seen something, is the first thing that it then did.
+Each time comes from its record. A request has the API server's time, and its annotations say how long each part took.
+An event has its component's time, because upstream's event names end with the time in nanoseconds. Nothing records when
+a watcher saw a change, so the time of its first reaction is used.
 """
 
 from collections.abc import Iterable, Iterator, Mapping, Sequence
@@ -21,12 +20,12 @@ from kubette.tools.trace import audit_records as audit
 from kubette.tools.trace.audit_records import Record
 
 NODE_PREFIX = "system:node:"
-# The kubelet's events of a start that goes well, as steps of the picture.
+# Maps the kubelet's events during a successful start to the steps above.
 STEPS_OF_EVENTS = {"Pulling": "pulling", "Pulled": "pulled", "Created": "created", "Started": "started"}
 
 
 class MissingRecords(Exception):
-    """The story cannot be told: the text says what there is no record of, and why that may be."""
+    """The pod cannot be traced. The message says which record is missing, and a possible reason."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -42,7 +41,7 @@ class Write:
 
 @dataclass(frozen=True, slots=True)
 class Written:
-    """A write that took place, the revision it replaced (0: it made the key) and the one it made."""
+    """A successful write, with the revision that it replaced (0 for a new key) and the revision that it created."""
 
     index: int
     term: int
@@ -95,7 +94,7 @@ def took_place(writes: Iterable[Write], obj: k8s.KubeObject) -> list[Written]:
     now = int(meta.resource_version(obj))
     done: dict[int, Write] = {}
     for write in sorted(writes, key=lambda write: write.index):
-        # what came after the object was read is not its story
+        # Ignore the writes that came after the object was read.
         if write.key == key and meta.uid(write.value) == uid and write.expected < now:
             done.setdefault(write.expected, write)
     made = [*list(done)[1:], now]
@@ -118,12 +117,11 @@ def tell(records: Records) -> list[Step]:
     steps = _owners(records, audit.received(made))
     written = took_place(records.writes, pod)
     on_the_node = list(_on_the_node(records, made, written))
-    # An effect is not before its cause: a watcher may act upon a write before the answer to the one who wrote it is
-    # complete.
+    # Keep each effect after its cause. A watcher may act on a write before the response to the writer is complete.
     scheduling = list(_scheduling(records, made, written, _first(on_the_node)))
     steps += _request(made, pod, _creating(written), _first(scheduling))
     steps += [*scheduling, *on_the_node]
-    # stable: what is of the same moment stays in the order of the picture
+    # The sort is stable, so steps with the same time keep their logical order.
     return sorted(steps, key=lambda step: step.time)
 
 
@@ -145,7 +143,7 @@ def _creation(records: Records, obj: k8s.KubeObject) -> Record | None:
 
 def _creations(records: Records, obj: k8s.KubeObject, name: str | None) -> list[Record]:
     resource = obj["kind"].lower() + "s"
-    # An apply of what does not exist is a patch that creates.
+    # Applying an object that does not exist creates it with a patch.
     return [
         event
         for event in records.audit
@@ -291,7 +289,7 @@ def admission_marks(pod: k8s.Pod) -> list[str]:
 
 
 def _watch(records: Records, user: str, until: float) -> str:
-    """Return the watch by which `user` hears of pods, as the audit knows it."""
+    """Return the watch through which `user` receives pods, according to the audit log."""
     opened = [
         audit.completed(event)
         for event in records.audit

@@ -11,7 +11,7 @@ from dataclasses import dataclass
 from kubette.cluster.errors import CommandError
 from kubette.machines.spec import DEFAULT_NAME
 
-# No flag, no space and nothing that a shell would read: the line means the same when it is pasted.
+# Values have no flags, spaces or shell metacharacters, so the line means the same when it is pasted.
 _VALUE = re.compile(r"[A-Za-z0-9][A-Za-z0-9._:,-]{0,1000}")
 _BLANK = re.compile(r"\{(\w+)\}")
 _OPTIONAL = re.compile(r"\[([^]]*)\]")
@@ -21,7 +21,7 @@ _CONTAINER = "{name} -n {namespace}[ -c {container}]"
 
 @dataclass(frozen=True, slots=True)
 class Action:
-    """One that `only_shows` ends when nobody looks any more; the others are carried out to their end."""
+    """One action of the page. With `only_shows`, it stops when nobody is watching. Otherwise it runs to completion."""
 
     line: str
     only_shows: bool = False

@@ -26,7 +26,7 @@ SHOWN = (
     resources.SERVICES,
     resources.LEASES,
 )
-# only a request's way leads through them
+# These are watched only in order to follow a request's journey.
 ON_THE_WAY = (resources.REPLICASETS, resources.JOBS, resources.ENDPOINTSLICES)
 ASK_EVERY_S = 2.0
 ASK_TIMEOUT_S = 5.0

@@ -17,8 +17,8 @@ from kubette.tools.ui.machine_ports import MachinePorts
 from kubette.tools.ui.world import Thing, World
 
 ASK_EVERY_S = 0.5
-# Without the ending. A member's own certificate is a client's too; where the user may not read it, the API server's
-# will do.
+# The paths have no extension. A member's certificate also works for a client. If the user may not read it, the API
+# server's is used.
 _OWN_PAIRS = ("etc/kubernetes/pki/etcd/server", "etc/etcd/etcd-server")
 _API_SERVERS_PAIR = "etc/kubernetes/pki/apiserver-etcd-client"
 
@@ -39,7 +39,7 @@ class EtcdWatch:
             await scope.wait()
 
     async def entries(self, member: str, after: int) -> list[Entry]:
-        """Return when the member wrote and applied each entry since it was first asked, if it tells that."""
+        """Return when the member wrote and applied each entry since it was first asked, if it reports that."""
         if member in self._sessions:
             with contextlib.suppress(*machine_ports.FAILURES, LookupError):
                 async with self._sessions[member].get(f"{self._url}/debug/entries", params={"after": after}) as answer:

@@ -14,7 +14,7 @@ from kubette.tools.doctor.facts import Facts
 
 LOG_LINES = 8
 LOG_BYTES_MAX = 8192
-NODES_MAX = 100  # whose taints are named
+NODES_MAX = 100  # the most nodes whose taints are listed
 TIMEOUT_S = 10.0
 
 
@@ -48,7 +48,7 @@ async def of_pod(api: rest.Client, namespace: str, name: str, now: float) -> dic
 
 
 def warnings(events: list[k8s.Event]) -> list[dict[str, object]]:
-    """Return one line for each reason, in its newest words."""
+    """Return one line for each reason, with its latest message."""
     lines: dict[str, Object] = {}
     for event in sorted(events, key=lambda each: each.get("lastTimestamp") or each.get("eventTime") or ""):
         if event.get("type") == "Warning":

@@ -19,7 +19,7 @@ from kubette.tools.ui.recorder import Recorder
 from kubette.tools.ui.world import World
 
 PAUSE_S = 0.05
-BEAT_S = 5.0  # a page that hears nothing for longer knows that it is alone
+BEAT_S = 5.0  # A page that receives nothing for longer knows that it is disconnected.
 
 
 class Feed:
@@ -42,7 +42,8 @@ class Feed:
                 scope.start(self._send({"hello": hello}))
                 async for message in self._page:
                     if message.type is WSMsgType.TEXT:
-                        with contextlib.suppress(ValueError, TypeError, AttributeError):  # not of our page
+                        # Our page sends no such message.
+                        with contextlib.suppress(ValueError, TypeError, AttributeError):
                             self._hear(orjson.loads(message.data))
         finally:
             self._world.listeners.remove(self._note)
@@ -82,7 +83,7 @@ class Feed:
         if self._journey is not self._recorder.shown:
             news["journey"] = self._journey = self._recorder.shown
         if self._wanted is not None:
-            # In one message with the changes: the past is told against the present that the page has then.
+            # The past goes in the same message as the changes, because it is relative to the state after them.
             news["past"] = self._past(*self._wanted)
             self._wanted = None
         return news

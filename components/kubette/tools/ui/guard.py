@@ -1,16 +1,16 @@
-"""Pure: who is let in.
+"""Pure: decides which requests the web server accepts.
 
-The page can do all that the user can, and every site that the user's browser shows can send requests to loopback.
+The page can do everything that the user can, and any site in the user's browser can send requests to loopback.
 """
 
 import hmac
 import re
 
-# Any port: a tunnel may end at another. A name that merely leads here (DNS rebinding) is none of these.
+# Any port is allowed, because a tunnel may use another one. Other names that resolve to this host are refused, to
+# prevent DNS rebinding.
 _OWN_HOST = re.compile(r"(127\.0\.0\.1|localhost|\[::1\])(:[0-9]{1,5})?")
 HEADERS = {
-    # The terminal and the editor write style sheets; no text ever becomes a script, and nothing comes from elsewhere or
-    # goes there.
+    # The terminal and the editor need inline styles. Inline scripts and all traffic with other origins are forbidden.
     "Content-Security-Policy": (
         "default-src 'self'; style-src 'self' 'unsafe-inline'; img-src 'self' data:; object-src 'none'; base-uri "
         "'none'; form-action 'none'; frame-ancestors 'none'"
@@ -23,7 +23,7 @@ HEADERS = {
 
 
 def refusal(token: str, path: str, host: str, origin: str | None) -> str:
-    """Return why a request is not served; empty when it is.
+    """Return why a request is refused, or an empty string.
 
     The token is the first part of every path: a cookie would go to all ports of this host.
     """

@@ -1,10 +1,9 @@
-"""Pure: the way of what a person asked of the API, and of all that followed from it, told from what was recorded
-meanwhile.
+"""Pure: reconstructs the path of a user's API request and all its consequences from the components' records.
 
 kubectl → API server → etcd → watch → controller → scheduler → kubelet → runtime → proxy
 
-Every time is one that its component wrote down, turned from that machine's clock to the host's. What belongs to the
-request is what is tied to its object: by owners, or as an endpoint.
+Every time was recorded by its component, and is converted from that machine's clock to the host's. An object belongs to
+the request if owner references or endpoints tie it to the request's object.
 """
 
 from collections.abc import Iterator, Mapping
@@ -49,18 +48,18 @@ class Ref(NamedTuple):
 
 @dataclass(slots=True)
 class Records:
-    """Each is kept by the machine that it is from."""
+    """The records of a journey, together with the machines that they come from."""
 
     requests: list[tuple[str, audit.Record]] = field(default_factory=list)  # audit records
     entries: dict[int, dict[str, Entry]] = field(default_factory=dict)  # by index and member
     # by revision: when a watch brought it, and the object
     seen: dict[tuple[Ref, int], tuple[float, Object]] = field(default_factory=dict)
     events: dict[str, k8s.Event] = field(default_factory=dict)
-    # of containers and sandboxes that were started, by name
+    # the units of started containers and sandboxes, by name
     units: dict[str, tuple[str, Object]] = field(default_factory=dict)
     syncs: dict[str, list[float]] = field(default_factory=dict)  # when kube-proxy had written its rules
     leaders: dict[str, str] = field(default_factory=dict)  # the machine of the scheduler and of the controller manager
-    # as they were at the beginning; without a name the cluster's
+    # The machines' clocks at the beginning. The empty name stands for the cluster's clock.
     clocks: dict[str, Setting] = field(default_factory=dict)
 
     def host_time(self, machine: str, time: float) -> float:
@@ -214,8 +213,8 @@ def _request(records: Records, machine: str, request: audit.Record, effects: lis
         in_etcd = sorted(_in_etcd(records, members, ref), key=lambda each: each.time)
         yield from in_etcd
         if seen := records.seen.get((ref, _revision(members))):
-            # Nobody writes down that a watch has brought something: it had by the time that this page saw it, or that a
-            # watcher acted.
+            # Nothing records when a watch delivered an event. It did so before this page saw the event or a watcher
+            # acted.
             committed = next((each.time for each in in_etcd if each.source == "quorum"), received)
             time = min([seen[0], *(effect for effect in effects if effect > committed)])
             detail = f"revision {_revision(members)} goes to all who watch {ref.resource}"

@@ -1,4 +1,4 @@
-"""HTTP to a port on a machine's own loopback: it is reached also when the machine is cut off from all others."""
+"""Sends HTTP requests to a machine's own loopback, which works even while the machine is partitioned."""
 
 import contextlib
 import socket

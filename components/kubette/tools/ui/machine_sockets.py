@@ -1,5 +1,4 @@
-"""TCP sockets of a machine's network, for a process that stays on the host: a socket belongs for good to the namespace
-it was made in.
+"""Creates TCP sockets in a machine's network for a process on the host. A socket keeps its original namespace.
 
 Only a process without threads can enter a user namespace, and it cannot come back. So a helper forks a child for each
 socket.
@@ -39,15 +38,16 @@ class MachineSockets:
                 return socket.socket(fileno=fds[0])
             if answer in (question, b""):
                 raise OSError("cannot enter the machine's network")
-            for fd in fds:  # the answer to a question that had timed out
+            for fd in fds:  # the late response to a request that timed out
                 os.close(fd)
 
 
 def _serve(channel: socket.socket, parents_end: socket.socket) -> None:
     parents_end.close()
-    signal.signal(signal.SIGINT, signal.SIG_IGN)  # Ctrl-C is for the server; this ends with its channel
+    # The server handles Ctrl-C. This helper exits when its channel closes.
+    signal.signal(signal.SIGINT, signal.SIG_IGN)
     while question := channel.recv(32):
-        # A process cannot leave a user namespace again, so each question gets its own.
+        # A process cannot leave a user namespace again, so each request gets its own process.
         os.waitpid(forking.start(lambda: _send_socket(channel, question)), 0)
 
 
@@ -59,6 +59,6 @@ def _send_socket(channel: socket.socket, question: bytes) -> None:
 
 
 def _socket_of(pid: int, family: int) -> int:
-    # Not `enter.join`: in the cgroup of a paused machine this would be paused too.
+    # `enter.join` would also join the machine's cgroup, which is frozen while the machine is paused.
     namespaces.join_network(f"/proc/{pid}/ns/net", pid)
     return socket.socket(family).detach()

@@ -118,7 +118,7 @@ class MachineWatch:
         if process := await self._process(init, machine, unit):
             key = f"process/{machine}/{process['name']}"
             known = self._world.things.get(key)
-            # The end of a container that was replaced is not that of its successor; and how it ended is told once.
+            # The exit of a replaced container must not overwrite its successor's state. Each exit is reported once.
             if (
                 known is None
                 or process["state"] == "running"

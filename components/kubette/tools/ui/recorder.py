@@ -27,15 +27,15 @@ from kubette.tools.ui.machine_watch import MachineWatch
 from kubette.tools.ui.world import World
 
 LOOK_EVERY_S = 0.2
-QUIET_S = 180.0  # without a new step a recording ends
-RECORDS_MAX = 3000  # of one kind; then it ends too
-_ENTRIES_AGAIN = 32  # an entry is told before all has happened to it
+QUIET_S = 180.0  # A recording ends after this long without a new step.
+RECORDS_MAX = 3000  # It also ends at this many records of one kind.
+_ENTRIES_AGAIN = 32  # Recent entries are fetched again, because their records may have been incomplete.
 _LEASES = ("lease/kube-system/kube-scheduler", "lease/kube-system/kube-controller-manager")
 _SYNCED = re.compile(rf"^{journey.PROXY_METRIC}\S* (\S+)$", re.MULTILINE)
 
 
 class Recorder:
-    """Makes one recording at a time. `shown` is what the page gets; `listeners` are told when it is another."""
+    """Makes one recording at a time. `shown` is what the page gets; `listeners` are called when it changes."""
 
     def __init__(
         self,
@@ -107,7 +107,7 @@ class Recorder:
             if path
         }
         members = [machine.name for machine in self._cluster.etcd_members]
-        # The first question makes a member take notes; what it has from before is not of this recording.
+        # The first request makes a member start recording. Its older entries do not belong to this recording.
         before = await asyncio.gather(*(self._etcd.entries(name, 0) for name in members))
         note = "; ".join(trouble for _, trouble in paths.values() if trouble)
         async with tasks.Scope() as scope:
@@ -211,7 +211,7 @@ class _Tail:
         self._offset += len(whole) + bool(whole)
         records = []
         for line in whole.splitlines():
-            # the one that was being written at the beginning, or the legacy format
+            # Skip a line that was half written when reading began, or that has the legacy format.
             with contextlib.suppress(orjson.JSONDecodeError):
                 records.append(orjson.loads(line))
         return records

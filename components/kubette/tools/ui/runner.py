@@ -128,7 +128,7 @@ def _failed(text: str) -> dict[str, object]:
 
 
 async def _pass_on(output: asyncio.StreamReader, page: web.WebSocketResponse) -> None:
-    with contextlib.suppress(OSError):  # EIO is how a terminal ends
+    with contextlib.suppress(OSError):  # A closed terminal raises EIO.
         while chunk := await output.read(_CHUNK_BYTES):
             with contextlib.suppress(ConnectionError):
                 await page.send_bytes(chunk)
@@ -144,7 +144,7 @@ async def _listen(
                 await _type(terminal, message.data)
             elif terminal is not None and process is not None and message.type is WSMsgType.TEXT:
                 _resize(terminal, json.loads(message.data).get("size"))
-                _signal(process, signal.SIGWINCH)  # the terminal is not its controlling one
+                _signal(process, signal.SIGWINCH)  # This is not the process's controlling terminal.
     finally:
         if terminal is not None:
             os.close(terminal)
@@ -154,7 +154,7 @@ async def _listen(
 
 async def _type(terminal: int, keys: bytes) -> None:
     """Write keys to the terminal, and drop those that the program does not read within seconds."""
-    with contextlib.suppress(OSError):  # a timeout is one
+    with contextlib.suppress(OSError):  # This includes TimeoutError.
         async with asyncio.timeout(END_TIMEOUT_S):
             while keys:
                 try:

@@ -41,7 +41,8 @@ def find(name: str) -> dict[str, object]:
         for node in ast.walk(ast.parse(text))
         if isinstance(node, ast.FunctionDef | ast.AsyncFunctionDef) and node.name == function
     ]
-    node = max(found, key=lambda each: (each.end_lineno or 0) - each.lineno)  # not the one of a protocol
+    # Prefer the implementation to a Protocol's stub.
+    node = max(found, key=lambda each: (each.end_lineno or 0) - each.lineno)
     return {
         "file": f"kubette/{file}",
         "line": node.lineno,

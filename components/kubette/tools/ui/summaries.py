@@ -1,4 +1,4 @@
-"""Pure: the little that the picture shows of an object of the API.
+"""Pure: reduces API objects to the fields that the page shows.
 
 What changes with every heartbeat is left out, so that a quiet cluster sends nothing.
 """

@@ -1,8 +1,8 @@
-"""Pure: the cluster as the page sees it, now and at any moment since it is watched.
+"""Pure: the cluster as the page sees it, now and at any moment since watching began.
 
 It is a flat table of *things* (`pod/default/web`, `process/node01/kubelet`), each a small dict that is replaced and
-never changed. The past is a log of what each change replaced: a moment is told by what was different then, however
-large the cluster is.
+never changed. The past is a log of what each change replaced. So a past moment is described only by its differences
+from the present, however large the cluster is.
 """
 
 from collections import deque
@@ -13,10 +13,10 @@ from kubette.tools.ui import marks
 
 Thing = dict[str, Any]
 
-# beyond them the past begins later
+# Beyond these limits, the oldest history is dropped.
 CHANGES_MAX = 50_000
 MARKS_MAX = 500
-COUNTING_S = 2.0  # the past keeps a counter's value this often
+COUNTING_S = 2.0  # The history samples a counter this often.
 FIRST_LOOK_S = 15.0
 _TICK_S = 1e-6
 
@@ -32,7 +32,7 @@ class Change(NamedTuple):
 
 
 class World:
-    """The things that the page shows, with their history. `listeners` are told the key of every thing that changes."""
+    """The things that the page shows, with their history. `listeners` get the key of every thing that changes."""
 
     def __init__(self, now: float, changes_max: int = CHANGES_MAX) -> None:
         self.things: dict[str, Thing] = {}
@@ -96,7 +96,7 @@ class World:
     def _remember(self, key: str, before: Thing | None, now: float, is_counting: bool) -> None:
         if is_counting:
             self._counted[key] = now
-        # Every change has a moment of its own, also when the host's clock is set back.
+        # Every change gets a distinct time, even if the host's clock is set back.
         time = max(now, (self._changes[-1].time if self._changes else self.begins) + _TICK_S)
         self._changes.append(Change(time, self.revision, key, before, is_counting))
         if len(self._changes) > self._changes_max:
@@ -114,7 +114,7 @@ class World:
         return different, revision
 
     def neighbour(self, time: float, step: int) -> float | None:
-        """Return the moment after one change more, or one less; None is the present."""
+        """Return the time one change later or earlier. None means the present."""
         times = [change.time for change in self._changes if not change.is_counting]
         if step > 0:
             return next((each for each in times if each > time), None)

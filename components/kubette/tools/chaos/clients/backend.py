@@ -140,7 +140,7 @@ def _headers(call: Call) -> list[tuple[str, str]]:
         if name.lower() == "accept" and call.info.is_resource:
             headers.append((name, calls.preferring_json(value)))
         elif name.lower() not in _OF_ONE_HOP and not name.lower().startswith("x-remote-"):
-            headers.append((name, value))  # The server believes X-Remote headers from us, so a client's are dropped.
+            headers.append((name, value))  # The server trusts our X-Remote headers, so a client's are dropped.
     if call.body or call.method != "GET":
         headers.append(("Content-Length", str(len(call.body))))
     if call.user:

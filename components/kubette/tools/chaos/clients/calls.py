@@ -21,7 +21,7 @@ _STREAMS = ("exec", "attach", "portforward", "proxy", "log")
 
 
 def decoded(body: bytes) -> Object:
-    """Decode JSON or Protobuf. Anything but an object with sound metadata gives an empty dict."""
+    """Decode JSON or Protobuf. Return an empty dict for anything but an object with valid metadata."""
     try:
         found = protobuf.Decoder.load().decode(body) if body.startswith(protobuf.MAGIC) else json.loads(body)
     except (ValueError, RecursionError):
@@ -82,7 +82,7 @@ class Call:
 
     @property
     def name(self) -> str:
-        """Return the object's name. One that the server is to generate is its prefix and a star."""
+        """Return the object's name. If the server is to generate the name, return its prefix and a star."""
         prefix = get_in(self.object, "metadata", "generateName")
         return self.info.name or str(meta.name(self.object)) or (f"{prefix}*" if prefix else "")
 

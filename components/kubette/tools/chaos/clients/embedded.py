@@ -28,7 +28,7 @@ NOBODY = ()
 # The mark is in metadata.selfLink. Clients still carry that field along, and the API server drops it.
 MARK = "/informer"
 _OPERATOR_AGENTS = ("kopf",)
-_TEST_AGENTS = ("kubectl", "oc", "helm", "kubette")  # They watch when they are told to wait.
+_TEST_AGENTS = ("kubectl", "oc", "helm", "kubette")  # These tools open watches in order to wait.
 _WORKLOAD_GROUPS = ("apps", "batch")
 
 Key = tuple[str, str, str]  # resource, namespace and name
@@ -46,7 +46,10 @@ def agent(call: Call) -> str:
 
 
 def is_of_go_test(call: Call) -> bool:
-    """client-go names its program, and Go calls the program of a package's tests PACKAGE.test."""
+    """Return whether a request comes from a Go test.
+
+    client-go puts the program's name in the user agent, and Go names a test binary PACKAGE.test.
+    """
     return agent(call).endswith(".test")
 
 
@@ -57,10 +60,11 @@ class Attribution:
         self._dedicated = set(_OPERATOR_AGENTS)
         self._writers: set[str] = set()  # user agents
         self._watched: set[str] = set()  # resources
-        self._cached: dict[Key, Object] = {}  # what the informers of a shared user agent have got last
-        self._made: set[Key] = set()  # by the operator
+        self._cached: dict[Key, Object] = {}  # the latest objects sent to the informers of a shared user agent
+        self._made: set[Key] = set()  # objects that the operator created
         self._managed: set[str] = set()  # the resources whose objects the operator is known to reconcile
-        self._read: set[Key] = set()  # by the test. A list has no name, and may have no namespace.
+        # Objects that the test read. The key of a list has no name, and may have no namespace.
+        self._read: set[Key] = set()
 
     def attributed(self, call: Call) -> Call:
         """Return the request with its sender as its `clients`."""
@@ -71,7 +75,7 @@ class Attribution:
         return call.clients == OPERATOR and agent(call) not in self._dedicated
 
     def notice(self, call: Call, response: Object) -> None:
-        """Take in the successful response to an attributed request, or one event of its watch."""
+        """Record the successful response to an attributed request, or one event of its watch."""
         if call.clients != OPERATOR:
             if call.info.verb in ("get", "list"):
                 self._read.add(_key(call))
@@ -113,7 +117,7 @@ class Attribution:
         if call.info.verb == "create" or (_is_apply(call) and _is_owned(call.object)):
             return OPERATOR if _is_owned(call.object) else TEST
         if call.info.subresource and not _is_custom(call):
-            return TEST  # It plays the kubelet or a built-in controller.
+            return TEST  # The test stands in for the kubelet or a built-in controller.
         if call.info.verb == "update":
             return self._updater(call)
         if _key(call) in self._made:
@@ -132,11 +136,14 @@ class Attribution:
             return TEST
         if _key(call) in self._made or call.info.subresource == "status":
             return OPERATOR
-        # Some suites read through the manager's cache too. So a change of what the test has ordered stays in doubt.
+        # Some suites read through the manager's cache too. So a change to the desired state cannot be attributed.
         return OPERATOR if _order(call.object) == _order(self._cached.get(_key(call), {})) else NOBODY
 
     def _writer_of_owned(self, call: Call) -> tuple[str, ...]:
-        """A test may damage an object of the operator to see it repaired. It has waited for that object before."""
+        """Attribute a write to an object that the operator owns.
+
+        A test may damage such an object to see it repaired, but in that case it has read the object before.
+        """
         resource, namespace, _ = key = _key(call)
         has_read = not self._read.isdisjoint([key, (resource, namespace, ""), (resource, "", "")])
         return NOBODY if has_read or call.info.subresource else OPERATOR
@@ -148,7 +155,10 @@ def _key(call: Call) -> Key:
 
 
 def _is_of_informer(call: Call) -> bool:
-    """An informer accepts a list from the watch cache, and asks for bookmarks. A wait is usually for one object."""
+    """Return whether a request comes from an informer.
+
+    An informer accepts a list from the watch cache, and asks for bookmarks. A wait is usually for one object.
+    """
     if call.info.name or "metadata.name=" in call.query.get("fieldSelector", ""):
         return False
     if call.info.verb == "list":
@@ -167,7 +177,10 @@ def _is_apply(call: Call) -> bool:
 
 
 def _is_owned(obj: Object) -> bool:
-    """A test that makes the pods of a workload by hand gives them that workload as their owner."""
+    """Return whether an owner is not a workload.
+
+    A test that creates a workload's pods makes the workload their owner.
+    """
     owners = get_in(obj, "metadata", "ownerReferences")
     if not isinstance(owners, list) or not all(isinstance(owner, dict) for owner in owners):
         return False
@@ -179,7 +192,7 @@ def _patches_only_finalizers(patch: Object) -> bool:
 
 
 def _order(obj: Object) -> object:
-    """Return what a user asks for with an object. Go adds or drops empty fields when it sends an object back."""
+    """Return an object's desired state without empty fields, which Go adds or drops when it sends an object back."""
     content = {name: value for name, value in obj.items() if name not in ("apiVersion", "kind", "metadata", "status")}
     return _without_empty({**content, "labels": meta.labels(obj)})
 

@@ -38,14 +38,17 @@ def ports(obj: Object) -> set[int]:
 
 
 class HostWebhooks(Interceptor):
-    """Create it in a thread that is in the host's network. The methods run in the proxy's event loop."""
+    """Forwards webhook ports from the machines to the host.
+
+    Create it in a thread that is in the host's network. The methods run in the proxy's event loop.
+    """
 
     def __init__(self, site: targets.Site, scope: Scope) -> None:
         super().__init__()
         self._site = site
         self._scope = scope
         self._relays: dict[int, list[asyncio.Task[None]]] = {}
-        # A thread stays in the network of the one that has started it, so this one must start now.
+        # A thread inherits the network namespace of the thread that starts it, so this one must start now.
         self._on_host = concurrent.futures.ThreadPoolExecutor(1)
         self._on_host.submit(int).result()
 

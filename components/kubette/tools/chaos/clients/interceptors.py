@@ -196,7 +196,7 @@ class Stale(OnClient):
         is_converted = "as=" in call.header("accept") and call.info.verb != "list"
         if not self._is_match(call, names.READS) or not calls.may_be_stale(call, revision) or is_converted:
             return await send(call)
-        # The process that is about to be killed must not be the one that sees the past.
+        # The process that is about to be killed must not get the stale reads.
         await polling.until(lambda: self._owner.has_stopped() or self.over.is_set())
         past = await send(_list_at(call, revision))
         if past.code != 200:

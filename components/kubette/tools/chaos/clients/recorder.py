@@ -17,7 +17,7 @@ from kubette.tools.chaos.clients.proxy import Event, Interceptor, Proxy, Send
 from kubette.tools.checkpoints.keys import KeySpace
 from kubette.tools.checkpoints.mirror import Mirror
 
-ENTRIES_MAX = 200_000  # that have not been fetched
+ENTRIES_MAX = 200_000  # limits the entries that have not been fetched yet
 MESSAGE_CHARACTERS_MAX = 1000
 WEBHOOK_WAIT_S = 30.0
 # These are heartbeats, or follow from other objects.
@@ -104,7 +104,7 @@ class Recorder(Interceptor):
             if self._steps + 1 == self._pause_at or (is_deletion and self._holds_deletions):
                 await self._hold(call)
         since = self._proxy.revision
-        # An operator's webhook is away while the operator restarts. That is no bug, and a user would try again.
+        # An operator's webhook is unavailable while the operator restarts. That is no bug, and a user would try again.
         async for _ in polling.Attempts(WEBHOOK_WAIT_S):
             reply = await send(call)
             if reply.code != 500 or b"failed calling webhook" not in reply.body:

@@ -1,4 +1,4 @@
-"""Leads the API connections of pods to the proxy, with one NAT rule on each machine.
+"""Redirects the API connections of pods to the proxy, with one NAT rule on each machine.
 
 The rule covers all pods, because a pod that starts later must not get a single request past the proxy. It affects only
 new connections. So those that a client already has are shut down, as the restart of an API server would do.

@@ -49,7 +49,8 @@ class Service:
         self._ports: dict[str, int] = {}
         self._wanted: dict[Interceptor, Sequence[str]] = {}  # the clients on machines that each must see
         self._rules: dict[int, frozenset[redirect.Address]] = {}  # by the PID 1 of their machine
-        self._direct: set[Process] = set()  # They were there before the rules, so their connections pass us by.
+        # These processes are older than the rules, so their connections bypass the proxy.
+        self._direct: set[Process] = set()
         self._recording: tuple[Recorder, asyncio.Task[None], Process] | None = None
         started = concurrent.futures.Future[tuple[asyncio.AbstractEventLoop, Scope]]()
         serve = (site.switch(), lambda: asyncio.run(_serve(started)))
@@ -125,7 +126,7 @@ class Service:
         self._in_loop(lambda: self._scope.start(accept()))
 
     def add(self, interceptor: Interceptor, clients: Sequence[str]) -> None:
-        """Put an interceptor in force, and see to it that the requests of these clients pass the proxy."""
+        """Activate an interceptor, and route the requests of these clients through the proxy."""
         with self._lock:
             if not self._wanted:
                 self._renew_backend()

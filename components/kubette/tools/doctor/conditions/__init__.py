@@ -1,6 +1,6 @@
-"""Pure: the doctor's table.
+"""Pure: the doctor's table of conditions.
 
-Its order goes from causes to effects: what a stopped machine brings about stands below it.
+Causes come before their effects. For example, a stopped machine comes before the failures that it causes.
 """
 
 from kubette.tools.doctor.conditions import (

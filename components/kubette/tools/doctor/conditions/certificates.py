@@ -1,4 +1,4 @@
-"""Pure: certificates, keys and kubeconfigs: what has expired, what does not belong together, who may read what.
+"""Pure: finds certificates, keys and kubeconfigs that have expired, do not match or have the wrong permissions.
 
 Most remedies here overwrite a file, so most conditions ask `evidence` whether anything fails.
 """
@@ -18,7 +18,7 @@ _PRIVATE = re.compile(
     r"\.key$|/pki/kubelet-client-.*\.pem$|^/etc/kubernetes/[^/]+\.conf$|\.kubeconfig$|/var/lib/(kubelet|kube-proxy)/"
     r"kubeconfig$"
 )
-# Who must have signed what: certificate → CA, as kubeadm lays them out and as the hard way does.
+# Maps each certificate to the CA that must have signed it, in the layouts of kubeadm and of the Hard Way.
 _SIGNERS = {
     "/var/lib/kubelet/pki/kubelet-client-current.pem": "/etc/kubernetes/pki/ca.crt",
     "/etc/kubernetes/pki/apiserver.crt": "/etc/kubernetes/pki/ca.crt",
@@ -36,7 +36,7 @@ _SIGNERS = {
 _KUBELET_CLIENT = "/var/lib/kubelet/pki/kubelet-client-current.pem"
 _KUBELET_SERVING = "/var/lib/kubelet/pki/kubelet.crt"
 _AUTHORITIES = ("/etc/kubernetes/pki/ca.crt", "/var/lib/kubernetes/ca.crt", "/var/lib/kubelet/ca.crt")
-# Flag with a certificate of etcd's clients or of etcd, and the flag on the other side that must have signed it.
+# Pairs the flag for a certificate of etcd or its clients with the peer's flag for the CA that must have signed it.
 _TRUST = (
     (
         "kube-apiserver",
@@ -346,7 +346,7 @@ def kubeconfig_client(facts: Facts) -> Iterator[Seen]:
     keys = _authority_keys(facts)
     for machine in facts.machines if keys else ():
         known = _by_path(machine)
-        # A worker has the CA only; kubeadm does not give it the key, but the certificate is there to verify with.
+        # kubeadm gives a worker the CA's certificate but not its key. The certificate is enough for verification.
         if not known.keys() & set(_AUTHORITIES):
             continue
         for path, certificate in _embedded(facts, machine, "client certificate"):

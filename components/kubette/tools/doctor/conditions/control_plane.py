@@ -1,4 +1,4 @@
-"""Pure: the API server's answer, who leads, and which versions stand side by side."""
+"""Pure: checks the API server's response, leader election and version skew."""
 
 from collections.abc import Iterator
 
@@ -240,7 +240,7 @@ def webhook_down(facts: Facts) -> Iterator[Seen]:
 def csr_pending(facts: Facts) -> Iterator[Seen]:
     for csr in facts.all(resources.CERTIFICATESIGNINGREQUESTS):
         conditions = get_in(csr, "status", "conditions") or []
-        # Approved at once when anybody approves it at all.
+        # If anything approves a request automatically, it does so at once.
         if not conditions and reading.age_s(csr, facts.now) > 30:
             name = meta.key(csr)
             spec = csr.get("spec") or {}

@@ -1,4 +1,4 @@
-"""Pure: etcd as its members and its files tell it."""
+"""Pure: diagnoses etcd from its members' responses and its files."""
 
 import posixpath
 import re
@@ -52,7 +52,7 @@ def down(facts: Facts) -> Iterator[Seen]:
         else:
             why = f"the external etcd does not respond at {machine.flags('kube-apiserver').get('etcd-servers')}"
             remedy = "on the machine of etcd: systemctl status etcd; journalctl -u etcd -n 20"
-        # An API server that writes has reached etcd, so only the doctor's own way to it has failed.
+        # An API server that writes has reached etcd, so only the doctor's own connection has failed.
         if facts.works(Need.WRITE):
             what = f"the doctor could not ask etcd, although the API server works: {etcd.error}"
             yield Seen(machine.name, what, why, remedy, is_note=True)

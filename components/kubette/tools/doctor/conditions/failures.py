@@ -129,7 +129,7 @@ def client_refused(facts: Facts) -> Iterator[Seen]:
 
 
 def _pod_refused(probe: Probe, causes: tuple[Match, ...]) -> Seen:
-    """The finding does not name the pod, so that all pods of one workload share it."""
+    """Describe a pod's failed API request. The pod is not named, so that a workload's pods share one finding."""
     is_proxy = probe.subject.startswith("pod/kube-proxy")
     workload = "daemonset/kube-proxy" if is_proxy else "deployment/coredns"
     effect = "new Services and endpoints do not work" if is_proxy else "the names of new Services are not found"

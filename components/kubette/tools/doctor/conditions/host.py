@@ -6,7 +6,7 @@ from kubette.tools.doctor.facts import NO_RESPONSE, Facts, Outcome
 from kubette.tools.doctor.finding import ERROR, NOTE, Condition, Match, Seen
 
 BUSY = "host-busy"
-# From this many threads that want a processor at once, healthy components miss the doctor's short timeouts.
+# With this many runnable threads per CPU, healthy components miss the doctor's short timeouts.
 BUSY_THREADS_PER_CPU = 4
 _TIMEOUTS = (NO_RESPONSE, "i/o timeout", "context deadline exceeded")
 _OF_PROBES = (

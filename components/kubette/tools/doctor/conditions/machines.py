@@ -57,7 +57,7 @@ def _units(facts: Facts, *names: str) -> Iterator[tuple[Machine, str, dict[str, 
 
 
 def _is_between_failures(machine: Machine, name: str) -> bool:
-    """A kubelet in a restart loop is active for a moment each time, but does not finish its start."""
+    """Return whether a kubelet is in a restart loop, where it is briefly active but never finishes starting."""
     if name != "kubelet" or machine.units[name].get("NRestarts", "0") == "0":
         return False
     marks = re.findall(r'Scheduled restart job|"Started kubelet"', "\n".join(machine.journals.get(name, ())))
@@ -103,7 +103,7 @@ def kubelet_config(facts: Facts) -> Iterator[Seen]:
     for machine, name, unit in _units(facts, "kubelet"):
         told = _last_error(machine, name) if unit["ActiveState"] != "inactive" else ""
         found = _CONFIG_ERROR.search(told)
-        # A machine that has no configuration yet has not joined: that is said elsewhere.
+        # A machine without a configuration has not joined yet, which another condition reports.
         if found and "no such file or directory" not in told:
             path = next(
                 (p for p in machine.flags("kubelet").values() if p.endswith(".yaml")), "/var/lib/kubelet/config.yaml"
@@ -258,7 +258,10 @@ def not_joined(facts: Facts) -> Iterator[Seen]:
 
 
 def _serves_only_etcd(machine: Machine) -> bool:
-    """kubeadm's guide to an external etcd runs each member under a kubelet that joins no cluster."""
+    """Return whether a machine runs etcd but no API server.
+
+    kubeadm's guide to an external etcd runs each member under a kubelet that joins no cluster.
+    """
     is_member = machine.etcd is not None and machine.etcd.is_local and "etcd" in machine.commands
     return is_member and "kube-apiserver" not in machine.commands
 
@@ -280,7 +283,7 @@ def _set_up_control_plane(facts: Facts, other_than: Machine) -> Machine | None:
 
 
 def _what_a_join_needs(facts: Facts) -> str:
-    """Return the two things of a join line that are wrong most often, as they are right here."""
+    """Return the correct values for the two parts of a join command that are most often wrong."""
     pins = {
         f"sha256:{c.key}"
         for machine in facts.control_planes

@@ -16,7 +16,7 @@ _PRESSURES = {
     "PIDPressure": "too many processes: new pods are refused",
     "NetworkUnavailable": "no route leads to its pods",
 }
-STARTING_S = 20.0  # a pod, a DaemonSet's or a namespace's first moments
+STARTING_S = 20.0  # the time that a new pod, DaemonSet or namespace gets to start
 
 
 def _machine(facts: Facts, name: str) -> bool:

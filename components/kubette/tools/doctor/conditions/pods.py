@@ -1,4 +1,4 @@
-"""Pure: why a pod does not run, read off its status, its events and what it names."""
+"""Pure: finds why a pod does not run, from its status, its events and the objects that it refers to."""
 
 import re
 from collections.abc import Iterator
@@ -25,7 +25,7 @@ _EXIT_CODES = {
     139: "the program crashed (segmentation fault)",
     143: "it was asked to stop (SIGTERM), by its liveness probe for instance",
 }
-# The images learners type; what the cluster's own pods use is added.
+# The images that learners commonly use. Those of the cluster's own pods are added to them.
 _IMAGES = (
     "nginx",
     "busybox",
@@ -42,7 +42,7 @@ _IMAGES = (
     "mongo",
     "rabbitmq",
 )
-# The first that applies says what to do: of several reasons the one that is most easily taken away.
+# The first match gives the remedy, so the reasons that are easiest to fix come first.
 _PHRASES = (
     (
         r"Insufficient (\S+?)[,.]",

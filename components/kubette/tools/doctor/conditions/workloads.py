@@ -9,7 +9,7 @@ from kubette.tools.doctor import reading
 from kubette.tools.doctor.facts import Facts
 from kubette.tools.doctor.finding import ERROR, WARNING, Condition, Seen
 
-_YOUNG_S = 5.0  # what a controller may need for its first answer
+_YOUNG_S = 5.0  # the time that a controller may need to react
 
 
 def _pods_of(facts: Facts, service: k8s.Service) -> list[k8s.Pod]:

@@ -143,7 +143,7 @@ async def _listed_again(api: rest.Client, facts: Facts, wanted: set[Resource]) -
     patience = lists.Patience()
 
     async def refresh(resource: Resource) -> None:
-        with contextlib.suppress(*rest.FAILURES, TimeoutError):  # The first look stands then.
+        with contextlib.suppress(*rest.FAILURES, TimeoutError):  # If this fails, the first result stands.
             objects[resource.resource] = await lists.fetch(api, patience, resource)
 
     async with asyncio.TaskGroup() as group:

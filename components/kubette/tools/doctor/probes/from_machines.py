@@ -23,8 +23,8 @@ from kubette.tools.doctor.facts import Outcome, Probe
 from kubette.tools.doctor.probes import lists
 from kubette.tools.doctor.probes.targets import Connection, Lookup, ProxyHealth, Request, Target
 
-TIMEOUT_S = 10.0  # of the whole process
-ATTEMPT_S = 1.5  # of a connection or a query, which take milliseconds
+TIMEOUT_S = 10.0  # for the whole process
+ATTEMPT_S = 1.5  # for a connection or a query, which normally takes milliseconds
 REQUEST_S = 4.0  # The API server is busy with the other probes.
 # A failure must last this long, because rules and tokens follow a change only after a moment.
 RETRY_S = 2.0

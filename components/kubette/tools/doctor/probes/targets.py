@@ -15,10 +15,10 @@ from kubette.stdx.mappings import get_in
 from kubette.tools.doctor import reading
 from kubette.tools.doctor.facts import Facts, Machine, Need
 
-BOOT_S = 15.0  # For so long after a boot, the API may still show the pods of the previous one as ready.
+BOOT_S = 15.0  # For this long after a boot, the API may still show the pods of the previous one as ready.
 BOOTING = "the machine has only just booted"
 SERVICE_AGE_S_MIN = 2.0  # A lookup that comes too early would put "no such name" into the cache of DNS.
-DNS_CACHE_S = 35.0  # For so long, DNS may give the address of an earlier Service with the same name.
+DNS_CACHE_S = 35.0  # For this long, DNS may give the address of an earlier Service with the same name.
 ENDPOINTS_MAX = 8
 PROXY = "kube-proxy"
 _KUBELET_CONFIGS = ("/var/lib/kubelet/config.yaml", "/var/lib/kubelet/kubelet-config.yaml")
