@@ -19,7 +19,7 @@ ANSWER_TIMEOUT_S = 120.0  # a stop waits for the machine's own time limit
 
 
 class Control:
-    """One connection; calls are answered in order."""
+    """One connection to the supervisor. Responses arrive in the order of the calls."""
 
     def __init__(self, cluster_dir: layout.Layout) -> None:
         self._sock = socket.socket(socket.AF_UNIX, socket.SOCK_STREAM)

@@ -161,7 +161,7 @@ class Layout:
         files.write_atomic(self.cluster_file, json.dumps(cluster.to_json(), indent=2) + "\n", durable=True)
 
     def is_running(self) -> bool:
-        """Return whether a supervisor lives. The lock tells the truth even after a `kill -9`."""
+        """Return whether a supervisor is running. The lock is reliable even after a `kill -9`."""
         try:
             fd = os.open(self.lock_file, os.O_RDONLY | os.O_CLOEXEC)
         except (FileNotFoundError, NotADirectoryError):

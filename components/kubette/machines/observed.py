@@ -103,7 +103,10 @@ def _etcd_members(record: spec.Cluster, readings: Sequence[_Reading]) -> set[str
 
 
 def _has_joined(reading: _Reading, known: Sequence[str]) -> bool:
-    """Learners also run an etcd of their own for practice. A member that was added by hand names the `known` ones."""
+    """Return whether an etcd has joined the cluster's etcd, and is not one that a learner runs for practice.
+
+    A member that was added by hand names the `known` ones.
+    """
     others = [address for address in known if address != reading.machine.address]
     return any(addresses.names(reading.etcd, address) for address in others)
 
@@ -147,7 +150,7 @@ def _cluster_facts(record: spec.Cluster, servers: Sequence[_Reading]) -> dict[st
 
 
 def _newest_release(record: spec.Cluster, servers: Sequence[_Reading]) -> str:
-    """kubeadm, too, calls a cluster upgraded as soon as its first control plane is."""
+    """Return the newest release. kubeadm, too, calls a cluster upgraded as soon as its first control plane is."""
     # Units have no images, and upstream's programs stay what they are, whatever the manifests call them.
     if record.style != "kubeadm" or "kube-apiserver" in record.upstream_programs:
         return ""
@@ -156,7 +159,7 @@ def _newest_release(record: spec.Cluster, servers: Sequence[_Reading]) -> str:
 
 
 def _release(server: _Reading) -> releases.Release | None:
-    """Return the API server's release. If its manifest is broken or away, the programs beside it tell."""
+    """Return the API server's release. If its manifest is broken or missing, use that of the programs beside it."""
 
     def versions() -> Iterator[str]:
         yield from _IMAGE_TAG.findall(server.api_server)

@@ -34,7 +34,7 @@ def describe(error: OSError, directory: Path) -> str:
         if path is None and error.errno == errno.ENOSPC and disk_error(directory) is None:
             return f"cannot write to {directory} or to the command's output: {cause}; {remedy(error, directory)}"
         return f"cannot write to {path or directory}: {cause}; {remedy(error, directory)}"
-    if error.errno in (errno.EMFILE, errno.ENFILE):  # It is chance which file was one too many.
+    if error.errno in (errno.EMFILE, errno.ENFILE):  # Which file hit the limit is a matter of chance.
         return f"cannot open another file: {cause}; {remedy(error, directory)}"
     if path is None:
         return f"{cause}; {remedy(error, directory)}"
@@ -99,7 +99,7 @@ def _disk_of(path: Path) -> os.statvfs_result | None:
 
 
 def _nearest_visible(path: Path) -> Path:
-    """Return the path itself, or the directory above it in which the way there ends."""
+    """Return the path itself, or its nearest ancestor that this user can see."""
     return next((each for each in (path, *path.parents) if os.path.exists(each)), path)
 
 

@@ -24,10 +24,10 @@ from kubette.stdx.ip_family import IPV4, Family
 
 DEFAULT_NAME = "kubette"  # of a cluster
 SWITCH_ADDRESS = "192.168.56.1"  # gateway and default route of every machine
-HOST_NAME = "host.kubette.internal"  # of the same address, where the ports of `host_ports` are
+HOST_NAME = "host.kubette.internal"  # This name resolves to the switch's address, which serves `host_ports`.
 LOAD_BALANCER_ADDRESS = "192.168.56.10"
 SHARED_VOLUMES = "/var/shared-volumes"  # All machines see one directory here, for ReadWriteMany claims.
-METRICS_PORT = 4443  # of the resource metrics, at the load balancer's address
+METRICS_PORT = 4443  # serves the resource metrics at the load balancer's address
 MACHINE_NETWORK = "192.168.56.0/24"
 NODE_PREFIX = {4: 24, 6: 64}  # of a node's pod range, by IP version
 POD_NETWORK = "10.244.0.0/16"  # a /24 for each node; a cluster with more than 256 gets a wider one around it
@@ -35,17 +35,16 @@ SERVICE_NETWORK = "10.96.0.0/12"  # kubeadm's default
 DNS_DOMAIN = "cluster.local"
 API_PORT = 6443
 FIRST_HOST = 11
-MACHINES_MAX = 1000  # a bridge of Linux has 1,023 ports
+MACHINES_MAX = 1000  # A Linux bridge has 1,023 ports.
 CONTROL_PLANES_MAX = 9  # etcd's own recommendation ends at 7 members; beyond 9 nobody has measured
 
 STYLES = ("kubeadm", "systemd")
-# In the order in which "auto" tries them.
-# With Debian 12's pasta a closed port, or a half-closed connection, is waited for in vain.
+# "auto" tries them in this order. With Debian 12's pasta, a client hangs on a closed port or a half-closed connection.
 EGRESS_BACKENDS = ("slirp4netns", "relay", "pasta")
 ETCD_MACHINE = "etcd-server"
 MANIFESTS_ASIDE = "/etc/kubernetes/kubette-restore"  # `kubette restore` stops static pods by moving them here.
-# For the kubelets: a machine's disk is the whole disk of whoever runs it, and how full that is says nothing about the
-# machine (as kind has it).
+# These are for the kubelets, as in kind. A machine sees the host's whole disk, whose usage says nothing about the
+# machine.
 DISK_IS_SHARED: dict[str, Any] = {
     "evictionHard": {
         "imagefs.available": "0%",
@@ -99,7 +98,7 @@ class Machine:
     cpus: int = 0  # What the node reports. Zero stands for the host's, here and in the next field.
     memory_bytes: int = 0
     kubeadm_patches: tuple[Mapping[str, Any], ...] = field(default=(), hash=False)
-    release: str = ""  # of its first packages, if it was added after the cluster had been upgraded
+    release: str = ""  # The release of its first packages, if it was added after the cluster had been upgraded.
     network: str = field(default=MACHINE_NETWORK, compare=False)  # Its cluster sets this.
     found: Found = field(default=Found(), compare=False)
 
@@ -462,7 +461,7 @@ def from_json(data: dict[str, Any]) -> Cluster:
             joined=tuple(data["joined"]),
             by_hand=data.get("byHand", False),
             has_storage=data.get("hasStorage", False),
-            offline=data.get("offline", True),  # a cluster that was made without egress gets none unasked
+            offline=data.get("offline", True),  # A cluster that was created without egress stays offline by default.
             way_out=data.get("wayOut", "auto"),
             host_ports=tuple(data.get("hostPorts", ())),
             hollow_nodes=data.get("hollowNodes", 0),

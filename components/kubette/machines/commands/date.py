@@ -38,7 +38,7 @@ def main(real: str, words: Sequence[str]) -> None:
 
 def arguments(real: str, words: Sequence[str], now: float) -> list[str]:
     """Return the arguments with one `--date`, in a form that the host's program understands."""
-    # its value is optional, which getopt cannot say
+    # Its value is optional, which getopt cannot express.
     plain = [word for word in words if not re.match(r"-u?I|--iso", word)]
     try:
         options, operands = getopt.gnu_getopt(

@@ -17,7 +17,7 @@ from kubette.stdx import input_files
 
 REQUESTED = Path("/run/kubette-modules")
 _DIRECTORIES = ("/usr/lib", "/usr/local/lib", "/run", "/etc")  # A later one's file hides an earlier one's.
-# The kernel's option for a module is its name in capitals, after these beginnings are replaced.
+# The kernel's option for a module is its name in capitals, after these prefixes are replaced.
 _OPTIONS = {
     "br_netfilter": ("bridge_netfilter",),
     "xt_": ("netfilter_xt_match_", "netfilter_xt_target_"),

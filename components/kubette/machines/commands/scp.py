@@ -1,9 +1,8 @@
-"""`scp` between the machines of a cluster: what is copied goes as a tar stream from one program to another, either of
-which `ssh` may start on its machine.
+"""`scp` between the machines of a cluster. It pipes a tar stream between two programs, which `ssh` may start remotely.
 
     scp -r notes node01:/srv        scp -f -r -- notes  |  ssh root@node01 'scp -t -r -- /srv'
 
-As with the real one, `-f` (from) and `-t` (to) are for itself alone.
+As with the real scp, `-f` (from) and `-t` (to) are for internal use.
 """
 
 import contextlib
@@ -30,7 +29,7 @@ USAGE = (
 )
 LETTERS = "346ABCOqRsTv"
 WITH_VALUE = "cDFiJloPSX"
-OF_USE = "FioPc"  # the others would tunnel, limit, or start other programs: that is not here
+OF_USE = "FioPc"  # The other options tunnel, limit bandwidth or start other programs, which is not supported.
 
 
 @dataclass(frozen=True)
@@ -46,7 +45,7 @@ class Order:
     sources: list[Place] = field(default_factory=list)
     target: Place = Place("", "")
     mode: str = ""  # f or t: one end of a copy
-    letters: str = ""  # of r, p and d
+    letters: str = ""  # any of the options r, p and d
 
     @property
     def flags(self) -> list[str]:
@@ -164,7 +163,7 @@ def _add(stream: tarfile.TarFile, file: str, name: str) -> None:
     if not stat.S_ISREG(os.stat(file).st_mode):
         if os.path.isdir(file):
             stream.add(file, name, recursive=False)
-        return  # no devices, sockets and pipes
+        return  # Skip devices, sockets and pipes.
     with open(file, "rb") as content:
         information = stream.gettarinfo(name, name, content)
         # hard links too are copied
@@ -200,7 +199,7 @@ def take(target: str, must_be_folder: bool, preserve: bool, stream: BinaryIO) ->
                     code = 1
                 if member.isdir():
                     folders.append((path, member.mtime))
-    except tarfile.ReadError:  # the other end has said why there is nothing
+    except tarfile.ReadError:  # The other end has already reported the error.
         return 1
     except tarfile.TarError as error:
         _complain("protocol error", str(error))
@@ -236,7 +235,7 @@ def main(argv: Sequence[str] | None = None) -> int:
         print("\n".join(filter(None, [str(error), USAGE])), file=sys.stderr)
         return 1
     except (BrokenPipeError, KeyboardInterrupt):
-        os.dup2(os.open(os.devnull, os.O_WRONLY), 1)  # the other end has said why
+        os.dup2(os.open(os.devnull, os.O_WRONLY), 1)  # The other end has already reported the error.
         return 1
 
 

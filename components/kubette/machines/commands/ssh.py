@@ -25,7 +25,7 @@ USAGE = (
 )
 LETTERS = "46AaCKkqTtvXxYyn"
 WITH_VALUE = "FiloOpbcDeEILmRSwWJ"
-OF_USE = "Filop"  # the others would tunnel or multiplex: that is not here
+OF_USE = "Filop"  # The other options tunnel or multiplex, which is not supported.
 
 
 class UsageError(Exception):
@@ -124,7 +124,7 @@ def run(destination: Destination, environment: Mapping[str, str]) -> int:
         except OSError:  # in a pod
             return _fail(f"ssh: connect to host {destination.host} port 22: Connection refused")
         stdin = os.open("/dev/null", os.O_RDONLY) if destination.no_input else 0
-        # As ssh has it: a command gets no terminal unless -t asks for one, a login gets one.
+        # As in ssh, a login gets a terminal, and a command gets one only with -t.
         terminal = destination.terminal if destination.terminal is not None else not destination.command
         request = {
             "machine": name,

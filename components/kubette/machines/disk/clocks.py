@@ -50,7 +50,7 @@ def read(cluster_dir: layout.Layout, machine: str = "") -> Setting:
 
 
 def read_for_follower(cluster_dir: layout.Layout, machine: str = "") -> Setting:
-    """Take a damaged setting for none, as our own programs do. `kubette clock` names the file."""
+    """Read a setting, and treat a damaged one as unset, as our own programs do. `kubette clock` names the file."""
     try:
         return read(cluster_dir, machine)
     except spec.SpecError:
@@ -147,7 +147,7 @@ def tell_followers(cluster_dir: layout.Layout, step_s: float = 0.0, name: str = 
 
 
 def ask_tracers(cluster_dir: layout.Layout, step_s: float = 0.0, name: str = "*") -> GoPrograms:
-    """Bring the Go programs up to date with the settings, and return how they stand."""
+    """Bring the Go programs up to date with the settings, and return their status."""
     programs = GoPrograms(set(), {}, {})
     pattern = follower_socket(cluster_dir, name)
     for path in sorted(pattern.parent.glob(pattern.name)):

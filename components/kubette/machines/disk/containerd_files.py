@@ -1,6 +1,6 @@
 """Pure: the configuration of a machine's runtime, which is the embedded one or the host's containerd.
 
-They are written once, and are the user's then.
+The files are written once, and then belong to the user.
 """
 
 import json

@@ -82,7 +82,7 @@ def maybe_repair(fd: int, damage: Damage) -> bool:
     os.pwrite(fd, damage.original, damage.at)
     if not damage.left and os.fstat(fd).st_size < damage.size:
         os.ftruncate(fd, damage.size)
-    os.fsync(fd)  # The note goes next.
+    os.fsync(fd)  # The repair must be durable before the note is removed.
     return True
 
 

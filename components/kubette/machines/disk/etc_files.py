@@ -5,7 +5,7 @@ from kubette.stdx.ip_family import IPV6
 
 PATH = "/usr/local/sbin:/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bin"
 
-# A Debian system's own accounts; nobody of the host's is among them.
+# The system accounts of Debian. None of the host's users is included.
 _ACCOUNTS = (
     ("root", 0, "/root", "/bin/bash"),
     ("daemon", 1, "/usr/sbin", "/usr/sbin/nologin"),
@@ -17,7 +17,7 @@ _ACCOUNTS = (
     ("messagebus", 100, "/nonexistent", "/usr/sbin/nologin"),
     ("nobody", 65534, "/nonexistent", "/usr/sbin/nologin"),
 )
-ETCD_ID = 998  # of the user and group that Debian's package of etcd makes
+ETCD_ID = 998  # the user and group that Debian's etcd package creates
 _GROUPS = (
     ("root", 0),
     ("daemon", 1),

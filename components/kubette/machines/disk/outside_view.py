@@ -16,7 +16,7 @@ _COMMENT = re.compile(r"^[ \t]*#.*$", re.MULTILINE)
 
 
 class Disk:
-    """All paths are absolute paths on the machine, and symbolic links are resolved within it.
+    """A machine's disk. All paths are absolute paths on the machine, and symbolic links are resolved within it.
 
     It remembers which paths are links, because every command reads many files. So make a new one for each look.
     """

@@ -39,5 +39,5 @@ def is_on_overlay(path: Path) -> bool:
 
 
 def _quoted(paths: Sequence[Path]) -> str:
-    """A colon or a comma in a path would be taken for the overlay's own syntax."""
+    """Join paths for an overlay option, and escape the colons and commas that it would take for separators."""
     return ":".join(str(path).replace("\\", "\\\\").replace(":", "\\:").replace(",", "\\,") for path in paths)

@@ -1,9 +1,10 @@
 """The programs a machine has beside the host's: ours (`component_base/installation/programs.py`), kubectl, apt's
 commands, and those that turn the machine off.
 
-What a node has and this host may lack (nslookup) is there too. They are a small tree (`usr/bin`, `usr/sbin`) laid over
-the host's. A name that the host has in /usr/sbin (Debian's `service`) is laid over there as well, since a root's PATH
-finds that one first. Where /usr/sbin is a link or missing, they all go into /usr/bin, and `date` into /usr/local/bin.
+They include tools that a node has and this host may lack, such as nslookup. They are a small tree (`usr/bin`,
+`usr/sbin`) laid over the host's. A name that the host has in /usr/sbin (Debian's `service`) is laid over there as well,
+since a root's PATH finds that one first. Where /usr/sbin is a link or missing, they all go into /usr/bin, and `date`
+into /usr/local/bin.
 
 `python -m kubette.machines.disk.programs FOLDER` writes those of ours that are of use on a host; `scripts/install` does
 so in a checkout's own environment. It also checks the kubectl there.
@@ -27,7 +28,7 @@ NIXOS_PROGRAMS = "/run/current-system/sw/bin"
 # The commands of the machine's own packages.
 PACKAGE_COMMANDS = ("apt", "apt-get", "apt-cache", "apt-mark")
 
-# In the place of programs that not every host has; pods, which see the machine's tools, have them as well.
+# Substitutes for programs that some hosts lack. Pods see the machine's tools, so they get these too.
 STAND_INS = {"nslookup": "kubette.runtime.stand_ins.nslookup"}
 
 # In place of the host's: `ssh node01` and `scp file node01:` lead to the cluster's own machines.
@@ -36,10 +37,10 @@ SSH_CLIENTS = {"ssh": "kubette.machines.commands.ssh", "scp": "kubette.machines.
 # A machine's `kubette` has only the verbs of `kubette lab` that a learner needs there.
 _LAB_CLIENT = {"kubette": "kubette.machines.commands.lab"}
 
-# What systemd-sysv ships, spoken to our init.
+# The commands of systemd-sysv. These talk to our init.
 POWER_COMMANDS = ("halt", "poweroff", "reboot", "shutdown")
 
-# Nearly every use is root's and has no option. That one needs no Python.
+# Nearly every call comes from root and has no options. That case needs no Python.
 SUDO = """#!/bin/sh
 case $1 in
   "" | -* | *=*) ;;

@@ -7,7 +7,7 @@ from pathlib import Path
 from kubette.machines.disk import containerd_files, overlays
 from kubette.machines.isolation import namespaces
 
-# With Debian's packages. A machine has a /usr/local/bin of its own, so those of the host do not count.
+# Maps each program to its Debian package. A machine has its own /usr/local/bin, so the host's does not count.
 PROGRAMS = {
     "containerd": "containerd",
     "containerd-shim-runc-v2": "containerd",
@@ -17,8 +17,7 @@ PROGRAMS = {
 }
 SEARCH_PATH = "/usr/sbin:/usr/bin:/sbin:/bin"
 CNI_FOLDERS = ("/usr/lib/cni", "/usr/libexec/cni", "/opt/cni/bin")
-# The kubelet and kube-proxy insist on these, and the kernel has each of them once, for the host. A machine gets plain
-# files in their place.
+# The kubelet and kube-proxy insist on these sysctls, which are host-wide. A machine gets plain files in their place.
 OWN_SETTINGS = {
     "proc/sys/vm/overcommit_memory": 1,
     "proc/sys/vm/panic_on_oom": 0,

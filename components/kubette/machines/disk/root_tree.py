@@ -34,7 +34,7 @@ DEVICES = ("null", "zero", "full", "random", "urandom", "tty")
 OPTIONAL_DEVICES = ("fuse", "net/tun")  # for programs that can use them
 LOOP_DEVICES = 64
 DISK_GROUP = 6
-TMPFS_SIZE = "25%"  # of memory: a machine's /tmp or /run cannot take it all
+TMPFS_SIZE = "25%"  # This share of memory keeps a machine's /tmp or /run from taking all of it.
 
 
 def write_units(target: Path) -> None:
@@ -62,7 +62,7 @@ def assemble(
     namespaces.make_mounts_private()  # Otherwise the mounts below could appear on the host too.
     namespaces.bind(root, root)  # pivot_root takes only a mount point.
     os.chdir(root)
-    # Before the trees: Python or the state may well live under the host's /tmp.
+    # This comes before the other mounts, because Python or the state may be under the host's /tmp.
     _fresh_directories(root)
     system_directories.assemble(root, cluster_dir.programs)
     with open(root / system_directories.NOTICE, "a") as notice:  # The prompts of all clusters look alike.
@@ -88,13 +88,13 @@ def assemble(
         _mount_from_host(root, mount)
     namespaces.pivot_root(root)
     _protect_host()
-    # As systemd has it: mounts on the machine reach its containers (mountPropagation).
+    # As under systemd, mounts on the machine reach its containers (mountPropagation).
     with contextlib.suppress(OSError):
         namespaces.mount("none", "/", flags=syscalls.MS_REC | syscalls.MS_SHARED)
 
 
 def _bind_replacements(root: Path, source: Path) -> None:
-    """Every machine has this directory, so that `kubette swap` can fill it later."""
+    """Mount the directory of replacement programs. Every machine has it, so that `kubette swap` can fill it later."""
     source.mkdir(parents=True, exist_ok=True)
     source.chmod(0o755)  # A component may run as another user than root.
     target = root / replacement.DIRECTORY.relative_to("/")

@@ -48,7 +48,7 @@ OWN_DIRECTORIES = {
 }
 ENABLED_UNITS = ("containerd.service", "kubelet.service")
 FRESH_DIRECTORIES = ("run", "tmp", "proc", "sys", "dev")
-# What programs look for in /etc and what is no secret.
+# The entries of the host's /etc that programs need and that hold no secrets.
 COPIED_FROM_ETC = (
     "alternatives",
     "bash.bashrc",
@@ -133,7 +133,7 @@ class _Disk:
 
 
 def seed(root: Path, machine: spec.Machine, cluster: spec.Cluster) -> None:
-    """The record is written last, so the next boot completes an interrupted call."""
+    """Give a machine its files. The record is written last, so the next boot completes an interrupted call."""
     links = _links(machine, cluster)
     first_files = _files_of_format_2(root, machine, cluster)
     recorded = _read_record(root)
@@ -174,7 +174,10 @@ def _add_cni_plugins(disk: _Disk, cluster: spec.Cluster) -> None:
 
 
 def _open_up_usr(root: Path) -> None:
-    """The host may have made these directories with a strict umask, and the overlay shows their modes."""
+    """Make /usr readable for all.
+
+    The host may have created it with a strict umask, and the overlay shows those modes.
+    """
     for name in ("usr", "usr/local", "usr/local/bin"):
         if (root / name).is_symlink() or not (root / name).is_dir():
             return

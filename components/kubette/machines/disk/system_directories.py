@@ -103,7 +103,10 @@ def _maybe_make_writable(root: Path, layer: Path, own_usr: Path, directory: str)
 
 
 def _show_layers_to_runtime(root: Path, layer: Path, own_usr: Path) -> None:
-    """Overlays stack only two deep. If ours is already the second, a container's /usr is made from its layers."""
+    """Expose the layers of /usr, so that the runtime can build a container's /usr from them.
+
+    Overlays stack only two deep, and ours may already be the second.
+    """
     _show_layer(root, "own", own_usr)
     _show_layer(root, "mask", layer / usr_layers.MASK / "usr")
     _show_layer(root, "host", Path("/usr"))

@@ -20,7 +20,7 @@ log = logs.logger(__name__)
 
 
 class ApiSession:
-    """Starts its tasks in `scope`, and calls `changed` whenever a cache has changed."""
+    """One session with the API. It starts its tasks in `scope`, and calls `changed` whenever a cache changes."""
 
     def __init__(
         self,

@@ -1,12 +1,12 @@
-"""The gateway of a cluster: what stands around the machines of a real one (`ps` shows `kubette: gateway NAME`).
+"""The gateway provides the infrastructure around a cluster's machines. `ps` shows it as `kubette: gateway NAME`.
 
-A load balancer for the API (on the switch, and on the host's loopback), the cloud's route controller (`pod_routes`),
-the ports of the host that lead into the cluster (`host_bindings`), `service_balancers/`, `egress/`, the cluster's
-storage (`local_path/`) and its `resource_metrics/`. All of it follows watches and the supervisor's messages;
+It runs a load balancer for the API (on the switch, and on the host's loopback), the cloud's route controller
+(`pod_routes`), the ports of the host that lead into the cluster (`host_bindings`), `service_balancers/`, `egress/`, the
+cluster's storage (`local_path/`) and its `resource_metrics/`. All of it follows watches and the supervisor's messages;
 nothing is polled but the health of several control planes, and what users change on the machines (`observed`).
 
-One process in two networks: its threads are in the switch's network namespace, all but one that stayed in the host's
-and opens sockets there.
+The process is in two networks. One thread stays in the host's network namespace and opens sockets there. All others are
+in the switch's.
 """
 
 import asyncio
@@ -58,7 +58,7 @@ def main(
     """Run in a fork of the supervisor until SIGTERM, or until the supervisor is gone."""
     run.set_title(f"kubette: gateway {cluster.name}", [])
     _, most = resource.getrlimit(resource.RLIMIT_NOFILE)
-    resource.setrlimit(resource.RLIMIT_NOFILE, (most, most))  # two for each connection
+    resource.setrlimit(resource.RLIMIT_NOFILE, (most, most))  # Each connection needs two descriptors.
     # The pool's thread is made now, in the host's network; setns moves the calling thread alone.
     host_side = concurrent.futures.ThreadPoolExecutor(1, thread_name_prefix="host")
     host_side.submit(int).result()
@@ -111,16 +111,16 @@ class Gateway:
         self._reload = asyncio.Event()
         stop = asyncio.Event()
         self._loop.add_signal_handler(signal.SIGTERM, stop.set)
-        # A thread made now starts in the switch's network, where routes are set (netlink's synchronous calls have no
-        # place in a loop).
+        # A thread created now starts in the switch's network. It sets the routes, because netlink calls would block the
+        # event loop.
         self._switch_side = concurrent.futures.ThreadPoolExecutor(1, thread_name_prefix="switch")
         async with tasks.Scope() as scope:
             self._scope = scope
             self._listeners = HostListeners(scope, self._host_side, self._candidates)
             self._wake.set()  # The configured ports do not wait for the API.
             await self._open_api()
-            # The machines have the same kernel, and rights as this network's owner: what cannot be enforced here cannot
-            # be there.
+            # The machines have the same kernel and the same privileges. So if a policy cannot be enforced here, they
+            # cannot enforce it either.
             self._policy_refusal = await self._loop.run_in_executor(self._switch_side, nftables.refusal)
             reader, self._writer = await asyncio.open_connection(sock=self._channel, limit=CONTROL_BYTES_MAX)
             scope.start(self._listen_to_supervisor(reader, stop), "supervisor")
@@ -216,7 +216,7 @@ class Gateway:
                 await self._reload.wait()
 
     async def _adopt(self, session: "ApiSession") -> None:
-        """Routes and ports follow the former session's caches until those of the new one are filled."""
+        """Switch to a new session once its caches have synced. Until then, routes and ports follow the old one."""
         await session.wait_synced()
         self._session = session
         session.provisioner.set_cluster(self._cluster)
@@ -246,7 +246,7 @@ class Gateway:
                     addresses.note(disk, machine, networks, pid)
 
     async def _synchronize(self) -> None:
-        """Make routes and ports what the objects say, after every change."""
+        """Reconcile the routes and ports with the API objects after every change."""
         while True:
             has_failures = any(listener.error for listener in self._listeners.all())
             with contextlib.suppress(TimeoutError):

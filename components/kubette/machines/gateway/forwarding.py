@@ -1,7 +1,7 @@
-"""Forwarding of TCP connections and UDP datagrams to machines: one forwarder a listening socket.
+"""Forwards TCP connections and UDP datagrams to machines, with one forwarder for each listening socket.
 
-Fail-over is at the connection: the candidates are tried in order until one accepts. A connection belongs to the machine
-it was forwarded to and is cut when that machine loses power, as no packet from it would say so.
+Each connection fails over separately: the candidates are tried in order until one accepts. A connection belongs to the
+machine it was forwarded to and is cut when that machine loses power, as no packet from it would say so.
 """
 
 import asyncio
@@ -12,9 +12,9 @@ from typing import cast
 from kubette.stdx import tasks, transports
 
 CONNECT_TIMEOUT_S = 1.0
-CONNECTIONS_MAX = 4096  # a forwarder; the next one is refused
+CONNECTIONS_MAX = 4096  # The limit for each forwarder. Further connections are refused.
 _UDP_FIRST_DATAGRAMS_MAX = 8
-UDP_SESSIONS_MAX = 1024  # a forwarder; the oldest session makes room
+UDP_SESSIONS_MAX = 1024  # The limit for each forwarder. The oldest session is evicted.
 UDP_IDLE_S = 60.0
 
 Candidate = tuple[str, str, int]  # machine, address, port
@@ -30,8 +30,8 @@ class _End(asyncio.Protocol):
     """One end of a forwarded connection; what it receives, its peer sends.
 
     With `half_close` an end of input is passed on and the other direction stays open until it ends too. TLS has no use
-    for that, and a TLS client would wait long for the farewell of a server that was killed: there the end of one
-    direction ends both. TLS also notices a stream that is cut short, while other protocols need to be sent a reset.
+    for that, and a TLS client would wait a long time for a killed server to close the session. So for TLS, the end of
+    one direction ends both. TLS also notices a stream that is cut short, while other protocols need to be sent a reset.
     """
 
     def __init__(self, half_close: bool) -> None:
@@ -44,7 +44,10 @@ class _End(asyncio.Protocol):
         self.transport = cast(asyncio.Transport, transport)
 
     def _open_peer(self) -> asyncio.Transport | None:
-        """uvloop closes a transport some time before it calls `connection_lost`, and raises if it is used then."""
+        """Return the peer's transport if it is still open.
+
+        uvloop closes a transport some time before it calls `connection_lost`, and raises if it is used in between.
+        """
         transport = self.peer.transport if self.peer is not None else None
         return None if transport is None or transport.is_closing() else transport
 
@@ -108,7 +111,7 @@ class _Inbound(_End):
         super().__init__(forwarder.half_close)
         self._forwarder = forwarder
         self.machine = ""
-        self._early = b""  # what the client said before there was somebody to tell
+        self._early = b""  # data that the client sent before a machine was connected
 
     def connection_made(self, transport: asyncio.BaseTransport) -> None:
         super().connection_made(transport)
@@ -117,14 +120,15 @@ class _Inbound(_End):
     def data_received(self, data: bytes) -> None:
         if self.peer is None and self.transport is not None:
             self._early += data
-            self.transport.pause_reading()  # here and not in connection_made, where a loop may not have begun to read
+            # This is not done in connection_made, where the loop may not have started reading.
+            self.transport.pause_reading()
             return
         super().data_received(data)
 
     def eof_received(self) -> bool:
         if self.peer is None and self._half_close:
             self._has_ended = True
-            return True  # told to the machine by `link`
+            return True  # `link` passes the EOF on to the machine.
         return super().eof_received()
 
     def link(self, machine: str, outbound: _End) -> None:
@@ -190,7 +194,7 @@ class TcpForwarder:
             inbound.link(machine, outbound)
             return
         if inbound.transport is not None:
-            inbound.transport.abort()  # nobody is there: the client sees a reset, as from a closed port
+            inbound.transport.abort()  # No candidate has accepted. The client sees a reset, as from a closed port.
 
     def cut(self, machine: str) -> None:
         """End the connections that go to a machine."""

@@ -1,9 +1,8 @@
-"""Which control-plane machines may get API connections: the health checks of a load balancer, as kubeadm's HA guide
-sets one up.
+"""Health-checks the control planes for the API load balancer, as in kubeadm's HA guide.
 
-With one control plane there is nothing to choose and nothing is checked. With several, `/readyz` of each is asked every
-two seconds: a machine that is paused or cut off still accepts TCP connections in its kernel, so that only an answer
-counts.
+A single control plane is not checked, because there is no other choice. With several, each one's `/readyz` is requested
+every two seconds. Only a response counts, because the kernel of a paused or partitioned machine still accepts TCP
+connections.
 """
 
 import asyncio
@@ -30,7 +29,7 @@ FALL = 2  # failures in a row until a backend is down; one success brings it bac
 class Backend:
     machine: spec.Machine
     has_power: bool = False
-    failures: int = FALL  # down until it has answered once
+    failures: int = FALL  # A backend is down until its first response.
     line: HealthLine = field(default_factory=HealthLine)
 
     @property
@@ -74,7 +73,7 @@ class LoadBalancer:
 
     async def check_for_ever(self) -> None:
         context = tls.Context(ssl.PROTOCOL_TLS_CLIENT)
-        # A health check asks whether the server answers, not who it is: the clients behind it verify that.
+        # A health check tests only whether the server responds. The clients verify its identity.
         context.check_hostname = False
         context.verify_mode = ssl.CERT_NONE
         while True:
@@ -113,4 +112,4 @@ async def _answers(backend: Backend, context: ssl.SSLContext) -> bool:
             )
     except (OSError, TimeoutError, ValueError):
         return False
-    return head.status < 500  # 401 and 403: it answers, but not to strangers
+    return head.status < 500  # 401 and 403 mean that the server responds, but refuses anonymous clients.

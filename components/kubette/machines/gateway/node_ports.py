@@ -1,4 +1,4 @@
-"""Pure: what the cloud owes to a cluster's objects: routes to the nodes' pod networks, and open node ports."""
+"""Pure: computes the routes to the nodes' pod networks and the node ports to open, as a cloud provider would."""
 
 import ipaddress
 from collections.abc import Callable, Iterable

@@ -25,7 +25,7 @@ NO_POINTER = "its Go runtime does not read the time through the kernel's vDSO"
 
 
 class Following:
-    """Every method must be called by the thread that traces the programs."""
+    """Keeps Go programs on the cluster's time. Every method must be called by the thread that traces them."""
 
     def __init__(self) -> None:
         self.setting = UNSET
@@ -35,7 +35,7 @@ class Following:
 
     @property
     def has_moved(self) -> bool:
-        """A skew that has healed leaves a setting that changes nothing."""
+        """Return whether the clock has moved. A healed skew leaves a setting that changes nothing."""
         return self.setting._replace(since=UNSET.since) != UNSET
 
     @property
@@ -51,7 +51,7 @@ class Following:
         return dict(itertools.islice(self._reasons.items(), tracer_client.PROGRAMS_MAX))
 
     def executed(self, pid: int) -> None:
-        """Learn of a new program, which is stopped before its first instruction."""
+        """Register a new program, which is stopped before its first instruction."""
         if program := self._examine(pid):
             self._starting[pid] = (program, CALLS_WATCHED_MAX)
 
@@ -67,7 +67,7 @@ class Following:
             self._starting[pid] = (program, calls_left - 1)
 
     def forget(self, pid: int) -> None:
-        """Learn that a process has ended, or runs another program."""
+        """Record that a process has ended, or runs another program."""
         self._programs.pop(pid, None)
         self._starting.pop(pid, None)
         self._reasons.pop(pid, None)

@@ -49,7 +49,7 @@ class _Variables(NamedTuple):
 
 @dataclass(frozen=True)
 class _Executable:
-    """Two are equal if they are the same file with the same content, whichever process they were found through."""
+    """An executable. Two are equal if they are the same file with the same content, whichever process runs them."""
 
     path: str = field(compare=False)
     identity: tuple[int, int, int]
@@ -85,7 +85,7 @@ class Program:
             self._write(self._function, clock_function.image(_own_vdso().architecture, real_function, wall_offset_ns))
             self._write(self._variables.start + position, WORD.pack(self._function))
             self.has_our_clock = True
-        elif WORD.pack(self._function) in variables:  # An earlier tracer has given it.
+        elif WORD.pack(self._function) in variables:  # An earlier tracer has installed the function.
             [self._steps_ns] = WORD.unpack(self._read(self._function + clock_function.MONOTONIC_AT, WORD.size))
             self.has_our_clock = True
         return self.has_our_clock
@@ -119,7 +119,7 @@ class Program:
             self._write_as_brief_tracer(address, data)
 
     def _write_as_brief_tracer(self, address: int, data: bytes) -> None:
-        """We do not trace the machine while a debugger runs on it."""
+        """Attach just long enough to write. We do not trace the machine while a debugger runs on it."""
         try:
             ptrace.while_tracing(self.pid, lambda: self._write_now(address, data))
         except ProcessLookupError:

@@ -87,7 +87,10 @@ def _has_state(directory: Path) -> bool:
 
 
 def _is_remnant(directory: Path) -> bool:
-    """Any two of three signs are enough: the lock, a file that only kubette writes, and the absence of other files."""
+    """Return whether a directory is the remnant of a cluster.
+
+    Any two of three signs are enough: the lock, a file that only kubette writes, and the absence of other files.
+    """
     has_lock = _has_lock(directory)
     has_trace = _has_trace(directory)
     if has_lock and has_trace:

@@ -15,7 +15,7 @@ from pathlib import Path
 
 _CHUNK_BYTES = 256 << 10
 _ZEROS = bytes(_CHUNK_BYTES)
-_TIME_GRAIN_NS = 1_000_000_000  # two writes within it may leave one ctime
+_TIME_GRAIN_NS = 1_000_000_000  # Two writes within this time may have the same ctime.
 _READ = os.O_RDONLY | os.O_NOFOLLOW | os.O_NONBLOCK | os.O_CLOEXEC
 _CHANGED_MEANWHILE = (errno.ENOENT, errno.ENOTDIR, errno.ELOOP, errno.EISDIR, errno.ESPIPE, errno.ENXIO, errno.EINVAL)
 
@@ -28,7 +28,7 @@ class TreeCopy:
         self._target = target
         target.mkdir(mode=0o700)
         self._settled_before_ns = target.stat().st_ctime_ns - _TIME_GRAIN_NS
-        self._copied: dict[str, tuple[int, int]] = {}  # path to the inode and ctime that its copy is of
+        self._copied: dict[str, tuple[int, int]] = {}  # maps each path to its inode and ctime when it was copied
         self._first_names: dict[int, str] = {}
         self._is_draft = False
         self._distrusted: Collection[int] = ()
@@ -89,7 +89,7 @@ class TreeCopy:
             elif stat.S_ISREG(found.st_mode):
                 _copy_file(source, target, name)
             elif stat.S_ISSOCK(found.st_mode):
-                return  # nobody would listen there
+                return  # Nobody would listen on the copy of a socket.
             else:
                 _copy_special(source, target, name, found)
         if found.st_nlink > 1:

@@ -31,7 +31,7 @@ def _remove(path: Path) -> None:
 
 
 def _delete_in_user_namespace(path: Path, denial: PermissionError) -> None:
-    """Pods may have left files of subordinate users, which only root of a user namespace can remove."""
+    """Delete as root of a user namespace, because pods may have left files of subordinate users."""
     import signal
 
     from kubette.machines.isolation import namespaces

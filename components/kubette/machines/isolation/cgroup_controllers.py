@@ -15,7 +15,7 @@ from kubette.machines.isolation import namespaces
 from kubette.stdx import control_groups
 
 NEEDED = ("cpu", "memory", "pids")
-CPU_SHARES = 4 * 1024  # a cluster is many processes; on a busy host its group would count as one
+CPU_SHARES = 4 * 1024  # A cluster has many processes, but on a busy host its cgroup would weigh as much as one.
 _QUIET = syscalls.MS_NOSUID | syscalls.MS_NODEV | syscalls.MS_NOEXEC
 
 
@@ -113,10 +113,10 @@ def mount_own(shown: list[Hierarchy], has_namespace: bool) -> None:
         return
     target = control_groups.MOUNT_POINT
     if not shown:
-        with contextlib.suppress(OSError):  # a machine does without
+        with contextlib.suppress(OSError):  # A machine can run without it.
             namespaces.mount("cgroup2", target, "cgroup2", _QUIET)
             (target / "init.scope").mkdir(exist_ok=True)
-            # a group with a process of its own hands nothing down
+            # A cgroup that has processes cannot enable controllers for its children.
             (target / "init.scope/cgroup.procs").write_text("0")
             hand_down(target)
         return

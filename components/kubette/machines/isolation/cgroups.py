@@ -117,7 +117,7 @@ def _make_in(parent: Path, cluster: str) -> Path | None:
 
 
 def join(group: Path) -> bool:
-    """Move the calling process into `group`, making it."""
+    """Move the calling process into `group`, which is created if necessary."""
     try:
         group.mkdir(exist_ok=True)
         (group / "cgroup.procs").write_text("0")

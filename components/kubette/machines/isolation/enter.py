@@ -32,7 +32,7 @@ _ORDER = (
     ("mnt", namespaces.CLONE_NEWNS),
 )
 
-Command = Sequence[str] | Callable[[], int]  # a program, or what this one does itself once it is there
+Command = Sequence[str] | Callable[[], int]  # a program to execute, or a function to call inside the machine
 
 
 class EnterError(ClusterError):
@@ -63,7 +63,7 @@ def join(pid: int) -> None:
 
 
 def _join_cgroup(pid: int) -> None:
-    """Be in the machine's cgroup too (where it has one), so that a pause stops this process with the others."""
+    """Join the machine's cgroup if it has one, so that a pause stops this process with the others."""
     from kubette.machines.isolation import cgroup_controllers, cgroups
 
     base = cgroups.hierarchy()
@@ -111,7 +111,7 @@ def command_line(command: Sequence[str]) -> tuple[str, list[str]]:
 
 
 def _exec(command: Command, extra: Mapping[str, str]) -> None:
-    """Become the program. Never returns."""
+    """Replace this process with the program. Never returns."""
     code = 127
     try:
         tracer_client.join_machine()
@@ -145,7 +145,7 @@ def _call(work: Callable[[], int], variables: Mapping[str, str]) -> int:
     os.environ.update(variables)
     for stream in (sys.stdout, sys.stderr):
         if isinstance(stream, io.TextIOWrapper):
-            stream.reconfigure(encoding="utf-8", errors="surrogateescape")  # whatever the host's language is
+            stream.reconfigure(encoding="utf-8", errors="surrogateescape")  # This must not depend on the host's locale.
     try:
         return work()
     except SystemExit as ended:
@@ -185,7 +185,7 @@ def _run_detached(pid: int, command: Command, streams: Sequence[int]) -> int:
     try:
         forking.set_streams(*streams)
         forking.close_all_but({0, 1, 2})
-        os.setsid()  # a Ctrl-C at the terminal is for the caller to act on
+        os.setsid()  # Only the caller should receive the terminal's Ctrl-C.
         namespaces.die_with_parent(signal.SIGTERM)
         return run(pid, command)
     except EnterError as error:

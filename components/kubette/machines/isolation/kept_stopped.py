@@ -1,7 +1,7 @@
 """The list of processes that a fault has paused, which must stay stopped when their machine is resumed.
 
 Without a cgroup to freeze, a machine is paused and resumed with signals. A fork, a checkpoint or a backup does that
-too, and its SIGCONT would end the fault without a word. The chaos daemon writes the list, and the supervisor reads it.
+too, and its SIGCONT would end the fault silently. The chaos daemon writes the list, and the supervisor reads it.
 """
 
 from collections.abc import Iterable
@@ -16,7 +16,7 @@ def _path(cluster_dir: layout.Layout) -> Path:
 
 
 def _identity(pid: int) -> str:
-    """Return a process ID with the process's start time, so that a later process with that ID is not meant."""
+    """Return a process ID with the process's start time, which guards against a reused ID."""
     try:
         fields = Path(f"/proc/{pid}/stat").read_text(errors="replace").rpartition(")")[2].split()
     except OSError:  # The process has ended.

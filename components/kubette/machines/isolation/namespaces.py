@@ -27,8 +27,7 @@ from kubette.stdx import forking
 
 SUBORDINATE_IDS_MIN = 65536  # a range worth mapping holds every id up to `nobody`
 
-# The Linux capabilities that reach the host's hardware and clock, whose drivers and whose modules no machine has a use
-# for.
+# These capabilities control the host's hardware, clock, drivers and modules. No machine needs them.
 CAPABILITIES_DROPPED = {
     "CAP_SYS_MODULE": 16,
     "CAP_SYS_RAWIO": 17,
@@ -80,8 +79,8 @@ def mount(source: str | Path, target: str | Path, fstype: str = "", flags: int =
 
 
 def bind(source: str | Path, target: str | Path, read_only: bool = False) -> None:
-    """Show `source` with all below it at `target`."""
-    # Recursive always: inside a user namespace the kernel refuses to uncover what lies under a submount.
+    """Bind-mount `source` recursively at `target`."""
+    # The bind is always recursive, because in a user namespace the kernel refuses to uncover what a submount hides.
     mount(source, target, flags=syscalls.MS_BIND | syscalls.MS_REC)
     if read_only:
         make_read_only(target)

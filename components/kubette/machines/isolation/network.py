@@ -1,4 +1,4 @@
-"""The cluster's switch and each machine's place on it, by netlink (no `ip` program).
+"""Creates the cluster's switch and connects machines to it, with netlink instead of the `ip` program.
 
 The switch is a network namespace of its own with the bridge `switch0`; a machine's `eth0` is one end of a veth pair,
 the other end is a port of that bridge. The functions act on the network namespace of the calling thread, or on the one
@@ -17,12 +17,12 @@ from kubette.stdx.ip_family import IPV4, IPV6
 from kubette.stdx.netlink import LOOPBACK, TABLE_LOCAL, Netlink, split_network
 
 BRIDGE = "switch0"
-# Without one of its own a bridge has the lowest of its ports': when that machine goes, the others lose their gateway
-# until they ask for it anew.
+# A bridge without its own MAC address uses the lowest one among its ports. If that machine went away, the others would
+# lose their gateway until they resolved it again.
 BRIDGE_MAC_ADDRESS = "02:6b:00:a8:38:01"
 
-# A router between pod networks that never tells machines of shortcuts; a reply may come back another way (rp_filter
-# loose).
+# The switch routes between pod networks, and sends no ICMP redirects. rp_filter is loose, because a reply may take
+# another path.
 SWITCH_SYSCTLS = {
     "ipv4/ip_forward": "1",
     "ipv4/conf/all/send_redirects": "0",
@@ -39,7 +39,7 @@ MACHINE_SYSCTLS = {
     "ipv4/conf/default/rp_filter": "2",
     "ipv4/ping_group_range": "0 0",
 }
-# Without the search for duplicates, a link-local address can be used at once. A router needs it to find neighbours.
+# Without duplicate address detection, a link-local address can be used at once. A router needs it to find neighbours.
 IPV6_SYSCTLS = {
     "ipv6/conf/all/disable_ipv6": "0",
     "ipv6/conf/all/forwarding": "1",
@@ -54,7 +54,7 @@ def hardware_address(text: str) -> bytes:
 
 def write_sysctls(settings: dict[str, str]) -> None:
     for name, value in settings.items():
-        with contextlib.suppress(OSError):  # a kernel without an option has nothing to set
+        with contextlib.suppress(OSError):  # The kernel may lack this option.
             Path("/proc/sys/net", name).write_text(value)
 
 
@@ -70,9 +70,8 @@ def build_switch(cluster: spec.Cluster) -> None:
             netlink.add_address(bridge, address, network.prefixlen)
         netlink.add_address(bridge, cluster.load_balancer_address, cluster.families[0].bits, is_source=False)
         netlink.set_up(bridge)
-        # A service's address comes out of a machine only while nobody there has rules for it yet (kube-proxy is
-        # starting). The connection is refused here, by a reset: one that waited in silence would stay unanswered also
-        # after the rules are made, until its own timeout.
+        # A packet for a Service address leaves a machine only while kube-proxy is starting and has no rules for it. The
+        # switch resets such a connection. Otherwise it would hang until its timeout, even after the rules exist.
         for services in ip_family.listed(cluster.service_network):
             netlink.add_local_route(*split_network(services))
 
@@ -85,8 +84,7 @@ def port_name(machine: spec.Machine) -> str:
 def connect(switch: Netlink, machine: spec.Machine, pid: int) -> None:
     """Join the switch and the network namespace of `pid` with a veth pair, whose end there is eth0."""
     port = port_name(machine)
-    # The kernel takes a dead machine's network down in its own time; its port must not be in the way. It may be done
-    # just now.
+    # The kernel removes a dead machine's network asynchronously. Its port may still be in the way, or vanish right now.
     try:
         switch.delete(port)
     except OSError as error:

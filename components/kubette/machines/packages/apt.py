@@ -1,4 +1,4 @@
-"""The commands `apt`, `apt-get`, `apt-cache` and `apt-mark` of a machine, in the words of apt 2.6."""
+"""The commands `apt`, `apt-get`, `apt-cache` and `apt-mark` of a machine, with the messages of apt 2.6."""
 
 import contextlib
 import fnmatch
@@ -15,7 +15,7 @@ from kubette.machines.packages.catalog import Catalog
 from kubette.machines.packages.database import FRONTEND_LOCK, Database, LockedError
 from kubette.machines.packages.sources import SourcesError
 
-FAILED = 100  # apt's exit status for errors; 1 is an aborted question
+FAILED = 100  # apt's exit status for errors. It exits with 1 when the user aborts at a prompt.
 
 _HELD_WERE_CHANGED = "E: Held packages were changed and -y was used without --allow-change-held-packages."
 _ARCHITECTURES = {"x86_64": "amd64", "aarch64": "arm64"}
@@ -247,7 +247,7 @@ def _install(call: Invocation) -> None:
 
 
 def _remove(call: Invocation) -> None:
-    """Unlike the real apt, this removes no package that depends on a named one. dpkg refuses, and names it."""
+    """Remove packages. Unlike the real apt, leave their dependents alone, so that dpkg refuses and names them."""
     purges = call.operation == "purge" or call.has("purge")
     with call.database.lock():
         catalog = call.database.catalog()
@@ -274,7 +274,7 @@ def _remove(call: Invocation) -> None:
 
 
 def _run_dpkg(call: Invocation, *words: str) -> None:
-    """The caller holds the frontend lock."""
+    """Run dpkg. The caller holds the frontend lock."""
     if shutil.which("dpkg") is None:
         raise AptError("E: This needs dpkg, which the host does not have.")
     command = [

@@ -20,7 +20,7 @@ FRONTEND_LOCK = "/var/lib/dpkg/lock-frontend"
 
 
 class LockedError(Exception):
-    """Another process changes packages at this moment (its pid, 0 when unknown)."""
+    """Another process is changing packages. The error has its pid, or 0 if that is unknown."""
 
     def __init__(self, pid: int) -> None:
         super().__init__(f"held by process {pid}")
@@ -34,7 +34,7 @@ def _holder(fd: int) -> int:
 
 
 class Database:
-    """Reads are of whole files; a change is one atomic replacement, made under the lock."""
+    """A machine's package database. Files are read whole, and each change is one atomic replacement under the lock."""
 
     def __init__(self, root: Path = Path("/")) -> None:
         self._root = root
@@ -152,7 +152,7 @@ class Database:
             os.close(fd)
 
     def install(self, package: Stanza) -> None:
-        """Unpack a package, then record it: when it is interrupted between the two, installing again mends it."""
+        """Unpack a package, and then record it. After an interruption in between, installing it again repairs it."""
         for path, text in repository.content(package).items():
             self._write(path, text)
         for path in repository.paths(package):

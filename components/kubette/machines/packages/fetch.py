@@ -1,4 +1,4 @@
-"""`apt update`: the lists of a machine's sources are made anew, or apt says why a source has none.
+"""`apt update` rebuilds the package list of each of a machine's sources, or reports why a source has none.
 
 The repositories of pkgs.k8s.io are the list of releases. A machine has no network beyond its cluster, so that any other
 host's name does not resolve.

@@ -60,7 +60,7 @@ def write_layer(layer: Path) -> None:
 
 
 def show_file_lists(root: Path, layer: Path) -> None:
-    """Without the overlay, dpkg warns that lists are missing, and goes on."""
+    """Mount the overlay with the host's file lists. Without it, dpkg warns that lists are missing, and goes on."""
     lowers = [top / DATABASE for top in (layer, layer / usr_layers.MASK, Path("/"))]
     if layers.inside(str(root), DATABASE) == str(root / DATABASE):
         with contextlib.suppress(OSError):
@@ -95,7 +95,7 @@ def _present(host: Path) -> dict[str, str]:
 
 
 def _read(path: Path) -> str:
-    """Latin-1 keeps every byte, and is the quickest to decode."""
+    """Read a file as Latin-1, which keeps every byte and is the quickest to decode."""
     try:
         return path.read_bytes().decode("latin-1")
     except (FileNotFoundError, PermissionError):

@@ -5,7 +5,8 @@ from kubette.machines.packages import control_file, dpkg_status, repository, sou
 
 LIST_FILE = "etc/apt/sources.list.d/kubernetes.list"
 KEYRING = "etc/apt/keyrings/kubernetes-apt-keyring.gpg"
-# A reader of the installation guide writes KEYRING, and gpg would refuse to overwrite ours. Until then, this counts.
+# A user who follows the installation guide writes KEYRING, and gpg would refuse to overwrite ours. Until then, this
+# file is used.
 BUILT_IN_KEYRING = "etc/apt/keyrings/kubette.gpg"
 _KEYRING_TEXT = (
     "This stands for the key of https://pkgs.k8s.io: kubette serves its packages from the list of releases, "

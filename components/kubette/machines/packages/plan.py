@@ -1,4 +1,4 @@
-"""Pure: what `install` and `upgrade` are going to do, and apt's words about it."""
+"""Pure: what `install` and `upgrade` are going to do, and apt's messages about it."""
 
 import fnmatch
 import textwrap

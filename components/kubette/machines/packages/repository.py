@@ -1,4 +1,4 @@
-"""Pure: what pkgs.k8s.io serves, line by line: the packages of every release in the list of releases.
+"""Pure: what pkgs.k8s.io serves, for each minor line: the packages of every release in the list of releases.
 
 `/core:/stable:/v1.31/deb/` holds the releases v1.31.0 and later of that line, `/core:/prerelease:/v1.31/deb/` its
 alpha, beta and rc releases. The packages of a line are the programs that carry the release's version, and the cri-tools
@@ -25,7 +25,8 @@ _ABOUT = {
     "kubelet": ("Node agent for Kubernetes clusters", "/usr/bin/kubelet"),
     "kubernetes-cni": ("Binaries required to provision kubernetes container networking", ""),
 }
-# The program whose release a package decides. kubectl is the official binary, as it is: its package is a number alone.
+# The program whose release each package selects. kubectl is always the official binary, so its package is only a
+# version number.
 _PROGRAMS = {"cri-tools": "crictl", "kubeadm": "kubeadm", "kubelet": "kubelet"}
 
 

@@ -1,4 +1,4 @@
-"""Pure: sources.list(5) in its two formats: one line a source in `.list` files, stanzas in `.sources` files."""
+"""Pure: sources.list(5) in its two formats: one source per line in `.list` files, stanzas in `.sources` files."""
 
 import shlex
 from collections.abc import Iterator, Mapping
@@ -15,7 +15,7 @@ class SourcesError(Exception):
 
 @dataclass(frozen=True, slots=True)
 class Source:
-    """One place of packages. A suite that ends in a slash is a directory with a Packages file of its own ("flat")."""
+    """One package source. A suite that ends in a slash is a directory with a Packages file of its own ("flat")."""
 
     uri: str
     suite: str
@@ -72,7 +72,7 @@ def _lines(text: str, path: str) -> Iterator[Source]:
         malformed = f"Malformed entry {number} in list file {path}"
         options, rest = _options(rest.strip(), malformed)
         try:
-            uri, suite, *components = [*shlex.split(rest), "", ""]  # what is missing is nothing
+            uri, suite, *components = [*shlex.split(rest), "", ""]  # Missing fields are empty.
         except ValueError:
             raise SourcesError(f"{malformed} (URI parse)") from None
         source = _source(uri, suite, tuple(filter(None, components)), options, malformed)

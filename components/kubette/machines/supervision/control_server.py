@@ -29,7 +29,7 @@ class Params(TypedDict, total=False):
 
 @dataclass(slots=True)
 class Call:
-    """A request that waits for its answer."""
+    """A request that waits for its response."""
 
     connection: "Connection"
     id: object

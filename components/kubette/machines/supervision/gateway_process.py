@@ -1,4 +1,4 @@
-"""The gateway as its supervisor sees it: a child that gets one JSON message a line, and reports in the same way."""
+"""The gateway as its supervisor sees it: a child that gets one JSON message per line, and reports in the same way."""
 
 import json
 import signal

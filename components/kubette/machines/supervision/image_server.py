@@ -24,7 +24,7 @@ from kubette.stdx import ip_family, peers, system_errors
 from kubette.stdx.ip_family import IPV4, Family
 
 REQUEST_BYTES_MAX = 4 << 20
-SWEEP_WAIT_S = 1.0  # a kubelet looks at the disk after each removal; but a sweep may have to wait for a long pull
+SWEEP_WAIT_S = 1.0  # A kubelet checks the disk after each removal, but a sweep may have to wait for a long pull.
 
 
 def answer(connection: socket.socket, cluster_dir: layout.Layout, cluster: spec.Cluster) -> None:
@@ -44,7 +44,7 @@ def answer(connection: socket.socket, cluster_dir: layout.Layout, cluster: spec.
         result = _serve(kept, request, connection, cluster)
     except (errors.ImageError, OSError) as error:
         result = {"error": system_errors.of_transfer(error), "kind": _kind(error)}
-    except Exception as error:  # the pod's event is where someone looks
+    except Exception as error:  # Pass the error on, because users look for it in the pod's events.
         result = {"error": repr(error), "kind": ""}
     answered.set()
     with futures.ThreadPoolExecutor(1) as afterwards:
@@ -112,7 +112,7 @@ def _end_with_client(connection: socket.socket, answered: threading.Event) -> No
     with contextlib.suppress(OSError):
         connection.recv(1)
     if not answered.is_set():
-        os._exit(0)  # the store is made for being left at any moment
+        os._exit(0)  # The store tolerates an exit at any moment.
 
 
 def _pull(kept: store.Store, request: dict[str, Any], pid: int, cluster: spec.Cluster) -> pull.Outcome:

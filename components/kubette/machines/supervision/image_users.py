@@ -1,4 +1,4 @@
-"""The machines of all clusters as users of the image store, by what stands on their disks (`oci/store_protocol.py`)."""
+"""Finds which images the machines of all clusters use, from the files on their disks (`oci/store_protocol.py`)."""
 
 import os
 import stat

@@ -82,7 +82,7 @@ def start_refill(directory: Path) -> int:
 
 
 def _origin(fd: int) -> str:
-    """Raise OSError unless the directory has our mark. No copy of the mark has the same inode and change time."""
+    """Return the stock's origin. No copy of the mark has the same inode and ctime. Raises OSError without the mark."""
     mark = os.stat(ownership.MARK, dir_fd=fd, follow_symlinks=False)
     boot = boot_id.read()
     if not boot:

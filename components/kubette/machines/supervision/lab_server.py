@@ -11,7 +11,7 @@ _PROGRAM = "kubette.tools.lab.from_machine"
 
 
 def answer(connection: socket.socket, cluster_dir: layout.Layout) -> None:
-    """Become that program. The client has no say in its arguments or its environment."""
+    """Execute the program that serves exercises. The client has no say in its arguments or its environment."""
     forking.set_streams(connection.fileno())
     environment = {**os.environ, "KUBETTE_HOME": str(cluster_dir.root.parent)}
     os.execve(sys.executable, [sys.executable, "-P", "-m", _PROGRAM, cluster_dir.root.name], environment)

@@ -71,7 +71,7 @@ def _daemon(
         apparmor.maybe_enter_cluster_profile()
 
         def ready() -> None:
-            # Raises when the launcher is gone: then nobody wants this cluster, and nothing of it has started.
+            # This raises if the launcher is gone. Nobody wants the cluster then, and nothing has started yet.
             os.write(ready_fd, b"ok")
             os.close(ready_fd)
 

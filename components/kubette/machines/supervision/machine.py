@@ -4,9 +4,9 @@
         ──fork──► PID 1: assembles the root tree, becomes init
 
 The builder is needed since a pid namespace begins with the *next* child. When it has ended, PID 1 is the supervisor's
-own child (it adopts orphans). Both report over one socket, a line each: `pid N`, then `up` (when init answers) or
-`error TEXT`. PID 1 waits for `go` before it goes on, which the supervisor sends once it has reaped the builder: only
-then is the supervisor the parent whose death is to be PID 1's.
+own child (it adopts orphans). Both report over one socket, a line each: `pid N`, then `up` (when init responds) or
+`error TEXT`. PID 1 waits for `go` before it goes on, which the supervisor sends once it has reaped the builder. Only
+then is the supervisor its parent, so that PID 1 can ask to be killed when the supervisor dies.
 """
 
 import functools
@@ -27,7 +27,7 @@ from kubette.machines.isolation import cgroup_controllers, cgroups, namespaces, 
 from kubette.oci import store_protocol
 from kubette.stdx import files, forking, input_files, netlink, saved_text, tracer_client
 
-CONSOLE_LOG_BYTES_MAX = 1 << 20  # the console starts anew at a boot that finds it larger
+CONSOLE_LOG_BYTES_MAX = 1 << 20  # A larger console log is emptied at the next boot.
 OPEN_FILES = 1048576  # what systemd gives its services
 
 
@@ -40,7 +40,7 @@ class Boot:
     layout: layout.Layout
     switch_fd: int
     cgroup: Path | None
-    init: str  # "module:function"; called with its arguments and with whom to tell that it is ready
+    init: str  # "module:function". It is called with its arguments and a callback that reports readiness.
 
 
 def fork_builder(boot: Boot) -> tuple[int, socket.socket]:
@@ -82,7 +82,7 @@ def _build(boot: Boot, channel: socket.socket) -> None:
     if boot.cgroup is not None and cgroups.join(boot.cgroup):
         kinds |= namespaces.CLONE_NEWCGROUP
         hierarchies = cgroup_controllers.join_wanted(boot.cgroup.parts[-2:], for_runc=boot.cluster.has_containerd)
-    elif boot.cluster.has_containerd:  # runc would make its groups among the host's
+    elif boot.cluster.has_containerd:  # runc would create its cgroups among the host's.
         raise OSError(f"cannot enter the cgroup {boot.cgroup}")
     namespaces.unshare(kinds)
     network.connect(switch, boot.machine, os.getpid())
@@ -98,7 +98,7 @@ def _run_pid_1(boot: Boot, channel: socket.socket, mount_groups: Callable[[], No
     try:
         return _pid_1(boot, channel, mount_groups)
     except BaseException as error:
-        # After `up` the socket is closed and the console is where PID 1 complains.
+        # After `up` the socket is closed, so PID 1 reports errors on the console.
         try:
             _report_error(channel, error)
         except OSError:
@@ -112,7 +112,7 @@ def _run_pid_1(boot: Boot, channel: socket.socket, mount_groups: Callable[[], No
 def _pid_1(boot: Boot, channel: socket.socket, mount_groups: Callable[[], None]) -> int:
     if channel.recv(2) != b"go":
         return 1
-    # Machines have no power without their supervisor: nothing of a cluster can be left behind.
+    # A machine dies with its supervisor, so that no process of the cluster is left behind.
     namespaces.die_with_parent(signal.SIGKILL)
     module, _, function = boot.init.partition(":")
     main = getattr(importlib.import_module(module), function)

@@ -32,7 +32,7 @@ EXIT_REBOOT = 133  # as in systemd-nspawn
 SWAP_TIMEOUT_S = 120.0  # for a swapped program to become healthy
 DRAIN_TIMEOUT_S = 300.0  # before a machine is removed
 STOP_TIMEOUT_S = 30.0
-DOWN_TIMEOUT_S = 3.0  # `kubette down` is over in 5 s, with the kernel's own clearing
+DOWN_TIMEOUT_S = 3.0  # With the kernel's cleanup, `kubette down` then finishes within 5 s.
 
 
 class State(StrEnum):
@@ -43,7 +43,7 @@ class State(StrEnum):
     PAUSED = "paused"
 
 
-# What each command may start from.
+# The states in which each command is allowed.
 _ALLOWED = {
     "start": {State.OFF},
     "stop": {State.RUNNING, State.STARTING, State.STOPPING, State.PAUSED},

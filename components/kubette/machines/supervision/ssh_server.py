@@ -54,7 +54,7 @@ def answer(connection: socket.socket, init_pid: Callable[[str], int]) -> None:
 
 
 def _refusal(pid: int, user: str) -> str:
-    """Follow `ssh.service`, which only the machines for the Hard Way have (`server_files`)."""
+    """Return why `ssh.service` refuses a login, if it does. Only the Hard Way's machines have it (`server_files`)."""
     settings = Path(f"/proc/{pid}/root/run/sshd_config")
     if settings.is_symlink():
         return "refused"

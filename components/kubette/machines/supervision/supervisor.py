@@ -5,7 +5,7 @@ holds the switch's network namespace, the host's API socket and the machines' PI
 
 Methods: `Status`, `StartMachine`, `StopMachine`, `RebootMachine`, `KillMachine`, `PauseMachine`, `ResumeMachine` (each
 `{"name", …}`), `ReloadGateway`, `ReloadMachines`, `RefillKeys {"directory"}`, `Shutdown {"timeout"}`. A method that
-changes a machine's power answers when the change is complete.
+changes a machine's power responds when the change is complete.
 """
 
 import contextlib
@@ -472,8 +472,8 @@ class Supervisor:
         if slot.pid:
             self._signal(slot, signal.SIGKILL)
             if slot.state is State.PAUSED:
-                # a cgroup v2 freezer lets a killed process go, processes stopped by signal as well; this is for the
-                # others
+                # A killed process exits even if cgroup v2 has frozen it or a signal has stopped it. This covers the
+                # other cases.
                 self._set_frozen(slot, False)
         elif slot.builder:
             with contextlib.suppress(ProcessLookupError):

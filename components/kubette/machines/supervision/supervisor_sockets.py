@@ -1,7 +1,7 @@
-"""The supervisor's sockets in /run/kubette of every machine, for its root alone.
+"""The supervisor's sockets in /run/kubette of every machine. Only the machine's root may use them.
 
-Each client is answered by a child of the supervisor: warm, with the host's network and files, and no cost while nobody
-connects.
+A forked child of the supervisor serves each client. It has the supervisor's imports and the host's network and files,
+and nothing runs while no client is connected.
 """
 
 import contextlib
@@ -18,7 +18,7 @@ SEND_TIMEOUT_S = 2.0
 
 
 def serve(connection: socket.socket, answer: Callable[[socket.socket], None]) -> None:
-    """Fork a child that answers one client. It ends silently if the client sends nonsense or goes away."""
+    """Fork a child that serves one client. It ends silently if the client sends nonsense or goes away."""
 
     def work() -> None:
         forking.reset({connection.fileno()})

@@ -68,7 +68,7 @@ class Activator:
         self._loop.on_readable(self._listener.fileno(), self._start)
 
     def _start_for_clock(self) -> None:
-        """A clock that has moved needs the tracer without any request."""
+        """Start the tracer if the clock has moved, because it is then needed without any request."""
         settings = [clocks.folder(self._cluster_dir, name) / clock.SETTING for name in ("", self._machine)]
         if not self.pid and any(setting.exists() for setting in settings):
             self._start()
@@ -90,7 +90,7 @@ def _trace(listener: socket.socket, cluster_dir: layout.Layout, machine: str, in
     tracer = Tracer(listener, lambda: clocks.read_for_follower(cluster_dir, machine), processes.of_machine, init_pid)
     try:
         tracer.serve()
-    except Exception as error:  # The child of a fork would end without a word.
+    except Exception as error:  # A forked child would otherwise exit silently.
         log.error("Tracer failed", error, machine=machine)
         return 1
     return 0

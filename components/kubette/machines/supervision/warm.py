@@ -52,8 +52,8 @@ LIBRARIES = (
     "cryptography.hazmat.primitives.asymmetric.rsa",
     "cryptography.hazmat.primitives.asymmetric.ec",
 )
-# What our programs import only when they have work, so that their --help is quick. Each machine would do it anew, into
-# pages of its own.
+# Our programs import these lazily, to keep their --help quick. Each machine would otherwise import them again, into its
+# own pages.
 AT_WORK = (
     "kubette.etcd.app",
     "kubette.kube_apiserver.app",
@@ -69,14 +69,14 @@ AT_WORK = (
     "kubette.runtime.app",
 )
 
-# Never imported here: its bytecode is there when the package was compiled as a whole.
+# This module is never imported here, so it has bytecode only if the whole package was compiled.
 _LATE_MODULE = "runtime/stand_ins/wget.py"
 
 
 def compile_sources() -> None:
-    """pip compiles what it installs, uv leaves it to the first import.
+    """Compile the package to bytecode. pip does that at installation, but uv leaves it to the first import.
 
-    Machines see the source read-only, so that each process there would compile anew what is not compiled now.
+    Machines see the source read-only, so every process there would recompile whatever is not compiled now.
     """
     source = Path(package.DIRECTORY)
     if (
@@ -163,7 +163,7 @@ def _cached_dataclasses(block: str) -> Iterator[None]:
 
 @contextlib.contextmanager
 def _without_ca_bundle() -> Iterator[None]:
-    """aiohttp parses the host's CA bundle twice when it is imported, for two default TLS contexts.
+    """Skip the host's CA bundle, which aiohttp parses twice at import, for two default TLS contexts.
 
     That takes longer than the rest of its import. Our programs always pass a context of their own.
     """

@@ -164,5 +164,5 @@ def is_hit(mode: str, call: Call, flags: int, found: Found) -> bool:
 
 
 def _flags_of_open(call: Call, flags: int) -> int:
-    """The call `creat` has no argument for its flags."""
+    """Return the flags of an open call. `creat` has no argument for them."""
     return _O_CREAT | _O_TRUNC if call.detail is None else flags

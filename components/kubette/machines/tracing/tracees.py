@@ -31,7 +31,7 @@ class Tracees:
             fields = status_of(thread)
             if not fields or fields["State"][0] in "ZX":
                 return
-            # The child of a traced thread has us already.
+            # We already trace the child of a traced thread.
             if int(fields["TracerPid"]) != threading.get_native_id():
                 why = FORBIDDEN if fields["TracerPid"] == "0" else "it has a debugger"
                 raise OSError(error.errno, f"cannot trace {fields['Name']}: {why}") from None

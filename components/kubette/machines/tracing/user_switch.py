@@ -14,7 +14,7 @@ _UNSHARE = {"x86_64": 272, "aarch64": 97}
 
 
 class UserSwitch:
-    """One process on its way to another user. `finished` learns whether it has arrived.
+    """One process's switch to another user. `finished` is called with whether it has succeeded.
 
     The kernel moves only a process with a single thread. With `awaits_exec`, the switch waits until the process has
     executed a program, which any of its `threads` may do.

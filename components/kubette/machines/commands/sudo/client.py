@@ -62,7 +62,10 @@ def _ask_service(words: Sequence[str], options: Options, caller: execution.Accou
 
 
 def _send_streams(connection: socket.socket) -> int | None:
-    """A command in another session cannot control our terminal, so it gets its own. Return that terminal's master."""
+    """Send the standard streams, and return the master of the command's terminal if it gets one.
+
+    A command in another session cannot control our terminal, so it needs its own.
+    """
     if not (os.isatty(0) and os.isatty(1)) or _is_in_background():
         socket.send_fds(connection, [b"\0"], [0, 1, 2])
         return None

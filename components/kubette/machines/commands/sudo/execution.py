@@ -116,7 +116,7 @@ def _environment(
 
 
 def execute(command: Command) -> NoReturn:
-    """Become the command. The caller is root. Raises SudoError."""
+    """Replace this process with the command. The caller is root. Raises SudoError."""
     _change_account(command)
     program, *arguments = command.argv
     name = os.path.basename(program)

@@ -13,7 +13,7 @@ _DEPTH_MAX = 8
 
 
 def load(path: Path = SUDOERS) -> sudoers.Policy:
-    """A file that cannot be read or trusted is among the policy's mistakes."""
+    """Load the policy. A file that cannot be read or trusted is listed among its mistakes."""
     mistakes: list[str] = []
     policy = sudoers.parse(list(_lines(path, mistakes, 0)))
     policy.mistakes += mistakes
@@ -38,7 +38,7 @@ def _lines(path: Path, mistakes: list[str], depth: int) -> Iterator[sudoers.Line
 
 
 def _files_in(directory: Path) -> list[Path]:
-    """sudo skips the backups of editors and package managers."""
+    """List a directory's policy files. Like sudo, skip the backups of editors and package managers."""
     return sorted(path for path in directory.glob("*[!~]") if "." not in path.name)
 
 

@@ -1,6 +1,6 @@
 """Serves one call of sudo as root. `sudo.socket` starts this program for each connection.
 
-The kernel says who the caller is. All that the caller sends is only a wish, which /etc/sudoers must allow.
+The kernel says who the caller is. Everything that the caller sends is only a request, which /etc/sudoers must allow.
 """
 
 import contextlib

@@ -49,7 +49,7 @@ class Rule:
 
 @dataclass(slots=True)
 class Policy:
-    """An account is given as all the words that mean it, such as `ann`, `#1000` and `%sudo`."""
+    """The parsed sudoers rules. An account is passed as all its names, such as `ann`, `#1000` and `%sudo`."""
 
     rules: list[Rule] = field(default_factory=list)
     aliases: dict[str, list[str]] = field(default_factory=dict)
@@ -133,7 +133,7 @@ def _set(policy: Policy, scope: str, setting: str, value: str) -> None:
 
 
 def _rules(rule: Rule, text: str) -> list[Rule]:
-    """Each command inherits the target and the tags of the command before it."""
+    """Parse the rules of one line. Each command inherits the target and the tags of the command before it."""
     rules = []
     while text:
         found = _COMMAND.match(text)

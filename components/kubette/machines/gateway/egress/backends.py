@@ -22,7 +22,7 @@ START_TIMEOUT_S = 10.0
 START_POLL_S = 0.01
 RETRY_S = 10.0
 SWITCH = "/proc/self/fd/0"  # pasta first gives up the right to look at our /proc, and closes all other descriptors
-# Each is told to leave out the host's loopback, names, and ports that lead inwards.
+# These options turn off each backend's access to the host's loopback, its DNS and its inbound port forwarding.
 ARGUMENTS = {
     "pasta": (
         "--foreground --quiet --ipv4-only --no-dhcp --no-map-gw --runas=0 --tcp-ports=none --udp-ports=none "
@@ -60,7 +60,7 @@ async def keep_open(
 def _spawn(name: str) -> "subprocess.Popen[bytes]":
     """Start a backend. This runs in the host's thread, because a child inherits its thread's network namespace."""
     command = [name, *ARGUMENTS[name].split()]
-    with open("/proc/self/ns/net") as switch:  # of the main thread
+    with open("/proc/self/ns/net") as switch:  # the main thread's namespace
         return subprocess.Popen(command, stdin=switch, preexec_fn=lambda: namespaces.die_with_parent(signal.SIGKILL))
 
 

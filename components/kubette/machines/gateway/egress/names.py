@@ -1,7 +1,7 @@
-"""The machines' name server, on the switch: it knows the host's name, and asks the host's own servers for all others.
+"""The machines' name server, on the switch. It resolves the host's name, and forwards all others to the host's servers.
 
-It asks from the host's network, so a server on the host's loopback (systemd-resolved, Docker) serves as well as one of
-a VPN.
+It queries from the host's network, so it reaches servers on the host's loopback (systemd-resolved, Docker) and in a
+VPN.
 """
 
 import asyncio
@@ -19,17 +19,17 @@ from kubette.stdx.ip_family import IPV4
 
 PORT = 53
 RESOLV_CONF = Path("/etc/resolv.conf")
-SERVERS_MAX = 3  # as the C library has it
+SERVERS_MAX = 3  # the same limit as in the C library
 SERVER_TIMEOUT_S = 2.0  # After this the next server is asked too.
 QUERY_TIMEOUT_S = 5.0  # as in CoreDNS
 _FAILURE_CODES = (2, 4, 5)  # SERVFAIL, NOTIMP and REFUSED, after which the C library asks the next server
 CLIENT_IDLE_S = 10.0
-QUERIES_MAX = 1024  # at one time; the next one waits in the socket
+QUERIES_MAX = 1024  # The limit on concurrent queries. Further ones wait in the socket.
 TTL_S = 30
 
 
 def servers(resolv_conf: str) -> list[str]:
-    """Return the addresses of its `nameserver` lines; without any the host itself, as resolv.conf(5) says."""
+    """Return the addresses in the `nameserver` lines, or the host itself if there are none, as resolv.conf(5) says."""
     found = []
     for words in (line.split() for line in resolv_conf.splitlines()):
         if len(words) > 1 and words[0] == "nameserver":
@@ -120,7 +120,7 @@ class NameServer:
                     data = dnslib.RDMAP[record_type](address)
                     own.add_answer(dnslib.RR(query.q.qname, query.q.qtype, rdata=data, ttl=TTL_S))
             otherwise = bytes(own.pack())
-        except Exception:  # dnslib lets many kinds through
+        except Exception:  # dnslib raises many kinds of exception.
             return b""
         return otherwise if is_host or self._is_offline else await self._ask(wire, kind) or otherwise
 

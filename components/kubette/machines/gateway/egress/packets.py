@@ -8,7 +8,7 @@ Address = tuple[str, int]
 
 _ICMP = 1
 _TCP = 6
-_HEADER_BYTES = 20  # at least, of IP and of TCP
+_HEADER_BYTES = 20  # the minimum size of an IP or TCP header
 # RFC 792
 _UNREACHABLE = 3
 _HOST = 1

@@ -1,9 +1,9 @@
-"""The egress backend that needs no program: the switch's own kernel ends TCP and UDP in the name of any address, and
-the gateway does the same from the host.
+"""The egress backend that needs no external program.
 
-The default route is a cable whose other end is on the switch too. What arrives there is taken for local, and given to
-two listeners (TPROXY). The first packet of a connection is held back until the host's own `connect` has ended: a port
-that is closed, or silent, is so for a pod too.
+The switch's kernel terminates TCP and UDP for any destination address, and the gateway opens the same connection from
+the host. The default route is a veth pair with both ends on the switch. Packets that arrive there are treated as local,
+and go to two listeners (TPROXY). A SYN is held back until the host's own `connect` has finished. So a port that is
+closed or silent looks the same to a pod.
 """
 
 import asyncio
@@ -19,13 +19,14 @@ from kubette.stdx import nftables as nft
 from kubette.stdx import tasks
 
 FAR_END = "outside0"
-MAC_ADDRESS = "02:6b:00:a8:38:01"  # of both ends: without ARP a packet is sent to its sender's
+# Both ends have this address, because without ARP a packet goes to its sender's MAC address.
+MAC_ADDRESS = "02:6b:00:a8:38:01"
 LISTENER = ("127.0.0.1", 1)
 ROUTING_TABLE = 100
-ADMITTED = 1  # the mark of a first packet that is sent on
-CONNECT_TIMEOUT_S = 30.0  # a client that waits longer repeats its packet, and all begins anew
+ADMITTED = 1  # the mark of a SYN that has been released
+CONNECT_TIMEOUT_S = 30.0  # A client that waits longer retransmits its SYN, which starts a new attempt.
 HANDSHAKE_TIMEOUT_S = 10.0
-CONNECTING_MAX = 1024  # further first packets are lost
+CONNECTING_MAX = 1024  # Further SYNs are dropped.
 _ETH_P_IP = 0x0800
 _IP_ORIGDSTADDR = 20
 _RULE_PRIORITY = 32000  # before the kernel's rule for the main table
@@ -49,7 +50,8 @@ _UNMARKED_SYNS = (
 
 
 def _lay_cable() -> None:
-    # The kernel would find a packet's socket before the cable already, and forwards none that has one.
+    # Otherwise the kernel would look up a packet's socket before the veth pair, and it does not forward a packet that
+    # has a socket.
     network.write_sysctls({"ipv4/ip_early_demux": "0"})
     batch = nft.Batch(uplink.TABLE)
     batch.replace_table()
@@ -75,7 +77,7 @@ def _lay_cable() -> None:
         for index in (near, far):
             netlink.set_hardware_address(index, network.hardware_address(MAC_ADDRESS))
             netlink.set_up(index)
-        # rp_filter lets nothing in by a device without one
+        # rp_filter drops all packets on a device without an address.
         netlink.add_address(far, uplink.ROUTER, 32)
         netlink.add_local_route("0.0.0.0", 0, ROUTING_TABLE)
         netlink.route_by_table(FAR_END, ROUTING_TABLE, _RULE_PRIORITY)
@@ -96,7 +98,7 @@ class _Connections:
         self._host = host
         self._scope = scope
         self._raw = raw
-        # By source and destination: the host's socket and the end of its patience, or None while it connects.
+        # Maps source and destination to the host's socket and its deadline, or to None while it connects.
         self._waiting: dict[tuple[Address, Address], tuple[socket.socket, asyncio.TimerHandle] | None] = {}
 
     async def watch(self, first_packets: socket.socket) -> None:

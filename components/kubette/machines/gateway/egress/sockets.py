@@ -10,10 +10,10 @@ from kubette.machines.gateway.egress.packets import Address
 from kubette.stdx import ip_family, tasks, transports
 
 CHUNK_BYTES = 1 << 16  # more than any datagram
-CONNECTIONS_MAX = 4096  # a listener; the next one is closed
-FLOWS_MAX = 1024  # of datagrams, a listener; the one that was silent longest makes room
+CONNECTIONS_MAX = 4096  # The limit for each listener. Further connections are closed.
+FLOWS_MAX = 1024  # The limit on UDP flows for each listener. The flow that was idle longest is evicted.
 FLOW_IDLE_S = 120.0  # as the kernel's connection tracking
-KEEP_ALIVE_S = 120  # a machine that loses its power says nothing
+KEEP_ALIVE_S = 120  # A machine that loses power does not close its connections.
 ACCEPT_PAUSE_S = 0.1
 
 
@@ -118,7 +118,7 @@ class Flows:
     def __init__(self, host: Host, scope: tasks.Scope) -> None:
         self._host = host
         self._scope = scope
-        # the latest to talk is the last
+        # The most recently active flow comes last.
         self._flows: dict[tuple[Address, Address], tuple[socket.socket, asyncio.Task[None]]] = {}
 
     async def send(self, data: bytes, client: Address, called: Address, target: Address) -> None:
@@ -134,7 +134,8 @@ class Flows:
 
     async def _carry(self, client: Address, called: Address, outside: socket.socket) -> None:
         key = client, called
-        with contextlib.suppress(OSError), outside, bound(socket.SOCK_DGRAM, called) as inside:  # TimeoutError is one
+        # This includes TimeoutError.
+        with contextlib.suppress(OSError), outside, bound(socket.SOCK_DGRAM, called) as inside:
             inside.connect(client)
             while True:
                 async with asyncio.timeout(FLOW_IDLE_S):
@@ -144,6 +145,6 @@ class Flows:
                     inside.send(outside.recv(CHUNK_BYTES))
                 with contextlib.suppress(BlockingIOError):
                     data, sender = inside.recvfrom(CHUNK_BYTES)
-                    if sender == client:  # another one's may have come between bind and connect
+                    if sender == client:  # Another client's datagram may have arrived between bind and connect.
                         outside.send(data)
         del self._flows[key]

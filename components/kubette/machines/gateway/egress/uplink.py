@@ -10,11 +10,11 @@ from kubette.stdx.netlink import Netlink, split_network
 
 DEVICE = "uplink0"
 TABLE = "kubette-way-out"
-# the last numbers are slirp4netns's
+# The last octets are those that slirp4netns uses.
 NETWORK = "169.254.56.0/24"
 ROUTER = "169.254.56.2"
 ADDRESS = "169.254.56.100"
-# What is link-local (a cloud's credentials for the host) is not routed: RFC 3927 §2.7.
+# Link-local addresses are not routed (RFC 3927 §2.7). A cloud serves the host's credentials there.
 KEPT_INSIDE = ("169.254.0.0/16", "0.0.0.0/8")
 
 
@@ -33,7 +33,7 @@ def reset(pod_network: str) -> None:
     """Remove an earlier backend's device, and block the destinations that must not leave the cluster."""
     with netlink() as link:
         link.delete(DEVICE)
-        # The pods of a node that is gone, or hollow, are not elsewhere.
+        # Traffic for the pods of a removed or hollow node must not leave the cluster.
         for destination in (*ip_family.listed(pod_network), *KEPT_INSIDE):
             link.add_unreachable_route(*split_network(destination))
 
@@ -47,7 +47,7 @@ def route_by_tap() -> None:
     batch.commit()
     with netlink() as link:
         index = socket.if_nametoindex(DEVICE)
-        # the program's own addresses may stand for the host: no route leads to them
+        # The backend's own addresses may stand for the host, so they get no route.
         link.add_address(index, ADDRESS, 32)
         link.set_up(index)
         link.add_route("0.0.0.0", 0, index, ROUTER, is_on_link=True)

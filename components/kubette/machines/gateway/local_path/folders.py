@@ -1,6 +1,6 @@
 """Makes and removes directories on a machine's disk, from outside the machine.
 
-The machine's root may put links anywhere, also to what is the host's: no part of a path is followed if it is one.
+Root on the machine can create symlinks that point to the host's files, so no symlink in a path is followed.
 """
 
 import contextlib
@@ -12,7 +12,7 @@ from pathlib import Path
 from kubette.machines import layout, spec
 from kubette.stdx import tree_removal
 
-MODE = 0o777  # whatever user a pod runs as
+MODE = 0o777  # A pod may run as any user.
 
 
 def on_host(cluster_dir: layout.Layout, cluster: spec.Cluster, machine: spec.Machine, base: str) -> tuple[Path, str]:

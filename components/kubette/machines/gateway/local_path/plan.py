@@ -14,8 +14,8 @@ PROVISIONER = "rancher.io/local-path"
 DEFAULT_CLASS = "standard"
 SELECTED_NODE = "local.path.provisioner/selected-node"
 HOSTNAME = "kubernetes.io/hostname"
-# Upstream's word for "its files are still there" (KEP-2644): a volume that somebody deletes before its claim would else
-# leave them behind.
+# Upstream's finalizer for a volume whose files still exist (KEP-2644). Without it, a volume that is deleted before its
+# claim would leave its files behind.
 FINALIZER = "external-provisioner.volume.kubernetes.io/finalizer"
 
 _EVERY_NODE: k8s.NodeSelectorRequirement = {"key": HOSTNAME, "operator": "Exists"}
@@ -43,7 +43,10 @@ def volume_name(claim: k8s.PersistentVolumeClaim) -> str:
 
 
 def _settings_for(claim: k8s.PersistentVolumeClaim, settings: Settings) -> Settings:
-    """Upstream refuses a claim for several nodes unless it has a shared path. Ours gets SHARED_VOLUMES."""
+    """Return a claim's settings.
+
+    Upstream refuses a multi-node claim without a shared path, but we use SHARED_VOLUMES.
+    """
     is_for_one_node = all(mode in _OF_ONE_NODE for mode in claim["spec"].get("accessModes") or ())
     return settings if is_for_one_node or settings.shared_path else Settings(shared_path=spec.SHARED_VOLUMES)
 
@@ -163,7 +166,7 @@ def is_provided(volume: k8s.PersistentVolume | None) -> bool:
 
 
 def is_to_go(volume: k8s.PersistentVolume) -> bool:
-    """Return whether nobody needs a volume of ours any more, and its policy says that its data then goes too."""
+    """Return whether a volume of ours is no longer needed, and its reclaim policy says to delete its data."""
     return (
         is_provided(volume)
         and not (meta.is_being_deleted(volume) and FINALIZER not in meta.finalizers(volume))

@@ -32,7 +32,7 @@ class Provisioner:
         self._client = client
         self._layout = cluster_dir
         self._cluster = cluster
-        # As the names of upstream's pods go: provisioner, host, and one for this run.
+        # As in upstream's pods, the name consists of the provisioner, the host and an ID for this run.
         self._recorder = events.Recorder(client, f"{plan.PROVISIONER}_local-path-provisioner_{uuid.uuid4()}")
         self._factory = InformerFactory(client)
         self._claims = self._factory.informer(resources.PERSISTENTVOLUMECLAIMS)
@@ -75,7 +75,7 @@ class Provisioner:
 
     async def _provision(self, claim: k8s.PersistentVolumeClaim) -> None:
         if self._volumes.get(plan.volume_name(claim)) is not None:
-            return  # The binder's turn.
+            return  # The binder takes over from here.
         storage_class = await self._find(resources.STORAGECLASSES, volumes.class_of(claim))
         if (
             storage_class is None
@@ -147,7 +147,7 @@ class Provisioner:
     async def _delete(self, volume: k8s.PersistentVolume) -> None:
         now = await self._find(resources.PERSISTENTVOLUMES, meta.name(volume))
         if now is None or meta.uid(now) != meta.uid(volume) or not plan.is_to_go(now):
-            return  # Data hangs on it: the cache was behind.
+            return  # The cache was stale, and acting on it could lose data.
         try:
             wanted = settings.of_class(await self._config_map(), now["spec"].get("storageClassName") or "")
             await self._on_disks(folders.remove, now, wanted)

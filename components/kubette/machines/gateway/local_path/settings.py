@@ -11,7 +11,7 @@ from kubette.stdx.mappings import get_in
 
 NAMESPACE = "local-path-storage"
 CONFIG_MAP = "local-path-config"
-BASE = "/var/local-path-provisioner"  # kind's
+BASE = "/var/local-path-provisioner"  # the same path as in kind
 OTHER_NODES = "DEFAULT_PATH_FOR_NON_LISTED_NODES"
 
 _OF_A_CLASS = {"nodePathMap": [{"node": str, "paths": [str]}], "sharedFileSystemPath": str}

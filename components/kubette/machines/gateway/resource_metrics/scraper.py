@@ -14,8 +14,8 @@ from kubette.stdx.clock import Clock
 
 log = logs.logger(__name__)
 
-FRESH_S = 5.0  # for this long an outcome is told again, a failure too
-# an older reading says little of now: two new ones are taken
+FRESH_S = 5.0  # A result is cached for this long, even a failure.
+# A reading older than the maximum says little about the present, so two new ones are taken.
 WINDOW_S_MIN = 1.0
 WINDOW_S_MAX = 50.0
 NODES_AT_ONCE = 32  # each costs the API server two connections

@@ -48,7 +48,7 @@ class MetricsServer:
     async def _describe(self, request: web.Request) -> web.Response:
         """Serve discovery without authentication. It holds no secret, and must work without a front proxy too."""
         if self._certificates.context.verify_mode == ssl.CERT_NONE:
-            # The watch may still be backing off from before there was an API server, and this answer makes the API
+            # The watch may still be backing off from before there was an API server, and this response makes the API
             # available.
             with contextlib.suppress(*FAILURES):
                 self._certificates.replace([await self._client.get(resources.CONFIGMAPS, NAMESPACE, CONFIG_MAP)])

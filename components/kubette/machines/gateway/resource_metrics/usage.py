@@ -7,11 +7,11 @@ from kubette.apimachinery.objects import Object
 from kubette.apimachinery.quantity import Quantity
 from kubette.component_base.cli.flags import format_duration
 
-STAMP_ERROR_S = 2.0  # between two times that are told in whole seconds
+STAMP_ERROR_S = 2.0  # the possible error between two timestamps in whole seconds
 
 
 class Reading(NamedTuple):
-    """An answer of /stats/summary, and the monotonic time when it came; `lead_s` is the cluster clock's then."""
+    """A response from /stats/summary with its monotonic arrival time. `lead_s` is the cluster clock's lead then."""
 
     at: float
     summary: Object
@@ -29,7 +29,7 @@ def between(first: Reading, last: Reading) -> Usage:
     """Return the usage between two readings. A pod is left out until all its containers are in both."""
     window_s = last.at - first.at
     node = last.summary["node"]
-    has_true_stamps = first.lead_s == last.lead_s  # processors know nothing of the cluster's clock
+    has_true_stamps = first.lead_s == last.lead_s  # CPU time does not follow the cluster's clock.
     used = _used(first.summary["node"], node, window_s, has_true_stamps)
     if used is None:
         return Usage(None, {})
@@ -61,8 +61,8 @@ def _used(first: Object, last: Object, window_s: float, has_true_stamps: bool) -
         memory = last["memory"]["workingSetBytes"]
     except KeyError:  # every field of a summary is optional
         return None
-    if spent < 0:  # it was started again
+    if spent < 0:  # It has restarted.
         return None
-    # Upstream's kubelet answers with what it has measured some seconds ago.
+    # Upstream's kubelet returns measurements that are some seconds old.
     seconds = told_s if has_true_stamps and told_s > 0 and abs(told_s - window_s) > STAMP_ERROR_S else window_s
     return {"cpu": str(Quantity(int(spent / seconds))), "memory": str(quantity.of(memory, quantity.BINARY_SI))}
