@@ -80,7 +80,10 @@ def unreadable_clusters(home: Path) -> list[str]:
 
 
 def _shortage_behind(error: BaseException) -> OSError | None:
-    """Code that catches OSError often takes it for something else, such as a server that is not running."""
+    """Return the resource shortage in an error's chain, if there is one.
+
+    Code that catches OSError often takes it for something else, such as a server that is not running.
+    """
     for _ in range(CHAIN_LENGTH_MAX):
         if isinstance(error, OSError) and error.errno in os_errors.SHORTAGES:
             return error
@@ -92,7 +95,7 @@ def _shortage_behind(error: BaseException) -> OSError | None:
 
 
 def _reworded(error: Exception, message: str) -> CommandError:
-    """A CommandError keeps its class, because callers of the library catch it by that."""
+    """Return the error with a new message. A CommandError keeps its class, by which the library's callers catch it."""
     if isinstance(error, PhaseError):
         reworded: CommandError = PhaseError(error.component, message, [], error.killed)
     elif isinstance(error, CommandError) and type(error).__init__ is CommandError.__init__:

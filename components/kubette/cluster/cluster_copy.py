@@ -19,7 +19,7 @@ from kubette.machines.supervision import image_users
 from kubette.oci import index, layers, store, store_protocol
 from kubette.stdx import files, system_errors
 
-# the rest is made at each start, or is the original's own past: its logs, backups and faults
+# Everything else is recreated at each start, or is the original's own history: its logs, backups and faults.
 COPIED = ("machines", "clock", "shared-volumes")
 
 
@@ -41,7 +41,7 @@ class Copy(Operation):
 
 
 def resume(cluster_dir: layout.Layout, machines: list[str]) -> None:
-    """The copying process resumes the machines itself, unless it is killed too."""
+    """Resume the machines that are still paused. The copying process does that itself, unless it is killed too."""
     for name in set(machines) & set(machines_in(cluster_dir, "paused")):
         with client.Control(cluster_dir) as control:
             control.call("ResumeMachine", name=name)

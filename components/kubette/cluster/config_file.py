@@ -86,7 +86,7 @@ def _settings(document: dict[Any, Any], name: str | None, directory: str, warn: 
 
 
 def _without_nulls(document: dict[Any, Any]) -> dict[Any, Any]:
-    """A key without a value is what remains when its lines are commented out."""
+    """Drop the keys without a value, which remain when a user comments out their lines."""
     result = {key: value for key, value in document.items() if value is not None}
     if isinstance(result.get("machines"), list):
         result["machines"] = [_without_nulls(one) if isinstance(one, dict) else one for one in result["machines"]]
@@ -94,7 +94,7 @@ def _without_nulls(document: dict[Any, Any]) -> dict[Any, Any]:
 
 
 def _anchor_paths(settings: dict[str, Any], directory: str) -> None:
-    """A relative path starts at the file's directory, so that the file means the same from anywhere."""
+    """Resolve relative paths against the file's directory, so that the file means the same from anywhere."""
     for owner in (settings, *settings.get("machines", ())):
         if "mounts" in owner:
             owner["mounts"] = machine_config.normalized_mounts(owner["mounts"], directory)

@@ -74,7 +74,7 @@ def explain(cluster_dir: layout.Layout, cluster: spec.Cluster, error: PhaseError
 
 
 def has_failed(lines: list[str]) -> bool:
-    """Return whether init said so of a unit in the last lines of its journal."""
+    """Return whether these last lines of a unit's journal have a failure message from init."""
     return any(
         re.search(
             r" systemd\[1\]: \S+: (Failed with result|Scheduled restart job)| systemd\[1\]: Failed to start ", line

@@ -45,7 +45,7 @@ def _run(program: str, words: Sequence[str]) -> int:
 
 
 def _saved_help(path: str) -> str:
-    """Return nothing if the file is missing, or older than this installation."""
+    """Return the saved help, or an empty string if the file is missing or older than this installation."""
     try:
         with open(path, encoding="utf-8") as file:
             is_current = os.fstat(file.fileno()).st_mtime > os.stat(__file__).st_ctime

@@ -25,7 +25,7 @@ def explained(error: Exception, cluster_name: str = "") -> ClusterError:
 
 
 def _flush_or_drop_output() -> None:
-    """The interpreter would otherwise try again when it exits, and print an exception of its own."""
+    """Flush the output or discard it. Otherwise the interpreter would try again at exit, and print an exception."""
     try:
         print(end="", flush=True)
     except OSError:

@@ -17,7 +17,7 @@ from kubette.machines.isolation import namespaces
 from kubette.stdx import system_errors
 
 SPACE_BYTES_MIN = 200 << 20
-MACHINE_BYTES_MIN = 50 << 20  # less than any idle machine takes: what is refused could not have started
+MACHINE_BYTES_MIN = 50 << 20  # Any idle machine needs more, so a refused cluster could not have started.
 OPEN_FILES_MIN = 256  # The API server of an idle cluster has a connection for each watch.
 HOST_ADDRESS = "127.0.0.1"
 LISTEN_BACKLOG = 1024
@@ -25,7 +25,7 @@ PORTS_TRIED_MAX = 100
 
 
 def check_folder(folder: Path) -> None:
-    """The state's directory can be written and there is room for a cluster."""
+    """Check that the state directory is writable and has room for a cluster."""
     causes.check_disk(folder)
     try:
         folder.mkdir(parents=True, exist_ok=True, mode=0o700)
@@ -65,7 +65,7 @@ def check_memory(machines: int) -> None:
 
 
 def prepare_mounts(cluster: spec.Cluster) -> None:
-    """The source of every mount exists, or is created where the mount asks for that."""
+    """Check that the source of every mount exists, or create it if the mount asks for that."""
     mounts = list(cluster.mounts)
     for machine in cluster.machines:
         mounts += machine.mounts
@@ -81,7 +81,7 @@ def prepare_mounts(cluster: spec.Cluster) -> None:
 
 
 def check_rights() -> None:
-    """This user may make machines here."""
+    """Check that this user may create machines on this host."""
     causes.check_open_files(OPEN_FILES_MIN)
     refusal = namespaces.probe()
     if refusal:
@@ -144,7 +144,7 @@ def _listen(port: int, address: str) -> socket.socket:
 
 
 def _may_be_of_another_cluster(port: int, name: str) -> bool:
-    """A cluster that is starting at this moment holds its port before it has written the number down."""
+    """Return whether another cluster may hold the port. A starting cluster holds its port before it records it."""
     others = [layout.Layout(root) for root in layout.home().glob("[!.]*") if root.name != name]
     others = [other for other in others if ownership.is_ours(other.root)]
     # The locks come first, because a cluster that gives up its lock meanwhile is running by then.

@@ -49,7 +49,7 @@ class _Temporary:
 
 @dataclass
 class Load(Operation):
-    """An image enters the store's index in one write, so an interruption leaves at most layers that nothing uses."""
+    """Loads images. Each enters the store's index in one write, so an interruption leaves at most unused layers."""
 
     label: str
     work: Callable[[], Iterable[Loaded]] = field(default=tuple, metadata=TRANSIENT)

@@ -161,7 +161,7 @@ def release_of(image: str) -> str:
 
 
 def _without_empty(value: Any) -> Any:
-    """To kind, a key without a value is the same as no key."""
+    """Drop the keys without a value, which kind treats as absent."""
     if isinstance(value, Mapping):
         return {key: _without_empty(item) for key, item in value.items() if item is not None}
     return [_without_empty(item) for item in value] if isinstance(value, list) else value
@@ -201,7 +201,7 @@ def _networking(given: Mapping[str, Any]) -> dict[str, Any]:
 
 
 def _widened(network: str, warn: Warn) -> str:
-    """A CNI plugin with its own IPAM can share one /64 among all nodes, but here each node needs a range of its own."""
+    """Widen a /64 to a /56. A CNI plugin with its own IPAM can share one /64, but here each node needs its own."""
     if not network.endswith("/64"):
         return network
     warn(f"the pod network {network} is widened to a /56, because each node takes a /64")
@@ -221,7 +221,7 @@ def _publish_api(machine: dict[str, Any], text: str, port: int, warn: Warn) -> N
 
 
 def _drop_cloud_provider(owners: Sequence[Mapping[str, Any]], warn: Warn) -> None:
-    """Files have this flag of the kubelet for cloud-provider-kind, whose work the gateway does."""
+    """Drop the kubelet's cloud-provider flag. It is meant for cloud-provider-kind, whose work the gateway does."""
     is_dropped = False
     for owner in owners:
         for patch in owner["kubeadm_patches"]:
@@ -275,12 +275,12 @@ def _mount(given: Mapping[str, Any], path: str) -> str:
 
 
 def _loopback(networking: Mapping[str, Any]) -> str:
-    """kind's default addresses are of IPv6 only if the cluster has no IPv4 (generatePortMappings)."""
+    """Return the default address. As in kind's generatePortMappings, it is IPv6 only if the cluster has no IPv4."""
     return "::1" if networking.get("ip_family") == "ipv6" else LOOPBACK
 
 
 def _port(given: Mapping[str, Any], path: str, loopback: str) -> str:
-    """Unlike kind's, a port without a `listenAddress` is not open to other computers."""
+    """Convert a port mapping. Unlike in kind, a port without a `listenAddress` is not open to other computers."""
     protocol = given.get("protocol", "").upper() or "TCP"
     if protocol not in ("TCP", "UDP"):
         _refuse(f"{path}.protocol", protocol, "only TCP and UDP are forwarded")
@@ -324,7 +324,7 @@ def _load(text: str, path: str, expected: type) -> list[Any]:
 
 
 def _keep_own_patches(machine: dict[str, Any], is_first: bool) -> None:
-    """kind runs `kubeadm init` on the first control plane and `join` on the others. Each reads only its documents."""
+    """Keep only the patches that apply. kind runs `kubeadm init` on the first control plane and `join` elsewhere."""
     patches = [patch for patch in machine["kubeadm_patches"] if (patch.get("kind") != "JoinConfiguration") == is_first]
     machine["kubeadm_patches"] = patches
     for patch in patches:

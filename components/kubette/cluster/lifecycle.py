@@ -183,7 +183,7 @@ def _boot_again(
 
 
 def _hollow_config(config: ClusterConfig) -> str:
-    """The command that finishes a boot may run in another directory."""
+    """Return the absolute path of `hollow_config`. The command that finishes a boot may run in another directory."""
     return config.hollow_config and os.path.abspath(config.hollow_config)
 
 

@@ -24,7 +24,7 @@ def announce(cluster_dir: layout.Layout) -> None:
 
 
 def _update_etcd_servers(cluster_dir: layout.Layout, cluster: spec.Cluster) -> None:
-    """An API server keeps working with its own member, so this need not take effect before its next start."""
+    """Update each API server's list of etcd servers for its next start. Until then, its own member is enough."""
     for machine in cluster.control_planes:
         made = hard_way_files.Tree()
         hard_way_files.add_api_server_environment(made, machine, cluster.control_planes)
@@ -32,7 +32,7 @@ def _update_etcd_servers(cluster_dir: layout.Layout, cluster: spec.Cluster) -> N
 
 
 def _update_hosts(cluster_dir: layout.Layout, machine: spec.Machine, before: spec.Cluster, after: spec.Cluster) -> None:
-    """The lines that the user has added, changed or removed stay as they are."""
+    """Update /etc/hosts, and preserve the lines that the user has added, changed or removed."""
     path = cluster_dir.machine_root(machine.name) / "etc/hosts"
     if path.is_symlink() or not path.is_file():
         return

@@ -12,7 +12,7 @@ from kubette.machines.supervision import power
 
 
 class Switch(NamedTuple):
-    method: str  # of the supervisor
+    method: str  # the supervisor's method
     done: str
 
 
@@ -64,7 +64,7 @@ def wait_ready(cluster_dir: layout.Layout, name: str, progress: Progress) -> Non
 
 
 def _can_be_ready(cluster: spec.Cluster, machine: spec.Machine, running: Collection[str]) -> bool:
-    """A user who starts the machines one by one must not wait for an API whose machines are still off."""
+    """Return whether a node can become Ready. A user who starts machines one by one must not wait for the API."""
     is_node = machine.name in cluster.joined and machine in cluster.staying and not machine.found.is_reset
     members = cluster.etcd_members
     has_quorum = sum(member.name in running for member in members) > len(members) // 2

@@ -63,7 +63,7 @@ class AddMachines(Operation):
         return self.must_finish
 
     def loss(self) -> str:
-        """Pods and volumes come to a machine as soon as it has a Node, whether or not a command waits for that."""
+        """Return what a rollback would lose. A machine can get pods and volumes as soon as it has a Node."""
         cluster = self.cluster_dir.load()
         machines = [m for m in cluster.staying if m.name in self.names] if self.done else []
         if not cluster.by_hand and self.cluster_dir.is_running():

@@ -1,4 +1,4 @@
-"""Progress as kind shows it: one line a phase, with its time."""
+"""Progress as kind shows it: one line for each phase, with its time."""
 
 import sys
 import time

@@ -6,10 +6,10 @@ TAKES_AWAY = ("stop", "kill", "pause")  # a machine that is rebooted comes back 
 
 
 def refusal(verb: str, machine: str, members: Sequence[str], serving: Collection[str]) -> str:
-    """Why `verb` must not be done without being forced; empty when it may.
+    """Return why `verb` is refused unless it is forced, or an empty string.
 
-    `members` are the machines of etcd's members, `serving` those on which it runs now. What is lost already cannot be
-    lost again.
+    `members` are the machines of etcd's members, and `serving` are those on which etcd runs now. Nothing is refused if
+    the quorum is already lost.
     """
     alive = [name for name in members if name in serving]
     needed = len(members) // 2 + 1

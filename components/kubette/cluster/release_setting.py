@@ -21,7 +21,7 @@ def is_given(setting: str) -> bool:
 
 
 def as_text(value: object) -> object:
-    """Without quotes, YAML and Python read 1.30 as the number 1.3. Every line that we know has two digits."""
+    """Turn a number back into a version. An unquoted 1.30 is read as 1.3, and every known minor has two digits."""
     return f"{value:.2f}" if isinstance(value, float) and round(value, 2) == value else value
 
 
@@ -48,5 +48,5 @@ def resolved(setting: str) -> str:
 
 
 def allows(setting: str, release: str) -> bool:
-    """A line allows any of its patches, so the same flag still starts a cluster after a newer patch has appeared."""
+    """Return whether a setting allows a release. A line allows all its patches, so a new patch breaks no command."""
     return setting in (release, releases.parse(release).line)

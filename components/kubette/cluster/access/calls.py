@@ -41,5 +41,5 @@ class Programs:
             return subprocess.run(words, stdout=sys.stdout, stderr=sys.stderr, check=False).returncode
         module, _, function = self._entry_points[os.path.basename(words[0])].partition(":")
         main = getattr(importlib.import_module(module), function)
-        sys.argv = list(words)  # a program knows by its name which release it is of
+        sys.argv = list(words)  # A program finds its release by its own name.
         return int(main(words[1:]))

@@ -14,7 +14,7 @@ from kubette.machines.isolation import namespaces, network
 from kubette.stdx.netlink import Netlink
 
 _PORT = "host0"  # the bridge's end of the link to the host
-_HOST_NUMBER = 2  # of the host's address in each of the machines' networks
+_HOST_NUMBER = 2  # the number of the host's address in each of the machines' networks
 
 
 def switch_of(supervisor_pid: int) -> str:

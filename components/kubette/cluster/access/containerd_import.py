@@ -1,6 +1,6 @@
 """`kubette load` where the machines run containerd, each with a store of its own: `ctr images import` on all of them.
 
-The image is packed anew for it, since ctr reads fewer forms than we do and cannot give another name.
+The image is repacked first, because ctr reads fewer formats than we do and cannot rename an image.
 """
 
 import json

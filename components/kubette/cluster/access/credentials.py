@@ -40,7 +40,7 @@ def is_issued_by(certificate: x509.Certificate, authority: x509.Certificate) -> 
 
 
 def _is_chained(chain: Sequence[x509.Certificate], authorities: Sequence[x509.Certificate]) -> bool:
-    """A chain may go on with intermediate CAs, and any of them may be the one that a trusted CA has signed."""
+    """Return whether a trusted CA has signed any certificate of the chain, which may include intermediate CAs."""
     return any(is_issued_by(certificate, authority) for certificate in chain for authority in authorities)
 
 

@@ -71,14 +71,14 @@ def _name(image: str) -> reference.Reference | None:
 
 
 def _argument(image: str, name: reference.Reference | None) -> str:
-    """Without a tag, `docker save` would save every tag of the repository."""
+    """Return the image's name for `docker save`, which would save every tag of the repository if none were given."""
     if name is None or name.digest or image.endswith(f":{name.tag}"):
         return image
     return f"{image}:{name.tag}"
 
 
 def _saved_by_launcher(engine: str, image: str, argument: str) -> IO[bytes]:
-    """The engine is outside the container in which we run."""
+    """Ask the launcher to save an image, because the engine is outside the container in which we run."""
     answer = launcher.ask("save", f"{engine} {argument}")
     if answer.has_failed:
         raise SaveError(engine, image, answer.output.strip())

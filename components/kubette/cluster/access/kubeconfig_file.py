@@ -135,7 +135,7 @@ def ca_certificate(config: dict[str, Any]) -> bytes:
 
 
 def read(path: Path) -> dict[str, Any]:
-    """A missing or empty file is an empty configuration. Raises CommandError for one we would destroy by writing it."""
+    """Read a kubeconfig, which may be missing or empty. Raises CommandError for one that writing would destroy."""
     try:
         config = go_yaml.load(input_files.read(path))
     except FileNotFoundError:

@@ -1,4 +1,4 @@
-"""Decides whose the entries of a kubeconfig are.
+"""Decides who owns the entries of a kubeconfig.
 
 Our cluster entry has an extension, the mark, with the cluster's directory and digests of what we wrote. The digests
 are needed because `kubectl config` keeps extensions when a user puts other credentials under the same name.
@@ -31,7 +31,7 @@ _ADMINISTRATORS = (
 
 @dataclass(frozen=True, slots=True)
 class Verdict:
-    """Says whose the entries of one name are."""
+    """Says who owns the entries of one name."""
 
     own: tuple[str, ...]  # These kinds of entry provably belong to the cluster.
     foreign: tuple[str, ...]  # These belong to somebody else. Any others are left over from a deleted cluster.

@@ -110,7 +110,7 @@ def changing_ports() -> Iterator[None]:
 
 
 def publish(port: int, protocol: str = "TCP", substitute: int = 0) -> None:
-    """Make a port of the container answer on the loopback of the user's computer, if need be under another number."""
+    """Publish a port of the container on the loopback of the user's computer, under another number if necessary."""
     if not is_present():
         return
     name = f"{port}/{protocol.lower()}"

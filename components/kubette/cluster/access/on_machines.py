@@ -14,8 +14,8 @@ from kubette.machines import client, layout, spec
 from kubette.machines.isolation import enter
 from kubette.stdx.clock import SYSTEM_CLOCK
 
-OUTPUT_BYTES_MAX = 16 << 20  # of one command; more is cut off
-TIMED_OUT = 124  # timeout(1)'s own
+OUTPUT_BYTES_MAX = 16 << 20  # The limit for one command. Further output is cut off.
+TIMED_OUT = 124  # the exit code of timeout(1)
 
 
 @dataclass(frozen=True, slots=True)

@@ -15,7 +15,7 @@ from kubette.stdx.clock import SYSTEM_CLOCK
 from kubette.stdx.clock_setting import Setting
 
 LEAD_S_MAX = 100 * YEAR_S  # etcd and CRI count nanoseconds in 63 bits, which end in 2262
-SKEW_S_MAX = 30 * YEAR_S  # and begin in 1970
+SKEW_S_MAX = 30 * YEAR_S  # Their timestamps begin in 1970.
 SPEED_MAX = 1000.0
 
 

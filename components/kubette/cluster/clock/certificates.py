@@ -1,8 +1,8 @@
-"""The certificates on a cluster's machines that have ended by its clock, and their renewal from outside.
+"""Renews, from the host, the certificates on a cluster's machines that have expired by its clock.
 
-On a running cluster renewal is the administrator's job. One that is down could not be started for it, and its time
-cannot be turned back: so `kubette up` renews. A certificate stands in a file as PEM, or in a kubeconfig as PEM in
-base64; each is replaced where it stands, and keeps its key.
+On a running cluster, renewal is the administrator's job. A stopped cluster could not start with expired certificates,
+and its clock cannot be turned back, so `kubette up` renews them. A certificate is stored as PEM in a file, or as
+base64-encoded PEM in a kubeconfig. Each is replaced in place, and keeps its key.
 """
 
 import base64
@@ -66,8 +66,8 @@ def renew(cluster_dir: layout.Layout, cluster: spec.Cluster) -> int:
         due = [each for each in family if each in expired]
         key = _key_of(authority, contents) if due else None
         if due and key is None and cluster.style == "systemd" and _is_of_hard_way(authority):
-            # Its key was thrown away when it had signed: it gets another, and so all of its certificates have to be
-            # signed again.
+            # This CA's key was discarded after signing. It gets a new key, so all its certificates must be signed
+            # again.
             key = pki.new_keys(1)[0]
             due = family
         if key is not None:
@@ -94,7 +94,7 @@ def _files(cluster_dir: layout.Layout, cluster: spec.Cluster) -> dict[Path, byte
         with contextlib.suppress(OSError):
             paths.append((root / KUBELETS).with_name((root / KUBELETS).readlink().name))
         for path in paths:
-            with contextlib.suppress(OSError, RuntimeError):  # the latter: links in a circle
+            with contextlib.suppress(OSError, RuntimeError):  # RuntimeError means a symlink loop.
                 if path.resolve() == path and path.is_file():
                     contents[path] = input_files.read(path)
     return contents

@@ -9,7 +9,7 @@ from kubette.stdx import polling
 
 CERTIFICATES = "var/lib/kubelet/pki"
 CURRENT = "kubelet-client-current.pem"
-RENEWED_BY = 0.91  # of a certificate's life: a kubelet takes a moment between 70 and 90 %
+RENEWED_BY = 0.91  # A share of the certificate's lifetime. A kubelet renews at some point between 70 and 90 %.
 PATIENCE_S = 20.0
 LOOK_S = 0.05
 

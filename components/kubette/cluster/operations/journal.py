@@ -54,7 +54,7 @@ def path(cluster_dir: layout.Layout) -> Path:
 
 
 def read(cluster_dir: layout.Layout) -> list[Entry]:
-    """A damaged file lists one unknown operation, so that the cluster can still be stopped and purged."""
+    """Read the journal. A damaged file gives one unknown operation, so the cluster can still be stopped and purged."""
     try:
         entries = [_entry(fields) for fields in json.loads(path(cluster_dir).read_bytes() or b"[]")]
     except (FileNotFoundError, NotADirectoryError):
@@ -97,7 +97,7 @@ def _former_restore(cluster_dir: layout.Layout) -> list[Entry]:
 
 
 def _former_changes(cluster_dir: layout.Layout) -> list[Entry]:
-    """Format 1 had no journal. Its `cluster.json` shows what was interrupted."""
+    """Derive the interrupted operations from `cluster.json`, because format 1 had no journal."""
     try:
         cluster = cluster_dir.load()
     except spec.SpecError:

@@ -90,7 +90,7 @@ class Session:
                     self.rolled_back.append(operation)
 
     def recover_or_warn(self, available: Needs = Needs.API) -> None:
-        """An operation that is stuck must not keep a cluster from starting, stopping or being deleted."""
+        """Recover, but only warn of a failure. A stuck operation must not block a start, a stop or a deletion."""
         try:
             self.recover(available)
         except ClusterError as error:

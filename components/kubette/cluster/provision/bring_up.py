@@ -252,7 +252,7 @@ class BringUp:
             if status["state"] == "running":
                 name = status["name"]
                 self._pids[name] = status["pid"]
-                # The machine's own clock counts, because its leases tell that time.
+                # The machine's own clock counts, because its leases use that time.
                 self._started[name] = clocks.read(self._cluster_dir, name).wall_at(status["startedAt"])
         if late := sorted(names - self._pids.keys()):
             raise PhaseError("machine", f'machine "{late[0]}" is not running; "kubette status" shows its state', [])
@@ -383,7 +383,7 @@ class BringUp:
         self._remember(joined=tuple(m.name for m in self.cluster.machines if m.name in joined))
 
     def _make_secrets_known(self, batch: Batch, machines: Sequence[spec.Machine]) -> None:
-        """Unless this run did `kubeadm init`, the cluster does not know its token and its certificate key yet."""
+        """Register this run's token and certificate key with the cluster, unless its `kubeadm init` has done so."""
         if self._token_is_known:
             return
         sponsor = self._sponsor()
@@ -400,7 +400,7 @@ class BringUp:
             (self._cluster_dir.machine_root(sponsor.name) / UPLOAD_CONFIG).unlink(missing_ok=True)
 
     def _token_ttl_s(self, sponsor: spec.Machine) -> int:
-        """The sponsor computes the token's end, but any control plane may judge it, and their clocks may differ."""
+        """Return a token TTL that allows for clock skew. The sponsor sets the expiry, but any server may check it."""
         latest = max(clocks.now(self._cluster_dir, server.name) for server in self.cluster.servers)
         return TOKEN_TTL_S + round(latest - clocks.now(self._cluster_dir, sponsor.name))
 

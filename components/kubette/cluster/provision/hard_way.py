@@ -1,9 +1,9 @@
 """The phases of `kubette up --style systemd`: the cluster that kubeadm would make, set up "the hard way", where every
 process is a unit.
 
-What a reader of "Kubernetes The Hard Way" types is written on the machines before they have power (`hard_way_files`);
-then a first boot is a boot like any other: PID 1 starts the enabled units. Only the objects that live in the API are
-made when it answers.
+The files that a reader of "Kubernetes The Hard Way" would create are written before the machines boot
+(`hard_way_files`). So the first boot is like any other: PID 1 starts the enabled units. Only the API objects are
+created later, once the API server responds.
 """
 
 import asyncio
@@ -80,7 +80,7 @@ class HardWay(BringUp):
     def _admit(
         self, machines: Sequence[spec.Machine], meanwhile: Callable[[], None], joined: Callable[[spec.Machine], None]
     ) -> None:
-        """The kubelets register by themselves. A control plane's etcd starts once it has been made a member."""
+        """Join the machines. Kubelets register themselves, and a control plane's etcd starts once it is a member."""
         meanwhile()
         with self._progress.phase(f"Joining: {', '.join(m.name for m in machines)}"):
             for machine in machines:

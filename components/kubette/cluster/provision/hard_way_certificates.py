@@ -1,9 +1,9 @@
-"""Certificates of a cluster set up "the hard way": which there are, and their making.
+"""Lists and issues the certificates of a cluster that is set up "the hard way".
 
 Subjects and uses are those of "Kubernetes The Hard Way": one certificate for all API servers, which is also what they
-show to kubelets (as the user `kubernetes`), one for all kube-proxies, one for each kubelet. Unlike there etcd has a CA
-of its own: with the cluster's, every kubelet's certificate would open etcd. And there is a front proxy, for aggregated
-APIs.
+show to kubelets (as the user `kubernetes`), one for all kube-proxies, one for each kubelet. Unlike in that guide, etcd
+has its own CA, because with the cluster's CA every kubelet's certificate would give access to etcd. There is also a
+front proxy, for aggregated APIs.
 """
 
 import datetime

@@ -1,7 +1,7 @@
-"""Pure: what stands on the machines of a cluster set up "the hard way": units, certificates, kubeconfigs and
+"""Pure: the files on the machines of a cluster set up "the hard way": units, certificates, kubeconfigs and
 configurations, by path.
 
-The unit files (`systemd/hard-way/`) are the same on every machine. What differs stands beside each in a drop-in
+The unit files (`systemd/hard-way/`) are the same on every machine. Each machine's own settings are in a drop-in
 `10-machine.conf`, so that `systemctl cat` shows both.
 """
 
@@ -173,7 +173,7 @@ def _node(made: Tree, cluster: spec.Cluster, machine: spec.Machine, pairs: Pairs
 
 
 def encryption_configuration(key: bytes) -> dict[str, object]:
-    """Secrets are encrypted in etcd; those that were written before are still read."""
+    """Return the configuration that encrypts Secrets in etcd. Those that were written earlier can still be read."""
     keys = [{"name": "key1", "secret": base64.b64encode(key).decode()}]
     providers = [{"aescbc": {"keys": keys}}, {"identity": {}}]
     return {
@@ -221,7 +221,7 @@ def kubelet_configuration(cluster: spec.Cluster, machine: spec.Machine) -> dict[
 
 
 def proxy_configuration(cluster: spec.Cluster) -> dict[str, object]:
-    """By default the mode is left to kube-proxy: iptables where the machine has that program."""
+    """Return kube-proxy's configuration. By default it chooses its mode, which is iptables if that program exists."""
     return {
         "kind": "KubeProxyConfiguration",
         "apiVersion": "kubeproxy.config.k8s.io/v1alpha1",

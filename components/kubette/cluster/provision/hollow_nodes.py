@@ -30,11 +30,11 @@ from kubette.stdx.tasks import Scope
 
 NAME = "hollow-nodes"
 USER = f"kubette:{NAME}"
-STALL_S = 180.0  # without one more node
+STALL_S = 180.0  # the longest wait for one more node
 _FOLDER = f"etc/{NAME}"
 _UNIT = f"{hard_way_files.UNITS_DIRECTORY}/{NAME}.service"
 _NOT_YET = ("node.kubernetes.io/not-ready", "node.kubernetes.io/unreachable")
-# They are of use only where they really run.
+# These add-ons are useful only on real machines.
 _ADDONS: dict[str, resources.Resource] = {"coredns": resources.DEPLOYMENTS, "kube-proxy": resources.DAEMONSETS}
 _ON_MACHINES = {"nodeSelectorTerms": [{"matchExpressions": [{"key": hollow_nodes.LABEL, "operator": "DoesNotExist"}]}]}
 
@@ -99,7 +99,7 @@ def _files(cluster_dir: layout.Layout, cluster: spec.Cluster, config: bytes) -> 
     inside = "etc/kubernetes/pki" if cluster.style == "kubeadm" else hard_way_files.KUBERNETES
     directory = cluster_dir.machine_root(cluster.first_server.name) / inside
     authority = pki.load_authority(directory, "ca")
-    # By the group, priority and fairness treats their heartbeats as it does those of other nodes.
+    # With this group, priority and fairness treats their heartbeats like those of other nodes.
     leaf = pki.Leaf(NAME, "ca", USER, ("system:nodes",), client=True, server=True, sans=(machine.name, machine.address))
     (key,) = pki.new_keys(1, "ECDSA-P256")
     now = datetime.datetime.fromtimestamp(clocks.now(cluster_dir), datetime.UTC)

@@ -61,7 +61,7 @@ _FIXED_FIELDS = (
 
 
 def audit_policy() -> str:
-    """What the API servers record (`kubette trace` reads it)."""
+    """Return the API servers' audit policy. `kubette trace` reads the resulting log."""
     return (shipped_files.MANIFESTS / "audit-policy.yaml").read_text()
 
 

@@ -71,7 +71,7 @@ def _applied(document: Document, patch: Patch) -> Document:
 
 
 def _json_patched(document: Document, operations: Any) -> Document:
-    """Shallow operations can build a deep document, if each adds to the one before."""
+    """Apply a JSON patch, and check the result's depth. A series of shallow operations can build a deep document."""
     result = patching.json_patch(document, operations)
     if nesting.is_too_deep(result):
         raise patching.PatchError(f"the result is {nesting.TOO_DEEP}")

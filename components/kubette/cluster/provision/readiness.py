@@ -1,5 +1,4 @@
-"""Waiting for a cluster: until its API answers, and until every node is Ready *now* (a node that lost power still says
-Ready for a while).
+"""Waits until a cluster's API responds and every node is Ready *now*. A node that lost power stays Ready for a while.
 
 The limits stretch while one of the given processes is working: see `stdx.patience`.
 Without processes, a limit is exact. A wait ends with CommandError when the cluster's disk is full or read-only.
@@ -44,7 +43,7 @@ class _Mirror(Generic[Kind]):
 
 
 def is_ready(node: k8s.Node | None, lease: k8s.Lease | None, since: float, needs_network: bool = True) -> bool:
-    """Ready, and alive after `since` (Unix time): the kubelet renewed its lease since the machine started.
+    """Return whether a node is Ready and has renewed its lease after `since`, the Unix time of its machine's start.
 
     Without `needs_network`, a node also counts that waits for a network plugin.
     """
@@ -133,5 +132,5 @@ async def _wait_api(kubeconfig: Path, timeout_s: float, processes: patience.Proc
 
 
 def wait_api(kubeconfig: Path, timeout_s: float, processes: patience.Processes = tuple) -> str:
-    """Wait until the API answers its administrator; returns "" or the last failure."""
+    """Wait until the API responds to the administrator. Return an empty string, or else the last failure."""
     return asyncio.run(while_writable(kubeconfig.parent, _wait_api(kubeconfig, timeout_s, processes)))

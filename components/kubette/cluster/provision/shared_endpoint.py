@@ -61,7 +61,7 @@ def adopt(cluster_dir: layout.Layout, cluster: spec.Cluster) -> None:
 
 
 def _certify(cluster_dir: layout.Layout, cluster: spec.Cluster) -> None:
-    """kubette's certificates have the load balancer's address, but one that the user has issued may lack it."""
+    """Add the load balancer's address to the API servers' certificates. One that the user has issued may lack it."""
     address = cluster.load_balancer_address
     for machine in cluster.servers:
         disk = Disk(cluster_dir.machine_root(machine.name))
@@ -93,7 +93,7 @@ def _add_address(disk: Disk, address: str) -> None:
 
 
 async def _wait_served(kubeconfig: Path, address: str) -> None:
-    """An API server reads its certificate again within a minute."""
+    """Wait until the API server has reloaded its certificate, which it does within a minute."""
     config = dataclasses.replace(from_file(str(kubeconfig)), tls_server_name=address)
     async with cluster_api.connect(config) as api:
         await cluster_api.reachable(api, RELOAD_TIMEOUT_S)

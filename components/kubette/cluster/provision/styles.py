@@ -8,5 +8,5 @@ STYLES: dict[str, type[BringUp]] = {"kubeadm": BringUp, "systemd": HardWay}
 
 
 def of(cluster: spec.Cluster) -> type[BringUp]:
-    """Machines that the user sets up are only booted, in either style."""
+    """Return the class that brings a cluster up. Machines that the user sets up are only booted, in either style."""
     return BringUp if cluster.by_hand else STYLES[cluster.style]
