@@ -43,12 +43,12 @@ class Activity:
         return self._recording.ended_at - self._touched_at
 
     def stir(self, now: float) -> None:
-        """Begin the quiet time anew, because the cluster has something to react to."""
+        """Restart the quiet timer, because the cluster has something to react to."""
         self._progressed_at = now
         self._touched_at = now
 
     def note_restart(self) -> None:
-        """Take every request as new again, because a client begins from the start."""
+        """Treat every request as new again, because a client has restarted."""
         self._known_requests.clear()
 
     def catch_up(self) -> None:

@@ -29,7 +29,7 @@ def given(value_of: Callable[[str], object]) -> dict[str, object]:
 
 
 def replaying(prefix: str, values: Mapping[str, object], trial: str) -> str:
-    """Return the flags that replay a trial, together with those that have had a say in its verdict."""
+    """Return the flags that replay a trial, together with those that have affected its verdict."""
     flags = []
     for name in _OF_VERDICT:
         value = values.get(name, [])

@@ -142,7 +142,7 @@ def _writes(reference: Reference, finding: Result, disturbed: Recording) -> str:
 
 
 def _equal_rows(left: Sequence[_Row], right: Sequence[_Row]) -> int:
-    """Return with how many equal rows both runs begin. The fault's own row always differs."""
+    """Return the number of equal rows at the start of both runs. The fault's own row always differs."""
     pairs = zip(left, right, strict=False)
     return len(list(itertools.takewhile(lambda pair: pair[0].text == pair[1].text and not pair[0].mark, pairs)))
 

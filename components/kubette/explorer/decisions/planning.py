@@ -24,7 +24,7 @@ from kubette.tools.chaos import names
 
 Ranked = Iterator[tuple[int, Trial]]
 
-REPEATS_MAX = 4  # of one write, such as an update of the status
+REPEATS_MAX = 4  # the most repetitions of one write, such as a status update
 REPEATS_IN_STEP_MAX = 2  # A second write to an object often has another purpose. A third is usually a retry.
 AT_ONCE_S = 0.5  # Between writes that are closer than this, the operator has waited for nothing.
 LAG = "1s"
@@ -33,7 +33,7 @@ _NEED_A_PROCESS = (Crash, ShortPause, Takeover, StaleCache)
 
 
 def plan(reference: Reference, dice: random.Random) -> list[Trial]:
-    """Return the trials, with the likeliest first. The dice order the trials of equal rank."""
+    """Return the trials, with the likeliest first. Trials of equal rank are in random order."""
     ranked = []
     for client in operators(reference):
         for rank, trial in _Planner(reference, client).trials():
@@ -170,7 +170,10 @@ class _Planner:
         return places if any(step.is_teardown for step in cleanup) else [*places, 0]
 
     def _reads_from_cache(self, resource: str) -> bool:
-        """If the client has started before the recording, only a trial can tell."""
+        """Return whether the client may read from a cache.
+
+        If it started before the recording, only a trial can tell.
+        """
         reads = [each for each in self._run.requests if (each.client, each.resource) == (self._client, resource)]
         has_started = self._client.startswith(names.PROGRAM) or any(map(self._is_own_account, self._run.steps))
         return not has_started or any(read.may_be_stale for read in reads)
@@ -199,7 +202,10 @@ class _Planner:
             yield rank, SkippedState(("hide", self._client, f"--resource={step.base}"), number, through)
 
     def _can_send_from(self, number: int) -> bool:
-        """The explorer sends the recorded steps itself. It knows a random name only if an earlier step has had it."""
+        """Return whether the explorer can send the steps from here on.
+
+        It learns random names only from earlier steps.
+        """
         for run in self._reference.runs[1:]:
             if len(run.steps) != len(self._steps):
                 return False

@@ -38,8 +38,8 @@ IF_NO_REACTION = 3  # The operator wrote nothing for this step, so little can be
 
 # A watch is late, or loses events.
 LAG_WITH_GENERATED_NAMES = 1  # The operator does not see its own object yet, and makes another.
-MISSED_DELETION = 2  # No list tells of a deletion.
-LAG = 3  # It acts on the past of its own writes.
+MISSED_DELETION = 2  # A list does not report deletions.
+LAG = 3  # It acts on a state from before its own writes.
 STALL_OF_OWN_CREATIONS = 3  # It may create them again.
 MISSED_TRANSITIONS = 4  # Several events of a dependent object become one, and it may have waited for the first.
 OTHER_LATE_EVENTS = 6  # The operator only learns later what it would have learnt anyway.

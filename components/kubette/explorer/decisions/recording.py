@@ -101,7 +101,7 @@ class Change(NamedTuple):
 
 
 class Moment(NamedTuple):
-    """Names a moment alike in every run, even if names are random or the scenario has repeated a write."""
+    """Identifies a moment across runs, even if names are random or the scenario has repeated a write."""
 
     objects_written: int
     deletions_before: int

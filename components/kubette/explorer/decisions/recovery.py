@@ -1,4 +1,4 @@
-"""Pure: whether an operator that has ended with its test had had the time to get over a fault.
+"""Pure: whether an operator that has ended with its test had enough time to recover from a fault.
 
 Any other operator gets all the patience after the test. One that runs inside the test only gets the test's own
 timeouts. A wrong state then proves nothing, unless the run shows that more time would not have helped.

@@ -210,7 +210,10 @@ class Reference:
             yield Difference(label, "", _miscount(actual.size, size))
 
     def _is_retained_claim(self, label: str) -> bool:
-        """A StatefulSet keeps the claims of all pods that it ever had. Whoever scales one by hand asks for that."""
+        """Return whether a claim belongs to a StatefulSet that the scenario writes.
+
+        A StatefulSet keeps the claims of all pods that it ever had, so they are expected after scaling it by hand.
+        """
         names = [step.name for step in self.runs[0].steps if step.base == "statefulsets"]
         return any(fnmatch.fnmatchcase(label, f"PersistentVolumeClaim */*-{name}-[0-9]*") for name in names)
 
@@ -245,7 +248,7 @@ class Reference:
 
 
 def _changing_parts(change: Change) -> set[str]:
-    """Return the beginnings of the paths that a change has touched. A list that changes may go on growing."""
+    """Return the prefixes of the paths that a change has touched. A list that changes may go on growing."""
     if change.action != "updated":
         return {"."}
     return {_FROM_INDEX.sub(".", f"{path}.") for path, _ in change.fields}
@@ -309,13 +312,14 @@ def _is_allowed(path: str, value: str | None, usual: set[str | None], seen: set[
     values = {value, *usual}
     if None not in values:
         return False
-    # Many controllers add a condition only when it first holds, and later set it to False. A log keeps all that were.
+    # Many controllers add a condition only when it first holds, and later set it to False. A log of conditions keeps
+    # all past ones.
     is_log = path.partition(state.CONDITIONS)[0] + state.CONDITIONS + state.LATEST in seen
     return is_log or '"True"' not in values
 
 
 def _varying_parent(path: str, required: set[str]) -> str:
-    """Return the longest beginning of a path that all runs have, but no less than a top-level field."""
+    """Return the longest prefix of a path that all runs have, but no less than a top-level field."""
     parts = path.split(".")
     for length in range(len(parts) - 1, 1, -1):
         beginning = ".".join(parts[:length]) + "."

@@ -18,7 +18,7 @@ from kubette.tools.chaos.clients import calls
 _WORKLOADS = ("DaemonSet", "Deployment", "Job", "CronJob", "ReplicaSet", "ReplicationController", "StatefulSet")
 _GENERATED_CHARACTERS = 5
 _METADATA = ("labels", "annotations", "finalizers", "ownerReferences", "deletionTimestamp")
-# Kubernetes and kubectl note here by which way a state was reached. A status may quote the versions of other objects.
+# Kubernetes and kubectl note here how a state was reached. A status may quote the versions of other objects.
 _HISTORY = re.compile(
     r"\.metadata\.annotations\.((deployment|volume|pv)\.kubernetes\.io/|kubectl\.kubernetes\.io/last-applied).*"
     r"|\.metadata\.(annotations\.deprecated\.daemonset\.template\.generation|labels\.pod-template-generation)"
@@ -135,7 +135,7 @@ def _essence(obj: Object, salt: str) -> Object:
     essence = {**obj, "metadata": metadata}
     status = obj.get("status")
     if isinstance(status, dict) and "observedGeneration" in status:
-        # The number depends on the way, but whether the controller has caught up does not.
+        # The number depends on the history, but whether the controller has caught up does not.
         is_current = str(status["observedGeneration"]) == str(get_in(obj, "metadata", "generation"))
         essence["status"] = {**status, "observedGeneration": CURRENT if is_current else EARLIER}
     spec = obj.get("spec") or {}

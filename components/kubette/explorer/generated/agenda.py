@@ -66,7 +66,7 @@ def _is_named(proposal: Proposal, text: str) -> bool:
 
 
 class Agenda:
-    """The dice order the changes of equal rank. A change is `waiting` once the API has accepted it in a dry run."""
+    """The changes to try, in random order within a rank. One is `waiting` once the API has accepted its dry run."""
 
     def __init__(self, proposals: Iterable[Proposal], dice: random.Random) -> None:
         self.unvetted = list(proposals)
@@ -113,6 +113,9 @@ def _are_independent(one: Proposal, other: Proposal) -> bool:
 
 
 def _reach(edit: Edit) -> Path:
-    """To add or remove an item moves the others, and a switch affects the fields beside it."""
+    """Return the path that an edit affects.
+
+    Adding or removing an item moves the others, and a switch affects the fields beside it.
+    """
     is_wide = isinstance(edit.path[-1], int) or edit.path[-1] in ("enabled", "enable")
     return edit.path[:-1] if is_wide else edit.path

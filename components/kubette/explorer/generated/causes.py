@@ -33,7 +33,10 @@ def of_field(difference: Difference, expected: str | None, is_updated: bool) -> 
 
 
 def of_place(difference: Difference) -> str:
-    """The fields of one map or list have the same cause. A status can be wrong for any reason."""
+    """Return the mark of a difference's place.
+
+    The fields of one map or list share a cause, but a status can be wrong for any reason.
+    """
     if difference.path.startswith(".status."):
         return general(str(difference))
     parts = values.MADE_UP.split(_KEY_OF_MAP.sub("", difference.path))[0].rstrip(".").split(".")

@@ -198,7 +198,10 @@ class Expectation:
         return found
 
     def _is_noise(self, difference: Difference, stop: Stop) -> bool:
-        """A value that is random in the sample counts in a version that sets it."""
+        """Return whether a difference is noise.
+
+        A value that is random in the sample counts in a version that sets it.
+        """
         if difference.place not in self.noise:
             return False
         expected = self.stops[0].fields(difference.subject).get(difference.path)

@@ -127,7 +127,11 @@ class Excuses:
         return bool(texts & ours) and not texts & theirs
 
     def _is_job_managed(self, difference: Difference) -> bool:
-        """A Job counts only if the operator fails to change it, or while it runs if the operator ever replaces it."""
+        """Return whether a Job's difference counts.
+
+        It does if the operator fails to change the Job, or if the Job is running and the operator is known to replace
+        it.
+        """
         if not difference.path:
             return False
         is_running = ".status.active" in self._present[difference.subject].fields
@@ -142,7 +146,10 @@ class Excuses:
         return Excuse.SUPERSEDED if any(self._differ_by_hash(label, other) for other in others) else None
 
     def _differ_by_hash(self, label: str, other: str) -> bool:
-        """Two hashes have hardly a character in common, unlike two numbered names. No user has chosen them."""
+        """Return whether two names differ only in a hash suffix that the user has not chosen.
+
+        Two hashes have hardly a character in common, unlike two numbered names.
+        """
         stem, _, suffix = label.rpartition("-")
         other_stem, _, other_suffix = other.rpartition("-")
         if stem != other_stem or len(suffix) < SUFFIX_CHARACTERS_MIN or abs(len(suffix) - len(other_suffix)) > 1:
@@ -176,11 +183,11 @@ class Excuses:
         return Excuse.RECORD if self._is_record(difference) else None
 
     def _without_allocated(self, value: str | None) -> str | None:
-        """Pods and Services get other addresses in each run."""
+        """Remove allocated addresses from a value, because pods and Services get different ones in each run."""
         return value and _ADDRESS.sub(lambda found: found[0] if found[0] in self._chosen else "", value)
 
     def _of_status(self, difference: Difference) -> Excuse | None:
-        """A status must not be wrong about the resource's health."""
+        """Excuse a difference in a status, unless the status is wrong about the resource's health."""
         if difference.subject != self._subject:
             return Excuse.STATUS
         path = difference.path
@@ -212,7 +219,7 @@ class Excuses:
 
 
 def _mean_the_same(one: str | None, other: str | None) -> bool:
-    """A Go program that updates a resource spells its values anew, such as 2000m as 2, or 5m as 5m0s."""
+    """Return whether two values are equivalent. A Go program may rewrite 2000m as 2, or 5m as 5m0s."""
     if one is None or other is None:
         return (one or other) in _ZERO_VALUES
     for read in (quantity.canonical, parse_duration):

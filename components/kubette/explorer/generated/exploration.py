@@ -73,7 +73,7 @@ class Task(NamedTuple):
 
 
 class Exploration:
-    """The `report` grows with each result, so it is of use after an interruption."""
+    """Explores one sample. The `report` grows with each result, so it is useful after an interruption."""
 
     _pool: Pool[SampleWorker]  # It exists once the first cluster has booted.
 
@@ -244,7 +244,10 @@ class Exploration:
         return None
 
     def _preferences(self) -> list[Work]:
-        """However small the budget is, the search tests something, and does not pass with an open suspicion."""
+        """Return the kinds of work to do next, in order of preference.
+
+        However small the budget is, the search tests something, and does not pass with an open suspicion.
+        """
         has_named_faults = self._task.has_named_faults
         if self._is_over():
             overdue = [Work.SCREENING] if self._unchecked else []
@@ -348,7 +351,7 @@ class Exploration:
         result.test_file = str(keeping.keep(task.directory / regression.file_name(case), text))
 
     def _keep_hollow_config(self, worker: SampleWorker) -> str | None:
-        """The stages of hollow pods decide what the operator sees, so a test needs them too."""
+        """Save the hollow nodes' configuration for a test, because their pods' stages decide what the operator sees."""
         cluster_dir = worker.cluster.cluster_dir
         text = hollow_nodes.read(cluster_dir, cluster_dir.load(), "").file.decode(errors="replace")
         return keeping.keep(self._task.directory / "hollow-nodes.yaml", text).name if text else None

@@ -95,7 +95,7 @@ class FaultQueue:
         return next((each for each in scenarios if each not in chosen), None)
 
     def _guarded(self, plan: _Plan, work: Callable[..., None], worker: SampleWorker, *arguments: Trial) -> None:
-        """An error ends only its own scenario."""
+        """Run a piece of work, so that an error ends only its own scenario."""
         try:
             work(plan, worker, *arguments)
         except (CommandError, ApiError) as error:
@@ -153,7 +153,7 @@ class FaultQueue:
             result.story += f" Only a status differs, but {Excuse.HELD_BACK.value}."
 
     def _findings(self) -> list[Result]:
-        """An error and a crash that do the same damage have the same cause, in whichever scenario."""
+        """Return the fault findings of all scenarios. An error and a crash that do the same damage have one cause."""
         return [] if self._ledger.is_replay else [each for each in self._report.findings if each.reference]
 
     def close(self) -> None:
@@ -175,7 +175,7 @@ class FaultQueue:
 
 
 def _urgency(scenario: Scenario) -> int:
-    """Changes come before the creation and the deletion, and changes of labels last."""
+    """Return a sort key. Changes come first, then the creation and the deletion, and changes of labels last."""
     if scenario == LIFE:
         return 1
     return 2 if reactions.is_about_metadata(scenario) else 0

@@ -29,7 +29,7 @@ def choose(effective: Mapping[Version, int]) -> list[Scenario]:
 
 
 class Performer:
-    """As a test would, it waits for the result of each step, but no longer than for `patience_s` of quiet.
+    """Performs a scenario. Like a test, it waits for each step's result, but only for `patience_s` of quiet.
 
     After the last step, it waits for no more than `settle_s`, because the trial's oracle has its own patience.
     """

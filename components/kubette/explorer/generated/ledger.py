@@ -116,7 +116,10 @@ class Ledger:
                 self.effective[after] = len(stop.labels ^ stop.previous.labels)
 
     def note_pace(self, stop: Stop) -> None:
-        """An operator that cannot use a version retries ever more slowly, which says nothing about its usual pace."""
+        """Record the operator's slowest reaction, unless it has a new complaint.
+
+        An operator that cannot use a version retries ever more slowly, which says nothing about its usual pace.
+        """
         with self._lock:
             sample = self._expectations.get(SAMPLE)
             if sample and stop.vocabulary <= sample.vocabulary:
@@ -316,7 +319,7 @@ class Ledger:
 
 
 def _without_heartbeats(stop: Stop) -> Recording:
-    """A timer that only renews a timestamp is not worth waiting for."""
+    """Return the recording without heartbeats. A timer that only renews a timestamp is not worth waiting for."""
     run = stop.recording
     trivial = {change.revision for change in run.changes if change.is_trivial}
     return Recording(requests=[each for each in run.writes() if each.revision not in trivial], changes=run.changes)

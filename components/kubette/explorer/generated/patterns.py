@@ -40,7 +40,10 @@ def example(pattern: str, choice: int) -> str:
 
 
 def _for_python(token: re.Match[str]) -> str:
-    """RE2 does not show its syntax tree. So Python parses the structure, and RE2 says what each set contains."""
+    """Translate a token of an RE2 pattern for Python's parser.
+
+    RE2 does not expose its syntax tree. So Python parses the structure, and RE2 says what each set contains.
+    """
     if token["set"]:
         candidates = dict.fromkeys(_CHARACTERS + string.punctuation)
         members = "".join(each for each in candidates if matches(token["set"], each))

@@ -161,7 +161,7 @@ def _last_errors(programs: Sequence[Started]) -> str:
 
 
 def _remove(cluster: Cluster, subject: Subject, patience_s: float) -> None:
-    """The user may have applied the sample already, but each walk must create it."""
+    """Delete the sample's resource. The user may have applied it already, but each walk must create it."""
     resource = subject.resource.group_resource
     namespace = subject.namespace or "default"
     try:

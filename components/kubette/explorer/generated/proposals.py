@@ -167,7 +167,7 @@ def _is_vague(key: str | int) -> bool:
 
 
 def _completed(schema: object, value: object) -> Object:
-    """Where a schema is open, the sample's own value says what belongs there."""
+    """Complete an open schema from the sample's own value."""
     known = dict(schema) if isinstance(schema, dict) else {}
     if "type" not in known and not known.get("x-kubernetes-int-or-string"):
         types = {bool: "boolean", int: "integer", float: "number", str: "string", list: "array", dict: "object"}
@@ -387,7 +387,7 @@ def _map_changes(field: _Field) -> _Derived:
         inner = inner.holding(first, Cost.SECOND_VALUE)._replace(is_required=True)
         if not _is_node_selector(field):
             yield from _changes(inner)
-        # To remove one of two keys is another case than to remove the map.
+        # Removing one of two keys is a different case from removing the map.
         yield _new_key(field._replace(value={key: first}, base=inner.base, cost=inner.cost))
         return
     for key, value in field.value.items():

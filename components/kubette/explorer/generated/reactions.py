@@ -40,6 +40,9 @@ def best(reactions: Mapping[Scenario, Reaction], chosen: Iterable[Scenario]) -> 
 
 
 def is_about_metadata(scenario: Scenario) -> bool:
-    """A new label makes an operator write many objects, but none of these writes depends on another."""
+    """Return whether a scenario changes only labels or annotations.
+
+    A new label makes an operator write many objects, but none of these writes depends on another.
+    """
     edits = set(scenario.steps[0] or ()) ^ set(scenario.steps[-1] or ())
     return all(str(edit.path[-2:][0]).lower().endswith(("labels", "annotations")) for edit in edits)

@@ -120,7 +120,7 @@ def held_back(
 
 
 def _is_scaling(difference: Difference) -> bool:
-    """Careful operators add and remove members only while the others are healthy."""
+    """Return whether a difference is about scaling, which careful operators do only while all members are healthy."""
     is_workload = stops.kind(difference.subject) in (*stops.WORKLOADS, "Pod")
     return is_workload and difference.path in ("", ".spec.replicas")
 
@@ -143,7 +143,7 @@ def _is_handled(sample_trouble: Trouble, difference: Difference, stop: Stop, sub
 
 
 def _has_sent_update(stop: Stop, label: str) -> bool:
-    """An update that changes nothing counts too."""
+    """Return whether the operator has sent an update of this object, even one that changes nothing."""
     stem = stops.kind(label).lower().removesuffix("y")
     updates = (each for each in stop.requests if each.verb in ("update", "patch") and each.resource == each.base)
     return any(each.name == stops.name(label) and each.resource.startswith(stem) for each in updates)

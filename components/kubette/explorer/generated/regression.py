@@ -274,7 +274,7 @@ def _condition(symptom: Symptom, setting: Setting) -> str:
 
 
 def _about_group(symptom: Symptom, setting: Setting) -> list[str]:
-    """Objects with random names can only be listed."""
+    """Return the assertions for objects with random names, which can only be listed."""
     kind, _, key = symptom.difference.subject.partition(" ")
     namespace, _, name = key.rpartition("/")
     listed = f"cluster.list({_literal(kind)}, namespace={_literal('' if '*' in namespace else namespace)})"

@@ -73,7 +73,7 @@ class Screening:
         return bool(self._suspicions)
 
     def _do_without_base(self, waiting: Sequence[Proposal], obstacle: str) -> None:
-        """The versions at which the changes begin may be unusable only together."""
+        """Split or skip a batch whose base version is unusable. Its changes' own bases may be usable separately."""
         rest = Batch(tuple(waiting))
         if any(each.before != self._batch.before for each in waiting):
             for part in rest.parts():

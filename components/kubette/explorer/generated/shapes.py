@@ -105,7 +105,7 @@ def examples(schema: Object, name: str, words: tuple[str, str]) -> list[object]:
 
 
 def _has_room(schema: Object, value: Object) -> bool:
-    """A CRD may leave an embedded type open, or spell out only a part of it."""
+    """Return whether a schema has room for a value. A CRD may leave an embedded type open, or declare only a part."""
     if schema.get("type", "object") != "object" or isinstance(schema.get("additionalProperties"), dict):
         return False
     return "properties" not in schema or value.keys() <= schema["properties"].keys()

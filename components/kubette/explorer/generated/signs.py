@@ -54,7 +54,10 @@ def logged_errors(log: str) -> list[str]:
 
 
 def _is_error(line: str) -> bool:
-    """Some operators log at the lowest level that they wait for an object whose name we have made up."""
+    """Return whether a log line reports an error.
+
+    Some operators log at the lowest level that they wait for an object whose name we have made up, so that counts too.
+    """
     return bool(_LOGGED_ERROR.search(line) or (values.MADE_UP.search(line) and _ABSENCE.search(line)))
 
 

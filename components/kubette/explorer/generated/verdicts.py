@@ -65,7 +65,7 @@ class Judge:
         return expectation
 
     def judge(self, stop: Stop, expectation: Expectation | None = None) -> Judgement:
-        """Without an expectation, a version may end in any state."""
+        """Judge a stop. Without an expectation, a version may end in any state."""
         symptoms, obstacles = self._compare(stop, expectation)
         if not stop.crash:
             if not stop.is_at_rest:
@@ -98,7 +98,7 @@ class Judge:
         return Comparison([*self._misbehaviour(stop), *symptoms], obstacles)
 
     def _misbehaviour(self, stop: Stop) -> list[Symptom]:
-        """What the operator does with the sample itself says nothing about a change."""
+        """Return the operator's misbehaviour. After a change, leave out what it also does with the sample itself."""
         found = self._ledger.unaccepted(checks.misbehaviour(stop))
         if not any(each.step for each in stop.history()):
             return found

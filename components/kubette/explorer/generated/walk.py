@@ -29,7 +29,7 @@ from kubette.stdx import polling
 from kubette.stdx.clock import SYSTEM_CLOCK
 
 RIGHT_QUIET_S = 0.7  # A state that is right needs only this much quiet.
-WEBHOOK_WAIT_S = 30.0  # An operator's webhook is away while the operator starts.
+WEBHOOK_WAIT_S = 30.0  # An operator's webhook is unavailable while the operator starts.
 FIRST_START_WAIT_S = 30.0
 START_WAIT_S = 120.0
 READ_LOGS_S = 5.0
@@ -113,7 +113,10 @@ class SampleWorker:
             yield Walk(run.observer, self.subject, run.logs, self._settings)
 
     def _wait_for_operator(self, observer: Observer) -> None:
-        """An operator that starts late would see only the last version, or nothing, and the state would be wrong."""
+        """Wait until the operator watches the resource.
+
+        One that starts late would see only the last version, or none.
+        """
 
         def is_watching() -> bool:
             return any(resource == self.subject.resource.resource for client, resource in observer.watches if client)
@@ -201,7 +204,7 @@ class Walk:
         quiet_s = self._activity.quiet_s()
         if self.recording.ended_at - self._read_at >= READ_LOGS_S:
             self._read_outputs()
-        if self.stop.crash and quiet_s >= RIGHT_QUIET_S:  # No patience undoes a crash.
+        if self.stop.crash and quiet_s >= RIGHT_QUIET_S:  # Waiting longer cannot undo a crash.
             return True
         if quiet_s < min(wait.right_quiet_s, wait.quiet_s):
             return False

@@ -6,7 +6,7 @@ from kubette.library.programs import Started
 
 
 class Baseline:
-    """The cluster's programs from `spawn` start anew in each run, so that none remembers the run before."""
+    """Resets a cluster between runs. Programs from `spawn` are restarted, so that none remembers the previous run."""
 
     def __init__(self, cluster: Cluster, programs: list[Started]) -> None:
         self._cluster = cluster

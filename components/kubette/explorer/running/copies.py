@@ -74,7 +74,7 @@ class _Copy(Cluster):
         self.env[confinement.KUBECONFIG_VARIABLE] = str(scenario_kubeconfig or "")
 
     def _roll_back(self, name: str, programs: Sequence[int], reboot: bool) -> str:
-        """The keeper has imported everything already, and a new worker process has not."""
+        """Roll back through the keeper, which has already imported everything, unlike a new worker process."""
         reason = self._orders.roll_back(self.cluster_dir, name, programs, reboot).reason()
         if reason:
             self._forget_clients()

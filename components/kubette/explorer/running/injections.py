@@ -15,7 +15,7 @@ from kubette.tools.chaos.api import Chaos, ChaosError, Fault
 from kubette.tools.chaos.clients import calls
 
 SHORT_QUIET_S = 1.0  # A run that has reached the expected state needs only this much quiet.
-RETURN_S_MIN = 30.0  # for a client to start again, however little patience there is with its work
+RETURN_S_MIN = 30.0  # A client gets at least this long to restart, however low the patience is set.
 
 
 class Injection:
@@ -105,7 +105,7 @@ class Injection:
         return not resource or (self._client, resource) in self._observer.watches
 
     def _wait_for_watch(self) -> None:
-        """A client backs off before it lists again, and is quiet meanwhile."""
+        """Wait until the client watches again. It backs off before it lists again, and is quiet meanwhile."""
         self.until(self._is_watching, self._settings.settle)
         self._observer.stir()
 

@@ -20,7 +20,7 @@ from kubette.library.programs import Started
 from kubette.stdx.mappings import get_in
 from kubette.tools.chaos.names import POD, SERVICE_ACCOUNT
 
-LOG_BYTES_MAX = 2 << 20  # of each log, counted from its end
+LOG_BYTES_MAX = 2 << 20  # Only this much of the end of each log is kept.
 POD_LINES_MAX = 10_000
 _PORT_TAKEN = "address already in use"
 _LAST_BYTES = 8192

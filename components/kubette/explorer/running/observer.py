@@ -23,7 +23,7 @@ LOOK_S = 0.1
 
 
 class Observer:
-    """Once `cancelled` is set, every wait raises InterruptedError."""
+    """Keeps a run's recording up to date. Once `cancelled` is set, every wait raises InterruptedError."""
 
     def __init__(self, cluster_dir: layout.Layout, clients: Sequence[str], reference: Reference | None) -> None:
         self.recording = Recording(clients, began_at=SYSTEM_CLOCK.host_wall(), salt=memory.salt())
@@ -90,7 +90,7 @@ class Observer:
         daemon_client.call(self._cluster_dir, "Resume")
 
     def stir(self) -> None:
-        """Begin the quiet time anew, because the cluster has something to react to."""
+        """Restart the quiet timer, because the cluster has something to react to."""
         self._activity.stir(SYSTEM_CLOCK.host_wall())
 
     def quiet_s(self) -> float:
@@ -114,7 +114,7 @@ class Observer:
         return list(self._restarted_at)
 
     def _has_worked(self, client: str, since: float) -> bool:
-        """A client that watches is at work only when it does so again. Any request will do for another."""
+        """Return whether a client is back at work. A watcher must watch again, and for others any request counts."""
         is_watcher = bool(self._reference and self._reference.runs[0].watched(client))
         for request in reversed(self.recording.requests):
             if request.at <= since:

@@ -54,7 +54,7 @@ class Run:
         self.files: dict[str, str] = {}
         self.is_judged = threading.Event()
         self.interruption: type[BaseException] | None = Abandoned
-        self.error: Exception | None = None  # of the explorer, and not of the scenario
+        self.error: Exception | None = None  # the explorer's own error, not the scenario's
         self._settings = settings
         self._probation_s = probation_s
         self._stack = contextlib.ExitStack()

@@ -171,7 +171,7 @@ class FaultSearch:
             return [*self._report.results, *self._ended.values()]
 
     def _is_futile(self, trial: Trial) -> bool:
-        """A client that has not read from a stale cache once will not do so at another moment."""
+        """Return whether a trial is pointless. A client that has avoided a stale cache once will avoid it again."""
         return any(each.verdict == results.NOT_STALE and each.trial.words == trial.words for each in self._results())
 
     def _publish(self) -> None:
@@ -200,7 +200,7 @@ class FaultSearch:
         return self._symptom(differences) in [self._symptom(finding.differences) for finding in findings]
 
     def _symptom(self, differences: list[Difference]) -> set[str]:
-        """Where whole objects differ, the fields of others usually just follow from that."""
+        """Return the places of a symptom. If whole objects differ, other fields usually just follow from that."""
         return self.reference.places([difference for difference in differences if not difference.path] or differences)
 
     def _run(
