@@ -1,6 +1,4 @@
-"""How a script in Python comes to the Python that has what it needs, whoever calls it:
-that of `scripts/install --dev`.
-"""
+"""Makes a script run in the Python environment of `scripts/install --dev`, whichever Python has started it."""
 
 import os
 import subprocess
@@ -11,11 +9,11 @@ SCRIPTS = Path(__file__).resolve().parent
 
 
 def enter() -> None:
-    """Return in that Python, or begin the script again there."""
+    """Return if this is that environment's Python. Otherwise restart the script there."""
     marker = Path(sys.prefix, ".kubette-installed")
     if not marker.exists() or not marker.read_text().endswith("dev\n"):
         installed = subprocess.run([SCRIPTS / "install", "--dev"], stdout=subprocess.PIPE, text=True, check=False)
         if installed.returncode:
-            sys.exit(installed.returncode)  # it has said why
+            sys.exit(installed.returncode)  # The installer has printed the reason.
         folder = installed.stdout.strip()
         os.execv(f"{folder}/bin/python", [f"{folder}/bin/python", *sys.argv])

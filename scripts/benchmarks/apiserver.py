@@ -1,8 +1,8 @@
-"""The API server measured beside upstream's, each over its own etcd, and beside that of another checkout: in one run,
-turn by turn, as medians.
+"""Benchmarks our API server against upstream's and another checkout's, each with its own etcd.
 
-All are started with the same flags and as the same release, and asked by one client process over TLS and HTTP/1.1.
-As in a default cluster, the audit log is on, and the client is subject to RBAC and to priority and fairness.
+The servers take turns within one run, and the figures are medians. All are started with the same flags and as the same
+release. One client process sends the requests over TLS and HTTP/1.1. As in a default cluster, the audit log is on, and
+the client is subject to RBAC and to priority and fairness.
 """
 
 import asyncio
@@ -40,7 +40,7 @@ USER_TOKEN = "usertoken"
 
 @dataclass(frozen=True, slots=True)
 class Sizes:
-    """Each round creates `requests` objects of each kind: together they are the list."""
+    """The benchmark's sizes. Each round creates `requests` objects of each kind, and the list has all of them."""
 
     rounds: int = 5
     requests: int = 1000
@@ -177,7 +177,7 @@ class Measurement:
     async def prepare(self) -> None:
         await self._ask("POST", "/api/v1/namespaces", {"metadata": {"name": "bench"}})
         await self._ask("POST", "/api/v1/namespaces/bench/serviceaccounts", {"metadata": {"name": "default"}})
-        # An older checkout lists definitions, and takes none.
+        # An older checkout can list CRDs, but cannot create them.
         self.has_custom_kinds = b'"create"' in await self._ask("GET", DEFINITIONS.rpartition("/")[0])
         if self.has_custom_kinds:
             await self._define(definition("Widget"))
@@ -226,11 +226,12 @@ class Measurement:
                 await self._ask("GET", kind.path, accept=accept)
                 took_ms = (time.monotonic() - began) * 1000
                 self.figures[Row(named, "ms")].append(took_ms)
-                if accept == PROTOBUF and not turn:  # ours keeps what it has encoded, which the median would hide
+                # Our server caches what it has encoded, which the median would hide.
+                if accept == PROTOBUF and not turn:
                     self.figures[Row(f"{named}, the first", "ms")].append(took_ms)
 
     async def watches(self, kind: Kind, turn: int) -> None:
-        """From sending a patch until a watcher has its event."""
+        """Measure the time from sending a patch until a watcher gets its event."""
         now = orjson.loads(await self._ask("GET", f"{kind.path}?limit=1"))["metadata"]["resourceVersion"]
         delays_ms: list[float] = []
 
@@ -267,7 +268,7 @@ class Measurement:
 async def _started(
     stack: contextlib.AsyncExitStack, program: list[str], etcd_program: list[str], sizes: Sizes
 ) -> Measurement:
-    """Started once for each round, each time on a part of etcd that is empty; the last one stays."""
+    """Start the server once for each round, each time with an empty etcd prefix. The last one keeps running."""
     directory = Path(stack.enter_context(tempfile.TemporaryDirectory(prefix="kubette-bench-")))
     etcd = stack.enter_context(apiserver.running_etcd(directory, etcd_program))
     running, starts_s = stack.enter_context(contextlib.ExitStack()), []
@@ -292,7 +293,7 @@ async def _started(
 async def _measured(programs: dict[str, tuple[list[str], list[str]]], sizes: Sizes) -> dict[str, dict[Row, float]]:
     async with contextlib.AsyncExitStack() as stack:
         servers = {name: await _started(stack, *both, sizes) for name, both in programs.items()}
-        # close together: the machine's mood is the same for all
+        # Measure them close together, so that all see the same load on the host.
         turns = list(itertools.product(range(sizes.rounds), servers.values()))
         for kind, step, (turn, each) in itertools.product(
             KINDS, (Measurement.requests, Measurement.lists, Measurement.watches), turns

@@ -37,7 +37,7 @@ TXN_PUTS = 100
 
 @dataclass(frozen=True, slots=True)
 class Sizes:
-    """How much of everything; `--quick` only shows that it works."""
+    """The benchmark's sizes. `--quick` only shows that the benchmark works."""
 
     sequential: int = 1000
     parallel: int = 20_000
@@ -98,7 +98,7 @@ class Member:
         self.ps = psutil.Process(self._process.pid)
 
     def wait_serving(self) -> None:
-        """Until it answers a linearizable read."""
+        """Wait until the member serves a linearizable read."""
         deadline = time.monotonic() + START_TIMEOUT_S
         while True:
             try:
@@ -125,7 +125,7 @@ class Member:
                 self._process.wait()
 
     def restart(self) -> float:
-        """Stop it, start it; returns the seconds from the start to the first answer."""
+        """Restart the member, and return the seconds from its start to its first response."""
         self.stop()
         began = time.monotonic()
         self.start()
@@ -147,13 +147,13 @@ def _free_urls(count: int) -> list[str]:
 
 @contextlib.contextmanager
 def cluster(program: list[str], count: int) -> Iterator[list[Member]]:
-    """Members with an empty data directory; all of it goes when the block is left."""
+    """Start members with empty data directories, and remove them at the end of the block."""
     directory = Path(tempfile.mkdtemp(prefix="kubette-bench-etcd-"))
     urls = _free_urls(2 * count)
     pairs = list(zip(urls[::2], urls[1::2], strict=True))
     named = ",".join(f"m{number}={peer}" for number, (_, peer) in enumerate(pairs))
     members: list[Member] = []
-    # also when the load leaves it no processor for a second
+    # Keep the leader even if the load starves it of CPU for a second.
     keep_leader = ("--election-timeout=5000",) if count > 1 else ()
     try:
         members += [
@@ -194,7 +194,7 @@ def txn_messages(prefix: bytes, value: bytes, size: int = TXN_PUTS) -> Callable[
 
 @dataclass
 class Measurement:
-    """Of one etcd. `figures` are by the names of ROWS; `client_cores` is what the busiest load process ever used."""
+    """The measurement of one etcd. `figures` is keyed by ROWS, and `client_cores` is the peak of any load process."""
 
     program: list[str]
     sizes: Sizes
@@ -211,7 +211,7 @@ class Measurement:
         return result.per_s
 
     def _put_p50_ms(self, members: list[Member]) -> float:
-        """One client, one put after another, at each member in turn."""
+        """Measure the median latency of sequential puts by one client, at each member in turn."""
         channels = [Channel(member.url, PUT) for member in members]
         seconds = [
             channels[n % len(channels)].call(put_message(b"/one/", n, VALUE)) for n in range(self.sizes.sequential)
@@ -221,11 +221,11 @@ class Measurement:
         return statistics.median(seconds) * 1000
 
     def alone(self, member: Member) -> None:
-        """One member: speed."""
+        """Measure the speed of a single member."""
         sizes = self.sizes
         figures = self.figures
         urls = [member.url]
-        self._put_p50_ms([member])  # not counted: both warm up
+        self._put_p50_ms([member])  # This warm-up is not counted.
         figures["put"] = self._put_p50_ms([member])
         figures["puts"] = self._rate(urls, PUT, put_messages(b"/puts/", VALUE), 2)
         figures["puts_apart"] = self._rate(urls, PUT, put_messages(b"/more/", VALUE), 100)
@@ -237,7 +237,7 @@ class Measurement:
         channel.close()
 
     def watch_p50_ms(self, url: str, connections: int) -> float:
-        """From the moment a put is sent until the watchers of each connection have the event."""
+        """Measure the time from sending a put until the watchers of each connection have the event."""
         create = grpc_load.field(1, grpc_load.field(1, b"/watched/") + grpc_load.field(2, b"/watched0"))
         watchers = [Channel(url, WATCH) for _ in range(connections)]
         streams = WATCHERS // connections
@@ -261,7 +261,7 @@ class Measurement:
         return statistics.median(delays) * 1000
 
     def together(self) -> None:
-        """Three members: idleness, then speed."""
+        """Measure three members, first idle and then under load."""
         with cluster(self.program, 3) as members:
             self.figures["idle3_rss"], _, self.figures["idle3_cpu"] = self._idle(members)
             self._put_p50_ms(members)
@@ -275,8 +275,8 @@ class Measurement:
             self.figures["idle_rss"], self.figures["idle_pss"], self.figures["idle_cpu"] = self._idle(members)
 
     def _idle(self, members: list[Member]) -> tuple[float, float, float]:
-        """Resident and proportional MB, and % of a core: of the largest and the busiest."""
-        time.sleep(min(3.0, self.sizes.idle_s))  # what a member does in its first seconds is not idling
+        """Return the highest RSS and PSS in MB, and the highest CPU use in percent of a core, among idle members."""
+        time.sleep(min(3.0, self.sizes.idle_s))  # A member is not idle in its first seconds.
         before = [member.ps.cpu_times() for member in members]
         time.sleep(self.sizes.idle_s)
         after = [member.ps.cpu_times() for member in members]
@@ -287,7 +287,7 @@ class Measurement:
         return max(member.resident_mb for member in members), pss, max(used, 0.0) / self.sizes.idle_s * 100
 
     def full(self) -> None:
-        """Many keys of a kilobyte: restart and memory."""
+        """Measure the restart time and the memory with many keys of one kilobyte."""
         with cluster(self.program, 1) as members:
             grpc_load.load(
                 [members[0].url], PUT, put_messages(b"/kilobyte/", b"x" * 1024), self.sizes.kilobytes, 2, 100
@@ -296,7 +296,7 @@ class Measurement:
             self.figures["resident"] = members[0].resident_mb
 
     def many(self) -> None:
-        """A million small keys: loading them, restart and memory."""
+        """Measure the load time, the restart time and the memory with a million small keys."""
         with cluster(self.program, 1) as members:
             began = time.monotonic()
             grpc_load.load([members[0].url], TXN, txn_messages(b"/small/", b"x" * 16), MANY // TXN_PUTS, 2, 20)
@@ -341,7 +341,7 @@ def measure(quick: bool, big: bool) -> None:
         Measurement.idle,
     ]
     for step in steps:
-        for each in measured.values():  # close together: the machine's mood is the same for both
+        for each in measured.values():  # Measure them close together, so that both see the same load on the host.
             step(each)
     version = (
         subprocess.run([real, "--version"], capture_output=True, text=True, check=True).stdout.split("\n")[0]

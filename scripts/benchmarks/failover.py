@@ -32,7 +32,7 @@ from kubette.tools.check.servers import NoAnswer, Server
 
 WRITE_EVERY_S = 0.05
 API_CLIENTS = 6  # each with its own connections, which the load balancer spreads
-STEADY_WRITES = 20  # acknowledged in a row: the cluster is well
+STEADY_WRITES = 20  # The cluster counts as healthy after this many acknowledged writes in a row.
 MANAGERS = ("kube-controller-manager", "kube-scheduler")
 LEASE_FLAGS = (
     "--leader-elect-lease-duration=5s",
@@ -53,7 +53,7 @@ FIGURES = {
 
 @dataclass(slots=True)
 class Write:
-    """Unix times, as a fault's is; `ended` is 0 while it is under way."""
+    """One write. Like a fault, it has Unix times. `ended` is 0 while it is in flight."""
 
     sent: float
     ended: float = 0.0
@@ -72,7 +72,7 @@ def gap_s(writes: Sequence[Write], killed: float) -> float:
 
 
 def error_window_s(writes: Sequence[Write], killed: float) -> float:
-    """From the first write that failed to the last; or the gap, if writes hung instead."""
+    """Return the time from the first failed write to the last, or the gap if writes hung instead."""
     failed = [each for each in writes if each.ended > killed and not each.is_acknowledged]
     window_s = max(each.ended for each in failed) - max(killed, min(each.sent for each in failed)) if failed else 0.0
     return max(window_s, gap_s(writes, killed))
@@ -124,7 +124,7 @@ async def writing(clients: Sequence[Server]) -> AsyncIterator[list[Write]]:
 
 
 class Killer:
-    """At the cluster's switch. A method for each figure: it kills once, and answers the seconds."""
+    """Runs on the cluster's switch. Each figure has a method, which kills once and returns the seconds."""
 
     def __init__(self, where: site.Site, api: rest.Client) -> None:
         self._site, self._api, self._chaos = where, api, Chaos(where.cluster_dir)
@@ -156,8 +156,9 @@ class Killer:
         return gap_s(writes, killed)
 
     async def manager(self, turn: int) -> float:
-        """Work is a Deployment without pods, whose status a controller writes, or a pod that fits nowhere, which the
-        scheduler says.
+        """Kill a leading manager, and return the seconds until its successor does some work.
+
+        The work is to write the status of a Deployment without pods, or to report a pod as unschedulable.
         """
         component, name = MANAGERS[turn % 2], f"work-{turn}"
         work = hurt_cluster.deployment(name, 0, nodeSelector={"nowhere": "true"})
@@ -188,15 +189,15 @@ class Killer:
         await asyncio.to_thread(fault.heal)
 
     async def compact(self) -> None:
-        """As an API server would, of which none lives long enough here: up to where the history stood the last time."""
+        """Compact etcd up to the revision of the previous call. No API server lives long enough here to do that."""
         async with self._site.etcd.client(timeout_s=30.0) as etcd:
-            with contextlib.suppress(EtcdError):  # one has after all
+            with contextlib.suppress(EtcdError):  # An API server may have compacted after all.
                 earlier, self._revision = self._revision, (await etcd.range(b"/")).header.revision
                 if earlier:
                     await etcd.compact(earlier)
 
     async def start_bystanders(self) -> None:
-        """Pods that have to outlive every kill."""
+        """Start the pods that must survive every kill."""
 
         async def are_ready() -> bool:
             await asyncio.sleep(0.5)
@@ -297,7 +298,7 @@ def _measure_cluster(kills: int, only: Sequence[str], limit_s: float, upstream: 
                         if turn % ROUNDS_BETWEEN_COMPACTIONS == 0:
                             await killer.compact()
                         for kind in only:
-                            await asyncio.sleep(random.random())  # not in step with any timer
+                            await asyncio.sleep(random.random())  # Avoid running in step with any timer.
                             times[kind].append(await getattr(killer, kind)(turn))
                         said = ", ".join(f"{kind} {each[-1]:.2f} s" for kind, each in times.items())
                         print(

@@ -1,6 +1,6 @@
-"""What a write costs, in processor time of API server and etcd, as the pods become more.
+"""Measures the CPU time that a write costs the API server and etcd, as the number of pods grows.
 
-They are filled in through etcd, which is quick.
+The pods are written directly to etcd, which is quick.
 """
 
 import asyncio
@@ -56,9 +56,10 @@ async def _figures(is_real: bool, sizes: Sequence[int], rounds: int, writes: int
                 "delete": lambda name: api.delete(pods, "default", name),
             }
             for had, size in itertools.pairwise((0, *sizes)):
-                await api.list(pods, limit=1)  # there is a cache to be kept
+                await api.list(pods, limit=1)  # This makes the server keep a cache of pods.
                 await _fill(plane.server.etcd, orjson.dumps(sample), range(had, size))
-                for name in (f"warm-{number}" for number in range(writes // 10)):  # and it has caught up
+                # These writes let the cache catch up.
+                for name in (f"warm-{number}" for number in range(writes // 10)):
                     for write in verbs.values():
                         await write(name)
                 for _, (verb, write) in itertools.product(range(rounds), verbs.items()):

@@ -1,8 +1,8 @@
-"""A gRPC client for measuring, cheap enough never to be what is measured: HTTP/2 frames on plain sockets, in processes
-of its own.
+"""A gRPC client for benchmarks, which is too cheap to be the bottleneck.
 
-A `Channel` calls one unary method, many times at once; requests are made ahead of the clock as far as possible, answers
-are only counted and their status checked. A gRPC library would take longer over a request than a server does.
+It sends HTTP/2 frames on plain sockets, from separate processes. A `Channel` makes many concurrent calls of one unary
+method. Requests are built before the timing starts where possible, and responses are only counted and checked for their
+status. A gRPC library would spend more time on a request than a server does.
 """
 
 import multiprocessing
@@ -25,7 +25,7 @@ _SETTING = struct.Struct(">HI")
 
 
 class LoadError(Exception):
-    """The server did not answer as it should."""
+    """The server's response was not as expected."""
 
 
 def frame(kind: int, flags: int, stream: int, payload: bytes) -> bytes:
@@ -53,7 +53,7 @@ class Channel:
         where = urlsplit(url)
         self.socket = socket.create_connection((where.hostname, where.port), timeout=TIMEOUT_S)
         self.socket.setsockopt(socket.IPPROTO_TCP, socket.TCP_NODELAY, 1)
-        # answers' headers use no table: equal blocks mean equal headers
+        # Response headers use no dynamic table, so equal blocks mean equal headers.
         settings = _SETTING.pack(1, 0) + _SETTING.pack(4, MAX_WINDOW)
         self.socket.sendall(
             b"PRI * HTTP/2.0\r\n\r\nSM\r\n\r\n" + frame(SETTINGS, 0, 0, settings) + _grow(MAX_WINDOW - 65535)
@@ -72,7 +72,7 @@ class Channel:
         self._statuses: dict[bytes, str] = {}
 
     def request(self, message: bytes, end: bool = True) -> bytes:
-        """The frames of one more call; its stream is the next odd number."""
+        """Return the frames of one more call. Its stream ID is the next odd number."""
         self._stream += 2
         block = self._block if self._stream > 1 else self._first_block
         body = b"\0" + len(message).to_bytes(4, "big") + message
@@ -89,7 +89,7 @@ class Channel:
     def receive(self, sink: Callable[[bytes], None] | None = None) -> int:
         """Read once; returns how many calls have ended.
 
-        `sink` gets the data of answers. Raises LoadError for a status that is not OK.
+        `sink` gets the data of responses. Raises LoadError for a status that is not OK.
         """
         data = self.socket.recv(1 << 20)
         if not data:
@@ -134,7 +134,7 @@ class Channel:
             raise LoadError(f"the server ended a {'stream' if kind == RST_STREAM else 'connection'}: {payload!r}")
 
     def call(self, message: bytes, sink: Callable[[bytes], None] | None = None) -> float:
-        """One call from beginning to end; returns its seconds."""
+        """Make one call, and return its duration in seconds."""
         data = self.request(message)
         began = time.perf_counter()
         self.socket.sendall(data)
@@ -160,7 +160,7 @@ def _in_parts(stream: int, body: bytes) -> bytes:
 
 @dataclass(frozen=True, slots=True)
 class Result:
-    """Of a load: calls a second, and the share of a core that the busiest of its processes used."""
+    """The result of a load: calls per second, and the share of a core that its busiest process used."""
 
     per_s: float
     client_cores: float
@@ -174,7 +174,7 @@ def load(
     connections: int,
     clients: int,
 ) -> Result:
-    """`total` calls by `clients` at once, over `connections`, from two processes (one if there is one connection).
+    """Make `total` calls from `clients` clients over `connections`, in two processes, or one for a single connection.
 
     `messages(first, step)` gives a process its messages.
     """
@@ -208,9 +208,9 @@ def load(
 
 
 def _closed_loop(channels: Sequence[Channel], messages: list[bytes], each_at_once: int) -> tuple[float, float, float]:
-    """Every client sends its next request when it has the answer to its last.
+    """Run clients that each send their next request as soon as they have the previous response.
 
-    Returns begin, end (monotonic) and processor seconds.
+    Return the monotonic start and end times, and the CPU seconds.
     """
     poll = select.epoll()
     by_number = {channel.socket.fileno(): channel for channel in channels}

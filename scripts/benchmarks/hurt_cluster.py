@@ -1,5 +1,6 @@
-"""What `failover` and `soak` share: a cluster of three control planes and a worker in a directory of its own, and the
-checker's recording beside what is done to it.
+"""The setup that `failover` and `soak` share.
+
+It is a cluster of three control planes and a worker in its own directory, which the checker records during the faults.
 """
 
 import asyncio
@@ -55,7 +56,7 @@ class Recording:
             yield
 
     def judge(self) -> bool:
-        """Prints the verdicts. What is needed to look into a violation outlasts the cluster."""
+        """Print the verdicts. The files needed to investigate a violation are kept after the cluster is gone."""
         with self._path.open() as file:
             recorded = history.parse(file)
         verdicts = verdict.judge(recorded)

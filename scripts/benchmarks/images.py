@@ -45,7 +45,7 @@ def call(*words: object) -> str:
 
 
 def layers(packed_bytes: int) -> list[bytes]:
-    """The first has /usr/bin/true, sleep and their libraries."""
+    """Build the image's layers. The first has /usr/bin/true, sleep and their libraries."""
     found = (
         os.path.join(folder, name)
         for top in ("/usr/lib", "/usr/share")
@@ -86,7 +86,7 @@ def seconds(work: Callable[[], object]) -> float:
 
 
 class Runtime:
-    """Of a cluster's one machine."""
+    """The container runtime of a cluster's only machine."""
 
     def __init__(self, cluster: Cluster) -> None:
         status = cluster.status()
@@ -109,7 +109,7 @@ class Runtime:
         return seconds(lambda: self._images.PullImage(cri.PullImageRequest(image={"image": name})))
 
     def starts_s(self, name: str) -> Iterator[float]:
-        """From nothing to the container's end, as with `runc run`."""
+        """Yield the time to create a container, run it to its end and remove it, as `runc run` does."""
         while True:
             started = time.monotonic()
             config = {"metadata": {"name": "true"}, "image": {"image": name}, "linux": LINUX}
@@ -126,7 +126,7 @@ class Runtime:
             yield time.monotonic() - started
 
     def execs_s(self, name: str) -> Iterator[float]:
-        """Of `true` in a container that runs, as an exec probe is."""
+        """Yield the time to execute `true` in a running container, as an exec probe does."""
         config = {
             "metadata": {"name": "sleep"},
             "image": {"image": name},
@@ -151,7 +151,7 @@ class Runtime:
         return total / 2**20
 
     def pull_mb(self, name: str) -> float:
-        """The most that the whole cluster takes above idle."""
+        """Return the whole cluster's peak memory during a pull, above its idle use."""
         idle = most = self._memory_mb()
         pulling = self._images.PullImage.future(cri.PullImageRequest(image={"image": name}))
         while not pulling.done():
@@ -202,7 +202,7 @@ def runc_starts_s(bundle: Path) -> Iterator[float]:
 
 
 def medians(rounds: int, *sides: Callable[[], float]) -> list[float]:
-    """In turns: what else the computer does meets all alike."""
+    """Measure in turns and return the medians, so that other load on the host affects all sides equally."""
     return [statistics.median(side) for side in zip(*([side() for side in sides] for _ in range(rounds)), strict=True)]
 
 

@@ -1,4 +1,5 @@
-"""One worker twice: our kubelet on the embedded runtime, and upstream's kubelet on containerd and runc.
+"""Benchmarks one worker in two setups: our kubelet on the embedded runtime, and upstream's kubelet on containerd and
+runc.
 
 The control plane is ours both times.
 """
@@ -36,7 +37,7 @@ NODE_PROGRAMS = ("kubelet", "containerd")  # its shims too
 async def _until(
     api: Client, names: set[str], act: Callable[[str], Any], is_done: Callable[[str, Object], bool]
 ) -> float:
-    """Seconds from `act` on each pod until a watch has shown all done."""
+    """Call `act` on each pod, and return the seconds until a watch shows that all are done."""
     version = (await api.list(resources.PODS, limit=1))["metadata"]["resourceVersion"]
     changes, left = api.watch(resources.PODS, "default", resource_version=version, bookmarks=False), set(names)
     async with asyncio.timeout(TIMEOUT_S), changes:

@@ -187,7 +187,7 @@ async def _figures_of_flood(
 
 
 async def _figures(server: apiserver.Server, sizes: Sizes, capacities: list[float]) -> list[tuple[Row, float]]:
-    """The server's capacity is appended to `capacities`. The first one in that list sets the rates."""
+    """Measure one server, and append its capacity to `capacities`. The first in that list sets the rates."""
     await grant_everything(server, [USER, SCHEDULER])
     await _capacity(server.url, sizes.capacity_s / 4)  # Some code is loaded at its first use.
     capacity = await _capacity(server.url, sizes.capacity_s)

@@ -1,6 +1,6 @@
-"""Would several processes of the API server behind one port pay?
+"""Measures whether several API server processes behind one port would pay off.
 
-Here they have a port each and one etcd, and the clients are dealt out evenly: the best that one port could do.
+Here each has its own port, and they share one etcd. The clients are spread evenly, which is the best case for one port.
 """
 
 import asyncio

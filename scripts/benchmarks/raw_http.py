@@ -87,7 +87,7 @@ class Connection(asyncio.Protocol):
             self._response.set_result(response)
 
     async def send(self, prepared: bytes) -> Response:
-        """Raises ConnectionError."""
+        """Send a request, and return its response. Raises ConnectionError."""
         if self._transport is None:
             raise ConnectionResetError("the server closed the connection")
         self._response = asyncio.get_running_loop().create_future()

@@ -47,7 +47,7 @@ async def _create(api: Client, resource: resources.Resource, bodies: Iterator[Ob
 
 
 async def _schedule(api: Client, pods: int) -> float:
-    """Seconds until all are bound."""
+    """Return the seconds until all pods are bound."""
     version = (await api.list(resources.PODS, limit=1))["metadata"]["resourceVersion"]
     async with asyncio.timeout(TIMEOUT_S), asyncio.TaskGroup() as group:
         began = time.monotonic()

@@ -28,7 +28,7 @@ from kubette.machines import client, layout
 from kubette.tools.chaos import player
 from kubette.tools.check import site
 
-ROUNDS, COUNTS = 24, 3  # counts that stand for one moment
+ROUNDS, COUNTS = 24, 3  # COUNTS samples are combined for each point in time.
 ROUND_S_MIN = 20.0
 CHANGE_EVERY_S, REST_S = 2.0, 5.0
 CHANGES_BETWEEN_SWEEPS = 10
@@ -78,7 +78,7 @@ def count(cluster_dir: layout.Layout) -> Count:
 
 
 async def change(api: rest.Client, rng: random.Random, turn: int) -> None:
-    """One of what users do all day. Nothing of it piles up."""
+    """Make one everyday change, of a kind that leaves nothing to pile up."""
     name = f"load-{rng.randrange(4)}"
     match rng.choice(("scale", "scale", "roll", "service", "job", "secret", "evict")):
         case "scale":
@@ -112,7 +112,7 @@ async def change(api: rest.Client, rng: random.Random, turn: int) -> None:
 
 
 async def sweep_events(api: rest.Client) -> None:
-    """They would pile up: each new leader of etcd gives every lease its whole time again, and an event's is an hour."""
+    """Delete the events. They would pile up, because each new etcd leader restarts their one-hour leases."""
     for namespace in ("default", "kube-system"):
         await api.delete_collection(resources.EVENTS, namespace)
 
@@ -187,7 +187,7 @@ def measure(duration_s: float, seed: int) -> bool:
 
 
 def storm(cluster_dir: layout.Layout, seed: int, duration_s: float) -> str:
-    """Why it failed, if it did."""
+    """Run a storm, and return the reason if it fails."""
     chaos = Chaos(cluster_dir)
     failure = ""
     try:
@@ -239,7 +239,7 @@ def show(counts: Sequence[tuple[float, Count]]) -> bool:
             ]
         )
         if title in judged:
-            # Connections come and go: there are more only if the fewest at the end are more than the most before.
+            # Connections come and go. They count as growing only if the minimum at the end exceeds the earlier maximum.
             is_flat, has_no_more = is_flat and growth < GROWTH_MAX, has_no_more and min(has) <= max(had)
     table.show(lines)
     if size < COUNTS:

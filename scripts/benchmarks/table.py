@@ -18,7 +18,7 @@ def shown(value: float | None, unit: str) -> str:
 
 
 def show(lines: Sequence[Sequence[str]]) -> None:
-    """The first line is the head."""
+    """Print a table whose first line is the header."""
     widths = [max(map(len, column)) for column in zip(*lines, strict=True)]
     for place, line in enumerate(lines):
         print("| " + " | ".join(cell.ljust(width) for cell, width in zip(line, widths, strict=True)) + " |")

@@ -16,7 +16,7 @@ CONTAINER_RECIPE = Path(__file__).parents[2] / ".devcontainer/enable-cgroups.sh"
 ENVIRONMENT = "/opt/kubette"
 USER = "user"
 USER_ID = 1000
-# pip takes no older tag for granted when it downloads for another platform.
+# When pip downloads for another platform, it does not assume that older tags are compatible.
 GLIBC_MINOR_VERSIONS = range(17, 37)
 
 SERVICE = """\
@@ -81,7 +81,7 @@ def add_user(root: Path) -> None:
 
 
 def add_smoke_test(root: Path, host: Host, users: list[str]) -> None:
-    """The driver runs at every boot. It learns from host.json what to expect."""
+    """Install the smoke test's driver. It runs at every boot, and reads from host.json what to expect."""
     shutil.copytree(GUEST, root / "opt/smoke", ignore=shutil.ignore_patterns("__pycache__"))
     shutil.copy(CONTAINER_RECIPE, root / "opt/smoke")
     facts = {

@@ -36,7 +36,7 @@ def make_disks(root: Path, host: Host, directory: Path) -> list[Path]:
 
 
 def make_initial_ram_disk(root: Path, directory: Path) -> Path:
-    """Make one that holds only busybox and the modules for the root disk."""
+    """Make an initial RAM disk that holds only busybox and the modules for the root disk."""
     tree = directory / "initrd"
     for name in ("dev", "root"):
         (tree / name).mkdir(parents=True)

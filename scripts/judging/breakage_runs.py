@@ -139,5 +139,5 @@ def _run_reporting(job: Callable[[], None]) -> None:
         job()
     except (ClusterError, ChildProcessError) as error:
         print(error, file=sys.stderr, flush=True)
-    except Exception:  # A forked child would end without a word.
+    except Exception:  # A forked child would otherwise exit silently.
         traceback.print_exc()

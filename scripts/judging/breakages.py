@@ -48,7 +48,7 @@ class Breakage:
 
     @property
     def recipe(self) -> str:
-        """A saved observation is valid for as long as this stays the same."""
+        """Return the settings on which an observation depends. A saved one is valid as long as they stay the same."""
         return repr((self.target, self.script, self.restarts, self.ask, self.hold_s))
 
 

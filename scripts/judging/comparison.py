@@ -1,4 +1,4 @@
-"""Our API server and upstream's, asked the same."""
+"""Sends the same requests to our API server and to upstream's, and compares the responses."""
 
 import asyncio
 import contextlib
@@ -24,7 +24,7 @@ SHOWN_MAX = 240
 @contextlib.asynccontextmanager
 async def client(server: apiserver.Server) -> AsyncIterator[Server]:
     tls = ssl.create_default_context(cafile=server.directory / "certs" / "apiserver.crt")
-    tls.verify_flags &= ~ssl.VERIFY_X509_STRICT  # the certificate that a server makes for itself is not
+    tls.verify_flags &= ~ssl.VERIFY_X509_STRICT  # A server's self-signed certificate does not pass the strict checks.
     async with aiohttp.ClientSession(server.url, headers={"Authorization": f"Bearer {server.token}"}) as session:
 
         async def send(
@@ -49,9 +49,10 @@ async def client(server: apiserver.Server) -> AsyncIterator[Server]:
 
 
 def with_our_departure(real: Server) -> Server:
-    """Upstream refuses a patch that does not fit its type with a 500 that has no reason.
+    """Wrap upstream's server to allow for one deliberate difference.
 
-    We mean to say the same with 400.
+    Upstream refuses a patch that does not fit its type with a 500 that has no reason. We send the same message with
+    400.
     """
 
     async def send(method: str, *more: Any, **named: Any) -> Answer:
@@ -129,7 +130,7 @@ class Tally:
 
 
 async def compare_resources(servers: Sequence[Server], tally: Tally) -> None:
-    """What `kubectl api-resources` is made of."""
+    """Compare the discovery data that `kubectl api-resources` shows."""
     served: list[dict[str, Any]] = [{}, {}]
     for server, found in zip(servers, served, strict=True):
         for root in ("/api", "/apis"):
@@ -150,7 +151,7 @@ async def compare_resources(servers: Sequence[Server], tally: Tally) -> None:
 async def compare_kind(
     servers: Sequence[Server], tally: Tally, specimen: Specimen, schemas: Schemas, seed: int, changes: int
 ) -> None:
-    """The same seed makes the same changes of a kind, whichever others are asked."""
+    """Compare one kind. The same seed gives the same changes, whichever other kinds are compared."""
     kind = specimen.kind
     rng, schema = random.Random(f"{seed} {kind.gvk}"), schemas.for_gvk(*kind.gvk)
     for way in api_answers.WAYS:

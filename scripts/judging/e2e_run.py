@@ -204,7 +204,7 @@ def _schedulable_nodes(cluster: Cluster) -> int:
 
 
 def _wait(process: subprocess.Popen[bytes], log: Path) -> None:
-    """Some tests have no timeout of their own.
+    """Wait for the suite, and interrupt it if it stalls, because some tests have no timeout of their own.
 
     An interrupted suite names the test that hangs, and keeps the other results.
     """

@@ -10,8 +10,8 @@ from pathlib import Path
 from typing import NamedTuple
 
 BOOL, MAP, POINTER, SLICE, STRING, STRUCT = 1, 21, 22, 23, 24, 25
-_HEAD = 48  # what all descriptors of types begin with
-_NO_BITS = 8  # a section that the file has no bytes of
+_HEAD = 48  # the size of the header that all type descriptors share
+_NO_BITS = 8  # a section that takes no space in the file
 
 
 class Program:
@@ -64,7 +64,7 @@ class Program:
 class Field(NamedTuple):
     name: str
     type: "Type"
-    json: str  # empty where its fields stand among those of its owner
+    json: str  # empty if its fields are inlined into its owner
     omits_empty: bool
     omits_zero: bool
 
@@ -99,7 +99,7 @@ class Type:
 
     @property
     def package(self) -> str:
-        """Of a struct; empty if it has no name."""
+        """Return a struct's package, or an empty string if the struct has no name."""
         return self.program.name(self.program.base + self._at(_HEAD + 32, "<i"))[0] if self._at(20, "B") & 4 else ""
 
     def fields(self) -> Iterator[Field]:

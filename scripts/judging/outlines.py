@@ -53,9 +53,9 @@ def _has_random_name(obj: Object) -> bool:
 
 
 def _condition(condition: Object, is_new: bool) -> Object:
-    """Why a pod is pending counts only while the pod is new.
+    """Return the comparable part of a condition.
 
-    Later the text depends on when the scheduler last tried.
+    The reason why a pod is pending counts only while the pod is new. Later it depends on when the scheduler last tried.
     """
     if condition["type"] != "PodScheduled":
         return condition

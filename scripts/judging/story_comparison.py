@@ -35,7 +35,7 @@ POLL_S = 0.25
 
 
 def draw(subjects: Sequence[str], seed: int, count: int, length: int) -> list[Story]:
-    """The same seed makes the same stories of a subject, whichever other subjects are asked for."""
+    """Generate the stories. The same seed gives the same stories for a subject, whichever others are requested."""
     stories = []
     for number in range(count):
         for subject in dict.fromkeys(subjects):

@@ -13,7 +13,7 @@ from pathlib import Path
 from judging.go_types import BOOL, MAP, POINTER, SLICE, STRING, STRUCT, Program, Type
 from kubette.api.kinds import KINDS
 
-# Structs that JSON shows as one value, and how they look when nothing was said.
+# Structs that JSON encodes as a single value, and their zero values.
 _SCALARS = {
     "Quantity": "0",
     "IntOrString": 0,
@@ -94,7 +94,7 @@ def _add(table: dict[str, list[list[object]]], served: Type, own: Type) -> str:
 
 
 def _named_type(found: Type) -> str:
-    """Where the schema cannot tell it."""
+    """Return the name of a Go type that cannot be derived from the schema, or else an empty string."""
     found = found.element if found.kind == POINTER else found
     is_of_structs = found.kind == STRUCT or (found.innermost.kind == STRUCT and str(found).startswith("[]"))
     return "" if is_of_structs or _PLAIN.fullmatch(str(found)) else str(found)

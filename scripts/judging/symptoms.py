@@ -74,7 +74,7 @@ def states(breakage: Breakage, seen: Symptoms) -> dict[str, set[str]]:
 
 
 def _is_symptom(event: str) -> bool:
-    """Normal events also follow a healthy restart, and so does upstream's warning about a host with cgroup v1."""
+    """Return whether an event is a symptom. Normal events and the cgroup v1 warning also follow a healthy restart."""
     if re.search(r"(Startup|Readiness) probe failed: .*(connection refused|connection reset|EOF|timeout)", event):
         return False  # The first probes of any container may come before it listens.
     if re.search("kube-apiserver.*(Startup|Readiness) probe failed: .*statuscode: (403|500)", event):

@@ -39,7 +39,7 @@ def make_path(engine: str) -> Path:
 
 
 def add_route_to_nowhere() -> None:
-    """pasta copies the default route for rootless Podman. Without one, it fails on the route of Docker's bridge."""
+    """Add a dummy default route for rootless Podman's pasta to copy. It fails on the route of Docker's bridge."""
     for words in (
         "link add nowhere up type dummy",
         "address add 192.0.2.2/24 dev nowhere",

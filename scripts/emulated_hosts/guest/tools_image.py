@@ -32,7 +32,7 @@ def _layer() -> bytes:
 
 
 def write(path: Path) -> None:
-    """Write it in the format of `docker save`."""
+    """Write the image in the format of `docker save`."""
     layer = _layer()
     config = {
         "os": "linux",
